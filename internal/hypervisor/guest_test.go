@@ -147,5 +147,7 @@ chmod +x init etc/acpi/PWRF/00000080 && find . | cpio -o -H newc --quiet | gzip 
 	return file
 }
 
-// kernelDir holds Debian's cloud kernel and some of its modules; `make deps` fills it.
-const kernelDir = "/var/cache/fangnetz"
+const (
+	cacheDir  = "/var/cache/fangnetz" // filled by `make deps`
+	kernelDir = cacheDir + "/guest"   // Debian's cloud kernel and some of its modules
+)

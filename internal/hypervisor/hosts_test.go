@@ -112,8 +112,8 @@ mount -t proc proc /proc
 umount -lR /sys # with the cgroups, of which these hosts have none
 mount -t sysfs sysfs /sys
 for d in /run /etc/libvirt /var/lib/libvirt /var/log/libvirt; do mkdir -p $d; mount -t tmpfs tmpfs $d; done
-mkdir -p ` + kernelDir + `/libvirt /var/cache/libvirt # what libvirtd found out about QEMU is the same on all
-mount --bind ` + kernelDir + `/libvirt /var/cache/libvirt
+mkdir -p ` + cacheDir + `/libvirt /var/cache/libvirt # what libvirtd found out about QEMU is the same on all
+mount --bind ` + cacheDir + `/libvirt /var/cache/libvirt
 mkdir -p /run/sshd /run/lock
 # The guests use TCG. If only root can open /dev/kvm, libvirtd probes QEMU again for every call.
 mkdir /run/dev; mount -t tmpfs tmpfs /run/dev; cp -ax /dev/. /run/dev; rm -f /run/dev/kvm

@@ -3,14 +3,15 @@
 #
 # Installs the Debian packages named in deps/LIST.txt without starting or enabling a daemon.
 # In a list, A|B means A if the release has it, otherwise B. The list "demo" also builds the
-# lab's guest, and "test" the kernel of its QEMU hosts. If nothing is missing, the script needs
-# neither root nor the network.
+# lab's guest, and "test" the kernel of its QEMU hosts. Stale files in the cache are removed. If
+# nothing is missing or stale, the script needs neither root nor the network.
 set -euo pipefail
 
 lab=$(dirname "$(readlink -f "$0")")
 cache=/var/cache/fangnetz
 log=$cache/apt.log
 tmp=
+. "$lab/deps/cache.sh"
 trap '[ -z "$tmp" ] || rm -rf "$tmp"' EXIT
 
 die() {
@@ -99,27 +100,15 @@ fetch_kernel() {
 	mv "$tmp"/linux-image-*.deb "$2"
 }
 
-# build_guest packs busybox, guest-init.sh and the modules named in its "for m in" lines.
-build_guest() {
-	local module
-	echo "Building the guest image in $cache"
-	dpkg-deb -x "$cache/kernel.deb" "$tmp/kernel"
-	mkdir -p "$tmp/root"/{bin,dev,proc,sys,modules}
-	for module in $(sed -n 's/^\s*for m in \(.*\); do$/\1/p' "$lab/guest-init.sh"); do
-		# A module that is built into this kernel has no file.
-		find "$tmp/kernel" \( -name "$module.ko" -o -name "$module.ko.xz" \) -exec cp {} "$tmp/root/modules" \;
-	done
-	find "$tmp/root/modules" -name '*.xz' -exec xz -d {} +
-	cp /bin/busybox "$tmp/root/bin/busybox"
-	install -m 755 "$lab/guest-init.sh" "$tmp/root/init"
-	(cd "$tmp/root" && find . | cpio --quiet -o -H newc -R 0:0) | gzip -1 >"$tmp/initrd"
-	mv "$tmp"/kernel/boot/vmlinuz-* "$cache/vmlinuz"
-	mv "$tmp/initrd" "$cache/initrd"
-	cp "$lab/guest-init.sh" "$cache/init" # last: it marks the image as up to date
-}
-
-guest_is_current() {
-	[ -s "$cache/vmlinuz" ] && [ -s "$cache/initrd" ] && cmp -s "$lab/guest-init.sh" "$cache/init"
+# build NAME FLAVOUR PACKAGE SCRIPT SOURCE... builds $cache/NAME from one of Debian's kernels,
+# unless it is current.
+build() {
+	! cache_is_current "$1" "${@:4}" || return 0
+	prepare "$cache/$1 is missing or out of date"
+	[ -s "$cache/$3" ] || fetch_kernel "$2" "$cache/$3"
+	echo "Building $cache/$1"
+	"$4" "$cache/$3" "$tmp/$1"
+	cache_install "$tmp/$1" "$1" "${@:4}"
 }
 
 [ $# -gt 0 ] || die "usage: $0 LIST..."
@@ -144,16 +133,13 @@ if [ -n "$wanted" ]; then
 	prepare "these packages are missing: $(echo $wanted)"
 	install_packages $wanted
 fi
-if $needs_guest && ! guest_is_current; then
-	prepare "the lab's guest image is missing or out of date"
-	[ -s "$cache/kernel.deb" ] || fetch_kernel cloud-amd64 "$cache/kernel.deb"
-	build_guest
+if $needs_guest && [ -n "$(cache_strays)" ]; then
+	prepare "$cache has files from another version of this script"
+	cache_strays | xargs -r -d '\n' rm -rf
 fi
-if [[ " $* " == *' test '* ]] && ! cmp -s "$lab/deps/host-kernel.sh" "$cache/host/script"; then
-	prepare "the kernel of the lab's QEMU hosts is missing or out of date"
-	[ -s "$cache/host-kernel.deb" ] || fetch_kernel amd64 "$cache/host-kernel.deb"
-	echo "Unpacking the QEMU hosts' kernel to $cache/host"
-	"$lab/deps/host-kernel.sh" "$cache/host-kernel.deb" "$tmp/host"
-	rm -rf "$cache/host"
-	mv "$tmp/host" "$cache/host"
+if $needs_guest; then
+	build guest cloud-amd64 kernel.deb "$lab/deps/guest.sh" "$lab/guest-init.sh"
+fi
+if [[ " $* " == *' test '* ]]; then
+	build host amd64 host-kernel.deb "$lab/deps/host-kernel.sh"
 fi

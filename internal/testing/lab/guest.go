@@ -22,13 +22,15 @@ type Guest struct {
 	Unit    int // of the shared storage, 1 to 6; 0: no disk
 }
 
-// Folder that `make deps` fills with the guest's kernel and initrd; on every
-// host, because it is on the machine.
-const guestDir = "/var/cache/fangnetz"
+// All lab hosts see the cache that `make deps` fills. deps/cache.sh lists its entries.
+const (
+	cacheDir = "/var/cache/fangnetz"
+	guestDir = cacheDir + "/guest" // built by deps/guest.sh
+)
 
 // What libvirtd found out about QEMU, for which it starts one several times: the
 // same on all hosts, as their QEMU is.
-const capabilities = guestDir + "/libvirt"
+const capabilities = cacheDir + "/libvirt"
 
 // consoleFile is the guest's serial line on the host that runs it. Each host
 // has its own, and what one writes stays when the machine is gone.

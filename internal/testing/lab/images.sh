@@ -16,14 +16,16 @@ host=(
 	corosync "$agents" ipmitool open-iscsi
 	lvm2 lvm2-lockd dlm-controld gfs2-utils virtinst ifenslave bridge-utils
 )
-guest=/var/cache/fangnetz # the lab's, from `make deps`
-cache=$guest/$release
-! grep -qsxF "${host[*]}" "$cache/done" || exit 0
+guest=/var/cache/fangnetz/guest # the lab's, from `make deps`
+cache=/var/cache/fangnetz/$release
+sources=$(cat "$0" "$guest/stamp" | sha256sum)
+! grep -qsxF "$sources" "$cache/done" || exit 0
 
 mkdir -p "$cache"
 exec 9>"$cache/lock"
 flock 9
-! grep -qsxF "${host[*]}" "$cache/done" || exit 0
+! grep -qsxF "$sources" "$cache/done" || exit 0
+find "$cache" -mindepth 1 -maxdepth 1 ! -name lock -exec rm -rf {} +
 tree=$(mktemp -d "$cache/tree.XXXXXX")
 trap 'rm -rf "$tree"' EXIT
 chmod 755 "$tree"
@@ -31,7 +33,6 @@ mmdebstrap --mode=root --variant=important --include="$(IFS=,; echo "${host[*]}"
 	--aptopt='APT::Install-Recommends "false"' --aptopt='Acquire::Languages "none"' "$release" "$tree"
 
 # The lab's way in, as an administrator's key that the installer was given.
-rm -f "$cache"/key*
 ssh-keygen -q -t ed25519 -N '' -C administrator -f "$cache/key"
 install -D -m 600 "$cache/key.pub" "$tree/root/.ssh/authorized_keys"
 chmod 700 "$tree/root/.ssh"
@@ -54,7 +55,6 @@ for n in 1 2; do
 	od -An -N16 -tx1 /dev/urandom | tr -d ' \n' >"$tree/etc/machine-id"
 	rm -f "$tree"/etc/ssh/ssh_host_*
 	ssh-keygen -A -f "$tree" >/dev/null
-	rm -f "$cache/host$n.img"
 	truncate -s 8G "$cache/host$n.img"
 	mkfs.ext4 -q -d "$tree" "$cache/host$n.img"
 done
@@ -71,4 +71,4 @@ printf 'default vm\nlabel vm\nkernel vmlinuz\ninitrd initrd\nappend console=ttyS
 	mcopy -i "$part" - ::syslinux.cfg
 syslinux --offset $((1 << 20)) --install "$disk"
 qemu-img convert -O qcow2 "$disk" "$cache/vm1.qcow2"
-echo "${host[*]}" >"$cache/done"
+echo "$sources" >"$cache/done"

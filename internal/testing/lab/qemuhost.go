@@ -21,7 +21,7 @@ const SharedDisk = "/dev/sda"
 const (
 	sharedLUN      = units + 1
 	sharedDiskSize = 2 << 30
-	hostKernelDir  = guestDir + "/host" // built by deps/host-kernel.sh
+	hostKernelDir  = cacheDir + "/host" // built by deps/host-kernel.sh
 
 	// qemuCapabilities caches what libvirtd learns by probing QEMU, which is slow.
 	qemuCapabilities = hostKernelDir + "/libvirt"

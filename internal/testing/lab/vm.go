@@ -17,7 +17,7 @@ import (
 
 // ImageDir is the folder that images.sh fills: host1.img and host2.img, their
 // kernel, the key that both let in as root, and vm1.qcow2, a machine's disk.
-func ImageDir(release string) string { return filepath.Join(guestDir, release) }
+func ImageDir(release string) string { return filepath.Join(cacheDir, release) }
 
 // NewDebian is [New] with two hosts that are a Debian release as packaged, with systemd:
 // virtual machines, or containers, which have no AppArmor and boot in seconds. Of a

@@ -49,4 +49,3 @@ cp /bin/busybox "$out/initramfs/bin"
 chmod 755 "$out/initramfs/init"
 (cd "$out/initramfs" && find . | cpio --quiet -o -H newc -R 0:0) >"$out/initrd"
 rm -rf "$full" "$out/initramfs"
-cp "$0" "$out/script" # deps.sh compares it to detect an outdated build
