@@ -23,15 +23,15 @@ const preflightTimeout = 10 * time.Second
 type preflightQuestion struct {
 	question
 	Services  []string
-	MigrateTo map[string]string `json:",omitempty"` // as in readiness.Request
-	Live      string            `json:",omitempty"` // as in readiness.Request
+	MigrateTo map[string][]string `json:",omitempty"` // as in readiness.Request
+	Live      string              `json:",omitempty"` // as in readiness.Request
 }
 
 // preflight is the readiness check of one dry run.
 type preflight struct {
 	conf       *conf.Config
-	services   []string                             // the VMs that would be started or migrated
-	migrations map[cluster.NodeID]map[string]string // by source node and service, the target's name
+	services   []string                               // the VMs that would be started or migrated
+	migrations map[cluster.NodeID]map[string][]string // by source node and service, the target's name
 	reports    map[cluster.NodeID]readiness.Report
 	silent     map[cluster.NodeID]string // why a node has no report
 	warnings   []string
@@ -40,7 +40,7 @@ type preflight struct {
 // tryRequest simulates a request twice: first to learn which VMs it moves, then with the
 // starts and migrations failing that the readiness check predicts to fail.
 func (d *Daemon) tryRequest(ctx context.Context, m *rgmanager.Manager, r rgmanager.Request) wire.Answer {
-	p := &preflight{conf: m.Conf(), migrations: map[cluster.NodeID]map[string]string{},
+	p := &preflight{conf: m.Conf(), migrations: map[cluster.NodeID]map[string][]string{},
 		reports: map[cluster.NodeID]readiness.Report{}, silent: map[cluster.NodeID]string{}}
 	result, owner, t := m.Try(r, p.collect)
 	if len(p.services) > 0 && d.o.Readiness != nil {
@@ -48,7 +48,7 @@ func (d *Daemon) tryRequest(ctx context.Context, m *rgmanager.Manager, r rgmanag
 		result, owner, t = m.Try(r, p.predict)
 		t.Warnings = p.warnings
 		for i, c := range t.Candidates {
-			if reason := p.reports[c.Node].Problems[r.Service].Summary(readiness.Blocker); reason != "" {
+			if reason := p.reports[c.Node].Problems[r.Service].Summary(cluster.Blocker); reason != "" {
 				t.Candidates[i].Reason = strings.TrimPrefix(c.Reason+"; not ready: "+reason, "; ")
 			}
 		}
@@ -65,9 +65,9 @@ func (p *preflight) collect(a rgmanager.Action) string {
 	case rgmanager.Migrate:
 		service = a.Service
 		if p.migrations[a.On] == nil {
-			p.migrations[a.On] = map[string]string{}
+			p.migrations[a.On] = map[string][]string{}
 		}
-		p.migrations[a.On][service] = p.conf.NodeName(a.To)
+		p.migrations[a.On][service] = []string{p.conf.NodeName(a.To)}
 	}
 	if strings.HasPrefix(service, "vm:") {
 		p.services = append(p.services, service)
@@ -80,12 +80,12 @@ func (p *preflight) predict(a rgmanager.Action) string {
 	switch a := a.(type) {
 	case rgmanager.Start:
 		p.warn(a.Service, a.On)
-		return p.reports[a.On].Problems[a.Service].Summary(readiness.Blocker)
+		return p.reports[a.On].Problems[a.Service].Summary(cluster.Blocker)
 	case rgmanager.Migrate:
 		p.warn(a.Service, a.On)
 		p.warn(a.Service, a.To)
 		source := p.reports[a.On]
-		if p.migrations[a.On][a.Service] != p.conf.NodeName(a.To) {
+		if !slices.Contains(p.migrations[a.On][a.Service], p.conf.NodeName(a.To)) {
 			source.Problems = nil // they concern the route to another node
 		}
 		return readiness.MigrationProblem(a.Service, source, p.reports[a.To])
@@ -94,7 +94,7 @@ func (p *preflight) predict(a rgmanager.Action) string {
 }
 
 func (p *preflight) warn(service string, node cluster.NodeID) {
-	text := cmp.Or(p.silent[node], p.reports[node].Problems[service].Summary(readiness.Warning, readiness.Unknown))
+	text := cmp.Or(p.silent[node], p.reports[node].Problems[service].Summary(cluster.Caution, cluster.Unknown))
 	warning := fmt.Sprintf("%s on %s: %s", service, p.conf.NodeName(node), text)
 	if text != "" && slices.Contains(p.services, service) && !slices.Contains(p.warnings, warning) {
 		p.warnings = append(p.warnings, warning)

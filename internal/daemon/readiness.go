@@ -152,8 +152,8 @@ func (d *Daemon) updateReadiness(ctx context.Context, results *localReadiness, w
 	}
 	for _, svc := range vms {
 		service := svc.FullName()
-		reason := report.Problems[service].Summary(readiness.Blocker)
-		unknown := err != nil || report.Problems[service].Summary(readiness.Unknown) != ""
+		reason := report.Problems[service].Summary(cluster.Blocker)
+		unknown := err != nil || report.Problems[service].Summary(cluster.Unknown) != ""
 		if results.retry[service] = true; reason == "" && !unknown {
 			delete(results.retry, service)
 		}

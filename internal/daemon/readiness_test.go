@@ -33,7 +33,7 @@ func (f *readinessFaults) adjust(id cluster.NodeID, o *daemon.Options) {
 			<-ctx.Done()
 			return r, ctx.Err()
 		default:
-			r.Problems = map[string]readiness.Problems{"vm:a": {{Severity: readiness.Blocker, Text: fault.(string)}}}
+			r.Problems = map[string]readiness.Problems{"vm:a": {{Severity: cluster.Blocker, Text: fault.(string)}}}
 		}
 		return r, nil
 	}

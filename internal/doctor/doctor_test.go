@@ -126,8 +126,8 @@ func TestFaults(t *testing.T) {
 		"no lock manager":           {func(f *fixture) { f.host.LockManager = func(string) (string, error) { return "", nil } }, "advice locks disk locking is disabled"},
 		"libvirt starts a machine":  {func(f *fixture) { f.files["/etc/libvirt/qemu/autostart/vm1.xml"] = "" }, "warning autostart enabled for vm:vm1"},
 		"a VM is not ready": {func(f *fixture) {
-			f.problems = readiness.Problems{{Severity: readiness.Blocker, Check: "bridges", Text: "no br7", Command: "ip link"},
-				{Severity: readiness.Unknown, Check: "disks", Text: "timed out", Command: "dmesg"}}
+			f.problems = readiness.Problems{{Severity: cluster.Blocker, Check: "bridges", Text: "no br7", Command: "ip link"},
+				{Severity: cluster.Unknown, Check: "disks", Text: "timed out", Command: "dmesg"}}
 		}, "error bridges vm:vm1 cannot start on this node: no br7\nwarning disks vm:vm1: timed out"},
 		"a disk is this node's alone": {func(f *fixture) { in(f.files, definition, "/srv/nfs/vm1.img", "/usr/bin/qemu") }, "warning disks local file system (ext4)"},
 		"a network disk is not locked": {func(f *fixture) {

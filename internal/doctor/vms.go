@@ -45,9 +45,9 @@ func vmReadiness(ctx context.Context, h *host, say *notes) error {
 		for _, p := range report.Problems[svc.FullName()] {
 			severity, effect := cluster.FoundWarning, ""
 			switch p.Severity {
-			case readiness.Blocker:
+			case cluster.Blocker:
 				severity, effect = cluster.FoundError, " cannot start on this node"
-			case readiness.MigrationBlocker:
+			case cluster.MigrationBlocker:
 				severity, effect = cluster.FoundAdvice, " cannot be live-migrated"
 			}
 			say.add(p.Check, severity, p.Command, svc.FullName()+effect+": "+p.Text)

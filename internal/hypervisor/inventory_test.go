@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
 	"fangnetz/internal/readiness"
 )
@@ -28,7 +29,7 @@ func readinessOf(t testing.TB, h *Host, definition string) readiness.Report {
 func wantPrediction(t *testing.T, h *Host, definition, want string) {
 	t.Helper()
 	problems := readinessOf(t, h, definition).Problems["vm:vm1"]
-	if got := problems.Summary(readiness.Blocker); !strings.Contains(got, want) || want == "" && len(problems) > 0 {
+	if got := problems.Summary(cluster.Blocker); !strings.Contains(got, want) || want == "" && len(problems) > 0 {
 		t.Errorf("problems are %+v; want %q", problems, want)
 	}
 	if err := h.Start(t.Context(), vm("vm1"), definition); (err == nil) != (want == "") {

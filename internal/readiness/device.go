@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"fangnetz/internal/cluster"
 )
 
 // devices checks host devices, TPMs, character devices and huge pages.
@@ -41,7 +43,7 @@ func (c *vmCheck) devices(context.Context) {
 	if d.HugePages != nil {
 		counts, _ := filepath.Glob(c.Root + "/sys/kernel/mm/hugepages/*/nr_*hugepages") // reserved and overcommit
 		if !slices.ContainsFunc(counts, func(file string) bool { return number(attribute(file)) > 0 }) {
-			c.add(Blocker, "sysctl vm.nr_hugepages=NUMBER", "no huge pages are configured")
+			c.add(cluster.Blocker, "sysctl vm.nr_hugepages=NUMBER", "no huge pages are configured")
 		}
 	}
 }
@@ -50,7 +52,7 @@ func (c *vmCheck) swtpm() {
 	for _, program := range []string{"swtpm", "swtpm_setup"} {
 		installed := func(dir string) bool { return c.stat(dir+program) == nil }
 		if !slices.ContainsFunc([]string{"/usr/bin/", "/usr/local/bin/", "/usr/sbin/", "/usr/local/sbin/"}, installed) {
-			c.add(Blocker, "apt-get install swtpm-tools || dnf install swtpm-tools", "%s, which the emulated TPM needs, is not installed", program)
+			c.add(cluster.Blocker, "apt-get install swtpm-tools || dnf install swtpm-tools", "%s, which the emulated TPM needs, is not installed", program)
 			return
 		}
 	}
@@ -71,7 +73,7 @@ func (c *vmCheck) hostDevice(h hostDevice) {
 		id := fmt.Sprintf("%04x:%04x", number(s.Vendor.ID), number(s.Product.ID))
 		dirs, _ := filepath.Glob(c.Root + "/sys/bus/usb/devices/*")
 		if !slices.ContainsFunc(dirs, func(dir string) bool { return attribute(dir+"/idVendor")+":"+attribute(dir+"/idProduct") == id }) {
-			c.add(Blocker, "lsusb", "USB device %s is not connected", id)
+			c.add(cluster.Blocker, "lsusb", "USB device %s is not connected", id)
 		}
 	}
 }
@@ -85,7 +87,7 @@ func (c *vmCheck) pciDevice(a address, migratable bool) {
 		c.require(c.stat(dir+"/iommu_group"), "the IOMMU group of PCI device "+id, "virt-host-validate qemu")
 	}
 	if !migratable {
-		c.add(MigrationBlocker, "clusvcadm -r "+quote(c.svc.FullName()), "PCI device %s is passed through", id)
+		c.add(cluster.MigrationBlocker, "clusvcadm -r "+quote(c.svc.FullName()), "PCI device %s is passed through", id)
 	}
 }
 

@@ -3,6 +3,8 @@ package readiness
 import (
 	"context"
 	"strings"
+
+	"fangnetz/internal/cluster"
 )
 
 // identity looks for another domain with the VM's name, which makes libvirt refuse the
@@ -14,6 +16,6 @@ func (c *vmCheck) identity(ctx context.Context) {
 	digits := func(uuid string) string { return strings.ToLower(strings.ReplaceAll(strings.TrimSpace(uuid), "-", "")) }
 	local, err := c.libvirt.DomainUUID(ctx, c.svc.Name)
 	if c.require(err, "the VM's name", "") && local != "" && digits(local) != digits(c.domain.UUID) {
-		c.add(Blocker, "virsh domrename "+quote(c.svc.Name)+" NEWNAME", "a different VM (UUID %s) has the same name", local)
+		c.add(cluster.Blocker, "virsh domrename "+quote(c.svc.Name)+" NEWNAME", "a different VM (UUID %s) has the same name", local)
 	}
 }

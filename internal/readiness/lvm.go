@@ -3,6 +3,7 @@ package readiness
 import (
 	"context"
 
+	"fangnetz/internal/cluster"
 	"fangnetz/internal/lvm"
 )
 
@@ -18,7 +19,7 @@ func (c *vmCheck) sharedVolume(ctx context.Context, path string) bool {
 	}
 	v, ok := all.Find(path)
 	if err := v.CheckShareable(); ok && err != nil {
-		c.add(MigrationBlocker, "lvs "+v.Group, "%v", err)
+		c.add(cluster.MigrationBlocker, "lvs "+v.Group, "%v", err)
 	}
 	return ok
 }

@@ -15,7 +15,7 @@ func (t *Table) Blocked(node cluster.NodeID, service string) string { return t.b
 // for a node with libvirt hooks, which may provide what is missing when the VM arrives.
 func (r Report) Confirmed(service, earlier string) string {
 	unconfirmed := func(p Problem) bool { return r.Hooks || !strings.Contains(earlier, p.Text) }
-	return slices.DeleteFunc(slices.Clone(r.Problems[service]), unconfirmed).Summary(Blocker)
+	return slices.DeleteFunc(slices.Clone(r.Problems[service]), unconfirmed).Summary(cluster.Blocker)
 }
 
 func (n Node) hasHooks() bool {

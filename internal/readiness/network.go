@@ -10,6 +10,8 @@ import (
 	"net/netip"
 
 	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/cluster"
 )
 
 // networks checks what the VM's interfaces and its graphical console connect to.
@@ -73,7 +75,7 @@ func (c *vmCheck) link(kind, name, command string) {
 			continue
 		}
 		if l.Flags&net.FlagUp == 0 {
-			c.add(Warning, "ip link set "+quote(name)+" up", "%s %s is down", kind, name)
+			c.add(cluster.Caution, "ip link set "+quote(name)+" up", "%s %s is down", kind, name)
 		}
 		return
 	}

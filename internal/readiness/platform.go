@@ -6,6 +6,8 @@ import (
 	"encoding/xml"
 	"fmt"
 	"slices"
+
+	"fangnetz/internal/cluster"
 )
 
 // capabilities is the part of libvirt's domain capabilities that the check uses.
@@ -43,10 +45,10 @@ func (c *vmCheck) platform(ctx context.Context) {
 		return
 	}
 	if caps.VCPU.Max > 0 && d.VCPUs > caps.VCPU.Max {
-		c.add(Blocker, "virsh domcapabilities", "%d virtual CPUs exceed the limit of %d", d.VCPUs, caps.VCPU.Max)
+		c.add(cluster.Blocker, "virsh domcapabilities", "%d virtual CPUs exceed the limit of %d", d.VCPUs, caps.VCPU.Max)
 	}
 	if d.OS.Firmware == "efi" && d.OS.Loader == "" && !slices.Contains(caps.Firmware, "efi") {
-		c.add(Blocker, "apt-get install ovmf || dnf install edk2-ovmf", "UEFI firmware is not installed")
+		c.add(cluster.Blocker, "apt-get install ovmf || dnf install edk2-ovmf", "UEFI firmware is not installed")
 	}
 	if d.CPU.Model != "" && cmp.Or(d.CPU.Mode, "custom") == "custom" {
 		c.require(c.customCPU(ctx, p, caps.Models), "CPU model "+d.CPU.Model, "virsh domcapabilities | grep usable")

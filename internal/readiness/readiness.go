@@ -15,23 +15,14 @@ import (
 	"sync"
 	"time"
 
+	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
-)
-
-// Severity is the effect of a problem on a start.
-type Severity string
-
-// The severities of problems.
-const (
-	Blocker          Severity = "blocker"   // the VM cannot start
-	MigrationBlocker Severity = "migration" // the VM can start, but cannot be live-migrated
-	Warning          Severity = "warning"   // the VM can start, but something needs attention
-	Unknown          Severity = "unknown"   // the check got no answer
 )
 
 // Problem is one unmet requirement of a VM.
 type Problem struct {
-	Severity Severity
+	Need     cluster.Need
+	Severity cluster.Severity
 	Check    string // the subject, as in the findings of cmand doctor
 	Text     string // names the object, but neither the VM nor the node
 	Command  string `json:",omitempty"` // fixes the problem or shows more
@@ -44,7 +35,7 @@ type Problems []Problem
 const maxSummary = 400
 
 // Summary joins the texts of the problems of the given severities.
-func (ps Problems) Summary(of ...Severity) string {
+func (ps Problems) Summary(of ...cluster.Severity) string {
 	var texts []string
 	for _, p := range ps {
 		if slices.Contains(of, p.Severity) {
@@ -61,8 +52,8 @@ func (ps Problems) Summary(of ...Severity) string {
 // Request says what to check.
 type Request struct {
 	VMs []conf.Service
-	// MigrateTo names, by service, a node to which this node would migrate the VM.
-	MigrateTo map[string]string
+	// MigrateTo names, by service, the nodes to which this node might migrate the VM.
+	MigrateTo map[string][]string
 	// Live is the definition with which the only VM runs. It replaces that of the next start.
 	Live    string
 	Timeout time.Duration
@@ -124,7 +115,7 @@ func Check(ctx context.Context, n Node, req Request) Report {
 // round is the state of one call of Check.
 type round struct {
 	Node
-	migrateTo map[string]string
+	migrateTo map[string][]string
 	answers   sync.Map // see cached
 
 	mu     sync.Mutex // guards report and vmCheck.problems
@@ -147,7 +138,7 @@ func (r *round) checkInTime(ctx context.Context, svc conf.Service) {
 	if ctx.Err() == nil {
 		go func() { c.run(ctx); close(done) }()
 	}
-	late := Problems{{Unknown, "disks", "the check timed out because storage or libvirtd does not respond", "dmesg | tail; virsh list"}}
+	late := Problems{{cluster.Need{}, cluster.Unknown, "disks", "the check timed out because storage or libvirtd does not respond", "dmesg | tail; virsh list"}}
 	select {
 	case <-done:
 		late = nil
@@ -185,7 +176,7 @@ func (c *vmCheck) connect(ctx context.Context) bool {
 		c.libvirt, err = c.Libvirt(c.svc)
 	}
 	if err != nil {
-		c.add(Blocker, "ccs_tool check", "%v", err)
+		c.add(cluster.Blocker, "ccs_tool check", "%v", err)
 		return false
 	}
 	uuid, err := cached(c, "host UUID", "", func() (string, error) { return c.libvirt.HostUUID(ctx) })
@@ -205,7 +196,7 @@ func (c *vmCheck) readDefinition(ctx context.Context) bool {
 	if text == "" && err == nil {
 		if text, err = c.libvirt.Definition(ctx, c.svc.Name); err != nil {
 			// Not a blocker: a start also asks the other nodes for a definition.
-			c.add(Unknown, command, "no definition is available (%v); define the VM on the node that will start it first", err)
+			c.add(cluster.Unknown, command, "no definition is available (%v); define the VM on the node that will start it first", err)
 			return false
 		}
 	}
@@ -214,29 +205,31 @@ func (c *vmCheck) readDefinition(ctx context.Context) bool {
 	}
 	switch {
 	case err != nil:
-		c.add(Blocker, command, "cannot use the definition: %v", err)
+		c.add(cluster.Blocker, command, "cannot use the definition: %v", err)
 	case c.domain.Name != c.svc.Name:
-		c.add(Blocker, command, "the definition is for a VM named %q", c.domain.Name)
+		c.add(cluster.Blocker, command, "the definition is for a VM named %q", c.domain.Name)
 	}
 	return err == nil
 }
 
 func (c *vmCheck) login(ctx context.Context) {
-	node := c.migrateTo[c.svc.FullName()]
-	if node == "" {
-		return
-	}
-	route := [...]string{node, c.svc.VM.Mapping, c.svc.VM.MigrationURI}
-	switch err := cachedError(c, "login", route, func() error { return c.Login(ctx, c.svc, node) }); {
-	case err != nil && ctx.Err() != nil:
-		c.add(Unknown, "ssh "+quote(node), "the SSH login to %s timed out", node)
-	case err != nil:
-		c.add(MigrationBlocker, LoginRemedy(node, err), "cannot connect to %s: %v", node, err)
+	for _, node := range c.migrateTo[c.svc.FullName()] {
+		c.loginTo(ctx, node)
 	}
 }
 
-func (c *vmCheck) add(s Severity, command, format string, args ...any) {
-	p := Problem{s, c.subject, fmt.Sprintf(format, args...), command}
+func (c *vmCheck) loginTo(ctx context.Context, node string) {
+	route := [...]string{node, c.svc.VM.Mapping, c.svc.VM.MigrationURI}
+	switch err := cachedError(c, "login", route, func() error { return c.Login(ctx, c.svc, node) }); {
+	case err != nil && ctx.Err() != nil:
+		c.add(cluster.Unknown, "ssh "+quote(node), "the SSH login to %s timed out", node)
+	case err != nil:
+		c.add(cluster.MigrationBlocker, LoginRemedy(node, err), "cannot connect to %s: %v", node, err)
+	}
+}
+
+func (c *vmCheck) add(s cluster.Severity, command, format string, args ...any) {
+	p := Problem{cluster.Need{}, s, c.subject, fmt.Sprintf(format, args...), command}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !slices.Contains(c.problems, p) {
@@ -247,9 +240,9 @@ func (c *vmCheck) add(s Severity, command, format string, args ...any) {
 // require turns the error of a lookup into a problem, and reports whether there was none.
 func (c *vmCheck) require(err error, object, command string) bool {
 	if unmet, ok := errors.AsType[Unmet](err); ok {
-		c.add(Blocker, command, "%s %s", object, unmet)
+		c.add(cluster.Blocker, command, "%s %s", object, unmet)
 	} else if err != nil {
-		c.add(Unknown, "", "cannot check %s: %v", object, err)
+		c.add(cluster.Unknown, "", "cannot check %s: %v", object, err)
 	}
 	return err == nil
 }
@@ -284,8 +277,8 @@ func MigrationProblem(service string, source, target Report) string {
 	if source.HostUUID != "" && source.HostUUID == target.HostUUID {
 		return "both nodes have the host UUID " + source.HostUUID + "; set a unique host_uuid in /etc/libvirt/libvirtd.conf"
 	}
-	if text := source.Problems[service].Summary(MigrationBlocker); text != "" {
+	if text := source.Problems[service].Summary(cluster.MigrationBlocker); text != "" {
 		return text
 	}
-	return target.Problems[service].Summary(Blocker)
+	return target.Problems[service].Summary(cluster.Blocker)
 }

@@ -138,7 +138,7 @@ func TestRequirements(t *testing.T) {
 			t.Errorf("%s: %s; want %s", tc[0], got, tc[1])
 		}
 	}
-	if got := check(t, t.TempDir(), &fakeLibvirt{}, "")["vm:0"].Summary(Blocker); !strings.Contains(got, "/dev/kvm") {
+	if got := check(t, t.TempDir(), &fakeLibvirt{}, "")["vm:0"].Summary(cluster.Blocker); !strings.Contains(got, "/dev/kvm") {
 		t.Errorf("without KVM: %q", got)
 	}
 }
@@ -151,7 +151,7 @@ func TestHangAffectsOneVMAndPoolIsRefreshedOnce(t *testing.T) {
 			bodies = append(bodies, device(volumeDisk, "images", i))
 		}
 		got := check(t, root, l, bodies...)
-		if len(got) != 1 || len(got["vm:0"]) != 1 || got["vm:0"][0].Severity != Unknown || l.refreshes.Load() != 1 {
+		if len(got) != 1 || len(got["vm:0"]) != 1 || got["vm:0"][0].Severity != cluster.Unknown || l.refreshes.Load() != 1 {
 			t.Errorf("%v after %d refreshes", got, l.refreshes.Load())
 		}
 		time.Sleep(2 * time.Hour)
@@ -216,4 +216,9 @@ func BenchmarkAnnotate(b *testing.B) {
 	for b.Loop() {
 		table.Annotate(&st, c)
 	}
+}
+
+// String leaves the need out of the expected results.
+func (p Problem) String() string {
+	return fmt.Sprintf("{%s %s %s %s}", p.Severity, p.Check, p.Text, p.Command)
 }

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/cluster"
 )
 
 // storage checks the disks with their backing chains, and the files that the VM boots
@@ -71,7 +73,7 @@ func (c *vmCheck) disk(ctx context.Context, d Disk, kind string, writable bool) 
 	}
 	exists := !c.sharedVolume(ctx, path) && c.file(kind, path)
 	if exists && writable && unix.Access(c.Root+path, unix.W_OK) == unix.EROFS {
-		c.add(Blocker, "findmnt -T "+quote(path), "%s %s is on a read-only file system", kind, path)
+		c.add(cluster.Blocker, "findmnt -T "+quote(path), "%s %s is on a read-only file system", kind, path)
 	}
 	switch {
 	case d.Backing != nil: // overrides the image's header; an empty element ends the chain
@@ -102,7 +104,7 @@ func (c *vmCheck) backingChain(ctx context.Context, top string) {
 			return
 		}
 	}
-	c.add(Blocker, command, "the backing chain of %s is circular or longer than %d images", top, maxChain)
+	c.add(cluster.Blocker, command, "the backing chain of %s is circular or longer than %d images", top, maxChain)
 }
 
 // backingPath resolves the backing file name in an image. It is empty for a URL.
@@ -145,9 +147,9 @@ func (c *vmCheck) active(ctx context.Context, kind, prefix, name string, lookup 
 	switch {
 	case !c.require(err, fmt.Sprintf("%s %q", kind, name), "virsh "+prefix+"-define FILE; "+start):
 	case !o.Active:
-		c.add(Blocker, start, "%s %q is not active", kind, name)
+		c.add(cluster.Blocker, start, "%s %q is not active", kind, name)
 	case !o.Autostart:
-		c.add(Warning, autostart, "%s %q will not be active after a reboot", kind, name)
+		c.add(cluster.Caution, autostart, "%s %q will not be active after a reboot", kind, name)
 	}
 	return o, err == nil && o.Active
 }
@@ -174,11 +176,11 @@ func (c *vmCheck) servers(ctx context.Context, d Disk) {
 		}
 	}
 	wg.Wait()
-	severity := Blocker
+	severity := cluster.Blocker
 	if ctx.Err() != nil {
-		severity = Unknown
+		severity = cluster.Unknown
 	} else if slices.Contains(errs, nil) {
-		severity = Warning
+		severity = cluster.Caution
 	}
 	for i, h := range d.Source.Hosts {
 		if errs[i] != nil {

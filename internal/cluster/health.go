@@ -1,0 +1,86 @@
+package cluster
+
+import "slices"
+
+// Need is something that a VM requires of a node, such as the mount /srv/images or the bridge br0.
+type Need struct {
+	Kind NeedKind
+	Name string `json:",omitempty"`
+}
+
+// NeedKind classifies a Need. Package readiness has further kinds, which no decision tells apart.
+type NeedKind string
+
+// The kinds of needs that decisions tell apart.
+const (
+	NeedMount      NeedKind = "mount"       // a file system, by its mount point
+	NeedDevice     NeedKind = "device"      // a block device, or the group that it belongs to
+	NeedServer     NeedKind = "server"      // the servers of a network disk
+	NeedUplink     NeedKind = "uplink"      // the carrier behind a bridge or macvtap interface
+	NeedLibvirt    NeedKind = "libvirt"     // a libvirtd that responds
+	NeedSystemDisk NeedKind = "system disk" // writable directories for cmand, corosync and libvirt
+	NeedLogin      NeedKind = "login"       // an SSH login to the named node, for migrations
+)
+
+// IsStorage reports whether VMs keep their data on a need of this kind.
+func (k NeedKind) IsStorage() bool { return k == NeedMount || k == NeedDevice || k == NeedServer }
+
+// Severity is the effect of an unmet need on a VM.
+type Severity string
+
+// The severities, worst first. Only the first five are replicated.
+const (
+	Hung             Severity = "hung"      // the probe does not return, and neither would a start or a stop
+	Failing          Severity = "failing"   // I/O fails or the uplink is lost, which also harms a running VM
+	Blocker          Severity = "blocker"   // the VM can neither start nor arrive by migration
+	StartBlocker     Severity = "start"     // the VM cannot start, but can arrive by migration
+	Unshared         Severity = "unshared"  // the VM would write to a disk that other nodes do not see
+	MigrationBlocker Severity = "migration" // the VM can start, but cannot be live-migrated from this node now
+	Caution          Severity = "warning"   // the VM can start, but something needs attention
+	Unknown          Severity = "unknown"   // the need was not checked
+)
+
+// Replicated reports whether decisions depend on problems of this severity.
+func (s Severity) Replicated() bool {
+	return s == Hung || s == Failing || s == Blocker || s == StartBlocker || s == Unshared
+}
+
+// Problem is a need that a node does not meet.
+type Problem struct {
+	Need     Need
+	Severity Severity
+	Text     string   // names the object, but neither the VM nor the node; no rule reads it
+	Services []string `json:",omitempty"` // the affected VMs, sorted; empty: all VMs
+}
+
+// Affects reports whether the problem concerns a VM.
+func (p Problem) Affects(service string) bool {
+	_, listed := slices.BinarySearch(p.Services, service)
+	return listed || len(p.Services) == 0
+}
+
+// NodeHealth is what a node reports about its ability to run VMs.
+type NodeHealth struct {
+	Problems []Problem `json:",omitempty"` // in a stable order
+	// Hooks is set if libvirt has QEMU hook scripts, which may supply a missing object.
+	Hooks bool `json:",omitempty"`
+}
+
+// Equal reports whether two reports say the same.
+func (h NodeHealth) Equal(other NodeHealth) bool {
+	return h.Hooks == other.Hooks && slices.EqualFunc(h.Problems, other.Problems, func(a, b Problem) bool {
+		return a.Need == b.Need && a.Severity == b.Severity && a.Text == b.Text && slices.Equal(a.Services, b.Services)
+	})
+}
+
+// Fault says why a VM that libvirt has started does not work. The empty value means that it does.
+type Fault string
+
+// The faults of a started VM.
+const (
+	FaultIO       Fault = "io"       // paused by an I/O error
+	FaultFull     Fault = "full"     // paused because its storage is full
+	FaultWatchdog Fault = "watchdog" // paused by its watchdog device
+	FaultPaused   Fault = "paused"   // paused for another reason that nobody asked for
+	FaultDead     Fault = "dead"     // its QEMU process is gone, and libvirtd has not confirmed that
+)
