@@ -6,14 +6,15 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/readiness"
 )
 
 // vm is a managed VM that may run on this node.
 type vm struct {
 	conf.Service
-	domain readiness.Domain // empty if the definition cannot be read
-	alone  bool             // no other node may run it
+	domain domxml.Domain // empty if the definition cannot be read
+	alone  bool          // no other node may run it
 }
 
 // readMachines reads the definitions of all VMs that may run on this node. Errors are
@@ -25,7 +26,7 @@ func readMachines(ctx context.Context, h Host) []vm {
 		if text == "" && err == nil {
 			text, _ = h.Run(ctx, "virsh", "-c", conf.DefaultURI, "dumpxml", "--inactive", svc.Name)
 		}
-		domain, _ := readiness.Parse(text)
+		domain, _ := domxml.Parse(text)
 		all = append(all, vm{svc, domain, len(readiness.AllowedNodes(h.Conf, svc.Domain)) == 1})
 	}
 	return all

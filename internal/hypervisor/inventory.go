@@ -10,6 +10,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/readiness"
 )
 
@@ -111,7 +112,7 @@ var secretUsages = map[string]libvirt.SecretUsageType{
 	"passphrase": libvirt.SECRET_USAGE_TYPE_VOLUME, "ceph": libvirt.SECRET_USAGE_TYPE_CEPH, "iscsi": libvirt.SECRET_USAGE_TYPE_ISCSI,
 }
 
-func (i inventory) Secret(ctx context.Context, ref readiness.Secret) error {
+func (i inventory) Secret(ctx context.Context, ref domxml.Secret) error {
 	hasValue, err := inquire(ctx, i, func(l *link) (_ bool, err error) {
 		var s *libvirt.Secret
 		if ref.UUID != "" {

@@ -10,7 +10,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/cluster"
-	"fangnetz/internal/readiness"
+	"fangnetz/internal/domxml"
 )
 
 // HostSize returns the memory and CPUs of this host. It works without libvirt.
@@ -67,11 +67,11 @@ func readGuest(d *libvirt.Domain) (g cluster.Guest, err error) {
 	if err != nil {
 		return g, err
 	}
-	g.Size = cluster.Size{Memory: readiness.Memory(info.MaxMem, "KiB"), CPUs: int(info.NrVirtCpu)}
+	g.Size = cluster.Size{Memory: domxml.Memory(info.MaxMem, "KiB"), CPUs: int(info.NrVirtCpu)}
 	if g.Running = info.State != libvirt.DOMAIN_SHUTOFF; !g.Running {
 		return g, nil
 	}
 	definition, err := d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE)
-	g.Size = g.Max(readiness.SizeOf(definition))
+	g.Size = g.Max(domxml.SizeOf(definition))
 	return g, err
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/domxml"
 )
 
 // devices checks host devices, TPMs, character devices and huge pages.
@@ -58,7 +59,7 @@ func (c *vmCheck) swtpm() {
 	}
 }
 
-func (c *vmCheck) hostDevice(h hostDevice) {
+func (c *vmCheck) hostDevice(h domxml.HostDevice) {
 	switch s := h.Source; {
 	case s.Policy == "optional":
 	case h.Type == "pci":
@@ -80,7 +81,7 @@ func (c *vmCheck) hostDevice(h hostDevice) {
 
 // pciDevice requires a device for passthrough. Only a failover NIC or a device with a
 // VFIO variant driver is migratable.
-func (c *vmCheck) pciDevice(a address, migratable bool) {
+func (c *vmCheck) pciDevice(a domxml.Address, migratable bool) {
 	id := fmt.Sprintf("%04x:%02x:%02x.%x", number(a.Domain), number(a.Bus), number(a.Slot), number(a.Function))
 	dir := "/sys/bus/pci/devices/" + id
 	if c.require(c.stat(dir), "PCI device "+id, "lspci -D") {

@@ -2,9 +2,9 @@ package readiness
 
 import (
 	"context"
-	"strings"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/domxml"
 )
 
 // identity looks for another domain with the VM's name, which makes libvirt refuse the
@@ -13,9 +13,8 @@ func (c *vmCheck) identity(ctx context.Context) {
 	if c.domain.UUID == "" {
 		return
 	}
-	digits := func(uuid string) string { return strings.ToLower(strings.ReplaceAll(strings.TrimSpace(uuid), "-", "")) }
 	local, err := c.libvirt.DomainUUID(ctx, c.svc.Name)
-	if c.require(err, "the VM's name", "") && local != "" && digits(local) != digits(c.domain.UUID) {
+	if c.require(err, "the VM's name", "") && local != "" && !domxml.SameUUID(local, c.domain.UUID) {
 		c.add(cluster.Blocker, "virsh domrename "+quote(c.svc.Name)+" NEWNAME", "a different VM (UUID %s) has the same name", local)
 	}
 }

@@ -1,6 +1,10 @@
 package readiness
 
-import "context"
+import (
+	"context"
+
+	"fangnetz/internal/domxml"
+)
 
 // Unmet is the error for a requirement that is known not to be met. It completes a
 // sentence about the object. Every other error means that the answer is unknown.
@@ -28,7 +32,7 @@ type Libvirt interface {
 	// Filter returns the XML of a network filter.
 	Filter(ctx context.Context, name string) (string, error)
 	// Secret succeeds if the secret exists and has a value.
-	Secret(ctx context.Context, s Secret) error
+	Secret(ctx context.Context, s domxml.Secret) error
 	// Capabilities returns the domain capabilities XML.
 	Capabilities(ctx context.Context, p Platform) (string, error)
 	// CompareCPU succeeds if the hypervisor can provide a <cpu>.

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/domxml"
 )
 
 // networks checks what the VM's interfaces and its graphical console connect to.
@@ -83,15 +84,15 @@ func (c *vmCheck) link(kind, name, command string) {
 }
 
 // filters requires network filters and the filters that they refer to.
-func (c *vmCheck) filters(ctx context.Context, refs []filterRef, seen map[string]bool) {
+func (c *vmCheck) filters(ctx context.Context, refs []domxml.FilterRef, seen map[string]bool) {
 	for _, ref := range refs {
 		if seen[ref.Name] {
 			continue
 		}
 		seen[ref.Name] = true
-		nested, err := cached(c, "filter", ref, func() ([]filterRef, error) {
+		nested, err := cached(c, "filter", ref, func() ([]domxml.FilterRef, error) {
 			var def struct {
-				Refs []filterRef `xml:"filterref"`
+				Refs []domxml.FilterRef `xml:"filterref"`
 			}
 			text, err := c.libvirt.Filter(ctx, ref.Name)
 			if err == nil {

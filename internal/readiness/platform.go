@@ -47,7 +47,7 @@ func (c *vmCheck) platform(ctx context.Context) {
 	if caps.VCPU.Max > 0 && d.VCPUs > caps.VCPU.Max {
 		c.add(cluster.Blocker, "virsh domcapabilities", "%d virtual CPUs exceed the limit of %d", d.VCPUs, caps.VCPU.Max)
 	}
-	if d.OS.Firmware == "efi" && d.OS.Loader == "" && !slices.Contains(caps.Firmware, "efi") {
+	if d.OS.Firmware == "efi" && d.OS.Loader.Path == "" && !slices.Contains(caps.Firmware, "efi") {
 		c.add(cluster.Blocker, "apt-get install ovmf || dnf install edk2-ovmf", "UEFI firmware is not installed")
 	}
 	if d.CPU.Model != "" && cmp.Or(d.CPU.Mode, "custom") == "custom" {

@@ -17,6 +17,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 )
 
 // Problem is one unmet requirement of a VM.
@@ -126,7 +127,7 @@ type round struct {
 type vmCheck struct {
 	*round
 	svc      conf.Service
-	domain   Domain
+	domain   domxml.Domain
 	libvirt  Libvirt
 	subject  string // of the step that runs
 	problems Problems
@@ -201,7 +202,7 @@ func (c *vmCheck) readDefinition(ctx context.Context) bool {
 		}
 	}
 	if err == nil {
-		c.domain, err = Parse(text)
+		c.domain, err = domxml.Parse(text)
 	}
 	switch {
 	case err != nil:

@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"slices"
+
+	"fangnetz/internal/domxml"
 )
 
 // secrets checks the secrets of encrypted disks, storage logins and encrypted TPM state.
 func (c *vmCheck) secrets(ctx context.Context) {
-	var all []Secret
+	var all []domxml.Secret
 	for i := range c.domain.Disks {
 		for d := &c.domain.Disks[i]; d != nil; d = d.Backing {
 			all = slices.Concat(all, d.Auth, d.Encryption, d.Source.Auth, d.Source.Encryption)
@@ -20,7 +22,7 @@ func (c *vmCheck) secrets(ctx context.Context) {
 	}
 	for _, t := range c.domain.TPMs {
 		if uuid := t.Backend.Encryption.Secret; uuid != "" {
-			all = append(all, Secret{UUID: uuid})
+			all = append(all, domxml.Secret{UUID: uuid})
 		}
 	}
 	for _, s := range all {

@@ -17,13 +17,14 @@ import (
 	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/domxml"
 )
 
 // storage checks the disks with their backing chains, and the files that the VM boots
 // from. The UEFI variable store is not required, because cmand supplies it at the start.
 func (c *vmCheck) storage(ctx context.Context) {
 	boot := c.domain.OS
-	c.file("firmware", boot.Loader)
+	c.file("firmware", boot.Loader.Path)
 	c.file("kernel", boot.Kernel)
 	c.file("initrd", boot.Initrd)
 	c.file("device tree", boot.DTB)
@@ -61,7 +62,7 @@ func (c *vmCheck) stat(path string) error {
 	return Unmet("is not accessible: " + errors.Unwrap(err).Error())
 }
 
-func (c *vmCheck) disk(ctx context.Context, d Disk, kind string, writable bool) {
+func (c *vmCheck) disk(ctx context.Context, d domxml.Disk, kind string, writable bool) {
 	path := d.Path()
 	switch {
 	case d.Type == "network":
@@ -161,7 +162,7 @@ var defaultPorts = map[string][]string{"iscsi": {"3260"}, "nbd": {"10809"}, "rbd
 const serverTimeout = 3 * time.Second
 
 // servers connects to the servers of a network disk. One is enough for a start.
-func (c *vmCheck) servers(ctx context.Context, d Disk) {
+func (c *vmCheck) servers(ctx context.Context, d domxml.Disk) {
 	errs := make([]error, len(d.Source.Hosts))
 	var wg sync.WaitGroup
 	for i, h := range d.Source.Hosts {

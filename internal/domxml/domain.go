@@ -1,14 +1,17 @@
-package readiness
+// Package domxml reads and edits libvirt's domain XML (https://libvirt.org/formatdomain.html).
+// No other package parses that format.
+package domxml
 
 import (
 	"encoding/xml"
 	"strings"
 )
 
-// Domain is the part of a libvirt definition that refers to the host
-// (https://libvirt.org/formatdomain.html).
+// Domain is the part of a libvirt definition that identifies the VM or refers to the host.
+// Every start parses it, so a field must accept whatever libvirt accepts.
 type Domain struct {
 	XMLName xml.Name `xml:"domain"`
+	ID      string   `xml:"id,attr"`   // set only in the live XML of a running domain
 	Type    string   `xml:"type,attr"` // kvm, qemu, ...
 	Name    string   `xml:"name"`
 	UUID    string   `xml:"uuid"`
@@ -19,7 +22,11 @@ type Domain struct {
 			Arch    string `xml:"arch,attr"`
 			Machine string `xml:"machine,attr"`
 		} `xml:"type"`
-		Loader string   `xml:"loader"`
+		Loader struct {
+			Type string `xml:"type,attr"` // rom, pflash
+			Path string `xml:",chardata"`
+		} `xml:"loader"`
+		NVRAM  NVRAM    `xml:"nvram"`
 		Kernel string   `xml:"kernel"`
 		Initrd string   `xml:"initrd"`
 		DTB    string   `xml:"dtb"`
@@ -30,8 +37,8 @@ type Domain struct {
 	Emulator    string       `xml:"devices>emulator"`
 	Disks       []Disk       `xml:"devices>disk"`
 	Filesystems []filesystem `xml:"devices>filesystem"`
-	Interfaces  []nic        `xml:"devices>interface"`
-	HostDevices []hostDevice `xml:"devices>hostdev"`
+	Interfaces  []Interface  `xml:"devices>interface"`
+	HostDevices []HostDevice `xml:"devices>hostdev"`
 	TPMs        []tpm        `xml:"devices>tpm"`
 	Serials     []charDevice `xml:"devices>serial"`
 	Parallels   []charDevice `xml:"devices>parallel"`
@@ -47,42 +54,8 @@ func Parse(definition string) (Domain, error) {
 	if err := xml.Unmarshal([]byte(definition), &d); err != nil {
 		return Domain{}, err
 	}
-	d.Name = strings.TrimSpace(d.Name)
+	d.Name, d.UUID = strings.TrimSpace(d.Name), strings.TrimSpace(d.UUID)
 	return d, nil
-}
-
-// Disk is a <disk>, or a <backingStore> in one.
-type Disk struct {
-	Type   string `xml:"type,attr"`   // file, block, dir, network, volume
-	Device string `xml:"device,attr"` // disk, cdrom, floppy, lun
-	Driver typed  `xml:"driver"`      // format of a <disk>
-	Format typed  `xml:"format"`      // format of a <backingStore>
-	Source struct {
-		File     string `xml:"file,attr"`
-		Dev      string `xml:"dev,attr"`
-		Dir      string `xml:"dir,attr"`
-		Pool     string `xml:"pool,attr"`
-		Volume   string `xml:"volume,attr"`
-		Mode     string `xml:"mode,attr"`
-		Policy   string `xml:"startupPolicy,attr"`
-		Protocol string `xml:"protocol,attr"`
-		Hosts    []struct {
-			Name string `xml:"name,attr"`
-			Port string `xml:"port,attr"`
-		} `xml:"host"`
-		credentials
-	} `xml:"source"`
-	credentials
-	Backing  *Disk     `xml:"backingStore"`
-	ReadOnly *struct{} `xml:"readonly"`
-}
-
-// Path is the disk's file, block device or directory, if it has one.
-func (d Disk) Path() string { return d.Source.File + d.Source.Dev + d.Source.Dir }
-
-// Writable reports whether the guest can write to the disk.
-func (d Disk) Writable() bool {
-	return d.ReadOnly == nil && d.Device != "cdrom" && d.Device != "floppy"
 }
 
 // Secret refers to a libvirt secret by UUID, or by type and usage.
@@ -122,27 +95,30 @@ type filesystem struct {
 	} `xml:"source"`
 }
 
-type nic struct {
+// Interface is a network <interface>.
+type Interface struct {
 	Type   string `xml:"type,attr"` // bridge, network, direct, hostdev, ...
 	Source struct {
 		Bridge  string  `xml:"bridge,attr"`
 		Network string  `xml:"network,attr"`
 		Dev     string  `xml:"dev,attr"`
-		Address address `xml:"address"`
+		Address Address `xml:"address"`
 	} `xml:"source"`
 	Teaming typed       `xml:"teaming"`
-	Filters []filterRef `xml:"filterref"`
+	Filters []FilterRef `xml:"filterref"`
 }
 
-type filterRef struct {
+// FilterRef names a network filter.
+type FilterRef struct {
 	Name string `xml:"filter,attr"`
 }
 
-type hostDevice struct {
+// HostDevice is a <hostdev>.
+type HostDevice struct {
 	Type   string `xml:"type,attr"` // pci, usb, mdev, scsi
 	Source struct {
 		Policy  string  `xml:"startupPolicy,attr"`
-		Address address `xml:"address"`
+		Address Address `xml:"address"`
 		Vendor  usbID   `xml:"vendor"`
 		Product usbID   `xml:"product"`
 		Adapter struct {
@@ -160,7 +136,8 @@ type usbID struct {
 	ID string `xml:"id,attr"`
 }
 
-type address struct {
+// Address locates a PCI, USB or mediated device on the host.
+type Address struct {
 	Domain   string `xml:"domain,attr"`
 	Bus      string `xml:"bus,attr"`
 	Slot     string `xml:"slot,attr"`
@@ -171,8 +148,10 @@ type address struct {
 
 type tpm struct {
 	Backend struct {
-		Type       string  `xml:"type,attr"` // emulator, passthrough
-		Device     located `xml:"device"`
+		Type       string   `xml:"type,attr"` // emulator, passthrough
+		Version    string   `xml:"version,attr"`
+		Source     *located `xml:"source"` // replaces libvirt's directory for the emulator's state
+		Device     located  `xml:"device"`
 		Encryption struct {
 			Secret string `xml:"secret,attr"`
 		} `xml:"encryption"`

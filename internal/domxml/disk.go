@@ -1,0 +1,82 @@
+package domxml
+
+import (
+	"cmp"
+	"encoding/xml"
+
+	"fangnetz/internal/cluster"
+)
+
+// Disk is a <disk>, or a <backingStore> or <dataStore> in one.
+type Disk struct {
+	Type   string `xml:"type,attr"`   // file, block, dir, network, volume
+	Device string `xml:"device,attr"` // disk, cdrom, floppy, lun
+	Driver typed  `xml:"driver"`      // format of a <disk>
+	Format typed  `xml:"format"`      // format of a <backingStore>
+	Source Source `xml:"source"`
+	Target struct {
+		Dev string `xml:"dev,attr"`
+	} `xml:"target"`
+	credentials
+	Backing   *Disk   `xml:"backingStore"`
+	ReadOnly  Present `xml:"readonly"`
+	Shareable Present `xml:"shareable"` // other VMs may write to the disk at the same time
+	Transient Present `xml:"transient"` // writes go to an overlay that ends with the VM
+}
+
+// Source says where the data of a disk is.
+type Source struct {
+	File     string `xml:"file,attr"`
+	Dev      string `xml:"dev,attr"`
+	Dir      string `xml:"dir,attr"`
+	Pool     string `xml:"pool,attr"`
+	Volume   string `xml:"volume,attr"`
+	Mode     string `xml:"mode,attr"`
+	Policy   string `xml:"startupPolicy,attr"`
+	Protocol string `xml:"protocol,attr"`
+	Name     string `xml:"name,attr"` // of a network disk; can contain credentials
+	Hosts    []struct {
+		Name string `xml:"name,attr"`
+		Port string `xml:"port,attr"`
+	} `xml:"host"`
+	Data *Disk `xml:"dataStore"` // the external data file of a qcow2 image
+	credentials
+}
+
+// NVRAM is the UEFI variable store. It has either a File or a Source.
+type NVRAM struct {
+	Disk
+	File string `xml:",chardata"`
+}
+
+// Present is true if an element exists.
+type Present bool
+
+// UnmarshalXML implements xml.Unmarshaler.
+func (p *Present) UnmarshalXML(d *xml.Decoder, _ xml.StartElement) error {
+	*p = true
+	return d.Skip()
+}
+
+// Path is the disk's file, block device or directory, if it has one.
+func (d Disk) Path() string { return d.Source.File + d.Source.Dev + d.Source.Dir }
+
+// Writable reports whether the guest can write to the disk. Removable media do not count.
+func (d Disk) Writable() bool {
+	return !bool(d.ReadOnly) && d.Device != "cdrom" && d.Device != "floppy"
+}
+
+// DisksOf lists the disks in a definition. Of a network disk it gives only the protocol, because
+// a URL can contain credentials.
+func DisksOf(definition string) []cluster.VMDisk {
+	disks := []cluster.VMDisk{}
+	d, _ := Parse(definition)
+	for _, disk := range d.Disks {
+		source := cmp.Or(disk.Path(), disk.Source.Protocol)
+		if disk.Source.Pool != "" {
+			source = disk.Source.Pool + "/" + disk.Source.Volume
+		}
+		disks = append(disks, cluster.VMDisk{Target: disk.Target.Dev, Device: cmp.Or(disk.Device, "disk"), Source: source, Format: disk.Driver.Type})
+	}
+	return disks
+}
