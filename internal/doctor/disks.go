@@ -11,6 +11,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/mounts"
 )
 
 // disks checks whether the VMs' writable disks are the same on all nodes. A disk that is
@@ -50,7 +52,8 @@ func (h *host) identify(path string) (id, own string, err error) {
 	if st, ok := info.Sys().(*syscall.Stat_t); ok && info.Mode().Type()&fs.ModeDevice != 0 {
 		return h.blockID(unix.Major(uint64(st.Rdev)), unix.Minor(uint64(st.Rdev))), "", nil
 	}
-	kind := h.mounted(strings.TrimPrefix(real, strings.TrimSuffix(filepath.Clean(h.Root), "/")))
+	table, _ := mounts.Active(h.Root)
+	kind := table.Of(strings.TrimPrefix(real, strings.TrimSuffix(filepath.Clean(h.Root), "/"))).Type
 	if slices.Contains(shared, kind) {
 		kind = ""
 	}
@@ -89,22 +92,4 @@ func wwid(id string) string {
 		return "2" + own
 	}
 	return strings.TrimPrefix(id, "mpath-")
-}
-
-// mounted returns the kind of the file system that holds a path (proc(5),
-// "mountinfo").
-func (h *host) mounted(path string) (kind string) {
-	longest := -1
-	for line := range strings.Lines(h.read("/proc/self/mountinfo")) {
-		before, after, ok := strings.Cut(line, " - ")
-		f, g := strings.Fields(before), strings.Fields(after)
-		if !ok || len(f) < 5 || len(g) < 1 {
-			continue
-		}
-		at := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace(f[4])
-		if (path == at || strings.HasPrefix(path, strings.TrimSuffix(at, "/")+"/")) && len(at) >= longest {
-			longest, kind = len(at), g[0]
-		}
-	}
-	return kind
 }

@@ -155,7 +155,7 @@ func TestFaults(t *testing.T) {
 		}, "warning multipath sda and sdb are paths to the same disk"},
 		"clvmd": {func(f *fixture) { f.files["/etc/lvm/lvm.conf"] = "# locking_type = 1\n locking_type = 3\n" }, "warning lvm selects clvmd"},
 		"lvmlockd is not there": {func(f *fixture) {
-			f.said["pvs"] = `{"report":[{"pv":[{"pv_name":"/dev/sda","vg_name":"vg","vg_uuid":"u","vg_lock_type":"sanlock","vg_systemid":""}]}]}`
+			f.said["pvs"] = "  vg,u,sanlock,,/dev/sda\n"
 		}, "error lvm lvmlockd is not running"},
 	} {
 		t.Run(fact, func(t *testing.T) {

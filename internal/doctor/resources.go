@@ -5,10 +5,9 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/mounts"
 	"fangnetz/internal/resource"
 )
 
@@ -33,20 +32,19 @@ func resources(ctx context.Context, h *host, say *notes) error {
 		return err
 	}
 	if rm, ok := doc.Root().First("rm"); ok {
-		atBoot(h, say, rm, lines(h.read("/etc/fstab")))
+		atBoot(h, say, rm, mounts.Fstab(h.Root))
 	}
 	return missingSoftware(ctx, h, say, doc)
 }
 
 // atBoot looks at all that is below an element.
-func atBoot(h *host, say *notes, parent conf.Element, fstab []string) {
+func atBoot(h *host, say *notes, parent conf.Element, fstab mounts.Table) {
 	for _, e := range parent.Elements() {
 		attr := func(name string) string { v, _ := e.Attr(name); return v }
 		if e.Name() == "fs" {
-			for _, line := range fstab {
-				f := strings.Fields(line) // device, folder, type, options
-				if len(f) > 3 && (f[0] == attr("device") || f[1] == filepath.Clean(attr("mountpoint"))) && !slices.Contains(strings.Split(f[3], ","), "noauto") {
-					say.fault("editor /etc/fstab", "%s is in /etc/fstab and is also the cluster resource fs %q; mounting it on two nodes corrupts the file system", f[1], attr("name"))
+			for _, m := range fstab {
+				if (m.Device == attr("device") || m.Point == filepath.Clean(attr("mountpoint"))) && !m.Has("noauto") {
+					say.fault("editor /etc/fstab", "%s is in /etc/fstab and is also the cluster resource fs %q; mounting it on two nodes corrupts the file system", m.Point, attr("name"))
 				}
 			}
 		}

@@ -111,14 +111,3 @@ func (h *host) superblock(ctx context.Context, say *notes, m storage.Mount) erro
 	}
 	return nil
 }
-
-var skippedGroup = regexp.MustCompile(`(?i)skipping clustered (?:VG|volume group) ([\w+.-]*[\w+-])`)
-
-// clusteredGroups finds volume groups of clvmd. LVM mentions them only in a warning.
-func (h *host) clusteredGroups(ctx context.Context, say *notes) {
-	text, _ := h.Run(ctx, "sh", "-c", "vgs --nolocking -o vg_name 2>&1") // volumeGroups reports a failing LVM
-	for _, match := range skippedGroup.FindAllStringSubmatch(text, -1) {
-		say.fault(fmt.Sprintf("vgchange -y --lock-type none --lock-opt force %s; vgchange --lock-type dlm %[1]s; vgchange --lock-start %[1]s", match[1]),
-			"volume group %s was clustered with clvmd, so LVM skips it; when no old host uses it any more, convert it on one node", match[1])
-	}
-}

@@ -10,6 +10,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/mounts"
 )
 
 // mount is one of the kernel's table.
@@ -99,20 +101,13 @@ func copies(mounts []mount) []mount {
 	return found
 }
 
-// peers reads a table of mounts, proc_pid_mountinfo(5): of each its groups, with the disk, the folder
-// of it and the place.
+// peers returns the peer groups of a mount table by mount ID, each with the device, root and mount point.
 func peers(file string) map[uint64][]string {
 	all := map[uint64][]string{}
-	text, _ := os.ReadFile(file) // its process may have ended
-	for line := range strings.Lines(string(text)) {
-		f := strings.Fields(line) // 36 35 98:0 /folder /place rw shared:1 master:2 - ext4 ...
-		end := slices.Index(f, "-")
-		id, err := strconv.ParseUint(f[0], 10, 64)
-		if err != nil || end < 6 {
-			continue
-		}
-		for _, group := range f[6:end] {
-			all[id] = append(all[id], group+" "+strings.Join(f[2:5], " "))
+	table, _ := mounts.Read(file) // its process may have ended
+	for _, m := range table {
+		for _, group := range m.Groups {
+			all[uint64(m.ID)] = append(all[uint64(m.ID)], strings.Join([]string{group, m.Number, m.Root, m.Point}, " "))
 		}
 	}
 	return all

@@ -22,7 +22,10 @@ import (
 	"fangnetz/internal/wire"
 )
 
-const fstab = "/dev/vg/gfs /mnt/gfs gfs2 noauto 0 0\n"
+const (
+	fstab   = "/dev/vg/gfs /mnt/gfs gfs2 noauto 0 0\n"
+	mounted = "30 1 253:0 / /mnt/gfs rw - gfs2 /dev/vg/gfs rw\n"
+)
 
 // fakeHost imitates the storage programs on files below root. The lab tests run the real ones.
 type fakeHost struct {
@@ -114,9 +117,9 @@ func (h *fakeHost) Run(ctx context.Context, argv ...string) (string, error) {
 	case argv[0] == "lvmlockctl":
 		h.leaveLockspace("lvm_vg")
 	case argv[0] == "mount":
-		h.write("/proc/self/mounts", fstab)
+		h.write("/proc/self/mountinfo", mounted)
 	case argv[0] == "umount":
-		h.write("/proc/self/mounts", "")
+		h.write("/proc/self/mountinfo", "")
 	}
 	h.locked(func() { h.changes = append(h.changes, line) })
 	return "", nil

@@ -8,32 +8,18 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"fangnetz/internal/lvm"
 )
 
-// Volume is a logical volume in a volume group that DLM protects.
-type Volume struct {
-	Group, Name  string
-	Active, Open bool // on this node
-}
-
-// query runs an LVM report on the DLM volume groups. It takes no locks, so it works while DLM is blocked.
-func (h Host) query(ctx context.Context, command, columns string) ([]string, error) {
-	text, err := h.System.Run(ctx, command, "--nolocking", "--shared", "--noheadings", "--binary", "--separator", ",", "-S", "vg_lock_type=dlm", "-o", columns)
-	return strings.Fields(text), err
-}
-
 // Groups returns the names of the volume groups that DLM protects.
-func (h Host) Groups(ctx context.Context) ([]string, error) { return h.query(ctx, "vgs", "vg_name") }
+func (h Host) Groups(ctx context.Context) ([]string, error) {
+	return lvm.Command(h.System.Run).Groups(ctx)
+}
 
 // Volumes returns the logical volumes of those groups.
-func (h Host) Volumes(ctx context.Context) (volumes []Volume, err error) {
-	rows, err := h.query(ctx, "lvs", "vg_name,lv_name,lv_active_locally,lv_device_open")
-	for _, row := range rows {
-		if f := strings.Split(row, ","); len(f) == 4 {
-			volumes = append(volumes, Volume{f[0], f[1], f[2] == "1", f[3] == "1"})
-		}
-	}
-	return volumes, err
+func (h Host) Volumes(ctx context.Context) ([]lvm.State, error) {
+	return lvm.Command(h.System.Run).States(ctx)
 }
 
 // LVMLockdPID returns 0 if lvmlockd is not running.
@@ -145,7 +131,7 @@ func (h Host) releaseGroups(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(volumes, func(v Volume) bool { return v.Open }); i >= 0 {
+	if i := slices.IndexFunc(volumes, func(v lvm.State) bool { return v.Open }); i >= 0 {
 		return fmt.Errorf("logical volume %s/%s is in use; stop the VM or unmount the file system on it", volumes[i].Group, volumes[i].Name)
 	}
 	if err := h.startLVMLockd(ctx); err != nil { // only lvmlockd can release the locks

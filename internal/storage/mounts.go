@@ -8,44 +8,30 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"fangnetz/internal/lvm"
+	"fangnetz/internal/mounts"
 )
 
 // Mount is a GFS2 file system in fstab or in the mount table.
-type Mount struct {
-	Device, Point string
-	Options       []string
-}
+type Mount = mounts.Mount
 
-// Has reports whether the mount has an option.
-func (m Mount) Has(option string) bool { return slices.Contains(m.Options, option) }
-
-var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
-
-// parseMounts returns the clustered GFS2 entries of a table in fstab(5) format.
-func parseMounts(table string) (mounts []Mount) {
-	for line := range strings.Lines(table) {
-		f := append(strings.Fields(line), "defaults")
-		if len(f) < 4 || f[2] != "gfs2" || strings.HasPrefix(f[0], "#") {
-			continue
-		}
-		if m := (Mount{unescape(f[0]), filepath.Clean(unescape(f[1])), strings.Split(f[3], ",")}); !m.Has("lockproto=lock_nolock") {
-			mounts = append(mounts, m)
-		}
-	}
-	return mounts
+// clustered returns the GFS2 entries that use DLM.
+func clustered(table mounts.Table) []Mount {
+	return slices.DeleteFunc(table, func(m Mount) bool { return m.Type != "gfs2" || m.Has("lockproto=lock_nolock") })
 }
 
 // ConfiguredMounts returns the fstab entries that cmand mounts. They include those with noauto,
 // which keeps systemd from mounting them before DLM runs.
 func (h Host) ConfiguredMounts() []Mount {
-	return slices.DeleteFunc(parseMounts(h.read("/etc/fstab")), func(m Mount) bool { return m.Has("x-cmand.noauto") })
+	return slices.DeleteFunc(clustered(mounts.Fstab(h.Root)), func(m Mount) bool { return m.Has("x-cmand.noauto") })
 }
 
 // ActiveMounts returns the mounted GFS2 file systems in mount order.
-func (h Host) ActiveMounts() []Mount { return parseMounts(h.read("/proc/self/mounts")) }
+func (h Host) ActiveMounts() []Mount {
+	table, _ := mounts.Active(h.Root)
+	return clustered(table)
+}
 
 func (h Host) mounted(point string) bool {
 	if target, err := filepath.EvalSymlinks(point); err == nil {

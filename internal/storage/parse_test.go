@@ -2,9 +2,10 @@ package storage
 
 import (
 	"math/rand/v2"
-	"reflect"
 	"strings"
 	"testing"
+
+	"fangnetz/internal/mounts"
 )
 
 func TestSetLVMLockd(t *testing.T) {
@@ -49,10 +50,9 @@ func TestSetLVMLockdProperties(t *testing.T) {
 	}
 }
 
-func TestParseMounts(t *testing.T) {
-	got := parseMounts("#/dev/a /a gfs2 rw\n/dev/b /b ext4 rw\n\nx y\n/dev/c /c gfs2 lockproto=lock_nolock\n /dev/d\t/d\\040e/ gfs2 noauto,ro 0 0\n/dev/f /f gfs2")
-	want := []Mount{{"/dev/d", "/d e", []string{"noauto", "ro"}}, {"/dev/f", "/f", []string{"defaults"}}}
-	if !reflect.DeepEqual(got, want) {
-		t.Errorf("got %v, want %v", got, want)
+func TestClusteredMounts(t *testing.T) {
+	got := clustered(mounts.Table{{Type: "ext4"}, {Type: "gfs2", Options: []string{"lockproto=lock_nolock"}}, {Type: "gfs2", Point: "/d"}})
+	if len(got) != 1 || got[0].Point != "/d" {
+		t.Errorf("got %v, want only /d", got)
 	}
 }

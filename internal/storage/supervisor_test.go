@@ -27,14 +27,14 @@ func TestStartAndStopOrder(t *testing.T) {
 		h.expect("modprobe dlm", "start dlm_controld", "start lvmlockd", "vgchange --lock-start", "lvchange -asy vg/gfs", "mount --target /mnt/gfs")
 		f.expectVM(1)
 
-		h.write("/proc/self/mounts", "") // unmounted for fsck
+		h.write("/proc/self/mountinfo", "") // unmounted for fsck
 		f.Kill(1)
 		f.Start(1)
 		f.settle()
 		f.expectState(1, cluster.StorageReady, "")
 		h.expect()
 
-		h.write("/proc/self/mounts", fstab)
+		h.write("/proc/self/mountinfo", mounted)
 		h.setFault("umount", "target is busy")
 		f.Node(1).Leave()
 		f.Pass(3 * time.Minute)

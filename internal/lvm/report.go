@@ -1,0 +1,71 @@
+package lvm
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// Command runs a program on this node and returns its standard output. Its reports take no
+// locks, so they work while DLM is blocked.
+type Command func(ctx context.Context, argv ...string) (string, error)
+
+// report returns the rows that have all columns. Only the last column may contain a comma.
+func (run Command) report(ctx context.Context, program, columns string, options ...string) (rows [][]string, err error) {
+	text, err := run(ctx, slices.Concat([]string{program, "--nolocking", "--shared", "--noheadings", "--binary", "--separator", ",", "-o", columns}, options)...)
+	n := strings.Count(columns, ",") + 1
+	for line := range strings.Lines(text) {
+		if row := strings.SplitN(strings.TrimSpace(line), ",", n); len(row) == n {
+			rows = append(rows, row)
+		}
+	}
+	return rows, err
+}
+
+// Groups returns the names of the volume groups that DLM protects.
+func (run Command) Groups(ctx context.Context) (names []string, err error) {
+	rows, err := run.report(ctx, "vgs", "vg_name,vg_lock_type", "-S", "vg_lock_type=dlm")
+	for _, row := range rows {
+		names = append(names, row[0])
+	}
+	return names, err
+}
+
+// State is the state of a logical volume on this node.
+type State struct {
+	Group, Name  string
+	Active, Open bool
+}
+
+// States returns the volumes of the groups that DLM protects.
+func (run Command) States(ctx context.Context) (states []State, err error) {
+	rows, err := run.report(ctx, "lvs", "vg_name,lv_name,lv_active_locally,lv_device_open", "-S", "vg_lock_type=dlm")
+	for _, f := range rows {
+		states = append(states, State{f[0], f[1], f[2] == "1", f[3] == "1"})
+	}
+	return states, err
+}
+
+// PhysicalVolume is a device of a volume group. Group is empty if it belongs to none.
+type PhysicalVolume struct{ Group, GroupUUID, LockType, SystemID, Device string }
+
+// PhysicalVolumes returns the devices of all groups.
+func (run Command) PhysicalVolumes(ctx context.Context) (all []PhysicalVolume, err error) {
+	rows, err := run.report(ctx, "pvs", "vg_name,vg_uuid,vg_lock_type,vg_systemid,pv_name")
+	for _, f := range rows {
+		all = append(all, PhysicalVolume{f[0], f[1], f[2], f[3], f[4]})
+	}
+	return all, err
+}
+
+var skippedGroup = regexp.MustCompile(`(?i)skipping clustered (?:VG|volume group) ([\w+.-]*[\w+-])`)
+
+// ClusteredGroups returns the volume groups of clvmd. LVM mentions them only in a warning, and then fails.
+func (run Command) ClusteredGroups(ctx context.Context) (names []string) {
+	text, _ := run(ctx, "sh", "-c", "vgs --nolocking -o vg_name 2>&1")
+	for _, match := range skippedGroup.FindAllStringSubmatch(text, -1) {
+		names = append(names, match[1])
+	}
+	return names
+}

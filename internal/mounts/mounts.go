@@ -1,0 +1,79 @@
+// Package mounts reads the kernel's mount tables and fstab. It never accesses a mounted file system.
+package mounts
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/moby/sys/mountinfo"
+)
+
+// Mount is an entry of a mount table or of fstab.
+type Mount struct {
+	Device, Point, Type string
+	Options             []string // of the mount and of its file system
+
+	// Only the kernel's tables have these fields.
+	ID, Parent int
+	Number     string   // of the device, as major:minor
+	Root       string   // the directory of the file system that appears at Point
+	Groups     []string // peer groups, such as shared:1 or master:2
+}
+
+// Has reports whether the mount has an option.
+func (m Mount) Has(option string) bool { return slices.Contains(m.Options, option) }
+
+// Table lists mounts in the order of its source.
+type Table []Mount
+
+// Read reads a file in the format of proc_pid_mountinfo(5).
+func Read(file string) (table Table, err error) {
+	f, err := os.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	all, err := mountinfo.GetMountsFromReader(f, nil)
+	for _, m := range all {
+		table = append(table, Mount{m.Source, m.Mountpoint, m.FSType, strings.Split(m.Options+","+m.VFSOptions, ","),
+			m.ID, m.Parent, fmt.Sprintf("%d:%d", m.Major, m.Minor), m.Root, strings.Fields(m.Optional)})
+	}
+	return table, err
+}
+
+// Active returns the mounts of this process. root is empty except in tests.
+func Active(root string) (Table, error) { return Read(root + "/proc/self/mountinfo") }
+
+var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
+
+// Fstab returns the entries of /etc/fstab, which need not exist. root is empty except in tests.
+func Fstab(root string) (table Table) {
+	text, _ := os.ReadFile(root + "/etc/fstab")
+	for line := range strings.Lines(string(text)) {
+		if f := append(strings.Fields(line), "defaults"); len(f) >= 4 && !strings.HasPrefix(f[0], "#") {
+			table = append(table, Mount{Device: unescape(f[0]), Point: filepath.Clean(unescape(f[1])), Type: f[2], Options: strings.Split(f[3], ",")})
+		}
+	}
+	return table
+}
+
+// Of returns the mount that holds a clean path without symbolic links. It descends from the root
+// as the kernel does, because a mount hides all earlier ones at and below its mount point.
+func (t Table) Of(path string) (holder Mount) {
+	var above Table
+	for _, m := range t {
+		if rest, ok := strings.CutPrefix(path, m.Point); ok && (rest == "" || rest[0] == '/' || m.Point == "/") {
+			above = append(above, m)
+		}
+	}
+	slices.SortStableFunc(above, func(a, b Mount) int { return len(a.Point) - len(b.Point) })
+	for next := 0; next >= 0 && len(above) > 0; {
+		holder = above[next]
+		above = slices.Delete(above, next, next+1)
+		next = slices.IndexFunc(above, func(m Mount) bool { return m.Parent == holder.ID })
+	}
+	return holder
+}
