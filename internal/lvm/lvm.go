@@ -51,7 +51,7 @@ func exists(path string) bool {
 type Volume struct {
 	Group, Name string
 	uuid        string // of group and volume, as device mapper writes it
-	kind        byte   // the first character of lv_attr
+	attributes  string // lv_attr; see lvs(8)
 }
 
 func (v Volume) String() string { return strings.TrimSuffix(v.Group+"/"+v.Name, "/") }
@@ -71,14 +71,20 @@ func (v Volume) Active(root string) bool {
 	return len(devices) > 0
 }
 
+// plain matches the attributes of a linear or striped volume: it has no volume type, no
+// target type, and an allocation policy in lower case, which pvmove would capitalize.
+var plain = regexp.MustCompile(`^-[wrR][acinl](...-.*)?$`)
+
 // CheckShareable returns why the volume must not be active on two nodes. LVM 2.03.16 does not
-// refuse that for a volume with snapshots, although writes would corrupt them.
+// refuse that for a volume with snapshots or under pvmove, although writes would corrupt data.
 func (v Volume) CheckShareable() error {
-	switch v.kind {
-	case '-':
+	switch a := v.attributes + "   "; {
+	case plain.MatchString(v.attributes):
 		return nil
-	case 'o', 'O':
+	case a[0] == 'o' || a[0] == 'O':
 		return fmt.Errorf("logical volume %s has an LVM snapshot, so it cannot be active on two nodes; remove the snapshot first", v)
+	case strings.ContainsAny(a[2:3], "ACILN"):
+		return fmt.Errorf("pvmove is moving logical volume %s, so it cannot be active on two nodes; wait until the move has ended", v)
 	}
 	return fmt.Errorf("logical volume %s is neither linear nor striped, so it cannot be active on two nodes", v)
 }
@@ -87,7 +93,7 @@ func (v Volume) CheckShareable() error {
 type Volumes []Volume
 
 // listLine accepts only LVM's own character set, so names need no quoting in scripts.
-var listLine = regexp.MustCompile(`^dlm:([\w+.][\w+.-]*):([\w+.][\w+.-]*):([^:]+):([^:]+):(\S)\S*$`)
+var listLine = regexp.MustCompile(`^dlm:([\w+.][\w+.-]*):([\w+.][\w+.-]*):([^:]+):([^:]+):(\S+)$`)
 
 // List returns the volumes of all DLM groups. It takes no lock, so it works during DLM recovery.
 // A group that lvs cannot read (exit status 5) is left out and does not affect the others.
@@ -105,7 +111,7 @@ func (sh Shell) List(ctx context.Context) (Volumes, error) {
 		if f == nil {
 			return nil, fmt.Errorf("cannot parse the output of lvs: %q", line)
 		}
-		volumes = append(volumes, Volume{f[1], f[2], strings.ReplaceAll(f[3]+f[4], "-", ""), f[5][0]})
+		volumes = append(volumes, Volume{f[1], f[2], strings.ReplaceAll(f[3]+f[4], "-", ""), f[5]})
 	}
 	return volumes, nil
 }

@@ -92,3 +92,16 @@ func TestAcquireDoesNotWaitForDeadPeer(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestOnlyPlainVolumesAreShareable(t *testing.T) {
+	for attributes, want := range map[string]string{
+		"-wi-ao----": "", "-ri-XX---k": "", "-wcmXX--X-": "",
+		"-wI-ao----": "pvmove", "-wN-XX----": "pvmove", "Owi-aos---": "snapshot",
+		"-wi---u---": "neither", "rwi-a-r---": "neither", "Cwi-a-C---": "neither", "-w?-a-----": "neither", "": "neither",
+	} {
+		err := Volume{attributes: attributes}.CheckShareable()
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("CheckShareable(%s) = %v; want %q", attributes, err, want)
+		}
+	}
+}
