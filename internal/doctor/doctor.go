@@ -135,7 +135,19 @@ func examine(ctx context.Context, given Host, all []check, limit time.Duration) 
 		}
 		notes[i].into(&e)
 	}
+	e.Findings = shorten(e.Findings)
 	return e
+}
+
+// shorten keeps the worst findings, and counts the others in a last one.
+func shorten(all []cluster.Finding) []cluster.Finding {
+	if len(all) <= maxFindings {
+		return all
+	}
+	slices.SortStableFunc(all, worstFirst)
+	kept, rest := all[:maxFindings-1], all[maxFindings-1:]
+	return append(kept, cluster.Finding{Severity: rest[0].Severity, Node: rest[0].Node, Check: rest[0].Check,
+		Text: fmt.Sprintf("%d more findings are not shown; fix the others and run cmand doctor again", len(rest))})
 }
 
 // notes are what a check has found. The check may still run after its notes were
@@ -174,7 +186,7 @@ func (n *notes) add(check, severity, command, text string) {
 	f := cluster.Finding{Severity: severity, Node: n.host.Node.Name, Check: check, Text: text, Command: n.host.Conf.Secrets.Redact(command)}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !slices.Contains(n.found, f) && len(n.found) < maxFindings {
+	if !slices.Contains(n.found, f) {
 		n.found = append(n.found, f)
 	}
 }
@@ -194,7 +206,6 @@ func (n *notes) into(e *cluster.Examination) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	e.Findings = append(e.Findings, n.found...)
-	e.Findings = e.Findings[:min(len(e.Findings), maxFindings)]
 	for subject, facts := range n.facts {
 		if e.Facts[subject] == nil {
 			e.Facts[subject] = map[string]string{}

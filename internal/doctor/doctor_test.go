@@ -251,3 +251,16 @@ func TestSlowNames(t *testing.T) {
 		time.Sleep(2 * time.Hour)
 	})
 }
+
+func TestOmittedFindingsAreCounted(t *testing.T) {
+	e := examine(t.Context(), healthy(t).write(), []check{{"many", func(_ context.Context, _ *host, say *notes) error {
+		for i := range 805 {
+			say.warn("", "warning %d", i)
+		}
+		say.fault("", "the last")
+		return nil
+	}}}, checkTime)
+	if len(e.Findings) != maxFindings || !found(e.Findings, "error many the last") || !found(e.Findings, "warning many 607 more findings are not shown") {
+		t.Errorf("%d findings, which end with %+v", len(e.Findings), e.Findings[len(e.Findings)-1])
+	}
+}

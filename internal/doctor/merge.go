@@ -22,9 +22,11 @@ func Merge(findings []cluster.Finding) (merged []cluster.Finding) {
 	for i, f := range merged {
 		merged[i].Node = strings.Join(nodes[f], ", ")
 	}
-	order := []string{cluster.FoundError, cluster.FoundWarning, cluster.FoundAdvice}
-	slices.SortStableFunc(merged, func(a, b cluster.Finding) int {
-		return slices.Index(order, a.Severity) - slices.Index(order, b.Severity)
-	})
+	slices.SortStableFunc(merged, worstFirst)
 	return merged
+}
+
+func worstFirst(a, b cluster.Finding) int {
+	order := []string{cluster.FoundError, cluster.FoundWarning, cluster.FoundAdvice}
+	return slices.Index(order, a.Severity) - slices.Index(order, b.Severity)
 }
