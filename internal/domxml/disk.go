@@ -3,6 +3,7 @@ package domxml
 import (
 	"cmp"
 	"encoding/xml"
+	"path"
 
 	"fangnetz/internal/cluster"
 )
@@ -64,6 +65,34 @@ func (d Disk) Path() string { return d.Source.File + d.Source.Dev + d.Source.Dir
 // Writable reports whether the guest can write to the disk. Removable media do not count.
 func (d Disk) Writable() bool {
 	return !bool(d.ReadOnly) && d.Device != "cdrom" && d.Device != "floppy"
+}
+
+// Durable reports whether the guest's writes to the disk outlive the VM.
+func (d Disk) Durable() bool { return d.Writable() && !bool(d.Transient) && d.Image() != "" }
+
+// VolumePrefix starts the name of an image that is a storage pool volume; POOL/VOLUME follows.
+const VolumePrefix = "volume:"
+
+// Image names the source of the disk; it is empty if there is none. VM records store these names.
+func (d Disk) Image() string {
+	switch s := d.Source; {
+	case s.File != "" || s.Dev != "":
+		return path.Clean(cmp.Or(s.File, s.Dev))
+	case s.Volume != "":
+		return VolumePrefix + s.Pool + "/" + s.Volume
+	case s.Protocol != "":
+		return s.Protocol + ":" + s.Name
+	}
+	return ""
+}
+
+// Chain returns the disk, followed by the backing images that the XML lists.
+func (d Disk) Chain() []Disk {
+	chain := []Disk{d}
+	for b := d.Backing; b != nil && b.Image() != ""; b = b.Backing {
+		chain = append(chain, *b)
+	}
+	return chain
 }
 
 // DisksOf lists the disks in a definition. Of a network disk it gives only the protocol, because

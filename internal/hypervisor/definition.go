@@ -2,7 +2,6 @@ package hypervisor
 
 import (
 	"context"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
@@ -12,6 +11,7 @@ import (
 	"syscall"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/vmrecord"
 )
 
@@ -41,14 +41,14 @@ func sourceOf(ctx context.Context, svc conf.Service, given string) (source, erro
 	if s.xml == "" {
 		return s, nil
 	}
-	name, uuid, err := identity(s.xml)
+	domain, err := domxml.Parse(s.xml)
 	if err != nil {
 		return source{}, fmt.Errorf("cannot parse the definition: %v", err)
 	}
-	if name != svc.Name {
-		return source{}, fmt.Errorf("the definition is for a VM named %q", name)
+	if domain.Name != svc.Name {
+		return source{}, fmt.Errorf("the definition is for a VM named %q", domain.Name)
 	}
-	s.uuid = uuid
+	s.uuid = domain.UUID
 	return s, nil
 }
 
@@ -112,20 +112,6 @@ func readXML(file string) (string, error) {
 		_, text, _ = strings.Cut(text, "?>")
 	}
 	return text, nil
-}
-
-// identity reads the name and the UUID out of a definition; UUID is empty
-// when libvirt is to make one up.
-func identity(definition string) (name, uuid string, err error) {
-	var d struct {
-		XMLName xml.Name `xml:"domain"`
-		Name    string   `xml:"name"`
-		UUID    string   `xml:"uuid"`
-	}
-	if err := xml.Unmarshal([]byte(definition), &d); err != nil {
-		return "", "", err
-	}
-	return strings.TrimSpace(d.Name), strings.TrimSpace(d.UUID), nil
 }
 
 // withDeadline runs f, which looks at files and may hang where their server does:

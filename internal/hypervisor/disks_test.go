@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/vmrecord"
 )
 
@@ -25,7 +26,7 @@ func TestKindsOfDisks(t *testing.T) {
 		{"type='dir'", "<source dir='/dev/shm'/>", "", "refused", "[]"},
 	} {
 		text := fmt.Sprintf("<domain><devices><disk %s>%s<target dev='vda'/></disk></devices></domain>", tt.attributes, tt.body)
-		domain, err := vmrecord.ParseDomain(text)
+		domain, err := domxml.Open(text)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,11 +58,11 @@ func TestStateFilePaths(t *testing.T) {
 		fmt.Sprintf(tpm, "version='1.2'>"):                                              "|" + swtpmDir + "/UUID/tpm1.2",
 		fmt.Sprintf(tpm, "><source type='dir' path='/tpm'/>"):                           "|/tpm",
 	} {
-		domain, err := vmrecord.ParseDomain("<domain>" + body + "</domain>")
+		domain, err := domxml.Open("<domain>" + body + "</domain>")
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := nvramPath(domain, "web") + "|" + tpmPath(domain, "UUID"); got != want {
+		if got := nvramPath(domain.Domain, "web") + "|" + tpmPath(domain.Domain, "UUID"); got != want {
 			t.Errorf("%s: %s; want %s", body, got, want)
 		}
 	}

@@ -169,15 +169,3 @@ func TestResolveMigration(t *testing.T) {
 		})
 	}
 }
-
-func TestIdentity(t *testing.T) {
-	name, uuid, err := identity(definition)
-	if name != "web" || uuid != "11111111-1111-4111-8111-111111111111" || err != nil {
-		t.Errorf("identity = %q, %q, %v", name, uuid, err)
-	}
-	for _, bad := range []string{"", "memory = 64", "<network><name>web</name></network>", "<domain>"} {
-		if _, _, err := identity(bad); err == nil {
-			t.Errorf("identity(%q) succeeded", bad)
-		}
-	}
-}

@@ -3,25 +3,30 @@ package hypervisor
 import (
 	"context"
 
-	"github.com/beevik/etree"
 	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/domxml"
 )
 
 // refreshPools makes the storage volumes of a definition known to libvirtd. libvirtd
 // lists a pool when the pool starts, so it misses volumes that another node has
 // created since. Errors are ignored: the start or migration that follows reports them.
 func refreshPools(ctx context.Context, c *conn, definition string) {
-	doc := etree.NewDocument()
-	if doc.ReadFromString(definition) != nil {
-		return
+	domain, _ := domxml.Parse(definition)
+	var sources []domxml.Source
+	for _, disk := range append(domain.Disks, domain.OS.NVRAM.Disk) {
+		for _, image := range disk.Chain() {
+			if image.Source.Pool != "" {
+				sources = append(sources, image.Source)
+			}
+		}
 	}
-	sources := doc.FindElements("//source[@pool][@volume]")
 	if len(sources) == 0 {
 		return
 	}
 	do(ctx, c, 3*c.limits.ask, func(_ context.Context, l *link) (struct{}, error) {
 		for _, s := range sources {
-			volumePath(l, s.SelectAttrValue("pool", ""), s.SelectAttrValue("volume", ""), true)
+			volumePath(l, s.Pool, s.Volume, true)
 		}
 		return struct{}{}, nil
 	})

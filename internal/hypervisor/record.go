@@ -11,10 +11,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/beevik/etree"
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/vmrecord"
 )
 
@@ -40,7 +40,7 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 		return vmrecord.Local{}, err
 	}
 	return onState(ctx, c, svc.Name, func(ctx context.Context, l *link) (vmrecord.Local, error) {
-		var live *etree.Element
+		var live *domxml.Document
 		local, err := withDomain(svc.Name, func(d *libvirt.Domain) (local vmrecord.Local, err error) {
 			local, live, err = h.readDomain(d, svc, base)
 			return local, err
@@ -56,11 +56,11 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 		}
 		if live == nil {
 			local.Disks = remainingDisks(base.Disks)
-			if live, err = vmrecord.ParseDomain(local.Definition); err != nil {
+			if live, err = domxml.Open(local.Definition); err != nil {
 				return local, err
 			}
 		}
-		nvram, tpm := nvramPath(live, svc.Name), tpmPath(live, local.UUID)
+		nvram, tpm := nvramPath(live.Domain, svc.Name), tpmPath(live.Domain, local.UUID)
 		if !local.Exists && local.OtherName != "" { // the files belong to that domain
 			local.NVRAM, local.TPM = absent(base.NVRAM), absent(base.TPM)
 			return local, nil
@@ -85,7 +85,7 @@ func absent(recorded *vmrecord.State) *vmrecord.State {
 }
 
 // readDomain reads what libvirt's API offers. live is nil if the domain is not running.
-func (h *Host) readDomain(d *libvirt.Domain, svc conf.Service, base vmrecord.Record) (local vmrecord.Local, live *etree.Element, err error) {
+func (h *Host) readDomain(d *libvirt.Domain, svc conf.Service, base vmrecord.Record) (local vmrecord.Local, live *domxml.Document, err error) {
 	m, err := read(d)
 	if err != nil {
 		return local, nil, err
@@ -110,17 +110,17 @@ func (h *Host) readDomain(d *libvirt.Domain, svc conf.Service, base vmrecord.Rec
 	}
 	text, err := d.GetXMLDesc(libvirt.DOMAIN_XML_SECURE)
 	if err == nil {
-		live, err = vmrecord.ParseDomain(text)
+		live, err = domxml.Open(text)
 	}
 	if err != nil {
 		return local, nil, err
 	}
-	if live.SelectAttr("id") == nil { // it has just stopped, and this is its definition
+	if live.ID == "" { // it has just stopped, and this is its definition
 		local.Running = false
 		return local, nil, nil
 	}
 	file, _ := readDefinition(svc) // the next start reports a broken file
-	configured, err := vmrecord.ParseDomain(cmp.Or(file, local.Definition))
+	configured, err := domxml.Open(cmp.Or(file, local.Definition))
 	if err != nil {
 		configured = live
 	}

@@ -2,7 +2,6 @@ package hypervisor
 
 import (
 	"context"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"os"
@@ -14,6 +13,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 )
 
 // savedStateFile is the file that holds the saved state of svc: DIR/NAME, DIR being
@@ -135,12 +135,12 @@ func restore(ctx context.Context, l *link, name string, from source, saved time.
 // in that memory, and it would write the old over the new. Without a note of them only
 // their times tell, and those of one that was brought back from a backup do not.
 func checkSavedState(text, name, uuid string, saved time.Time, note string) error {
-	of, id, err := identity(text)
+	of, err := domxml.Parse(text)
 	switch {
 	case err != nil:
 		return err
-	case of != name || uuid != "" && !strings.EqualFold(id, uuid):
-		return fmt.Errorf("the saved state belongs to a different VM: %s, UUID %s", of, id)
+	case of.Name != name || uuid != "" && !strings.EqualFold(of.UUID, uuid):
+		return fmt.Errorf("the saved state belongs to a different VM: %s, UUID %s", of.Name, of.UUID)
 	}
 	files, err := writable(text)
 	if err != nil {
@@ -202,25 +202,13 @@ func readNote(file string) string {
 // writable returns the image files that a machine writes to. The error names a disk that is no
 // file: nothing tells when that was written to, and old memory over a newer disk destroys it.
 func writable(text string) (files []string, err error) {
-	var d struct {
-		Disks []struct {
-			Type     string    `xml:"type,attr"`
-			Device   string    `xml:"device,attr"`
-			ReadOnly *struct{} `xml:"readonly"`
-			Source   struct {
-				File string `xml:"file,attr"`
-			} `xml:"source"`
-			Target struct {
-				Dev string `xml:"dev,attr"`
-			} `xml:"target"`
-		} `xml:"devices>disk"`
-	}
-	if err := xml.Unmarshal([]byte(text), &d); err != nil {
+	d, err := domxml.Parse(text)
+	if err != nil {
 		return nil, err
 	}
 	for _, disk := range d.Disks {
 		switch {
-		case disk.ReadOnly != nil || disk.Device == "cdrom" || disk.Device == "floppy":
+		case !disk.Writable():
 		case disk.Source.File != "":
 			files = append(files, disk.Source.File)
 		case disk.Type != "" && disk.Type != "file":

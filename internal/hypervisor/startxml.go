@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/vmrecord"
 )
 
@@ -14,7 +15,7 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 	if from.xml == "" {
 		return "", nil
 	}
-	domain, err := vmrecord.ParseDomain(from.xml)
+	domain, err := domxml.Open(from.xml)
 	if err != nil {
 		return "", err
 	}
@@ -30,20 +31,16 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 		if len(changed) == 0 {
 			return "", nil
 		}
-		return vmrecord.FormatXML(domain), nil
+		return domain.String(), nil
 	}
-	tpm := vmrecord.EmulatedTPM(domain)
-	if tpm != nil {
-		tpm.CreateAttr("persistent_state", "yes") // libvirt otherwise deletes the TPM of a transient domain when it stops
-	}
-	boundToUUID := tpm != nil || !from.record.Empty()
+	boundToUUID := domain.KeepTPM() || !from.record.Empty()
 	if boundToUUID && from.uuid == "" && from.record.UUID != "" {
-		domain.CreateElement("uuid").SetText(from.record.UUID)
+		domain.SetUUID(from.record.UUID)
 	}
 	if !boundToUUID && len(changed) == 0 {
 		return from.xml, nil
 	}
-	return vmrecord.FormatXML(domain), nil
+	return domain.String(), nil
 }
 
 // origin names the place where the definition is edited.
@@ -56,9 +53,9 @@ func (s source) origin(name string) string {
 
 // canonicalImage is a vmrecord.Resolver.
 func (l *link) canonicalImage(image string) string {
-	if rest, ok := strings.CutPrefix(image, vmrecord.VolumePrefix); ok {
+	if rest, ok := strings.CutPrefix(image, domxml.VolumePrefix); ok {
 		pool, volume, _ := strings.Cut(rest, "/")
-		if path, err := l.volumePath(pool, volume); err == nil {
+		if path, err := volumePath(l, pool, volume, false); err == nil {
 			image = path
 		}
 	}
@@ -66,18 +63,4 @@ func (l *link) canonicalImage(image string) string {
 		return real
 	}
 	return image
-}
-
-func (l *link) volumePath(poolName, volumeName string) (string, error) {
-	pool, err := l.LookupStoragePoolByName(poolName)
-	if err != nil {
-		return "", err
-	}
-	defer pool.Free()
-	volume, err := pool.LookupStorageVolByName(volumeName)
-	if err != nil {
-		return "", err
-	}
-	defer volume.Free()
-	return volume.GetPath()
 }

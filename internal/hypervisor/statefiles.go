@@ -12,10 +12,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/beevik/etree"
 	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/disk"
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/vmrecord"
 )
 
@@ -34,32 +34,32 @@ var sharedFileSystems = []uint32{unix.NFS_SUPER_MAGIC, unix.OCFS2_SUPER_MAGIC, u
 	unix.SMB2_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC, 0x01161970 /* GFS2 */, 0x47504653 /* GPFS */, 0x0bd00bd0 /* Lustre */}
 
 // nvramPath returns the UEFI variable store of a domain; it is empty if that is not a file.
-func nvramPath(domain *etree.Element, name string) string {
-	if nvram := domain.FindElement("os/nvram"); nvram != nil {
-		if source := nvram.SelectElement("source"); source != nil {
-			return source.SelectAttrValue("file", "")
-		}
-		if path := strings.TrimSpace(nvram.Text()); path != "" {
-			return path
-		}
-	}
-	if domain.FindElement("os[@firmware='efi']") != nil || domain.FindElement("os/loader[@type='pflash']") != nil {
+func nvramPath(domain domxml.Domain, name string) string {
+	switch boot := domain.OS; {
+	case boot.NVRAM.Image() != "":
+		return boot.NVRAM.Source.File
+	case strings.TrimSpace(boot.NVRAM.File) != "":
+		return strings.TrimSpace(boot.NVRAM.File)
+	case boot.Firmware == "efi" || boot.Loader.Type == "pflash":
 		return filepath.Join(nvramDir, name+"_VARS.fd")
 	}
 	return ""
 }
 
 // tpmPath returns the swtpm state of a domain; it is empty if there is none.
-func tpmPath(domain *etree.Element, uuid string) string {
-	switch backend := vmrecord.EmulatedTPM(domain); {
-	case backend == nil || uuid == "":
-		return ""
-	case backend.SelectElement("source") != nil:
-		return backend.SelectElement("source").SelectAttrValue("path", "")
-	case backend.SelectAttrValue("version", "") == "1.2":
-		return filepath.Join(swtpmDir, uuid, "tpm1.2")
+func tpmPath(domain domxml.Domain, uuid string) string {
+	for _, tpm := range domain.TPMs {
+		switch backend := tpm.Backend; {
+		case backend.Type != "emulator" || uuid == "":
+		case backend.Source != nil:
+			return backend.Source.Path
+		case backend.Version == "1.2":
+			return filepath.Join(swtpmDir, uuid, "tpm1.2")
+		default:
+			return filepath.Join(swtpmDir, uuid, "tpm2")
+		}
 	}
-	return filepath.Join(swtpmDir, uuid, "tpm2")
+	return ""
 }
 
 // onSharedStorage also answers for a path that does not exist yet.

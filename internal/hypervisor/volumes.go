@@ -1,6 +1,7 @@
 package hypervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/lvm"
 	"fangnetz/internal/vmrecord"
 )
@@ -49,7 +51,7 @@ type volumeUse struct {
 // blockDevices returns the devices of a domain XML, after applying the recorded disks. Errors
 // in the XML are left for the start to report.
 func blockDevices(definition string, recorded []vmrecord.Disk) []blockDevice {
-	domain, err := vmrecord.ParseDomain(definition)
+	domain, err := domxml.Open(definition)
 	if err != nil {
 		return nil
 	}
@@ -60,12 +62,10 @@ func blockDevices(definition string, recorded []vmrecord.Disk) []blockDevice {
 			devices = append(devices, blockDevice{path, shared})
 		}
 	}
-	for _, disk := range domain.FindElements("devices/disk") {
-		shared := disk.SelectElement("shareable") != nil || disk.SelectElement("readonly") != nil || disk.SelectAttrValue("device", "") == "cdrom"
-		for image := disk; image != nil; image = image.SelectElement("backingStore") {
-			if source := image.SelectElement("source"); source != nil {
-				add(source.SelectAttrValue("dev", source.SelectAttrValue("file", "")), shared || image != disk)
-			}
+	for _, disk := range domain.Disks {
+		shared := bool(disk.Shareable || disk.ReadOnly) || disk.Device == "cdrom"
+		for i, image := range disk.Chain() {
+			add(cmp.Or(image.Source.Dev, image.Source.File), shared || i > 0)
 		}
 	}
 	for _, disk := range recorded { // a definition need not list the backing chain

@@ -1,13 +1,10 @@
 package vmrecord
 
 import (
-	"cmp"
 	"fmt"
-	"path"
 	"slices"
-	"strings"
 
-	"github.com/beevik/etree"
+	"fangnetz/internal/domxml"
 )
 
 // Disk is a writable disk of a running VM.
@@ -25,83 +22,25 @@ type Disk struct {
 }
 
 // Resolver maps the name of an image to a canonical one, so that a symbolic link or a pool
-// volume (VolumePrefix) compares equal to its file.
+// volume (domxml.VolumePrefix) compares equal to its file.
 type Resolver func(image string) string
-
-// VolumePrefix starts the name of a storage pool volume; POOL/VOLUME follows.
-const VolumePrefix = "volume:"
-
-// ParseDomain returns the root element of a domain XML.
-func ParseDomain(text string) (*etree.Element, error) {
-	doc := etree.NewDocument()
-	if err := doc.ReadFromString(text); err != nil {
-		return nil, fmt.Errorf("invalid domain XML: %w", err)
-	}
-	if doc.Root() == nil {
-		return nil, fmt.Errorf("invalid domain XML: no root element")
-	}
-	return doc.Root(), nil
-}
-
-// EmulatedTPM returns the <backend> of a domain's swtpm device, or nil.
-func EmulatedTPM(domain *etree.Element) *etree.Element {
-	return domain.FindElement("devices/tpm/backend[@type='emulator']")
-}
-
-// FormatXML returns the text of an element.
-func FormatXML(e *etree.Element) string {
-	var text strings.Builder
-	e.WriteTo(&text, &etree.WriteSettings{})
-	return text.String()
-}
-
-// writableDisks returns the <disk> elements whose writes outlive the VM.
-func writableDisks(domain *etree.Element) []*etree.Element {
-	return slices.DeleteFunc(domain.FindElements("devices/disk"), func(e *etree.Element) bool {
-		removable := slices.Contains([]string{"cdrom", "floppy"}, e.SelectAttrValue("device", ""))
-		discardsWrites := e.SelectElement("readonly") != nil || e.SelectElement("transient") != nil
-		return removable || discardsWrites || imageOf(e) == ""
-	})
-}
-
-// imageOf names the source of a <disk> or <backingStore>; it is empty if there is none.
-func imageOf(e *etree.Element) string {
-	source := e.SelectElement("source")
-	if source == nil {
-		return ""
-	}
-	attr := func(key string) string { return source.SelectAttrValue(key, "") }
-	switch file := cmp.Or(attr("file"), attr("dev")); {
-	case file != "":
-		return path.Clean(file)
-	case attr("volume") != "":
-		return VolumePrefix + attr("pool") + "/" + attr("volume")
-	case attr("protocol") != "":
-		return attr("protocol") + ":" + attr("name")
-	}
-	return ""
-}
-
-func targetOf(disk *etree.Element) string {
-	if target := disk.SelectElement("target"); target != nil {
-		return target.SelectAttrValue("dev", "")
-	}
-	return ""
-}
 
 // RunningDisks returns the disks in the live XML of a domain. configured is the definition
 // for its next start, and previous are the disks in its last record. The history tells a disk
 // that has left its definition behind from an edit that waits for the next start.
-func RunningDisks(live, configured *etree.Element, previous []Disk) []Disk {
+func RunningDisks(live, configured *domxml.Document, previous []Disk) []Disk {
 	named := map[string]string{}
-	for _, e := range configured.FindElements("devices/disk") {
-		named[targetOf(e)] = imageOf(e)
+	for _, e := range configured.Disks {
+		named[e.Target.Dev] = e.Image()
 	}
 	var disks []Disk
-	for _, e := range writableDisks(live) {
-		d := Disk{Target: targetOf(e), Source: imageOf(e)}
-		for b := e.SelectElement("backingStore"); b != nil && imageOf(b) != ""; b = b.SelectElement("backingStore") {
-			d.Backing = append(d.Backing, imageOf(b))
+	for i, e := range live.Disks {
+		if !e.Durable() {
+			continue
+		}
+		d := Disk{Target: e.Target.Dev, Source: e.Image()}
+		for _, b := range e.Chain()[1:] {
+			d.Backing = append(d.Backing, b.Image())
 		}
 		var before Disk
 		if i := slices.IndexFunc(previous, func(p Disk) bool { return p.Target == d.Target }); i >= 0 {
@@ -115,7 +54,7 @@ func RunningDisks(live, configured *etree.Element, previous []Disk) []Disk {
 			d.Outdated = image
 		}
 		if d.Hotplugged || d.Outdated != "" {
-			d.XML = FormatXML(e)
+			d.XML = live.DiskXML(i)
 		}
 		disks = append(disks, d)
 	}
@@ -135,63 +74,31 @@ func (d Disk) Difference() string {
 
 // ApplyDisks changes a definition so that the VM starts on the disks it last ran on, and
 // returns the disks that it changed. It fails if the VM would write to one of their backing files.
-func ApplyDisks(domain *etree.Element, disks []Disk, resolve Resolver) (changed []Disk, err error) {
+func ApplyDisks(domain *domxml.Document, disks []Disk, resolve Resolver) (changed []Disk, err error) {
 	for _, d := range disks {
-		if d.XML == "" {
+		conflicts := func(e domxml.Disk) bool { return e.Target.Dev == d.Target || e.Image() == d.Source }
+		outdated := slices.IndexFunc(domain.Disks, func(e domxml.Disk) bool { return e.Durable() && e.Image() == d.Outdated })
+		switch {
+		case d.XML == "":
+			continue
+		case d.Hotplugged && !slices.ContainsFunc(domain.Disks, conflicts):
+			err = domain.AttachDisk(d.XML)
+		case !d.Hotplugged && outdated >= 0:
+			err = domain.ReplaceImage(outdated, d.XML)
+		default:
 			continue
 		}
-		recorded, err := ParseDomain(d.XML)
 		if err != nil {
 			return nil, err
 		}
-		if d.Hotplugged && attach(domain, d, recorded) || !d.Hotplugged && replaceImage(domain, d, recorded) {
-			changed = append(changed, d)
-		}
+		changed = append(changed, d)
 	}
-	for _, e := range writableDisks(domain) {
+	for _, e := range domain.Disks {
 		for _, d := range disks {
-			if slices.ContainsFunc(d.Backing, func(b string) bool { return resolve(b) == resolve(imageOf(e)) }) {
-				return nil, fmt.Errorf("disk %s would write to %s, which is a backing file of %s, the image that the VM last ran on", targetOf(e), imageOf(e), d.Source)
+			if e.Durable() && slices.ContainsFunc(d.Backing, func(b string) bool { return resolve(b) == resolve(e.Image()) }) {
+				return nil, fmt.Errorf("disk %s would write to %s, which is a backing file of %s, the image that the VM last ran on", e.Target.Dev, e.Image(), d.Source)
 			}
 		}
 	}
 	return changed, nil
-}
-
-// attach adds a hot-plugged disk, unless the definition now uses its target or its image.
-func attach(domain *etree.Element, d Disk, recorded *etree.Element) bool {
-	devices := domain.SelectElement("devices")
-	conflicts := func(e *etree.Element) bool { return targetOf(e) == d.Target || imageOf(e) == d.Source }
-	if devices == nil || slices.ContainsFunc(devices.SelectElements("disk"), conflicts) {
-		return false
-	}
-	removeChildren(recorded, "address", "alias") // another device may have taken them
-	devices.AddChild(recorded)
-	return true
-}
-
-// replaceImage points the disk that names the outdated image to the current one.
-func replaceImage(domain *etree.Element, d Disk, recorded *etree.Element) bool {
-	for _, e := range writableDisks(domain) {
-		if imageOf(e) != d.Outdated {
-			continue
-		}
-		e.CreateAttr("type", recorded.SelectAttrValue("type", "file"))
-		for _, tag := range []string{"driver", "source", "backingStore", "auth", "encryption"} {
-			removeChildren(e, tag)
-			if child := recorded.SelectElement(tag); child != nil {
-				e.AddChild(child)
-			}
-		}
-		return true
-	}
-	return false
-}
-
-func removeChildren(e *etree.Element, tags ...string) {
-	for _, child := range e.ChildElements() {
-		if slices.Contains(tags, child.Tag) {
-			e.RemoveChild(child)
-		}
-	}
 }

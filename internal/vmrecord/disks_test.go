@@ -4,24 +4,27 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/beevik/etree"
+	"fangnetz/internal/domxml"
 )
 
 // domainWith builds a domain from disks such as "vda=/overlay,/base".
-func domainWith(disks string) *etree.Element {
-	domain := etree.NewElement("domain")
-	devices := domain.CreateElement("devices")
+func domainWith(t *testing.T, disks string) *domxml.Document {
+	text := ""
 	for disk := range strings.FieldsSeq(disks) {
 		target, chain, _ := strings.Cut(disk, "=")
-		e := devices.CreateElement("disk")
-		e.CreateElement("target").CreateAttr("dev", target)
+		text += "<disk><target dev='" + target + "'/>"
 		if target == "readonly" {
-			e.CreateElement("readonly")
+			text += "<readonly/>"
 		}
-		for image := range strings.SplitSeq(chain, ",") {
-			e.CreateElement("source").CreateAttr("file", image)
-			e = e.CreateElement("backingStore")
+		images := strings.Split(chain, ",")
+		for _, image := range images {
+			text += "<source file='" + image + "'/><backingStore>"
 		}
+		text += strings.Repeat("</backingStore>", len(images)) + "</disk>"
+	}
+	domain, err := domxml.Open("<domain><devices>" + text + "</devices></domain>")
+	if err != nil {
+		t.Fatal(err)
 	}
 	return domain
 }
@@ -47,13 +50,15 @@ func TestDisksAtNextStart(t *testing.T) {
 		var disks []Disk
 		for _, step := range tt.history {
 			live, configured, _ := strings.Cut(step, "|")
-			disks = RunningDisks(domainWith(live), domainWith(configured), disks)
+			disks = RunningDisks(domainWith(t, live), domainWith(t, configured), disks)
 		}
-		domain := domainWith(tt.definition)
+		domain := domainWith(t, tt.definition)
 		_, err := ApplyDisks(domain, disks, func(image string) string { return image })
 		var images []string
-		for _, e := range writableDisks(domain) {
-			images = append(images, imageOf(e))
+		for _, e := range domain.Disks {
+			if e.Durable() {
+				images = append(images, e.Image())
+			}
 		}
 		if err != nil {
 			images = []string{"refused"}

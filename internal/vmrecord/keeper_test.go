@@ -66,8 +66,8 @@ func TestRestoreChecksNameAndDisks(t *testing.T) {
 	ranOnCopy := []Disk{{Target: "vda", Source: "/copy"}}
 	for definition, want := range map[string]string{
 		"<domain><name>other</name></domain>":   `belongs to the VM "other"`,
-		FormatXML(domainWith("vda=/abandoned")): "last ran on /copy",
-		FormatXML(domainWith("vda=/copy")):      "<nil>",
+		domainWith(t, "vda=/abandoned").String(): "last ran on /copy",
+		domainWith(t, "vda=/copy").String():      "<nil>",
 	} {
 		if got := fmt.Sprint(checkRestorable("a", Record{Definition: definition, Disks: ranOnCopy})); !strings.Contains(got, want) {
 			t.Errorf("%s: %s; want %s", definition, got, want)

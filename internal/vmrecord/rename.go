@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 )
 
 // fingerprint recognizes a VM whatever its name. It is in the header of a record file, so that
@@ -55,14 +56,11 @@ func (k Keeper) inherited(ctx context.Context, svc conf.Service, own cluster.Rec
 	if file == "" || err != nil {
 		return r, "", err
 	}
-	domain, err := ParseDomain(file)
+	domain, err := domxml.Open(file)
 	if err != nil {
 		return r, "", err
 	}
-	f := Record{Disks: RunningDisks(domain, domain, nil)}.fingerprint()
-	if uuid := domain.SelectElement("uuid"); uuid != nil {
-		f.UUID = strings.TrimSpace(uuid.Text())
-	}
+	f := Record{UUID: domain.UUID, Disks: RunningDisks(domain, domain, nil)}.fingerprint()
 	if former = k.Store.otherName(svc.FullName(), f, own); former == "" || k.Conf.Service(former) != nil {
 		return r, "", nil
 	}

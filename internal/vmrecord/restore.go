@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 )
 
 // Restore returns the payload that makes a stored copy the newest generation. The disks stay
@@ -27,18 +28,18 @@ func (k Keeper) Restore(svc *conf.Service, id string, forgetDisks bool) ([]byte,
 
 // checkRestorable verifies that a copy belongs to the VM and uses the disks in r.
 func checkRestorable(name string, r Record) error {
-	domain, err := ParseDomain(r.Definition)
+	domain, err := domxml.Open(r.Definition)
 	if err != nil {
 		return err
 	}
-	if e := domain.SelectElement("name"); e != nil && e.Text() != name {
-		return fmt.Errorf("the copy belongs to the VM %q", e.Text())
+	if domain.Name != "" && domain.Name != name {
+		return fmt.Errorf("the copy belongs to the VM %q", domain.Name)
 	}
 	ApplyDisks(domain, r.Disks, func(image string) string { return image }) // a backing file is reported below
-	for _, e := range writableDisks(domain) {
-		if i := slices.IndexFunc(r.Disks, func(d Disk) bool { return d.Target == targetOf(e) && d.Source != imageOf(e) }); i >= 0 {
+	for _, e := range domain.Disks {
+		if i := slices.IndexFunc(r.Disks, func(d Disk) bool { return d.Target == e.Target.Dev && d.Source != e.Image() }); i >= 0 && e.Durable() {
 			return fmt.Errorf("the copy uses %s as disk %s, but the VM last ran on %s; add --forget-disks to accept that, "+
-				"and correct the definition before the start if necessary", imageOf(e), targetOf(e), r.Disks[i].Source)
+				"and correct the definition before the start if necessary", e.Image(), e.Target.Dev, r.Disks[i].Source)
 		}
 	}
 	return nil

@@ -1,0 +1,120 @@
+package domxml
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/beevik/etree"
+)
+
+// Document is a definition that can be edited. An edit updates Domain, and preserves the
+// elements that Domain does not know.
+type Document struct {
+	Domain
+	root *etree.Element
+}
+
+// Open is Parse for a definition that may be edited.
+func Open(definition string) (*Document, error) {
+	root, err := parseElement(definition)
+	domain, parseErr := Parse(definition)
+	if err == nil {
+		err = parseErr
+	}
+	if err != nil {
+		return nil, fmt.Errorf("invalid domain XML: %w", err)
+	}
+	return &Document{domain, root}, nil
+}
+
+func parseElement(text string) (*etree.Element, error) {
+	doc := etree.NewDocument()
+	if err := doc.ReadFromString(text); err != nil {
+		return nil, err
+	}
+	if doc.Root() == nil {
+		return nil, errors.New("no root element")
+	}
+	return doc.Root(), nil
+}
+
+func format(e *etree.Element) string {
+	var text strings.Builder
+	e.WriteTo(&text, &etree.WriteSettings{})
+	return text.String()
+}
+
+// String returns the XML of the definition.
+func (d *Document) String() string { return format(d.root) }
+
+// DiskXML returns the element of Disks[i].
+func (d *Document) DiskXML(i int) string { return format(d.disk(i)) }
+
+func (d *Document) disk(i int) *etree.Element { return d.root.FindElements("devices/disk")[i] }
+
+// AttachDisk adds a <disk> element. It drops the disk's address and alias, because another
+// device may have taken them.
+func (d *Document) AttachDisk(element string) error {
+	return d.editWith(element, func(disk *etree.Element) {
+		removeChildren(disk, "address", "alias")
+		child(d.root, "devices").AddChild(disk)
+	})
+}
+
+// ReplaceImage points Disks[i] to the image of a <disk> element. The guest sees the same device.
+func (d *Document) ReplaceImage(i int, element string) error {
+	return d.editWith(element, func(from *etree.Element) {
+		disk := d.disk(i)
+		disk.CreateAttr("type", from.SelectAttrValue("type", "file"))
+		for _, tag := range []string{"driver", "source", "backingStore", "auth", "encryption"} {
+			removeChildren(disk, tag)
+			if e := from.SelectElement(tag); e != nil {
+				disk.AddChild(e)
+			}
+		}
+	})
+}
+
+func (d *Document) editWith(element string, edit func(*etree.Element)) error {
+	e, err := parseElement(element)
+	if err != nil {
+		return fmt.Errorf("invalid disk XML: %w", err)
+	}
+	edit(e)
+	d.Domain, err = Parse(d.String())
+	return err
+}
+
+// SetUUID replaces the UUID, or adds one.
+func (d *Document) SetUUID(uuid string) {
+	child(d.root, "uuid").SetText(uuid)
+	d.UUID = uuid
+}
+
+// KeepTPM stops libvirt from deleting the emulated TPM of a transient domain when the domain
+// stops. It reports whether there is such a TPM.
+func (d *Document) KeepTPM() bool {
+	backend := d.root.FindElement("devices/tpm/backend[@type='emulator']")
+	if backend != nil {
+		backend.CreateAttr("persistent_state", "yes")
+	}
+	return backend != nil
+}
+
+// child returns an element, which it creates if necessary.
+func child(parent *etree.Element, tag string) *etree.Element {
+	if e := parent.SelectElement(tag); e != nil {
+		return e
+	}
+	return parent.CreateElement(tag)
+}
+
+func removeChildren(e *etree.Element, tags ...string) {
+	for _, child := range e.ChildElements() {
+		if slices.Contains(tags, child.Tag) {
+			e.RemoveChild(child)
+		}
+	}
+}

@@ -1,0 +1,57 @@
+package domxml
+
+import (
+	"reflect"
+	"strings"
+	"testing"
+)
+
+const (
+	sample = `<domain xmlns:q="urn:q"><name>web</name><q:unknown a="1"/><devices><!-- note -->` +
+		`<disk type="file"><source file="/a"/><target dev="vda"/><address slot="4"/></disk><tpm><backend type="emulator"/></tpm></devices></domain>`
+	otherDisk = `<disk type="block"><source dev="/dev/b"/><target dev="vdb"/><address slot="5"/></disk>`
+)
+
+func TestEditsPreserveUnknownElements(t *testing.T) {
+	d, err := Open(sample)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d.SetUUID("U")
+	if !d.KeepTPM() || d.ReplaceImage(0, otherDisk) != nil || d.AttachDisk(otherDisk) != nil {
+		t.Fatal("an edit failed")
+	}
+	want := `<domain xmlns:q="urn:q"><name>web</name><q:unknown a="1"/><devices><!-- note -->` +
+		`<disk type="block"><target dev="vda"/><address slot="4"/><source dev="/dev/b"/></disk><tpm><backend type="emulator" persistent_state="yes"/></tpm>` +
+		`<disk type="block"><source dev="/dev/b"/><target dev="vdb"/></disk></devices><uuid>U</uuid></domain>`
+	if got := d.String(); got != want || len(d.Disks) != 2 || d.Disks[0].Image() != "/dev/b" {
+		t.Errorf("got %s with the disks %+v; want %s", got, d.Disks, want)
+	}
+}
+
+func TestOpenRefusesOtherText(t *testing.T) {
+	for _, bad := range []string{"", "memory = 64", "<network><name>web</name></network>", "<domain>"} {
+		if _, err := Open(bad); err == nil {
+			t.Errorf("Open(%q) succeeded", bad)
+		}
+	}
+}
+
+// Both parsers of a Document must see the same disks, also after a round trip.
+func FuzzOpen(f *testing.F) {
+	f.Add(sample)
+	f.Add(strings.ReplaceAll(sample, "<devices>", "<devices><q:disk/></devices><devices>"))
+	f.Fuzz(func(t *testing.T, text string) {
+		d, err := Open(text)
+		if err != nil {
+			return
+		}
+		for i := range d.Disks {
+			d.DiskXML(i)
+		}
+		again, err := Open(d.String())
+		if err == nil && !strings.ContainsAny(text, "&\r") && !reflect.DeepEqual(again.Disks, d.Disks) {
+			t.Errorf("disks %+v became %+v", d.Disks, again.Disks)
+		}
+	})
+}
