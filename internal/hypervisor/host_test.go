@@ -2,6 +2,7 @@ package hypervisor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -87,6 +88,16 @@ func TestListStartStop(t *testing.T) {
 	} {
 		if err := f(); err != nil {
 			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestUUIDInAnyNotation(t *testing.T) {
+	h := driver(t)
+	for _, uuid := range []string{"abcdef01-1111-4111-8111-111111111111", "ABCDEF01111141118111111111111111", " abcdef01 1111 4111 8111 111111111111\n"} {
+		err := h.Start(t.Context(), vm("web"), strings.Replace(definition, "11111111-1111-4111-8111-111111111111", uuid, 1))
+		if err = errors.Join(err, h.Destroy(t.Context(), "web")); err != nil {
+			t.Errorf("UUID %q: %v", uuid, err)
 		}
 	}
 }

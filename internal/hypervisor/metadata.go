@@ -15,6 +15,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/disk"
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/vmrecord"
 )
 
@@ -133,7 +134,7 @@ func (h *Host) readPending(name, uuid string) (vmrecord.Metadata, error) {
 		return p.Metadata, err
 	case json.Unmarshal(data, &p) != nil || p.Format != pendingFormat:
 		return vmrecord.Metadata{}, fmt.Errorf("%w: %s is not snapshot metadata in format %d", vmrecord.ErrUnrecordable, h.pendingFile(name), pendingFormat)
-	case p.UUID != uuid:
+	case !domxml.SameUUID(p.UUID, uuid):
 		return vmrecord.Metadata{}, nil
 	}
 	return p.Metadata, nil

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -13,6 +12,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 )
 
 const (
@@ -155,7 +155,7 @@ func checkTargetFree(ctx context.Context, there *conn, m cluster.VM) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot query libvirtd on the target: %w", err)
-	case found && !strings.EqualFold(o.UUID, m.UUID):
+	case found && !domxml.SameUUID(o.UUID, m.UUID):
 		return fmt.Errorf("the target has a different VM with the same name (UUID %s, expected %s); rename or undefine it", o.UUID, m.UUID)
 	case found && o.Running:
 		return fmt.Errorf("the VM is already active on the target: %s (%s)", o.State, o.Reason)
@@ -170,7 +170,7 @@ func (h *Host) locateAfterMigration(ctx context.Context, here, there *conn, m cl
 	defer cancel()
 	see := func(c *conn) (s sighting) {
 		s.VM, s.found, s.err = c.lookup(ctx, m.Name)
-		if s.found && !strings.EqualFold(s.UUID, m.UUID) {
+		if s.found && !domxml.SameUUID(s.UUID, m.UUID) {
 			return sighting{}
 		}
 		return s

@@ -51,7 +51,7 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 		if err != nil || local.Definition == "" {
 			return local, err
 		}
-		if !local.Exists || local.UUID != base.UUID {
+		if !local.Exists || !domxml.SameUUID(local.UUID, base.UUID) {
 			local.OtherName = nameOfUUID(l, base.UUID)
 		}
 		if live == nil {

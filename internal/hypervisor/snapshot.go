@@ -139,7 +139,7 @@ func checkSavedState(text, name, uuid string, saved time.Time, note string) erro
 	switch {
 	case err != nil:
 		return err
-	case of.Name != name || uuid != "" && !strings.EqualFold(of.UUID, uuid):
+	case of.Name != name || uuid != "" && !domxml.SameUUID(of.UUID, uuid):
 		return fmt.Errorf("the saved state belongs to a different VM: %s, UUID %s", of.Name, of.UUID)
 	}
 	files, err := writable(text)

@@ -5,13 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/vmrecord"
 )
 
@@ -150,7 +150,7 @@ func (h *Host) startable(ctx context.Context, own *conn, svc conf.Service, from 
 		return m, err
 	case at != nil && m.Running && at != own:
 		return m, fmt.Errorf("the VM is already running under %s", at.uri)
-	case at == own && from.uuid != "" && !strings.EqualFold(m.UUID, from.uuid):
+	case at == own && from.uuid != "" && !domxml.SameUUID(m.UUID, from.uuid):
 		return m, fmt.Errorf("this node has a different VM with the same name (UUID %s, expected %s); rename or undefine it", m.UUID, from.uuid)
 	}
 	return m, nil

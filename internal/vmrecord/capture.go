@@ -6,6 +6,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 )
 
 // Change is a proposal for the next generation of a record.
@@ -44,7 +45,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.RecordRole, local Local, base Copy) (*Change, error) {
 	arrived := role.Version.Holder != k.Store.local
 	incomplete := !base.Empty() || local.Transient && !base.Transient
-	if arrived && local.Exists && local.UUID == base.UUID && incomplete {
+	if arrived && local.Exists && domxml.SameUUID(local.UUID, base.UUID) && incomplete {
 		err := k.Host.CompleteArrival(ctx, svc, base.Record)
 		if err == nil {
 			local, err = k.Host.ReadState(ctx, svc, base.Record)
@@ -54,7 +55,7 @@ func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.Reco
 		}
 	}
 	r := local.Record
-	if r.UUID == base.UUID {
+	if domxml.SameUUID(r.UUID, base.UUID) {
 		r.NVRAM, r.TPM = orRecorded(r.NVRAM, base.NVRAM), orRecorded(r.TPM, base.TPM)
 	}
 	if role.Disabled && !local.Running {
@@ -98,7 +99,7 @@ func (k Keeper) captureEdit(svc conf.Service, local Local, base Copy) (*Change, 
 	if r.Definition == "" {
 		return nil, nil
 	}
-	if r.UUID == base.UUID {
+	if domxml.SameUUID(r.UUID, base.UUID) {
 		r.NVRAM, r.TPM, r.Disks = newerState(r.NVRAM, base.NVRAM), newerState(r.TPM, base.TPM), base.Disks
 		if r.Empty() && !base.Empty() {
 			partial, r.Metadata = true, base.Metadata

@@ -9,6 +9,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 )
 
 // Prepare installs a VM's record in libvirt and returns it for the start. It refuses if this
@@ -47,7 +48,7 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 	if err := k.checkNotRenamed(svc, local, c); err != nil {
 		return r, err
 	}
-	if local.Exists && r.UUID != "" && local.UUID != r.UUID {
+	if local.Exists && r.UUID != "" && !domxml.SameUUID(local.UUID, r.UUID) {
 		return r, nil // an unrelated VM has this name, and the start reports that
 	}
 	if id, _, err := k.preserve(svc, local, r); err != nil {
@@ -142,11 +143,11 @@ func (k Keeper) removeConflicts(ctx context.Context, svc conf.Service, local Loc
 			return local, err
 		}
 	}
-	if !local.Exists || local.UUID == newest.UUID {
+	if !local.Exists || domxml.SameUUID(local.UUID, newest.UUID) {
 		return local, nil
 	}
 	copies, _ := Copies(k.Store.files, svc.FullName()) // an unreadable copy only leaves the domain in place
-	if !slices.ContainsFunc(copies, func(c Copy) bool { return !c.Version.IsZero() && c.UUID == local.UUID }) {
+	if !slices.ContainsFunc(copies, func(c Copy) bool { return !c.Version.IsZero() && domxml.SameUUID(c.UUID, local.UUID) }) {
 		return local, nil
 	}
 	if err := k.remove(ctx, svc, local, newest); err != nil {

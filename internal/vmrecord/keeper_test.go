@@ -65,7 +65,7 @@ func TestLostTPMFileDoesNotReplaceTheRecord(t *testing.T) {
 func TestRestoreChecksNameAndDisks(t *testing.T) {
 	ranOnCopy := []Disk{{Target: "vda", Source: "/copy"}}
 	for definition, want := range map[string]string{
-		"<domain><name>other</name></domain>":   `belongs to the VM "other"`,
+		"<domain><name>other</name></domain>":    `belongs to the VM "other"`,
 		domainWith(t, "vda=/abandoned").String(): "last ran on /copy",
 		domainWith(t, "vda=/copy").String():      "<nil>",
 	} {

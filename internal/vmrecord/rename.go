@@ -31,7 +31,7 @@ func (r Record) fingerprint() fingerprint {
 // matches compares UUIDs, or the first disks if f has no UUID.
 func (f fingerprint) matches(recorded fingerprint) bool {
 	if f.UUID != "" {
-		return strings.EqualFold(f.UUID, recorded.UUID)
+		return domxml.SameUUID(f.UUID, recorded.UUID)
 	}
 	return len(f.Images) > 0 && len(recorded.Images) > 0 && f.Images[0] == recorded.Images[0]
 }
