@@ -13,11 +13,9 @@ import (
 // <currentMemory>, because a guest can use all of it until its balloon driver loads.
 func SizeOf(definition string) cluster.Size {
 	var d struct {
-		Memory struct {
-			Amount uint64 `xml:",chardata"`
-			Unit   string `xml:"unit,attr"`
-		} `xml:"memory"`
-		Cells []struct {
+		Memory  amount   `xml:"memory"`
+		Devices []amount `xml:"devices>memory>target>size"`
+		Cells   []struct {
 			Amount uint64 `xml:"memory,attr"`
 			Unit   string `xml:"unit,attr"`
 		} `xml:"cpu>numa>cell"`
@@ -33,7 +31,17 @@ func SizeOf(definition string) cluster.Size {
 	for _, cell := range d.Cells {
 		numa += Memory(cell.Amount, cell.Unit)
 	}
+	if numa > 0 { // libvirt then adds the memory devices, which <memory> already includes
+		for _, device := range d.Devices {
+			numa += Memory(device.Amount, device.Unit)
+		}
+	}
 	return cluster.Size{Memory: max(numa, Memory(d.Memory.Amount, d.Memory.Unit)), CPUs: int(cmp.Or(d.VCPU.Current, d.VCPU.Max, 1))}
+}
+
+type amount struct {
+	Amount uint64 `xml:",chardata"`
+	Unit   string `xml:"unit,attr"`
 }
 
 // maxMemory is 1 PiB. It keeps sums of mistyped sizes from overflowing.

@@ -6,6 +6,7 @@ import (
 )
 
 func TestSizeOf(t *testing.T) {
+	const cell, dimm = `<cpu><numa><cell memory="4" unit="G"/></numa></cpu>`, `<devices><memory model="dimm"><target><size unit="G">4</size></target></memory></devices>`
 	for body, want := range map[string]string{
 		`<memory>1048576</memory><currentMemory>1024</currentMemory><vcpu>2</vcpu>`:   "{1 GiB 2}",
 		`<memory unit="MiB"> 1536 </memory><vcpu current="3">8</vcpu>`:                "{1.5 GiB 3}",
@@ -14,8 +15,11 @@ func TestSizeOf(t *testing.T) {
 		`<memory unit="bytes">1048577</memory>`:                                       "{2 MiB 1}",
 		`<memory unit="EiB">18446744073709551615</memory>`:                            "{1048576 GiB 1}",
 		`<cpu><numa><cell memory="1" unit="T"/><cell memory="1048576"/></numa></cpu>`: "{1025 GiB 1}",
-		`<memory>-1</memory>`:                                                         "{0 MiB 0}",
-		`<memory>`:                                                                    "{0 MiB 0}",
+		cell + dimm: "{8 GiB 1}",
+		`<memory unit="G">8</memory>` + cell + dimm: "{8 GiB 1}",
+		`<memory unit="G">6</memory>` + dimm:        "{6 GiB 1}",
+		`<memory>-1</memory>`:                       "{0 MiB 0}",
+		`<memory>`:                                  "{0 MiB 0}",
 	} {
 		if got := fmt.Sprint(SizeOf("<domain>" + body + "</domain>")); got != want {
 			t.Errorf("%s: got %s, want %s", body, got, want)
