@@ -15,10 +15,6 @@ import (
 
 var newProtocol = flag.Bool("new-protocol", false, "write testdata/protocol for a version that has no file yet")
 
-// events has one of each kind that nodes send.
-var events = []Event{Request{}, Done{}, Found{}, Fenced{}, Unfenced{}, Expected{}, Probed{}, Broken{}, Sighted{}, Partial{}, Defined{}, Proposed{},
-	Acknowledged{}, Leaving{}, Elapsed{}}
-
 // TestProtocol holds state and events, with everything in them set, to what each
 // protocol version had when it was released: a field that came later is not written
 // in an earlier one. A file of a released version never changes.
@@ -26,12 +22,17 @@ func TestProtocol(t *testing.T) {
 	for version := OldestProtocol; version <= NewestProtocol; version++ {
 		var st state
 		fill(reflect.ValueOf(&st).Elem())
-		st.forget(version)
+		if version < NewestProtocol {
+			st.forget(version)
+		}
 		all := []any{st}
 		if version == 9 {
 			all[0] = layout9(t, st)
 		}
-		for _, ev := range events {
+		for _, ev := range eventTypes {
+			if later, ok := ev.(interface{ Since() int }); ok && later.Since() > version {
+				continue
+			}
 			full := reflect.New(reflect.TypeOf(ev))
 			fill(full.Elem())
 			all = append(all, ev.kind(), known(full.Elem().Interface().(Event), version))
