@@ -25,8 +25,6 @@ type QuorumDisk struct {
 	CmanLabel  string // displayed instead of the device's path
 	StatusFile string
 	Votes      int
-	// ReplacesTwoNode is set if the file also has two_node, which Config.TwoNode then omits.
-	ReplacesTwoNode bool
 
 	Interval    time.Duration // between heartbeats
 	Timeout     time.Duration // interval × tko: a node without a heartbeat for longer is down
@@ -205,7 +203,7 @@ func (r *reader) diskVotes(e *etree.Element, q *QuorumDisk, c *Config) {
 	switch {
 	case c.TwoNode:
 		r.warn(cman, "two_node", "two_node is ignored, because the quorum disk decides between the nodes; remove two_node and expected_votes")
-		c.TwoNode, c.ExpectedVotes, q.ReplacesTwoNode, q.Votes = false, 0, true, max(q.Votes, 1)
+		c.TwoNode, c.ExpectedVotes, q.Votes = false, 0, max(q.Votes, 1)
 	case c.ExpectedVotes > 0 && c.ExpectedVotes < total:
 		r.warn(cman, "expected_votes", "expected_votes %d is ignored: the nodes and the quorum disk have %d votes; remove the attribute", c.ExpectedVotes, total)
 		c.ExpectedVotes = 0

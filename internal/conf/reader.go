@@ -14,8 +14,6 @@ type reader struct {
 	d      *Document
 	faults Faults
 	set    settings // the defaults
-
-	protocol9 bool // read values as Config9 does
 }
 
 // warn and refuse note a fault at an element's attribute key, or at the
@@ -159,7 +157,5 @@ func (r *reader) span(e *etree.Element, key string, to *time.Duration) {
 		return
 	}
 	r.expect(e, key, Time)
-	if *to = Duration(v); r.protocol9 {
-		*to = duration9(v)
-	}
+	*to = Duration(v)
 }

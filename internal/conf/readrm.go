@@ -139,7 +139,7 @@ func (r *reader) services(rm *etree.Element, shared map[string]*etree.Element, c
 		}
 		svc := r.attributes(from, r.set.services[e.Tag])
 		r.text(from, "name", &svc.Name)
-		if from != e && svc.VM != nil && !r.protocol9 {
+		if from != e && svc.VM != nil {
 			for _, a := range from.SelectElements("action") {
 				r.action(a, svc.VM)
 			}

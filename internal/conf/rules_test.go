@@ -53,7 +53,10 @@ func with(t *testing.T, element, key, value string) *Config {
 	if key == "master_wins" && value == "1" { // heuristics disable master_wins
 		e.RemoveChildAt(0)
 	}
-	if key != "" {
+	if key == "two_node" { // a quorum disk overrides two_node
+		tree.Root().RemoveChild(tree.FindElement("//quorumd"))
+	}
+	if value != "" {
 		e.CreateAttr(key, value)
 	}
 	text, err := tree.WriteToBytes()
@@ -107,6 +110,7 @@ func TestRulesAreWhatIsRead(t *testing.T) {
 		t.Run(r.Element, func(t *testing.T) {
 			plain := with(t, r.Element, "", "")
 			for _, a := range r.Attrs {
+				plain := with(t, r.Element, a.Name, "")
 				if a.Default != "" {
 					if diff := cmp.Diff(plain, with(t, r.Element, a.Name, a.Default)); diff != "" {
 						t.Errorf("%s=%q is not the default:\n%s", a.Name, a.Default, diff)

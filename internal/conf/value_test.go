@@ -16,14 +16,10 @@ func TestDurations(t *testing.T) {
 		if text := want.String(); Duration(text) != want || Duration(strings.ToUpper(text)) != want || Time.Mismatch("t", text) != "" {
 			t.Fatalf("Duration(%q) = %v", text, Duration(text))
 		}
-		single := fmt.Sprint(random.IntN(60), []string{"", "s", "M", "h", "d", "W", "y"}[random.IntN(7)])
-		if Duration(single) != duration9(single) {
-			t.Fatalf("%q was %v in protocol 9 and is %v", single, duration9(single), Duration(single))
-		}
 	}
 	for text, want := range map[string]int{"-5": 5, "5x": 0, "1,200": 200, "1 200": 1200, "1 month": 60, "99999999999y1": math.MaxInt32} {
-		if got := Seconds(text); got != want || Time.Mismatch("t", text) == "" || duration9(text) != 0 {
-			t.Errorf("Seconds(%q) = %d; want %d, a warning, and 0 in protocol 9", text, got, want)
+		if got := Seconds(text); got != want || Time.Mismatch("t", text) == "" {
+			t.Errorf("Seconds(%q) = %d; want %d and a warning", text, got, want)
 		}
 	}
 }
@@ -47,8 +43,8 @@ func TestImplicitNodeIDs(t *testing.T) {
 func TestActionsOfAReferencedVM(t *testing.T) {
 	d := parse(t, `<cluster><rm><resources><vm name="v"><action name="stop" timeout="1h"/></vm></resources><vm ref="v"/></rm></cluster>`)
 	c, _ := d.Config()
-	if now, old := c.Services[0].VM.StopTimeout, d.Config9().Services[0].VM.StopTimeout; now != time.Hour || old != 2*time.Minute {
-		t.Errorf("the stop timeout is %v, and %v in protocol 9", now, old)
+	if got := c.Services[0].VM.StopTimeout; got != time.Hour {
+		t.Errorf("the stop timeout is %v; want 1h", got)
 	}
 }
 

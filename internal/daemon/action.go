@@ -50,9 +50,6 @@ func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
 				d.log.Error("cannot apply the new configuration to corosync or the watchdog", "version", e.Conf.Version, "err", err)
 			}
 		})
-	case SaveDefinition:
-		d.definitions.add(e.Service, e.Definition)
-		d.RecheckVM(e.Service.FullName())
 	case Progress:
 		d.migrations[e.Migration.Service] = e.Migration
 		d.changed()

@@ -63,7 +63,6 @@ type Core struct {
 	looking map[string]*Task       // looks under way, by machine; "": at all
 	checks  checks
 	records vmRecords
-	written map[string]string // definitions that have been given to SaveDefinition, by service
 	codec   *replica.Codec
 	parsed  struct { // the configuration, as long as there is no manager
 		text string
@@ -97,7 +96,7 @@ type Self struct {
 
 	Records     map[string]cluster.RecordVersion // the VM records on this node's disk, by service
 	RecordKey   []byte                           // the public key for which other nodes encrypt VM records
-	Definitions []string                         // services with a definition that was stored under protocol 9
+	Definitions []string                         // services with a definition that release 0.1 or 0.2 stored
 }
 
 // replica is what the replica needs of it.
@@ -114,7 +113,6 @@ func NewCore(self Self, config string, codec *replica.Codec, now time.Time) *Cor
 		local: self.Node, self: self, now: now, born: now, codec: codec,
 		replica: replica.New(self.replica(), config, codec), pending: map[string]*pendingRequest{},
 		work: map[string][]*Task{}, fencing: map[rgmanager.Op]*Task{}, looking: map[string]*Task{}, checks: newChecks(),
-		written: map[string]string{},
 	}
 	c.records = vmRecords{stored: map[string]cluster.RecordVersion{}, watched: map[string]*watchedVM{}}
 	maps.Copy(c.records.stored, self.Records)

@@ -236,7 +236,7 @@ func New(o Options, config string) *Daemon {
 		replies:     map[string]chan reply{},
 		cancels:     map[*Task]context.CancelCauseFunc{},
 		entered:     joinTimes{},
-		definitions: newDefinitions(filepath.Join(o.StateDir, "definitions"), o.Disk, o.Log.Warn),
+		definitions: &definitions{filepath.Join(o.StateDir, "definitions"), o.Log.Warn},
 		writing:     make(chan struct{}, 1), recording: make(chan struct{}, 1),
 		since: time.Now(), watchers: map[chan struct{}]bool{}, migrations: map[string]wire.Migration{},
 	}
@@ -272,7 +272,6 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.wg.Go(func() { d.watch(inner) })
 	d.files.Go(func() { d.begun(inner) })
 	d.files.Go(func() { d.history.keep(inner) })
-	d.files.Go(func() { d.definitions.keep(inner) })
 	d.wg.Go(func() { d.feed(inner) })
 	d.wg.Go(func() { d.watchRing(inner) })
 	d.wg.Go(func() { d.mindKeys(inner) })

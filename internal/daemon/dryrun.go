@@ -13,21 +13,17 @@ import (
 // managerCopy is a copy of the manager as it stands, for what would keep the loop waiting;
 // nil without quorum. also is called on the loop at the same moment.
 func (d *Daemon) managerCopy(ctx context.Context, also func()) (*rgmanager.Manager, error) {
-	var text func() ([]byte, error)
+	var state []byte
 	var err error
 	if !d.query(ctx, func() {
 		if m := d.replica.Manager(); m != nil {
-			text, err = m.BeginSnapshot()
+			state, err = m.Snapshot()
 			also()
 		}
 	}) {
 		return nil, errStopping
 	}
-	if err != nil || text == nil {
-		return nil, err
-	}
-	state, err := text()
-	if err != nil {
+	if err != nil || state == nil {
 		return nil, err
 	}
 	return rgmanager.Restore(state)

@@ -25,12 +25,6 @@ type (
 		Conf     *conf.Config
 		Expected int // votes, by cman_tool expected; 0: as Conf says
 	}
-	// SaveDefinition stores a machine's definition, so that it outlives a stop of the
-	// whole cluster.
-	SaveDefinition struct {
-		Service    *conf.Service
-		Definition string
-	}
 	// Cancel is for a Task whose result is not wanted any more. It ends all the same.
 	Cancel struct {
 		Task *Task

@@ -174,7 +174,7 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *Task) rgmana
 		x.Warn("cannot determine which services run on this node; it receives no services until the probe succeeds", "err", err)
 		return nil
 	}
-	ev := rgmanager.Probed{Op: a.Op, Running: x.services(), Definitions: map[string]rgmanager.Definition{}}
+	ev := rgmanager.Probed{Op: a.Op, Running: x.services()}
 	for i := range t.Conf.Services {
 		svc := &t.Conf.Services[i]
 		if svc.VM == nil {
@@ -187,9 +187,6 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *Task) rgmana
 		}
 		if m.Running {
 			ev.Running = append(ev.Running, svc.FullName())
-		}
-		if def := x.definition(m, svc, t); def.XML != "" && !t.keepsRecords {
-			ev.Definitions[svc.FullName()] = def
 		}
 	}
 	for name, m := range machines {
@@ -250,7 +247,7 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *Task) rgmanage
 				seen.Error = err.Error()
 				break
 			}
-			seen.Running, seen.Definition = m.Running, x.definition(m, svc, t)
+			seen.Running, seen.Definition = m.Running, rgmanager.Definition{XML: m.Definition}
 			if incoming(m) {
 				seen.Running, seen.Error = false, "the VM is being migrated"
 			}
@@ -258,14 +255,6 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *Task) rgmanage
 		ev.Services = append(ev.Services, seen)
 	}
 	return ev
-}
-
-// definition is libvirt's of a machine, or what was kept of it.
-func (x *Executor) definition(m cluster.VM, svc *conf.Service, t *Task) rgmanager.Definition {
-	if m.Definition != "" || t.keepsRecords {
-		return rgmanager.Definition{XML: m.Definition}
-	}
-	return rgmanager.Definition{XML: x.keeper(t.Conf).Definition(svc), Kept: true}
 }
 
 // errNoAgents answers for services that are not machines.

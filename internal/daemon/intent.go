@@ -111,7 +111,7 @@ func (c *Core) intentWritten(ev rgmanager.Event) {
 		if !failedBefore {
 			c.log(slog.LevelError, "cannot save the enable, disable, freeze, drain and lock settings; retrying", "err", end.Error)
 		}
-	case store.latest.Since() <= c.replica.Protocol():
+	default:
 		c.multicast(store.latest)
 	}
 	c.syncIntent()

@@ -16,15 +16,8 @@ type isolation struct {
 	stopping bool
 }
 
-// timeouts returns the safety timeouts of the active configuration and protocol version.
-func (c *Core) timeouts() timing.Timeouts {
-	if m := c.replica.Manager(); m != nil {
-		return m.Timeouts()
-	}
-	s := c.Conf().Timing()
-	s.Protocol9 = true // the other nodes may run the previous release
-	return timing.Derive(s)
-}
+// timeouts returns the safety timeouts of the active configuration.
+func (c *Core) timeouts() timing.Timeouts { return timing.Derive(c.Conf().Timing()) }
 
 // isolationDeadline is when the local <service>s must be stopped unless corosync delivers a
 // message of this node. It is zero if there is no deadline.

@@ -55,12 +55,8 @@ func (c *Core) Changed(now time.Time, ev cluster.VMEvent) []Effect {
 	if !ok {
 		return nil
 	}
-	if m.KeepsRecords() {
-		c.touch(name)
-		c.refreshRecords()
-	} else if def := ev.VM.Definition; def != "" && def != m.Definition(name) {
-		c.multicast(rgmanager.Defined{Node: c.local, At: c.stamp(), Service: name, Definition: def})
-	}
+	c.touch(name)
+	c.refreshRecords()
 	if ev.FilesOnly {
 		return c.end()
 	}

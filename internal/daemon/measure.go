@@ -135,7 +135,7 @@ func (d *Daemon) monitorSizes(ctx context.Context) {
 // reportSizes multicasts what is new. It returns false if the cluster cannot take a report yet.
 func (d *Daemon) reportSizes(ctx context.Context) (done bool) {
 	accepts := func(m *rgmanager.Manager) bool {
-		return m != nil && m.Quorate && m.TracksCapacity() && d.replica.InStep()
+		return m != nil && m.Quorate && d.replica.InStep()
 	}
 	var c *conf.Config
 	wanted := map[string]bool{}

@@ -64,9 +64,6 @@ func (c *Core) applyOutput(out replica.Output) {
 			c.viewChangeAt = c.now.Add(replica.ViewChangeTimeout)
 		}
 	}
-	if out.Loaded || slices.ContainsFunc(out.Events, defines) {
-		c.keepDefinitions()
-	}
 	if slices.ContainsFunc(out.Events, c.probed) { // a cmand before this one may have left a start half-way
 		c.followServices()
 	}
@@ -138,36 +135,4 @@ func (c *Core) reset() {
 func (c *Core) probed(ev rgmanager.Event) bool {
 	p, ok := ev.(rgmanager.Probed)
 	return ok && p.Node == c.local
-}
-
-// defines reports whether an event may tell of definitions.
-func defines(ev rgmanager.Event) bool {
-	switch ev := ev.(type) {
-	case rgmanager.Defined:
-		return true
-	case rgmanager.Probed:
-		return len(ev.Definitions) > 0
-	case rgmanager.Found:
-		return slices.ContainsFunc(ev.Services, func(s rgmanager.Sighting) bool { return s.Definition.XML != "" })
-	}
-	return false
-}
-
-// keepDefinitions has definitions stored that changed.
-func (c *Core) keepDefinitions() {
-	m := c.replica.Manager()
-	if m == nil || m.KeepsRecords() {
-		return
-	}
-	for i := range m.Conf().Services {
-		svc := &m.Conf().Services[i]
-		name := svc.FullName()
-		def := m.Definition(name)
-		if def != "" && def != c.written[name] {
-			c.emit(SaveDefinition{svc, def})
-		}
-		if def != "" {
-			c.written[name] = def // also when it is only another copy: the same one is compared in no time
-		}
-	}
 }

@@ -139,8 +139,6 @@ const (
 	// stageTime is the same for a configuration that is to be stored: an update is
 	// refused then.
 	stageTime = 30 * time.Second
-	// keepPause is the time before a definition is written again, after that has failed.
-	keepPause = time.Minute
 )
 
 // writeInOrder runs f, which writes, and gives it up after limit. The calls run one

@@ -59,7 +59,7 @@ func TestEventsHideSecrets(t *testing.T) {
 	said := 0
 	for _, ev := range []rgmanager.Event{
 		rgmanager.View{}, rgmanager.Request{}, rgmanager.Done{}, rgmanager.Found{}, rgmanager.Fenced{}, rgmanager.Expected{}, rgmanager.Unfenced{},
-		rgmanager.Probed{}, rgmanager.Broken{}, rgmanager.Sighted{}, rgmanager.Defined{}, rgmanager.Acknowledged{}, rgmanager.Leaving{}, rgmanager.Elapsed{},
+		rgmanager.Probed{}, rgmanager.Broken{}, rgmanager.Sighted{}, rgmanager.Acknowledged{}, rgmanager.Leaving{}, rgmanager.Elapsed{},
 	} {
 		v := reflect.New(reflect.TypeOf(ev)).Elem()
 		said += fill(v, "exit 1: tried hunter2 and of-the-program")
@@ -76,10 +76,6 @@ func TestEventsHideSecrets(t *testing.T) {
 	}
 	if said < 10 {
 		t.Errorf("only %d texts were looked at", said)
-	}
-	definition := rgmanager.Defined{Service: "vm:web", Definition: "<graphics passwd='hunter2'/>"}
-	if got := hidden(definition, secrets); got != rgmanager.Event(definition) {
-		t.Errorf("a definition was changed to %v: the machine would not start with it", got)
 	}
 }
 

@@ -41,7 +41,7 @@ func (c *Core) SetStorage(now time.Time, report cluster.Storage) []Effect {
 func (c *Core) syncStorage() {
 	m, report := c.replica.Manager(), c.storageReport()
 	report.Reason = c.Conf().Secrets.Redact(report.Reason) // before the comparison, or it would be sent forever
-	if m != nil && m.TracksStorage() && m.Member(c.local).Incarnation != 0 && !m.Storage(c.local).Equal(report) {
+	if m != nil && m.Member(c.local).Incarnation != 0 && !m.Storage(c.local).Equal(report) {
 		c.multicast(rgmanager.StorageChanged{Node: c.local, At: c.stamp(), Storage: report})
 	}
 }

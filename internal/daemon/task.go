@@ -32,8 +32,7 @@ type Task struct {
 	Conf   *conf.Config     // in force when it was decided
 	Text   string           // its cluster.conf
 
-	keepsRecords bool     // the cluster replicates VM records, and not only definitions
-	recipients   [][]byte // public keys for which VM records are encrypted
+	recipients [][]byte // public keys for which VM records are encrypted
 
 	key   string // what it touches, see Core.work
 	begun bool
@@ -115,7 +114,7 @@ func (c *Core) execute(a rgmanager.Action) {
 
 // task makes a task of an action. Tasks of one key run one after the other.
 func (c *Core) task(a rgmanager.Action, key string) *Task {
-	return &Task{Action: a, Conf: c.Conf(), Text: c.replica.Config(), key: key, keepsRecords: c.keepsRecords()}
+	return &Task{Action: a, Conf: c.Conf(), Text: c.replica.Config(), key: key}
 }
 
 func (c *Core) start(t *Task) {

@@ -28,7 +28,7 @@ func (c *Core) endRecordTask(t *Task, ev rgmanager.Event) bool {
 		c.recordsLoaded(a, ev)
 		return true
 	case rgmanager.Find:
-		if found, ok := ev.(rgmanager.Found); ok && c.keepsRecords() {
+		if found, ok := ev.(rgmanager.Found); ok && c.replica.Manager() != nil {
 			c.answerAfterRefresh(t, a, found)
 			return true
 		}
@@ -38,7 +38,7 @@ func (c *Core) endRecordTask(t *Task, ev rgmanager.Event) bool {
 			return true
 		}
 	case rgmanager.Start:
-		if c.keepsRecords() && t.isVM(a.Service) {
+		if c.replica.Manager() != nil && t.isVM(a.Service) {
 			c.touch(a.Service)
 		}
 		if done, ok := ev.(rgmanager.Done); ok && done.Error != "" && !a.Record.Version.IsZero() { // the stored file may be damaged
@@ -88,7 +88,7 @@ func (c *Core) refreshed(t *Task, a RefreshRecord, result Refreshed) {
 		}
 	}
 	vm.task, vm.failure = nil, failure
-	if c.keepsRecords() {
+	if c.replica.Manager() != nil {
 		reported := ""
 		if status := c.replica.Manager().RecordStatus(a.Service); status != nil {
 			reported = status.Problem

@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"maps"
 	"slices"
 
 	"fangnetz/internal/cluster"
@@ -42,12 +41,6 @@ type refreshWaiter struct {
 	then    func(failed map[string]error)
 }
 
-// keepsRecords reports whether the cluster replicates records, and not only definitions.
-func (c *Core) keepsRecords() bool {
-	m := c.replica.Manager()
-	return m != nil && m.KeepsRecords()
-}
-
 // touch notes that the state of a VM on this node may have changed.
 func (c *Core) touch(name string) *watchedVM {
 	vm := c.records.watched[name]
@@ -86,8 +79,8 @@ func (c *Core) followRecords(events []rgmanager.Event, loaded bool) {
 	}
 	if m != nil && m.Quorate && m.AwaitsInventory(c.local) && !c.records.reporting {
 		c.records.reporting = c.multicast(rgmanager.RecordsReported{Node: c.local, Key: c.self.RecordKey, Stored: c.records.stored})
-		for _, name := range slices.Concat(c.self.Definitions, slices.Collect(maps.Keys(c.written))) {
-			c.touch(name) // protocol 9 left a definition, which becomes the first record
+		for _, name := range c.self.Definitions {
+			c.touch(name) // the stored definition becomes the first record
 		}
 		for name, version := range c.records.stored {
 			if version.Holder == c.local { // a transient VM leaves files that no listing shows
@@ -95,7 +88,6 @@ func (c *Core) followRecords(events []rgmanager.Event, loaded bool) {
 			}
 		}
 		c.self.Definitions = nil
-		clear(c.written)
 	}
 	c.flushReports()
 	c.refreshRecords()
@@ -140,7 +132,7 @@ func (c *Core) refreshRecords() {
 }
 
 func (c *Core) recordRole(name string) (cluster.RecordRole, bool) {
-	if !c.keepsRecords() {
+	if c.replica.Manager() == nil {
 		return cluster.RecordRole{}, false
 	}
 	return c.replica.Manager().RecordRole(name, c.local)
@@ -204,7 +196,7 @@ func (c *Core) afterRefresh(names []string, then func(failed map[string]error)) 
 // checkRecords is the backstop for lost notifications and failed writes. It runs at every
 // status check and causes no traffic while all records are current.
 func (c *Core) checkRecords(listed map[string]cluster.VM) {
-	if !c.keepsRecords() {
+	if c.replica.Manager() == nil {
 		return
 	}
 	for _, m := range listed {
@@ -221,7 +213,7 @@ func (c *Core) checkRecords(listed map[string]cluster.VM) {
 
 // requestMissingRecords stores or requests again what this node has not confirmed.
 func (c *Core) requestMissingRecords() {
-	if m := c.replica.Manager(); c.keepsRecords() && m.Quorate && c.records.storing == 0 {
+	if m := c.replica.Manager(); m != nil && m.Quorate && c.records.storing == 0 {
 		c.storeRecords(rgmanager.StoreRecords{On: c.local, Records: m.RecordsMissingOn(c.local)})
 	}
 }

@@ -62,7 +62,7 @@ func (c *Core) reportRecords(ev rgmanager.Event) {
 // flushReports sends the next report, without what is known already, and loads the next records.
 func (c *Core) flushReports() {
 	q, m := &c.records.reports, c.replica.Manager()
-	if !c.keepsRecords() {
+	if m == nil {
 		*q = reportQueue{loading: q.loading}
 		return
 	}

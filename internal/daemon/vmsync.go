@@ -67,8 +67,6 @@ func (d *Daemon) recordRefusal(service string) wire.Answer {
 		return wire.Answer{Result: cluster.InvalidOperation, Problem: service + " is not a VM"}
 	case m == nil || !m.Quorate:
 		return wire.Answer{Result: cluster.NoQuorum}
-	case !m.KeepsRecords():
-		return wire.Answer{Result: cluster.TryAgain, Problem: "VM records are not replicated until all nodes have been upgraded"}
 	}
 	return wire.Answer{}
 }
@@ -205,9 +203,6 @@ func (d *Daemon) relocationRefusal(service string) string {
 	}
 	if status := m.RecordStatus(service); status != nil {
 		return status.Problem
-	}
-	if domain, err := vmrecord.ParseDomain(m.Definition(service)); err == nil && !m.KeepsRecords() && vmrecord.EmulatedTPM(domain) != nil {
-		return "TPM state is not replicated until all nodes have been upgraded; use live migration (clusvcadm -M)"
 	}
 	return ""
 }

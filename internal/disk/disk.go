@@ -4,13 +4,10 @@ package disk
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
-	"slices"
 	"syscall"
 )
 
@@ -79,28 +76,6 @@ func (d Disk) Replace(path string, text []byte, mode fs.FileMode) error {
 		return err
 	}
 	return d.SyncFolder(filepath.Dir(path))
-}
-
-// WriteFiles is WriteFile of several files in one folder, by name, which is
-// synced once. A file that has its text already is left alone. Those that
-// could not be written are returned too.
-func (d Disk) WriteFiles(dir string, texts map[string]string, mode fs.FileMode) (failed []string, err error) {
-	written := false
-	for _, name := range slices.Sorted(maps.Keys(texts)) {
-		path := filepath.Join(dir, name)
-		if old, rerr := os.ReadFile(path); rerr == nil && string(old) == texts[name] {
-			continue
-		}
-		if werr := d.replace(path, path, []byte(texts[name]), mode); werr != nil {
-			failed, err = append(failed, name), cmp.Or(err, werr)
-			continue
-		}
-		written = true
-	}
-	if written {
-		err = cmp.Or(err, d.SyncFolder(dir))
-	}
-	return failed, err
 }
 
 // Overwrite writes text over that of the file at path, which must be as long.

@@ -31,8 +31,6 @@ const (
 )
 
 const (
-	// NodeIDKeysProtocol is the first protocol version whose releases derive keys from node IDs.
-	NodeIDKeysProtocol = 10
 	// UnfencedFile exists in the state directory of a node that has ever been unfenced.
 	UnfencedFile = "unfenced"
 	// schemeFile exists in the state directory once the node uses byNodeID.
@@ -133,9 +131,8 @@ func (f *Fencer) UpgradeKeys(cfg *conf.Config) error {
 }
 
 // KeyObjections explains why activating next would make fence_scsi act on the wrong key.
-// oldMembers reports that a member runs a release with positional keys.
-func (f *Fencer) KeyObjections(active, next *conf.Config, oldMembers bool) []string {
-	if f.keyScheme() == byNodeID && !oldMembers {
+func (f *Fencer) KeyObjections(active, next *conf.Config) []string {
+	if f.keyScheme() == byNodeID {
 		return nil
 	}
 	before, ambiguous := keyUses(active, byPosition), ambiguousNodes(next)

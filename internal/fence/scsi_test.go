@@ -48,28 +48,26 @@ func scsiFencer(t *testing.T, key string) *fence.Fencer {
 func TestSCSIKeys(t *testing.T) {
 	c := scsiCluster
 	for _, tc := range []struct {
-		name, registered    string
-		active, next        *conf.Config
-		oldMembers, refused bool
-		want                string // when node 4 is fenced afterwards
+		name, registered string
+		active, next     *conf.Config
+		refused          bool
+		want             string // when node 4 is fenced afterwards
 	}{
-		{"new cluster, reordered", "", c(2, 4), c(4, 9, 2), false, false, "[key=2c170003]"},
-		{"upgraded, node removed", "2c170001", c(1, 2, 3, 4), c(2, 3, 4), false, false, "[key=2c170003]"},
-		{"mixed releases, node removed", "2c170001", c(1, 2, 3, 4), c(2, 3, 4), true, true, "[key=2c170003]"},
-		{"mixed releases, node appended", "2c170001", c(1, 2, 3), c(1, 2, 3, 4), true, false, "[key=2c170003]"},
-		{"upgraded with a gap", "2c170001", c(1, 2, 4), c(1, 2, 4), false, false, "[key=2c170002]"},
-		{"gap filled", "2c170001", c(1, 2, 4), c(1, 2, 3, 4), false, true, "[key=2c170002]"},
-		{"gap, node appended", "2c170001", c(1, 2, 4), c(1, 2, 4, 5), false, true, "[key=2c170002]"},
-		{"gap, key pinned", "2c170001", c(1, 2, 4), setSCSI(c(1, 2, 4), 4, "key=2c170002"), false, false, "[key=***]"}, // explicit keys are redacted
-		{"node removed before the upgrade", "2c170001", c(2, 3, 4), c(2, 3, 4), false, false, "key 2c170001 instead of 2c170000"},
-		{"hashed keys", "", c(2, 4), setSCSI(c(2, 4), 4, "key_value=hash"), false, false, "[]"},
+		{"new cluster, reordered", "", c(2, 4), c(4, 9, 2), false, "[key=2c170003]"},
+		{"upgraded, node removed", "2c170001", c(1, 2, 3, 4), c(2, 3, 4), false, "[key=2c170003]"},
+		{"upgraded with a gap", "2c170001", c(1, 2, 4), c(1, 2, 4), false, "[key=2c170002]"},
+		{"gap filled", "2c170001", c(1, 2, 4), c(1, 2, 3, 4), true, "[key=2c170002]"},
+		{"gap, node appended", "2c170001", c(1, 2, 4), c(1, 2, 4, 5), true, "[key=2c170002]"},
+		{"gap, key pinned", "2c170001", c(1, 2, 4), setSCSI(c(1, 2, 4), 4, "key=2c170002"), false, "[key=***]"}, // explicit keys are redacted
+		{"node removed before the upgrade", "2c170001", c(2, 3, 4), c(2, 3, 4), false, "key 2c170001 instead of 2c170000"},
+		{"hashed keys", "", c(2, 4), setSCSI(c(2, 4), 4, "key_value=hash"), false, "[]"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			f, cfg := scsiFencer(t, tc.registered), tc.active
 			if err := f.UpgradeKeys(cfg); err != nil {
 				t.Fatal(err)
 			}
-			if against := f.KeyObjections(cfg, tc.next, tc.oldMembers); (len(against) > 0) != tc.refused {
+			if against := f.KeyObjections(cfg, tc.next); (len(against) > 0) != tc.refused {
 				t.Fatalf("objections: %q; want refused = %v", against, tc.refused)
 			}
 			if !tc.refused {

@@ -12,7 +12,6 @@ import (
 	"fangnetz/internal/arbiter"
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
-	"fangnetz/internal/rgmanager"
 )
 
 // configureDevice starts and stops the processes of the quorum device.
@@ -29,11 +28,7 @@ func (n *node) deviceStatus(ctx context.Context) *cluster.QuorumDevice {
 }
 
 // deviceObjections refuses an update with a quorum device that cannot work yet.
-func (n *node) deviceObjections(ctx context.Context, active, next *conf.Config) []string {
-	added := active.Device().Kind == "" && next.Device().Kind != ""
-	if added && n.daemon.Spoken(ctx).Newest < rgmanager.QuorumDeviceProtocol {
-		return []string{"a quorum device can be added only after all nodes have been upgraded"}
-	}
+func deviceObjections(active, next *conf.Config) []string {
 	return append(quorumDiskObjections(active.QuorumDisk, next.QuorumDisk), arbiterObjections(active.Arbiter, next.Arbiter)...)
 }
 

@@ -186,9 +186,8 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 		Channel: n.channel, Quorum: n.channel, Fencer: agents, FenceRunner: agents, Validate: validator(p, n.host),
 		Objections: func(ctx context.Context, next *conf.Document) []string {
 			c, _ := next.Config()
-			oldMembers := n.daemon.Spoken(ctx).Newest < fence.NodeIDKeysProtocol
-			return slices.Concat(devices.KeyObjections(active.Load(), c, oldMembers), n.channel.NeedsRestart(ctx, running(c)), services.Objections(ctx, next),
-				n.deviceObjections(ctx, active.Load(), c))
+			return slices.Concat(devices.KeyObjections(active.Load(), c), n.channel.NeedsRestart(ctx, running(c)), services.Objections(ctx, next),
+				deviceObjections(active.Load(), c))
 		},
 		Hypervisor: host{n.host}, Sizer: n.host, Services: services, Override: daemon.OpenPipe, Examine: examiner(p), Readiness: readinessChecker(p),
 		EpochStore: n.qdisk, Device: n.deviceStatus,

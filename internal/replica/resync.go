@@ -56,13 +56,12 @@ func (r *Replica) compare(from cluster.NodeID, a audit) {
 		r.send(Message{Resync: &resync{Key: fmt.Sprintf("resync %s %d", r.self.Boot, r.applied)}})
 	}
 	of, applied := r.manager, r.applied
-	text, err := of.BeginSnapshot()
+	data, err := of.Snapshot()
 	if err != nil {
 		r.warn("cannot hash the state: %v", err)
 		return
 	}
 	r.begin("hash", func() rgmanager.Event {
-		data, err := text()
-		return hashed{of: of, audit: audit{Hash: rgmanager.HashOf(data), Applied: applied}, err: err}
+		return hashed{of: of, audit: audit{Hash: rgmanager.HashOf(data), Applied: applied}}
 	})
 }

@@ -38,7 +38,6 @@ type (
 		rgmanager.Event
 		of    *rgmanager.Manager
 		audit audit
-		err   error
 	}
 )
 
@@ -48,22 +47,19 @@ func (r *Replica) begin(name string, do func() rgmanager.Event) {
 
 // snapshot begins to make a snapshot, and has it sent when it is made.
 func (r *Replica) snapshot(key string) {
-	text, err := r.manager.BeginSnapshot()
+	state, err := r.manager.Snapshot()
 	if err != nil {
 		r.out.Fatal = err
 		return
 	}
-	s := &snapshot{Key: key, Awaiting: maps.Clone(r.recovering), Chain: slices.Clone(r.digest[:]), Applied: r.applied}
+	s := &snapshot{Key: key, State: state, Awaiting: maps.Clone(r.recovering), Chain: slices.Clone(r.digest[:]), Applied: r.applied}
 	for id := range r.recovering {
 		s.Behind = s.Behind.With(id)
 	}
 	r.making = append(r.making, key)
 	r.begin("snapshot", func() rgmanager.Event {
-		var end encoded
-		if s.State, end.err = text(); end.err == nil {
-			end.key = key
-			end.data, end.err = json.Marshal(Message{Snapshot: s})
-		}
+		end := encoded{key: key}
+		end.data, end.err = json.Marshal(Message{Snapshot: s})
 		return end
 	})
 }
@@ -83,11 +79,7 @@ func (r *Replica) Finished(ev rgmanager.Event) Output {
 	case restored:
 		r.install(end)
 	case hashed:
-		switch {
-		case r.manager != end.of:
-		case end.err != nil:
-			r.warn("cannot hash the state: %v", end.err)
-		default:
+		if r.manager == end.of {
 			r.audited = end.audit
 		}
 	}

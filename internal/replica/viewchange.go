@@ -84,12 +84,10 @@ func (r *Replica) keepsQuorum(before, v cluster.View) bool {
 // hello is what this node brings to the view change.
 func (r *Replica) hello() *hello {
 	spoken := r.self.versions()
-	spoken.Oldest = min(max(spoken.Oldest, r.self.Intent.Maintenance.OldestProtocol()), spoken.Newest)
 	h := &hello{Key: r.change.key, Boot: r.self.Boot, Member: r.self.Member, Oldest: spoken.Oldest, Newest: spoken.Newest,
 		Chain: slices.Clone(r.digest[:]), Applied: r.applied, Quorate: r.change.quorate, Unclean: r.self.Unclean, Epochs: r.epochs, Expected: r.self.Expected, InForce: r.self.InForce}
 	if r.manager != nil {
 		h.LastOp = r.manager.LastOp
-		h.Oldest = max(h.Oldest, r.manager.Maintenance.OldestProtocol())
 	}
 	h.Blank = !r.change.upToDate || !r.manager.Formed()
 	if h.Blank || !h.Quorate {

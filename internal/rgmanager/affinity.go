@@ -20,7 +20,7 @@ func (m *Manager) indexGroups() {
 	m.groups = nil
 	for _, s := range m.order {
 		rule := s.conf.AntiAffinity
-		if s.group = nil; rule.Group == "" || s.removed || !m.has(featureCapacity) {
+		if s.group = nil; rule.Group == "" || s.removed {
 			continue
 		}
 		if byName[rule.Group] == nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // byMemory reports whether <rm placement="memory"> is in effect.
-func (m *Manager) byMemory() bool { return m.conf.Placement.ByMemory && m.has(featureCapacity) }
+func (m *Manager) byMemory() bool { return m.conf.Placement.ByMemory }
 
 // rank sorts the services by priority. With memory placement, larger VMs go first within a
 // priority, because small ones can fill the gaps afterwards.

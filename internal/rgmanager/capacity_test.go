@@ -315,8 +315,7 @@ func BenchmarkPlacement(b *testing.B) {
 func BenchmarkProtection(b *testing.B) {
 	policies(b, func(b *testing.B, m *Manager) {
 		for b.Loop() {
-			encode, _ := m.BeginSnapshot()
-			state, _ := encode()
+			state, _ := m.Snapshot()
 			copied, err := Restore(state)
 			if err != nil {
 				b.Fatal(err)

@@ -46,11 +46,7 @@ func (m *Manager) Clock(from cluster.NodeID, at Time) []Action {
 	if n.Clock == nil {
 		n.Clock = &clock{Base: m.commonBase(at - m.Now)}
 	}
-	if m.has(featureStableTimes) {
-		m.readStamp(n.Clock, at)
-	} else {
-		m.readStamp9(n.Clock, at)
-	}
+	m.readStamp(n.Clock, at)
 	m.tellClock(from, n.Clock)
 	return m.actions
 }

@@ -37,7 +37,7 @@ func (m *Manager) unaccounted(s *service, blocked bool) bool {
 	if s.State != cluster.Uninitialized {
 		return s.State == cluster.Stopped && s.removed && len(s.MayRun) > 0
 	}
-	held := m.has(featureDurableIntent) && (s.Frozen || blocked)
+	held := s.Frozen || blocked
 	unmeasured := m.constrained(s) // the search reports its size, and rules out the nodes that do not run it
 	return len(s.MayRun) > 0 && (s.removed || held || unmeasured || m.unwanted(s))
 }
@@ -49,7 +49,7 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	if !m.Quorate || s.Job != nil || len(s.DuplicateOn) > 1 || len(m.blockers(s, 0)) > 0 {
 		return
 	}
-	blocked, durable := m.Locked || m.paused() || len(online) == 0 || m.awaitsStorage(s), m.has(featureDurableIntent)
+	blocked := m.Locked || m.paused() || len(online) == 0 || m.awaitsStorage(s)
 	if transitional(s.State) || m.unaccounted(s, blocked) {
 		if len(s.MayRun) > 0 {
 			m.begin(s, &job{Kind: look, Origin: s.MayRun[0], Why: m.because(whyStateUnknown)})
@@ -58,11 +58,11 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 		m.transition(s, cluster.Stopped)
 	}
 	inactive := s.State == cluster.Stopped || s.State == cluster.Uninitialized
-	if !inactive || s.removed || blocked && !durable {
+	if !inactive || s.removed {
 		return
 	}
 	switch {
-	case m.unwanted(s) && (!s.Frozen || durable):
+	case m.unwanted(s):
 		m.transition(s, cluster.Disabled)
 	case s.State == cluster.Uninitialized:
 		m.transition(s, cluster.Stopped)

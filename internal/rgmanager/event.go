@@ -188,14 +188,6 @@ type (
 		Failure   *cluster.ResourceFailure `json:",omitempty"` // the cause, if known
 	}
 
-	// Defined says that a service's definition was changed on a node.
-	Defined struct {
-		Node       cluster.NodeID
-		At         Time
-		Service    string
-		Definition string
-	}
-
 	// Proposed is a new cluster.conf, to be stored by all or by none.
 	Proposed struct {
 		ID   string
@@ -251,8 +243,7 @@ type Sighting struct {
 
 // Definition is libvirt's XML of a VM, as one node knows it.
 type Definition struct {
-	XML  string `json:",omitempty"`
-	Kept bool   `json:",omitempty"` // remembered from earlier; libvirt has none there
+	XML string `json:",omitempty"`
 }
 
 // Member is one node of a View.
@@ -281,7 +272,6 @@ func (Probed) kind() string       { return "probed" }
 func (Broken) kind() string       { return "broken" }
 func (Sighted) kind() string      { return "sighted" }
 func (Partial) kind() string      { return "partial" }
-func (Defined) kind() string      { return "defined" }
 func (Proposed) kind() string     { return "proposed" }
 func (Acknowledged) kind() string { return "acknowledged" }
 func (Leaving) kind() string      { return "leaving" }
@@ -361,7 +351,6 @@ func (e Partial) String() string {
 	return fmt.Sprintf("partial %s on %d", e.Service, e.Node)
 }
 
-func (e Defined) String() string      { return fmt.Sprintf("defined %s on %d", e.Service, e.Node) }
 func (e Proposed) String() string     { return fmt.Sprintf("proposed configuration from %d", e.From) }
 func (e Acknowledged) String() string { return fmt.Sprintf("acknowledged %d", e.Node) }
 func (e Leaving) String() string {
@@ -398,7 +387,7 @@ func EncodeEvent(ev Event) ([]byte, error) {
 // eventTypes lists the events that nodes multicast.
 var eventTypes = []Event{
 	Request{}, Done{}, Found{}, Fenced{}, Unfenced{}, Expected{}, Probed{}, Broken{},
-	Sighted{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Defined{}, Proposed{}, Acknowledged{},
+	Sighted{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Proposed{}, Acknowledged{},
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
 }
 

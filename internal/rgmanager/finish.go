@@ -23,9 +23,9 @@ func (m *Manager) finish(s *service, r cluster.Result) {
 func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	j := s.Job
 	q := j.Request
-	if enableFailed := q != nil && q.Verb == cluster.Enable && r == cluster.Failure; enableFailed && m.has(featureReasonCodes) {
+	if enableFailed := q != nil && q.Verb == cluster.Enable && r == cluster.Failure; enableFailed {
 		m.do(Reply{On: q.From, ID: q.ID, Result: r, Owner: owner, Problem: j.Why.summary()})
-	} else if migrateFailed := q != nil && q.Verb == cluster.Migrate && r != cluster.Success; migrateFailed && m.has(featureReasonCodes) {
+	} else if migrateFailed := q != nil && q.Verb == cluster.Migrate && r != cluster.Success; migrateFailed {
 		m.do(Reply{On: q.From, ID: q.ID, Result: r, Owner: owner, Problem: j.Fault.String()})
 	} else {
 		m.answer(q, r, owner)

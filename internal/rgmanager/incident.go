@@ -37,7 +37,7 @@ func (m *Manager) shouldRun(s *service) bool {
 
 // noteStopper records at the end of a job whether a request or a recovery left the service off.
 func (m *Manager) noteStopper(s *service, j *job) {
-	if !m.has(featureIncidents) || j.Kind == look {
+	if j.Kind == look {
 		return
 	}
 	s.StoppedBy = ""

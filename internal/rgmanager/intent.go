@@ -58,14 +58,8 @@ type IntentStored struct {
 func (IntentStored) kind() string     { return "intent stored" }
 func (e IntentStored) String() string { return fmt.Sprintf("intent stored on %d", e.Node) }
 
-// Since is the protocol version that introduced the event.
-func (IntentStored) Since() int { return int(featureDurableIntent) }
-
-// Intent returns a copy of the current intent. It is empty while a member cannot store it.
+// Intent returns a copy of the current intent.
 func (m *Manager) Intent() Intent {
-	if !m.has(featureDurableIntent) {
-		return Intent{}
-	}
 	i := Intent{Revision: m.Revision, Locked: m.Locked && !m.conf.Disabled, Maintenance: m.Maintenance, Services: map[string]serviceIntent{}}
 	i.Drained = m.nodesWhere(func(n *node) bool { return n.Drained })
 	for _, s := range m.order {
@@ -87,7 +81,7 @@ func (s *service) intent() serviceIntent {
 // restoreIntent adopts a stored intent if it is newer. After a cold start the orders are
 // dropped as in RHCS, unless remember_state is set.
 func (m *Manager) restoreIntent(i Intent, coldStart bool) {
-	if !m.has(featureDurableIntent) || i.Revision.Compare(m.Revision) <= 0 {
+	if i.Revision.Compare(m.Revision) <= 0 {
 		return
 	}
 	if coldStart && !m.conf.RememberState {
@@ -105,15 +99,12 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 
 // intentChanged begins a new revision, which the daemons then store.
 func (m *Manager) intentChanged() {
-	if m.has(featureDurableIntent) && m.Quorate {
+	if m.Quorate {
 		m.Revision = Revision{max(m.Revision.Epoch, m.Latest()), max(m.Revision.Serial+1, m.shown(m.Now))}
 	}
 }
 
 func (m *Manager) setWant(s *service, w want) {
-	if !m.has(featureDurableIntent) {
-		return
-	}
 	before := s.intent()
 	if s.Want = w; s.intent() != before {
 		m.intentChanged()
@@ -127,22 +118,18 @@ func (m *Manager) setUnmanagedOn(s *service, id cluster.NodeID) {
 	}
 }
 
-// inferWant sets Want for a record that comes without it: from a status, or from protocol 9.
+// inferWant sets Want for a record that comes without it: from a status.
 func (m *Manager) inferWant(s *service) {
 	switch {
-	case s.State == cluster.Disabled, s.Disabled9 && s.Changed == 0:
+	case s.State == cluster.Disabled:
 		m.setWant(s, wantDisabled)
 	case s.Changed != 0:
 		m.setWant(s, wantEnabled)
 	}
-	s.Disabled9 = false
 }
 
 // unwanted reports whether a service that runs nowhere is disabled rather than stopped.
 func (m *Manager) unwanted(s *service) bool {
-	if !m.has(featureDurableIntent) {
-		return s.unwanted9()
-	}
 	return s.Want == wantDisabled || s.Want == wantDefault && !s.conf.Autostart
 }
 

@@ -54,25 +54,29 @@ func TestUnlistedTransition(t *testing.T) {
 	}
 }
 
-// TestFabricStates applies every event in every state, and compares the result with the flags
-// that protocol 9 sets.
+// TestFabricStates applies every event in every state, and compares the result with a model
+// of three independent flags.
 func TestFabricStates(t *testing.T) {
+	type model struct{ Unfenced, CutOff, Perhaps bool }
+	modelOf := func(s storage) model {
+		return model{s.unfenced(), s.cutOff(), s.maybeCutOff() || s.Access == accessFenced}
+	}
 	for name, tt := range map[string]struct {
 		change accessChange
-		flags  func(*storage9)
+		flags  func(*model)
 	}{
-		"reboot":            {onReboot, func(s *storage9) { *s = storage9{} }},
-		"unfenced":          {onUnfenced, func(s *storage9) { *s = storage9{Unfenced: true} }},
-		"reported unfenced": {onReportedUnfenced, func(s *storage9) { s.Unfenced = s.Unfenced || !s.CutOff && !s.Perhaps }},
-		"unfence required":  {onUnfenceRequired, func(s *storage9) { s.Unfenced = false }},
-		"agent started":     {onAgentStarted, func(s *storage9) { s.Perhaps = true }},
-		"fenced":            {onFenced, func(s *storage9) { s.CutOff, s.Unfenced = true, false }},
+		"reboot":            {onReboot, func(s *model) { *s = model{} }},
+		"unfenced":          {onUnfenced, func(s *model) { *s = model{Unfenced: true} }},
+		"reported unfenced": {onReportedUnfenced, func(s *model) { s.Unfenced = s.Unfenced || !s.CutOff && !s.Perhaps }},
+		"unfence required":  {onUnfenceRequired, func(s *model) { s.Unfenced = false }},
+		"agent started":     {onAgentStarted, func(s *model) { s.Perhaps = true }},
+		"fenced":            {onFenced, func(s *model) { s.CutOff, s.Unfenced = true, false }},
 	} {
 		for _, from := range []access{accessNone, accessGranted, accessAttempted, accessDoubtful, accessFenced, accessLost} {
 			s := storage{Access: from}
-			want := storageTo9(s)
+			want := modelOf(s)
 			tt.flags(&want)
-			if s.apply(tt.change); storageTo9(s) != want || storageFrom9(want) != s {
+			if s.apply(tt.change); modelOf(s) != want {
 				t.Errorf("%s in state %q leads to %q; want %+v", name, from, s.Access, want)
 			}
 		}

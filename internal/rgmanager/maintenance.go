@@ -66,17 +66,6 @@ func (m *Manager) WatchdogMode(id cluster.NodeID) WatchdogMode {
 	return ""
 }
 
-// Since keeps maintenance requests from members that would ignore them.
-func (r Request) Since() int {
-	if r.switchesMaintenance() {
-		return int(featureMaintenance)
-	}
-	if r.Verb == cluster.Rebalance {
-		return int(featureCapacity)
-	}
-	return 0
-}
-
 func (r Request) switchesMaintenance() bool {
 	return r.Verb == cluster.MaintenanceOn || r.Verb == cluster.MaintenanceOff
 }
@@ -132,8 +121,6 @@ func (m *Manager) switchRefusal(r Request) (cluster.Result, string) {
 	offline := m.nodesWhere((*node).down)
 	busy := slices.IndexFunc(m.order, func(s *service) bool { return s.Job != nil || s.SlotWait != nil })
 	switch {
-	case !m.has(featureMaintenance):
-		return cluster.TryAgain, "maintenance mode is available after all nodes have been upgraded"
 	case !m.Quorate:
 		return cluster.NoQuorum, ""
 	case m.Switch != nil:
@@ -278,7 +265,7 @@ func (m *Manager) maintenanceForbids(next *conf.Config) bool {
 		return false
 	}
 	sameNodes := slices.EqualFunc(m.conf.Nodes, next.Nodes, func(a, b conf.Node) bool { return a.ID == b.ID })
-	active, err := m.parse(m.Config) // m.conf also lists removed services
+	active, err := parse(m.Config) // m.conf also lists removed services
 	return err != nil || !sameNodes || !reflect.DeepEqual(active.Services, next.Services)
 }
 
@@ -290,13 +277,4 @@ func (m *Manager) AwaitedStore() Event {
 	}
 	id := m.unstored()[0]
 	return IntentStored{Node: id, Incarnation: m.Incarnation(id), Revision: m.Revision}
-}
-
-// OldestProtocol is the oldest version that a cluster with this state may use. An older
-// member would ignore Disarmed.
-func (m Maintenance) OldestProtocol() int {
-	if m.Active() {
-		return int(featureMaintenance)
-	}
-	return 0
 }

@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/timing"
 )
 
 // Manager is one node's replica of all decisions. It is not safe for
@@ -70,7 +71,7 @@ func New(config string) (*Manager, error) {
 // load makes text the configuration that the rules read. Services that it no longer
 // lists stay in conf until they have stopped (state.Removed).
 func (m *Manager) load(text string) error {
-	c, err := m.parse(text)
+	c, err := parse(text)
 	if err != nil {
 		return err
 	}
@@ -143,7 +144,7 @@ func (m *Manager) Step(ev Event) []Action {
 	if !current {
 		return nil
 	}
-	switch ev := known(ev, m.protocol).(type) {
+	switch ev := ev.(type) {
 	case View:
 		m.membership(ev)
 	case Request:
@@ -168,8 +169,6 @@ func (m *Manager) Step(ev Event) []Action {
 		m.sighted(ev)
 	case Partial:
 		m.partial(ev)
-	case Defined:
-		m.defined(ev)
 	case RecordChanged:
 		m.recordChanged(ev)
 	case RecordRestored:
@@ -301,3 +300,6 @@ func mapValues[K comparable, From, To any](from map[K]From, convert func(From) T
 	}
 	return to
 }
+
+// Timeouts returns the safety timeouts that all members use.
+func (m *Manager) Timeouts() timing.Timeouts { return timing.Derive(m.conf.Timing()) }

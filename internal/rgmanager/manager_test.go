@@ -17,19 +17,16 @@ func TestDefinitionFollowsTheMachine(t *testing.T) {
 	}
 	s := m.Services["vm:a"]
 	define := func(id cluster.NodeID, text string) {
-		m.Step(Defined{Node: id, Service: "vm:a", Definition: text})
+		m.updateDefinition(s, id, Definition{XML: text})
 	}
 	want := func(fact, text string) {
 		t.Helper()
-		if got := m.Definition("vm:a"); got != text {
+		if got := s.Definition; got != text {
 			t.Errorf("%s: %q is kept, want %q", fact, got, text)
 		}
 	}
-	m.updateDefinition(s, 2, Definition{XML: "remembered", Kept: true})
-	want("nothing better is known", "remembered")
 	define(1, "first")
-	want("libvirt's own counts more than what was remembered", "first")
-	m.updateDefinition(s, 2, Definition{XML: "remembered", Kept: true})
+	want("the first one that is reported counts", "first")
 	define(2, "another")
 	want("another node's copy does not count", "first")
 	s.LastOwner = 2 // where a start has failed

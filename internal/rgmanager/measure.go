@@ -32,9 +32,6 @@ type Measured struct {
 
 func (Measured) kind() string { return "measured" }
 
-// Since is the protocol version that introduced the event.
-func (Measured) Since() int { return int(featureCapacity) }
-
 func (e Measured) String() string {
 	return fmt.Sprintf("measured %s on %d", cluster.Plural(len(e.Sizes), "VM"), e.Node)
 }
@@ -44,9 +41,6 @@ type demand struct {
 	cluster.Size
 	By cluster.NodeID
 }
-
-// TracksCapacity reports whether all members understand measurements.
-func (m *Manager) TracksCapacity() bool { return m.has(featureCapacity) }
 
 // sizeAuthority is the node with the definitive size of a service; 0 if there is none.
 func (m *Manager) sizeAuthority(s *service) cluster.NodeID { return cmp.Or(s.Owner, m.holder(s.name)) }
@@ -84,7 +78,7 @@ func (m *Manager) News(id cluster.NodeID, r Measurement) Measurement {
 
 // measured stores a measurement. It never moves or stops a service.
 func (m *Manager) measured(id cluster.NodeID, r Measurement) {
-	if r.IsZero() || !m.has(featureCapacity) {
+	if r.IsZero() {
 		return
 	}
 	news := m.News(id, r)
@@ -97,16 +91,5 @@ func (m *Manager) measured(id cluster.NodeID, r Measurement) {
 	if m.byMemory() && !news.IsZero() {
 		m.rank()
 		m.freeSlot()
-	}
-}
-
-// forgetCapacity clears what protocol 9 lacks.
-func (st *state) forgetCapacity() {
-	st.Rebalance = nil
-	for _, n := range st.Nodes {
-		n.Size = HostSize{}
-	}
-	for _, s := range st.Services {
-		s.Demand, s.AwaitsRoom = demand{}, nil
 	}
 }

@@ -34,10 +34,9 @@ func (m *Manager) membership(ev View) {
 	left, joined := m.changes(ev)
 	m.reassignWork(left)
 
-	lapsed := false
 	if ev.Lapsed && wasQuorate && m.Quorate {
 		m.forgetQuorum(false)
-		wasQuorate, lapsed = false, true
+		wasQuorate = false
 	}
 	if m.Quorate && !wasQuorate && (m.lacksOwnQuorum() || m.mayBeStale(ev.Latest)) {
 		m.Quorate = false
@@ -54,8 +53,7 @@ func (m *Manager) membership(ev View) {
 	case !wasQuorate:
 		m.number(max(ev.Latest, m.Stale.DiskEpoch))
 		m.Stale = staleCheck{}
-		m.form(ev.Unclean && m.voting(m.conf).TwoNode)
-		m.Locked = m.Locked && (lapsed || m.has(featureDurableIntent))
+		m.form(ev.Unclean && m.conf.TwoNode)
 		m.intentChanged()
 		return
 	}
@@ -171,15 +169,14 @@ func (m *Manager) lacksOwnQuorum() bool {
 // device may have voted for the others. Where votes were not what gave the quorum, nothing speaks
 // against it.
 func (m *Manager) KeepsQuorum(ring, rest cluster.NodeIDs) bool {
-	c := m.voting(m.conf)
-	kept, had := c.Tally(rest, ring, m.ExpectedByHand), c.Tally(ring, ring, m.ExpectedByHand)
+	kept, had := m.conf.Tally(rest, ring, m.ExpectedByHand), m.conf.Tally(ring, ring, m.ExpectedByHand)
 	return m.Quorate && (kept.EnoughWithoutDevice() || len(rest) == len(ring) || !had.Enough())
 }
 
 // number gives a quorum that forms the next number. latest is the greatest that one of its
 // members was told.
 func (m *Manager) number(latest uint64) {
-	if !m.voting(m.conf).TwoNode || m.keepsRoster() {
+	if !m.conf.TwoNode || m.keepsRoster() {
 		m.state.Promised = max(m.state.Latest(), latest) + 1
 	}
 }
@@ -221,7 +218,7 @@ func (m *Manager) form(unclean bool) {
 		case n.down():
 			continue
 		case m.trustedOff(id):
-			n.Shared.Unverified = m.TracksStorage()
+			n.Shared.Unverified = true
 			m.move(id, down)
 			continue
 		case unclean:
@@ -283,9 +280,7 @@ func (m *Manager) forgetQuorum(stop bool) {
 				m.do(Stop{Op: m.nextOp(), On: id, Service: s.name, Hard: true})
 			}
 		}
-		if !m.has(featureDurableIntent) {
-			s.forgetIntent9(stop)
-		} else if stop && s.FrozenUntil != 0 { // frozen by shutdown_policy, not by an administrator
+		if stop && s.FrozenUntil != 0 { // frozen by shutdown_policy, not by an administrator
 			s.Frozen, s.FrozenUntil = false, 0
 		}
 		m.forgetObserved(s)

@@ -8,9 +8,8 @@ import (
 
 // parsed is a cluster.conf and its text.
 type parsed struct {
-	text    string
-	conf    *conf.Config
-	current bool // read with featureRHCSValues
+	text string
+	conf *conf.Config
 }
 
 // latest is what was parsed last. It is needed in each phase of an update, and by each
@@ -19,9 +18,8 @@ var latest atomic.Pointer[parsed]
 
 // parse reads a cluster.conf, unless it was the latest one that was read. The caller may
 // not change it.
-func (m *Manager) parse(text string) (*conf.Config, error) {
-	current := m.has(featureRHCSValues)
-	if l := latest.Load(); l != nil && l.text == text && l.current == current {
+func parse(text string) (*conf.Config, error) {
+	if l := latest.Load(); l != nil && l.text == text {
 		return l.conf, nil
 	}
 	doc, err := conf.Parse("cluster.conf", []byte(text))
@@ -29,9 +27,6 @@ func (m *Manager) parse(text string) (*conf.Config, error) {
 		return nil, err
 	}
 	c, _ := doc.Config()
-	if !current {
-		c = doc.Config9()
-	}
-	latest.Store(&parsed{text, c, current})
+	latest.Store(&parsed{text, c})
 	return c, nil
 }

@@ -10,7 +10,7 @@ func (m *Manager) partial(ev Partial) {
 		return
 	}
 	s.FailedResources = ev.Resources
-	if ev.Partial && m.has(featureIncidents) {
+	if ev.Partial {
 		s.Failure = nil // an earlier failure is not the cause
 		m.failed(s, ev.Node, ev.Failure)
 		m.record(cluster.Entry{Service: s.name, What: "degraded", From: ev.Node, To: ev.Node, Result: cluster.Failure, Reason: m.degradedCause(s)})

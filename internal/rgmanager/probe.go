@@ -109,3 +109,11 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 		m.clearOwner(s, id)
 	}
 }
+
+// updateDefinition takes a node's definition of a VM that has no record. It accepts the node that
+// had the VM last, or the first node that reports one.
+func (m *Manager) updateDefinition(s *service, from cluster.NodeID, d Definition) {
+	if d.XML != "" && (s.DefinedOn == 0 || s.DefinedOn == from) {
+		s.Definition, s.DefinedOn = d.XML, from
+	}
+}

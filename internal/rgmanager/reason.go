@@ -41,9 +41,6 @@ func (m *Manager) because(c code, args ...any) reason {
 			r.Args[i] = literal(fmt.Sprint(arg))
 		}
 	}
-	if !m.has(featureReasonCodes) {
-		return r.to9()
-	}
 	return r
 }
 
@@ -66,18 +63,15 @@ func (m *Manager) addReason(j *job, r reason) {
 
 func (r reason) IsZero() bool { return r.Code == "" && r.Text == "" }
 
-func (r reason) String() string { return r.format(wording) }
-
-// format fills in the message from texts, or from wording if texts has none.
-func (r reason) format(texts map[code]string) string {
-	out, rest := r.Text, cmp.Or(texts[r.Code], wording[r.Code], string(r.Code))
+func (r reason) String() string {
+	out, rest := r.Text, cmp.Or(wording[r.Code], string(r.Code))
 	for {
 		before, after, _ := strings.Cut(rest, "{")
 		if out += before; len(after) < 2 {
 			return out
 		}
 		if i := int(after[0] - '0'); i < len(r.Args) {
-			out += r.Args[i].format(texts)
+			out += r.Args[i].String()
 		}
 		rest = after[2:]
 	}

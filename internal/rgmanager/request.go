@@ -42,7 +42,7 @@ func (m *Manager) request(r Request) {
 		m.lock(r)
 	case (r.Verb == cluster.Drain || r.Verb == cluster.Undrain) && r.Service == "":
 		m.drain(r)
-	case r.Verb == cluster.Rebalance && m.has(featureCapacity):
+	case r.Verb == cluster.Rebalance:
 		m.beginRebalance(r)
 	case s == nil || s.removed && r.Verb != cluster.Disable:
 		m.refuse(&r, cluster.NoService, 0, "")
@@ -204,7 +204,7 @@ func (m *Manager) lock(r Request) {
 // resettle does what a freeze or the lock has held back: the first start in this quorum, and
 // the moves of a drain.
 func (m *Manager) resettle(s *service) {
-	if s.Changed == 0 && m.has(featureDurableIntent) || len(s.AwaitsRoom) > 0 {
+	if s.Changed == 0 || len(s.AwaitsRoom) > 0 {
 		m.considerLater(s)
 	}
 	m.bringBack(s)

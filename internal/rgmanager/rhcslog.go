@@ -8,9 +8,7 @@ import (
 
 // noteForMonitors logs an RHCS message that log monitors match.
 func (m *Manager) noteForMonitors(id cluster.NodeID, format string, args ...any) {
-	if m.has(featureMonitorLines) {
-		m.do(Note{On: id, Level: "notice", Text: fmt.Sprintf(format, args...), ForMonitors: true})
-	}
+	m.do(Note{On: id, Level: "notice", Text: fmt.Sprintf(format, args...), ForMonitors: true})
 }
 
 // noteTakeover logs the automatic start of a service whose last owner is down.

@@ -87,7 +87,6 @@ func (m *Manager) located(s *service) {
 		if len(s.MayRun) > 0 { // if it runs there, it is adopted
 			m.reinitialize(s)
 			m.setWant(s, wantDisabled)
-			s.Disabled9 = !m.has(featureDurableIntent)
 		}
 		m.finish(s, cluster.Success)
 	case len(blockers) > 0:
@@ -131,7 +130,7 @@ func (m *Manager) located(s *service) {
 // libvirt may be busy there because another program, such as fence_virtd, is restarting the VM.
 func (m *Manager) suspectLastOwner(s *service) {
 	j := s.Job
-	if !m.has(featureLastOwnerMustAnswer) || len(j.RunningOn) > 0 {
+	if len(j.RunningOn) > 0 {
 		return
 	}
 	for _, id := range j.Unknown {

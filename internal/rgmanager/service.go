@@ -34,10 +34,8 @@ type configured struct {
 
 // wanted is set by the administrator, or by a policy on the administrator's behalf.
 type wanted struct {
-	Want want `json:",omitempty"`
-	// Disabled9 replaces Want in protocol 9.
-	Disabled9 bool `json:",omitempty"`
-	Frozen    bool `json:",omitempty"`
+	Want   want `json:",omitempty"`
+	Frozen bool `json:",omitempty"`
 	// FrozenUntil is the node whose return ends the freeze; 0: only a request ends it.
 	FrozenUntil cluster.NodeID `json:",omitempty"`
 	// UnmanagedOn is the node where the disabled service was started manually; 0: none.

@@ -38,9 +38,6 @@ type StorageChanged struct {
 
 func (StorageChanged) kind() string { return "storage" }
 
-// Since returns the protocol version that introduced the event.
-func (StorageChanged) Since() int { return int(featureSharedStorage) }
-
 func (e StorageChanged) String() string {
 	return fmt.Sprintf("storage of %d: %s %q, lockspaces %v", e.Node, e.Storage.State, e.Storage.Reason, e.Storage.Lockspaces)
 }
@@ -56,9 +53,6 @@ type DLMFenceRequested struct {
 }
 
 func (DLMFenceRequested) kind() string { return "dlm-fence" }
-
-// Since returns the protocol version that introduced the event.
-func (DLMFenceRequested) Since() int { return int(featureSharedStorage) }
 
 func (e DLMFenceRequested) String() string {
 	return fmt.Sprintf("DLM on %d requests the fencing of %d", e.From, e.Node)
@@ -113,9 +107,6 @@ func (m *Manager) showStorage(member *cluster.Member) {
 	}
 }
 
-// TracksStorage reports whether all members understand StorageChanged.
-func (m *Manager) TracksStorage() bool { return m.has(featureSharedStorage) }
-
 // Storage returns a node's latest report.
 func (m *Manager) Storage(id cluster.NodeID) cluster.Storage { return m.node(id).Shared.Report }
 
@@ -126,8 +117,6 @@ func (m *Manager) StorageWait(id cluster.NodeID) string {
 	switch n := m.node(id); {
 	case !m.Quorate || !n.takesPart():
 		return "waiting for quorum"
-	case !m.TracksStorage():
-		return "waiting for all nodes to be upgraded"
 	case n.leaves():
 		return "the node is leaving the cluster"
 	case len(missing) > 0:
@@ -152,7 +141,7 @@ const (
 // LockHolder tells whether DLM may release the locks of a node.
 func (m *Manager) LockHolder(id cluster.NodeID) LockHolder {
 	switch n := m.node(id); {
-	case !m.Quorate || !m.TracksStorage() || !m.lists(id), !n.down() && !n.answers():
+	case !m.Quorate || !m.lists(id), !n.down() && !n.answers():
 		return HolderPending
 	case !n.runsDLM() && !n.Shared.Unverified:
 		return HolderReleased

@@ -18,7 +18,7 @@ func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 		return false
 	case !running:
 		movedAway := s.State == cluster.Started && s.Owner != id && s.MayRun.Has(id) && s.PendingMigration == nil
-		return !movedAway || !m.has(featureReportAbsence) // an owner sends Broken instead
+		return !movedAway // an owner sends Broken instead
 	case s.State == cluster.Started || s.State == cluster.Stopped:
 		return s.Owner == id
 	case len(s.MayRun) > 1 && all(s.MayRun, func(id cluster.NodeID) bool { return m.node(id).answers() }):

@@ -18,13 +18,13 @@ type snapshot struct {
 
 // Snapshot returns the whole state, for a newcomer.
 func (m *Manager) Snapshot() ([]byte, error) {
-	return snapshot{m.protocol, m.state}.encode()
+	return json.Marshal(snapshot{m.protocol, m.state})
 }
 
 // Restore returns the manager that a Snapshot describes.
 func Restore(data []byte) (*Manager, error) {
-	s, err := decodeSnapshot(data)
-	if err != nil {
+	var s snapshot
+	if err := json.Unmarshal(data, &s); err != nil {
 		return nil, fmt.Errorf("cannot read snapshot: %v", err)
 	}
 	if s.Version < OldestProtocol || s.Version > NewestProtocol {
@@ -84,33 +84,6 @@ func (m *Manager) Resume(local cluster.NodeID) []Action {
 		m.do(Probe{Op: n.Probe, On: local})
 	}
 	return m.actions
-}
-
-// BeginSnapshot is Snapshot in two parts. It copies what may change; the function that
-// it returns makes the text, which takes most of the time, and may be called
-// once, in any goroutine.
-func (m *Manager) BeginSnapshot() (func() ([]byte, error), error) {
-	bare, definitions := m.state, make(map[string]string, len(m.Services))
-	bare.Services = make(map[string]*service, len(m.Services))
-	for name, s := range m.Services {
-		copied := *s
-		copied.Definition, definitions[name] = "", s.Definition
-		bare.Services[name] = &copied
-	}
-	data, err := json.Marshal(snapshot{m.protocol, bare})
-	if err != nil {
-		return nil, err
-	}
-	return func() ([]byte, error) {
-		var s snapshot
-		if err := json.Unmarshal(data, &s); err != nil {
-			return nil, err
-		}
-		for name, definition := range definitions {
-			s.State.Services[name].Definition = definition
-		}
-		return s.encode()
-	}, nil
 }
 
 // HashOf is what Hash returns of a manager with that Snapshot.

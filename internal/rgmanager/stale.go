@@ -43,9 +43,6 @@ type DiskEpoch struct {
 func (DiskEpoch) kind() string     { return "disk epoch" }
 func (e DiskEpoch) String() string { return fmt.Sprintf("epoch %d on the quorum disk", e.Epoch) }
 
-// Since is the protocol version that introduced the event.
-func (DiskEpoch) Since() int { return int(featureQuorumDevice) }
-
 // AwaitsDiskEpoch reports whether a quorum can form only after a DiskEpoch.
 func (m *Manager) AwaitsDiskEpoch() bool {
 	return len(m.Stale.Awaited) > 0 && m.conf.QuorumDisk != nil && !m.Stale.DiskRead
@@ -68,7 +65,7 @@ func (m *Manager) resetStaleCheck(ev View) {
 	m.Stale.Awaited = nil
 }
 
-func (m *Manager) keepsRoster() bool { return m.has(featureQuorumDevice) && m.conf.WaitsIfStale() }
+func (m *Manager) keepsRoster() bool { return m.conf.WaitsIfStale() }
 
 // updateRoster begins a new epoch when the roster changes. A lost node stays on the roster until
 // it is known to be down, because it may have had quorum too.
@@ -114,7 +111,7 @@ func (m *Manager) lostSyncedNodes() bool {
 // possibleRivals returns the unfenced nodes that would have a quorum too if a faulty device
 // voted for both sides. They could be starting any service.
 func (m *Manager) possibleRivals() cluster.NodeIDs {
-	if !m.has(featureQuorumDevice) || m.conf.Device().Votes == 0 {
+	if m.conf.Device().Votes == 0 {
 		return nil
 	}
 	if lost := m.nodesWhere(func(n *node) bool { return n.victim() && !n.Online }); m.conf.CouldFormQuorum(lost) {
@@ -127,7 +124,7 @@ func (m *Manager) possibleRivals() cluster.NodeIDs {
 // latest is the highest epoch that a member has stored.
 func (m *Manager) mayBeStale(latest uint64) bool {
 	absent := m.nodesWhere(func(n *node) bool { return !n.takesPart() })
-	if !m.has(featureQuorumDevice) || !m.conf.DisjointQuorums() || !m.conf.CouldFormQuorum(absent) {
+	if !m.conf.DisjointQuorums() || !m.conf.CouldFormQuorum(absent) {
 		return false
 	}
 	if m.keepsRoster() && m.provenCurrent(absent, latest) {

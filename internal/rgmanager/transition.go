@@ -50,7 +50,7 @@ func (m *Manager) disown(s *service, lastOwner cluster.NodeID, to cluster.State)
 func (m *Manager) reinitialize(s *service) {
 	m.transition(s, cluster.Uninitialized)
 	m.setWant(s, wantDefault)
-	s.Changed, s.Disabled9 = 0, false
+	s.Changed = 0
 }
 
 // forgetObserved drops what a quorum knew about a service, except where it may be running.

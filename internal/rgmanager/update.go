@@ -41,7 +41,7 @@ func (m *Manager) proposed(ev Proposed) {
 	refuse := func(r cluster.Result, problem string) {
 		m.do(Reply{On: ev.From, ID: ev.ID, Result: r, From: m.conf.Version, Problem: problem})
 	}
-	c, err := m.parse(ev.Text)
+	c, err := parse(ev.Text)
 	switch {
 	case !m.Quorate:
 		refuse(cluster.NoQuorum, "")
@@ -76,9 +76,6 @@ func (m *Manager) proposed(ev Proposed) {
 // cmand takes part must have one too: then each later quorum has one of them in it,
 // and learns of the new version.
 func (m *Manager) rejectReason(c *conf.Config) string {
-	if c.ImplicitIDs && !m.has(featureRHCSValues) {
-		return "Every node needs a nodeid until all members are upgraded. Run ccs_tool addnodeids."
-	}
 	if m.maintenanceForbids(c) {
 		return "Nodes and services cannot be changed in maintenance mode. Run clusvcadm --maintenance off first."
 	}
@@ -215,7 +212,7 @@ func (m *Manager) updateNext() {
 		entry.Reason += fmt.Sprintf(", %s: %s", m.nodeName(id), u.Errors[id])
 	}
 	if !u.Active && len(u.Errors) == 0 {
-		c, _ := m.parse(u.Text) // it was parsed when it was proposed
+		c, _ := parse(u.Text) // it was parsed when it was proposed
 		reply.Problem = m.rejectReason(c)
 		if reply.Problem != "" { // by now
 			entry.Reason += ": " + reply.Problem

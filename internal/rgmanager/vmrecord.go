@@ -24,9 +24,6 @@ type recordKey struct {
 	Public      []byte
 }
 
-// KeepsRecords reports whether all members replicate VM records.
-func (m *Manager) KeepsRecords() bool { return m.has(featureVMRecords) }
-
 func (m *Manager) setVMRecord(name string, r vmRecord) {
 	if m.VMRecords == nil {
 		m.VMRecords = map[string]vmRecord{}
@@ -40,7 +37,7 @@ func (m *Manager) setVMRecord(name string, r vmRecord) {
 // AwaitsInventory reports whether a member has yet to report its records and its key.
 func (m *Manager) AwaitsInventory(id cluster.NodeID) bool {
 	n := m.node(id)
-	return m.KeepsRecords() && n.takesPart() && m.RecordKeys[id].Incarnation != n.Incarnation
+	return n.takesPart() && m.RecordKeys[id].Incarnation != n.Incarnation
 }
 
 // RecordRecipients returns the public keys of the members.
@@ -64,7 +61,7 @@ func (m *Manager) holder(name string) cluster.NodeID {
 // its records.
 func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole, bool) {
 	s := m.Services[name]
-	if s == nil || !m.KeepsRecords() || !m.Quorate {
+	if s == nil || !m.Quorate {
 		return cluster.RecordRole{}, false
 	}
 	if !m.node(id).takesPart() || m.AwaitsInventory(id) || slices.ContainsFunc(s.MayRun, m.AwaitsInventory) {

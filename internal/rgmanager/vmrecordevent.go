@@ -64,10 +64,6 @@ func (RecordChanged) kind() string   { return "record changed" }
 func (RecordRestored) kind() string  { return "record restored" }
 func (RecordsReported) kind() string { return "records reported" }
 
-func (RecordChanged) Since() int   { return int(featureVMRecords) }
-func (RecordRestored) Since() int  { return int(featureVMRecords) }
-func (RecordsReported) Since() int { return int(featureVMRecords) }
-
 func (e RecordChanged) String() string {
 	return fmt.Sprintf("record of %s changed on %d", e.Service, e.Node)
 }

@@ -7,9 +7,6 @@ import (
 	"fangnetz/internal/conf"
 )
 
-// QuorumDeviceProtocol is the first protocol version that counts a quorum device.
-const QuorumDeviceProtocol = int(featureQuorumDevice)
-
 // online returns the nodes of the ring, whether or not their cmand takes part.
 func (m *Manager) online() cluster.NodeIDs {
 	return m.nodesWhere(func(n *node) bool { return n.Online })
@@ -17,24 +14,13 @@ func (m *Manager) online() cluster.NodeIDs {
 
 // tally counts the votes of some nodes against the quorum of the current ring.
 func (m *Manager) tally(c *conf.Config, nodes cluster.NodeIDs) conf.Tally {
-	return m.voting(c).Tally(nodes, m.online(), m.ExpectedByHand)
-}
-
-// voting returns a configuration as all members count its votes. Protocol 9 ignores quorum devices.
-func (m *Manager) voting(c *conf.Config) *conf.Config {
-	if m.has(featureQuorumDevice) || c.Device().Kind == "" {
-		return c
-	}
-	without := *c
-	without.QuorumDisk, without.Arbiter = nil, nil
-	without.TwoNode = c.QuorumDisk != nil && c.QuorumDisk.ReplacesTwoNode
-	return &without
+	return c.Tally(nodes, m.online(), m.ExpectedByHand)
 }
 
 // deviceChangeProblem says why an update cannot add, remove or replace the quorum device now. The
 // device does not vote during the change, and an absent node would keep counting the old votes.
 func (m *Manager) deviceChangeProblem(next *conf.Config) string {
-	if !m.has(featureQuorumDevice) || next.Device().Identity == m.conf.Device().Identity {
+	if next.Device().Identity == m.conf.Device().Identity {
 		return ""
 	}
 	if was, is := m.conf.Device().Kind, next.Device().Kind; was != "" && is != "" && was != is {

@@ -45,7 +45,7 @@ func (m *Manager) readStamp(c *clock, at Time) {
 // base, so that the phase of their heartbeats does not appear as an offset.
 func (m *Manager) commonBase(offset Time) Time {
 	for _, id := range m.nodeIDs() {
-		if c := m.node(id).Clock; m.has(featureStableTimes) && c != nil && distance(offset, c.Base) <= stampGap {
+		if c := m.node(id).Clock; c != nil && distance(offset, c.Base) <= stampGap {
 			return c.Base
 		}
 	}

@@ -42,8 +42,6 @@ type Settings struct {
 	Consensus time.Duration // 0: the default
 	Inquorate time.Duration // <rm inquorate_timeout>
 	Device    time.Duration // how long a quorum device can delay a membership, or keep an outdated vote
-	// Protocol9 selects the waits of release 0.2.0, and a Lease that is not extended beyond them.
-	Protocol9 bool
 }
 
 // Timeouts are the results of Derive.
@@ -75,9 +73,6 @@ type Timeouts struct {
 
 // Derive computes the timeouts.
 func Derive(s Settings) Timeouts {
-	if s.Protocol9 {
-		s.Device = 0
-	}
 	t := corosyncTimeouts(s)
 	half := s.Inquorate / 2
 
@@ -87,19 +82,12 @@ func Derive(s Settings) Timeouts {
 		outlast = t.LinkRecovery
 	}
 	t.Lease = max(t.Stale, outlast+Feed-half)
-	if s.Protocol9 {
-		t.Lease = t.Stale
-	}
 	t.VMKill, t.Reset = t.Lease+half, t.Lease+s.Inquorate
 	t.StopServices = min(outlast, t.VMKill)
 
 	// The time to detect the loss is not deducted: nodes whose corosync has just
 	// started form a quorum without waiting for the token.
 	t.FabricVMWait, t.FabricServices, t.Watchdog = t.VMKill+fabricMargin, t.Reset+fabricMargin, t.Reset+watchdogMargin
-	if s.Protocol9 {
-		t.FabricVMWait, t.FabricServices = half+fabricMargin, s.Inquorate+fabricMargin
-		t.Watchdog = t.Confirm + 2*Heartbeat + s.Inquorate + watchdogMargin
-	}
 	return t
 }
 

@@ -54,24 +54,6 @@ func TestInequalities(t *testing.T) {
 	})
 }
 
-// During a rolling upgrade the waits are those of release 0.2.0, and no node keeps its
-// services longer than a node of that release would.
-func TestProtocol9(t *testing.T) {
-	forAll(func(s Settings) {
-		s.Protocol9 = true
-		d := Derive(s)
-		ring := s.Token + s.Consensus + 2*second
-		if s.Consensus == 0 {
-			ring += s.Token * 6 / 5
-		}
-		got := [...]time.Duration{d.Confirm, d.FabricVMWait, d.FabricServices, d.Watchdog}
-		want := [...]time.Duration{ring, s.Inquorate/2 + 10*second, s.Inquorate + 10*second, ring + s.Inquorate + 15*second}
-		if got != want || d.Lease > ring+6*second || d.StopServices+s.Inquorate/2 > d.Reset {
-			t.Fatalf("%+v: got %+v; want the waits %v", s, d, want)
-		}
-	})
-}
-
 func TestSmallTokenRespectsKnetTick(t *testing.T) {
 	if d := Derive(Settings{Nodes: 3, Token: 150 * time.Millisecond}); d.Ping < KnetTick || d.Probe < 4*KnetTick {
 		t.Errorf("ping interval %v, probe %v; knet pings every %v at most", d.Ping, d.Probe, KnetTick)

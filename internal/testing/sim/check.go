@@ -17,15 +17,14 @@ import (
 type checks struct {
 	broken error // the first invariant that was broken
 
-	exits        map[member]cluster.Reason // how a life of a cmand ended
-	inForce      map[int]string            // texts of cluster.conf, by version
-	pushed       map[int]string            // likewise, those whose update was acknowledged by all
-	digests      map[moment]uint64         // of what the managers know
-	fences       []int64                   // when
-	fencer       map[cluster.NodeID]round  // by victim
-	formedAt     int64                     // when a cluster last formed
-	split        bool                      // a two-node cluster was: each half has its own truth
-	olderRelease bool                      // the cluster has used a protocol that stores no intent
+	exits    map[member]cluster.Reason // how a life of a cmand ended
+	inForce  map[int]string            // texts of cluster.conf, by version
+	pushed   map[int]string            // likewise, those whose update was acknowledged by all
+	digests  map[moment]uint64         // of what the managers know
+	fences   []int64                   // when
+	fencer   map[cluster.NodeID]round  // by victim
+	formedAt int64                     // when a cluster last formed
+	split    bool                      // a two-node cluster was: each half has its own truth
 
 	lies      map[string]int64 // machines that ran twice because of a lie: when that began
 	tampered  map[string]bool  // machines that an administrator started or moved himself
@@ -122,9 +121,6 @@ func (s *Sim) stepped(p *process, effects []daemon.Effect) {
 	for _, e := range effects {
 		if ev, ok := e.(daemon.Applied); ok {
 			if v, ok := ev.Event.(rgmanager.View); ok {
-				if v.Protocol < (rgmanager.IntentStored{}).Since() {
-					s.olderRelease = true
-				}
 				if m.Quorate && (!p.formed || v.Lapsed) {
 					s.quorumFormed(m, v)
 					s.formedAt = s.now
@@ -175,7 +171,7 @@ func (s *Sim) quorumFormed(m *rgmanager.Manager, v rgmanager.View) {
 		coldStart = coldStart && s.host(member.Node).disk.intent.Host != member.Host
 	}
 	oneOfTwo := m.Conf().TwoNode && len(v.Members) < 2
-	lost := s.olderRelease || s.wanted["wipe"] || oneOfTwo
+	lost := s.wanted["wipe"] || oneOfTwo
 	for _, acknowledged := range []map[string]mark{s.frozen, s.disabled} {
 		if lost || coldStart && !m.Conf().RememberState {
 			clear(acknowledged)

@@ -66,7 +66,6 @@ type disk struct {
 	conf, staged string
 	record       daemon.Record
 	intent       daemon.SavedIntent
-	definitions  map[string]string
 	vmRecords    map[string]map[string][]byte
 }
 
@@ -174,7 +173,6 @@ func (h *host) kill() {
 func (h *host) wipe(conf string) {
 	h.disk.conf, h.disk.staged, h.disk.record = conf, "", daemon.Record{}
 	h.disk.intent = daemon.SavedIntent{}
-	clear(h.disk.definitions)
 	clear(h.disk.vmRecords)
 }
 

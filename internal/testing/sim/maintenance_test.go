@@ -42,15 +42,3 @@ func TestPartitionDuringMaintenanceSwitch(t *testing.T) {
 		}
 	}
 }
-
-func TestMaintenanceExcludesThePreviousRelease(t *testing.T) {
-	trace := traceOf(t, "20000 upgrade node3 older\n60000 maintenance-on at node1\n")
-	if !strings.Contains(trace, "answer to maintenance-on") || strings.Contains(trace, "watchdog disarmed") {
-		t.Error("the request was not refused beside the previous release")
-	}
-	trace = traceOf(t, "40000 maintenance-on at node1\n70000 upgrade node3 older\n100000 upgrade node3\n")
-	before, _, _ := strings.Cut(trace, "---- healing")
-	if !strings.Contains(before, "3 cmand ends") || strings.Contains(before, "watchdog armed") {
-		t.Errorf("the previous release joined in maintenance mode:\n%s", before)
-	}
-}

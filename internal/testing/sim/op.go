@@ -163,8 +163,8 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 		}
 	}
 	executor := daemon.Executor{Fencer: powerSwitch{h}, Network: h, EpochStore: h, Hypervisor: fake.Hypervisor{Host: h.Host},
-		Records: o.p.records, Cipher: labelCipher(o.p.boot()), RecordStored: func(service string) { delete(h.disk.definitions, vmOf(service)) },
-		Kept: func(svc *conf.Service) (string, int64) { return h.disk.definitions[svc.Name], 0 },
+		Records: o.p.records, Cipher: labelCipher(o.p.boot()), RecordStored: func(string) {},
+		Kept: func(*conf.Service) (string, int64) { return "", 0 },
 		Log:  func(string, ...any) {}, Warn: func(string, ...any) {}}
 	if h.s.set.agents != "" {
 		executor.Services = services{fake.Agents{Host: h.Host}, h.rng}

@@ -8,7 +8,6 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/daemon"
-	"fangnetz/internal/fake"
 	"fangnetz/internal/replica"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/vmrecord"
@@ -277,11 +276,6 @@ func (p *process) carryOut(effects []daemon.Effect) {
 					h.relist(text)
 				}
 			})
-		case daemon.SaveDefinition:
-			if h.How("store", "") != fake.Works {
-				continue
-			}
-			h.disk.definitions[e.Service.Name] = e.Definition
 		case daemon.Log:
 			if s.Trace != nil {
 				s.trace(h.ID, "log: %s %v", e.Text, e.Args)

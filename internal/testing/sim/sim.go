@@ -120,7 +120,7 @@ func build(set settings, seed uint64) *Sim {
 			h.skew = pick(h.rng, skews...)
 		}
 		h.hung = !h.dog && h.rng.IntN(2) == 0
-		h.disk = disk{conf: set.text(), definitions: map[string]string{}, vmRecords: map[string]map[string][]byte{}}
+		h.disk = disk{conf: set.text(), vmRecords: map[string]map[string][]byte{}}
 		s.hosts = append(s.hosts, h)
 	}
 	for i, svc := range allVMs { // on two, for one may be taken out of cluster.conf

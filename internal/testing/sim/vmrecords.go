@@ -40,9 +40,6 @@ func (p *process) openRecords(self *daemon.Self) {
 		h.s.fail("I13", "node %d cannot read its VM records: %v", h.ID, err)
 	}
 	self.Records, self.RecordKey = p.records.Versions(), []byte(p.boot())
-	for _, name := range sorted(h.disk.definitions) {
-		self.Definitions = append(self.Definitions, "vm:"+name)
-	}
 }
 
 // writeTPMs has the running VMs write to their TPMs in turn. Every third notification is lost.
@@ -71,9 +68,6 @@ func (s *Sim) writeTPMs() {
 func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 	report, _ := ev.(rgmanager.RecordsReported)
 	m := p.core.Manager()
-	if m != nil && !m.KeepsRecords() {
-		clear(s.acknowledgedTPM) // protocol 9 does not replicate the TPM
-	}
 	for name := range report.Stored {
 		role, ok := m.RecordRole(name, p.h.ID)
 		if !ok || !m.RecordStatus(name).Current() {
