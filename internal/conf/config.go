@@ -59,6 +59,13 @@ type Config struct {
 	ShutdownPolicy  string
 	ShutdownTimeout time.Duration
 
+	// FaultTimeout is <rm fault_timeout>, the default of VM.FaultTimeout. Decisions use the VM's value.
+	FaultTimeout time.Duration
+	// FaultFencing allows fencing a node whose storage hangs, or whose QEMU cannot be destroyed.
+	FaultFencing bool
+	// FailbackDelay is how long a node that failed must be a member before services fail back to it.
+	FailbackDelay time.Duration
+
 	// Disabled is <rm disabled>: no service may be started.
 	Disabled bool
 	// ImplicitIDs is set if no node has a nodeid, so that they are numbered in file order.
@@ -207,11 +214,12 @@ type VM struct {
 	DeepInterval   time.Duration // 60 s; the same at depth 10
 	DeepTimeout    time.Duration // 20 s
 
-	// The replicated state omits these fields: it holds only removed VMs, which never migrate.
+	// The replicated state omits these fields: it holds only removed VMs, which never migrate or recover.
 
 	MigrateTimeoutSet bool          `json:"-"` // otherwise MigrateTimeout limits only the preparation
 	MaxDowntime       time.Duration `json:"-"` // migrate_max_downtime; 0: DefaultMaxDowntime
 	NoAutoConverge    bool          `json:"-"` // migrate_auto_converge="no"
+	FaultTimeout      time.Duration `json:"-"` // fault_timeout, or that of <rm>; 0: off
 }
 
 // NodeName returns a node's name, for people: node3 if it is not configured.

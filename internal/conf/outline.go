@@ -6,7 +6,7 @@ import "github.com/beevik/etree"
 const outlineAttributes = "name ref address agent label config_version nodeid votes two_node expected_votes " +
 	"clean_start skip_undefined disabled max_starts max_stops max_migrations placement memory_reserve memory_overcommit " +
 	"ordered restricted nofailback priority domain autostart exclusive recovery max_restarts depend " +
-	"anti_affinity anti_affinity_strict __independent_subtree SID InstanceName"
+	"anti_affinity anti_affinity_strict fault_timeout fault_fencing failback_delay __independent_subtree SID InstanceName"
 
 // Outline returns the elements of the file with only those attributes, and without comments and
 // text. It is enough to show resource trees and to simulate a failover.

@@ -150,6 +150,15 @@ func (r *reader) ticks(e *etree.Element, key string, unit time.Duration, least i
 	*to = time.Duration(n) * unit
 }
 
+// wholeSeconds takes a number of seconds. Unlike ticks, it never takes the digits of "2m" for 2 s.
+func (r *reader) wholeSeconds(e *etree.Element, key string, to *time.Duration) {
+	if v, ok := attr(e, key); ok && !isNumber(v) {
+		r.warn(e, key, "%s %q is ignored: expected a number of seconds without a unit", key, v)
+		return
+	}
+	r.ticks(e, key, time.Second, 0, to)
+}
+
 // span takes a time with a unit.
 func (r *reader) span(e *etree.Element, key string, to *time.Duration) {
 	v, ok := attr(e, key)

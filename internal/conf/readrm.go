@@ -40,6 +40,7 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 			*to = n
 		}
 	}
+	r.faultRecovery(rm, c)
 	r.centralProcessing(rm, c)
 	r.domains(r.one(rm, "failoverdomains"), c)
 	shared := map[string]*etree.Element{} // of <resources>, by full name
@@ -59,6 +60,23 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 		}
 	}
 	r.services(rm, shared, c)
+	r.checkFaultFencing(rm, c)
+}
+
+// faultRecovery reads the reactions to faults that leave a node running. The fault_timeout of
+// <rm> becomes the default of all VMs.
+func (r *reader) faultRecovery(rm *etree.Element, c *Config) {
+	r.wholeSeconds(rm, "fault_timeout", &c.FaultTimeout)
+	r.flag(rm, "fault_fencing", &c.FaultFencing)
+	r.wholeSeconds(rm, "failback_delay", &c.FailbackDelay)
+	r.set.services["vm"].VM.FaultTimeout = c.FaultTimeout
+}
+
+func (r *reader) checkFaultFencing(rm *etree.Element, c *Config) {
+	timed := func(s Service) bool { return s.VM != nil && s.VM.FaultTimeout > 0 }
+	if c.FaultFencing && c.FaultTimeout == 0 && !slices.ContainsFunc(c.Services, timed) {
+		r.warn(rm, "fault_fencing", `fault_fencing has no effect without fault_timeout; add fault_timeout="60" to <rm> or to a <vm>`)
+	}
 }
 
 // domains reads the failover domains. As in the original a node given twice
@@ -232,6 +250,7 @@ func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	}
 	r.yes(e, "tunnelled", &vm.Tunnelled)
 	r.yes(e, "no_kill", &vm.NoKill)
+	r.wholeSeconds(e, "fault_timeout", &vm.FaultTimeout)
 	r.convergence(e, &vm)
 	svc.VM = &vm
 	return svc

@@ -168,6 +168,12 @@ var rmRules = []Rule{
 				"With freeze, they are stopped and frozen, and start again on the same node when it rejoins.", Extension},
 			{"remember_state", Flag, "", "0", "Keep the enabled, disabled, frozen, drained and locked states when all nodes reboot. Otherwise autostart decides after a cold start.", Extension},
 			{"shutdown_timeout", Number, "s", "300", "Time allowed for the migrate shutdown policy. Services that remain after it are stopped.", Extension},
+			{"fault_timeout", Number, "s", "0", "Time after which a VM is moved off a node that is unfit for it, counted while another node is fit. " +
+				"After a network fault the VM is live-migrated. After storage errors it is destroyed and restarted on the other node. " +
+				"A guest that its watchdog paused is restarted. Nothing is done if no node is fit or the storage is full. 0 means never.", Extension},
+			{"fault_fencing", Flag, "", "0", "Extends fault_timeout to storage that hangs and to a QEMU that cannot be destroyed. The node's healthy VMs are migrated, " +
+				"and then the node is fenced. Nodes are fenced one at a time, and never at the cost of quorum.", Extension},
+			{"failback_delay", Number, "s", "0", "Time for which a node that failed must be a member before services fail back to it.", Extension},
 		},
 		Other: "status_child_max transition_throttling statusmax"},
 	{Element: "failoverdomains", In: "rm", Meaning: "The list of failover domains.", Children: "failoverdomain"},
@@ -221,6 +227,7 @@ var vmAttributes = []Attribute{
 	{"migrate_options", Text, "", "", "Options of virsh migrate, such as --bandwidth 100, --parallel (four streams) or --parallel-connections 8 (1 to 16). An unsupported option makes the migration fail.", RHCS},
 	{"migrate_max_downtime", Number, "ms", "2000", "Longest pause that a live migration may plan for its switchover. The allowed pause starts at 300 ms and rises only for a busy guest; see Migrations in cmand(8).", Extension},
 	{"migrate_auto_converge", YesNo, "", "yes", "Throttle the CPUs of a guest that changes its memory too quickly for a live migration.", Extension},
+	{"fault_timeout", Number, "s", "", "Overrides fault_timeout of the rm element for this VM. 0 means never.", Extension},
 	{"migration_mapping", Text, "", "", "Host names to use for migration, as a comma-separated list of member:name pairs.", RHCS},
 	{"migration_uri", Text, "", "auto", "Libvirt URI of the target node, with %s for its name. For qemu+ssh, the user, port, keyfile and no_verify are used; other settings come from the SSH configuration.", RHCS},
 	{"tunnelled", YesNo, "", "no", "Accepted for compatibility. Migration always goes through SSH.", RHCS},
