@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"libvirt.org/go/libvirt"
@@ -31,10 +32,6 @@ var stopReasons = map[string]string{
 	"daemon":        "libvirtd could not reconnect to the VM after a restart",
 }
 
-// intentionalPauses are libvirt's reasons for a pause that an administrator or
-// libvirt itself wanted: its status_program is not run meanwhile.
-var intentionalPauses = []string{"user", "migrating", "saving", "dumping", "from snapshot", "creating snapshot", "starting up", "post-copy"}
-
 // Check looks at the machine of svc (rgmanager, "Virtual machines: actions").
 // It counts as running while libvirt calls it running, idle or paused, for
 // whatever reason it is paused: a QEMU is there and has its disks open. It
@@ -43,7 +40,8 @@ var intentionalPauses = []string{"user", "migrating", "saving", "dumping", "from
 // svc.VM.StatusTimeout.
 //
 // With deep set the status_program must succeed too, within
-// svc.VM.DeepTimeout, unless the machine was paused on purpose.
+// svc.VM.DeepTimeout, unless the VM is paused. A pause that nobody asked for is a fault, and
+// so is a QEMU process whose end libvirtd does not confirm.
 //
 // An error means that there was no answer: it says nothing about the machine.
 // Autostart is switched off for a machine that has it on.
@@ -60,10 +58,14 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 		return cluster.Health{}, fmt.Errorf("%s is not a virtual machine", svc.FullName())
 	}
 	m, at, err := h.awaitShutdown(ctx, svc)
-	if err != nil {
-		return cluster.Health{}, err
+	if err == nil && m.Reason != pausedByIO {
+		h.diskErrors.Delete(svc.Name)
 	}
 	switch {
+	case (err != nil || m.Running) && h.qemuGone(svc.Name):
+		return cluster.Health{OK: true, Fault: cluster.FaultDead, Detail: "the QEMU process has ended, but libvirtd has not confirmed that"}, nil
+	case err != nil:
+		return cluster.Health{}, err
 	case !m.Running:
 		return cluster.Health{Detail: h.stopDetail(svc.Name, m)}, nil
 	case m.State == "running" || m.State == "idle" || m.State == "no state" || m.State == "paused":
@@ -74,31 +76,43 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 		h.disableAutostart(ctx, at, svc.Name)
 	}
 	h.repairVolumes(ctx, at, svc)
-	health := cluster.Health{OK: true}
 	if m.State == "paused" {
-		health.Detail = "paused, " + m.Reason
+		return h.pauseHealth(ctx, at, m), nil
 	}
-	if !deep || svc.VM.StatusProgram == "" || m.State == "paused" && slices.Contains(intentionalPauses, m.Reason) {
+	health := cluster.Health{OK: true}
+	if !deep || svc.VM.StatusProgram == "" {
 		return health, nil
 	}
 	if err := askProgram(ctx, svc); ctx.Err() != nil {
 		return cluster.Health{}, context.Cause(ctx)
 	} else if err != nil {
+		if now, _, _ := h.look(ctx, svc.Name); now.State == "paused" { // it was paused while the program ran
+			return h.pauseHealth(ctx, at, now), nil
+		}
 		health = cluster.Health{Detail: m.State + ", " + m.Reason + ": " + err.Error()}
 	}
 	return health, nil
 }
 
+// qemuGone is conn.qemuGone for the libvirtd that the VM belongs to.
+func (h *Host) qemuGone(name string) bool { return h.at(name)[0].qemuGone(name) }
+
 // awaitShutdown looks for the machine and waits for the end of a shutdown: a guest
-// that has shut down, whose QEMU has not ended or restarts.
+// that has shut down, whose QEMU has not ended or restarts. After QEMU has ended, libvirtd
+// gets only a short time to notice that.
 func (h *Host) awaitShutdown(ctx context.Context, svc conf.Service) (cluster.VM, *conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, orDefault(svc.VM.StatusTimeout, statusTimeout))
 	defer cancel()
 	tick := time.NewTicker(h.limits.again)
 	defer tick.Stop()
+	shorten := sync.OnceFunc(func() { ctx, cancel = withLimit(ctx, h.limits.cleanup) })
+	defer func() { cancel() }()
 	for {
+		if h.qemuGone(svc.Name) {
+			shorten()
+		}
 		m, at, err := h.look(ctx, svc.Name)
-		if err != nil || m.State != "in shutdown" {
+		if ending := m.State == "in shutdown" || m.Running && h.qemuGone(svc.Name); err != nil || !ending {
 			return m, at, err
 		}
 		select {

@@ -12,13 +12,16 @@ import (
 )
 
 const (
-	maxCalls = 32 // each holds a thread while libvirtd hangs
-	maxIdle  = 4  // connections kept for later calls
+	maxCalls        = 32 // each holds a thread while libvirtd hangs
+	maxMonitorCalls = 2  // each holds a worker of libvirtd while a QEMU hangs
+	maxIdle         = 4  // connections kept for later calls
 )
 
 // limits are the times that libvirt, and what a migration runs through, get.
 type limits struct {
 	ask     time.Duration // for a question: what runs, in which state
+	monitor time.Duration // for an optional question to QEMU
+	cleanup time.Duration // for libvirtd to notice the end of a QEMU
 	again   time.Duration // from one question to the next
 	button  time.Duration // between shutdown requests; some guests take a quick second press as a cancellation
 	destroy time.Duration // for the end of a QEMU; libvirt itself gives up after some 25 s
@@ -31,7 +34,8 @@ type limits struct {
 	leave   time.Duration // for all of the last three once the caller has given up
 }
 
-var defaultLimits = limits{ask: 10 * time.Second, again: 500 * time.Millisecond, button: 10 * time.Second, destroy: 60 * time.Second, job: 250 * time.Millisecond,
+var defaultLimits = limits{ask: 10 * time.Second, monitor: 2 * time.Second, cleanup: 2 * time.Second,
+	again: 500 * time.Millisecond, button: 10 * time.Second, destroy: 60 * time.Second, job: 250 * time.Millisecond,
 	prepare: 2 * time.Minute, stall: 30 * time.Second, abort: 60 * time.Second, resolve: 30 * time.Second, clean: 5 * time.Second, leave: 800 * time.Millisecond}
 
 // conn is what a host knows of one libvirtd. Its methods may be called from
@@ -47,6 +51,9 @@ type conn struct {
 
 	// state has its own call slots, for calls that also read files and can hang with the storage.
 	state *conn
+	// monitor has its own call slots, for questions that libvirtd passes on to QEMU.
+	monitor *conn
+	pidDir  string // where libvirtd keeps the PID files of its QEMUs; empty: unknown
 
 	asked sync.Map // machine of a question under way, "" for all: a channel that closes when that has returned
 
@@ -57,7 +64,12 @@ type conn struct {
 
 func newConn(uri string, l limits) *conn {
 	state := &conn{uri: uri, limits: l, calls: make(chan struct{}, maxCalls)}
-	return &conn{uri: uri, limits: l, calls: make(chan struct{}, maxCalls), state: state}
+	monitor := &conn{uri: uri, limits: l, calls: make(chan struct{}, maxMonitorCalls)}
+	c := &conn{uri: uri, limits: l, calls: make(chan struct{}, maxCalls), state: state, monitor: monitor}
+	if uri == "qemu:///system" || uri == "qemu+unix:///system" {
+		c.pidDir = statusDir
+	}
+	return c
 }
 
 // Close gives up the connections. Calls under way end by their own contexts;
@@ -69,6 +81,7 @@ func (c *conn) Close() {
 	c.drop()
 	if c.state != nil {
 		c.state.Close()
+		c.monitor.Close()
 	}
 }
 

@@ -41,17 +41,18 @@ type Options struct {
 // machines differ in hypervisor_uri. Its methods may be called from several
 // goroutines at once.
 type Host struct {
-	uri       string // what auto means
-	socketDir string
-	stateDir  string
-	node      string
-	volumes   volumeState
-	files     stateFiles
-	migrating sync.Map                                                      // names of VMs with an outgoing migration
-	dial      func(ctx context.Context, to ssh.Destination) (remote, error) // SSH to a node
-	limits    limits
-	note      func(machine, text string)
-	refused   sync.Map // machine whose autostart could not be switched off: when
+	uri        string // what auto means
+	socketDir  string
+	stateDir   string
+	node       string
+	volumes    volumeState
+	files      stateFiles
+	migrating  sync.Map                                                      // names of VMs with an outgoing migration
+	dial       func(ctx context.Context, to ssh.Destination) (remote, error) // SSH to a node
+	limits     limits
+	note       func(machine, text string)
+	diskErrors sync.Map // cluster.Health by name, of VMs that an I/O error has paused
+	refused    sync.Map // machine whose autostart could not be switched off: when
 
 	poweredOff  func(ctx context.Context, service string, cause error) // see OnPowerOff; may be nil
 	checkTarget TargetCheck                                            // may be nil

@@ -36,16 +36,20 @@ func TestStatus(t *testing.T) {
 			t.Fatalf("Check = %+v, %v; want %+v", got, err, want)
 		}
 	}
-	// becomes waits for what happens by itself.
-	becomes := func(t *testing.T, g guest, ok bool, detail string) {
+	// reaches waits for what happens by itself.
+	reaches := func(t *testing.T, g guest, want cluster.Health) {
 		t.Helper()
-		eventually(t, detail, func() error {
+		eventually(t, want.Detail, func() error {
 			got, err := here.Check(t.Context(), g.svc, true)
-			if want := (cluster.Health{OK: ok, Detail: detail}); err != nil || got != want {
+			if err != nil || got != want {
 				return fmt.Errorf("Check = %+v, %v", got, err)
 			}
 			return nil
 		})
+	}
+	becomes := func(t *testing.T, g guest, ok bool, detail string) {
+		t.Helper()
+		reaches(t, g, cluster.Health{OK: ok, Detail: detail})
 	}
 	stop := func(t *testing.T, g guest) {
 		t.Helper()
@@ -72,9 +76,25 @@ func TestStatus(t *testing.T) {
 	})
 	t.Run("paused by an administrator", func(t *testing.T) {
 		sh(t, "virsh suspend one")
+		if err := here.Resume(t.Context(), "one"); err != nil {
+			t.Error(err)
+		}
 		check(t, g, true, "paused, user")
 		sh(t, "virsh resume one")
 		check(t, g, true, "")
+	})
+	t.Run("paused by its watchdog, or by QEMU", func(t *testing.T) {
+		g := h.guest(t, "dog", 128, 0, false).with("<watchdog model='ib700' action='pause'/>")
+		start(t, g)
+		sh(t, "virsh qemu-monitor-command dog --hmp stop")
+		reaches(t, g, cluster.Health{OK: true, Fault: cluster.FaultPaused, Detail: "paused, unknown: see QEMU's log in /var/log/libvirt/qemu"})
+		sh(t, "virsh resume dog; virsh qemu-monitor-command dog --hmp 'o /b 0x443 15'")
+		reaches(t, g, cluster.Health{OK: true, Fault: cluster.FaultWatchdog, Detail: "paused, watchdog: the guest stopped resetting its watchdog device"})
+		signalLibvirtd(t, syscall.SIGSTOP)
+		kill(t, g)
+		reaches(t, g, cluster.Health{OK: true, Fault: cluster.FaultDead, Detail: "the QEMU process has ended, but libvirtd has not confirmed that"})
+		signalLibvirtd(t, syscall.SIGCONT)
+		becomes(t, g, false, "shut off, crashed: the QEMU process died")
 	})
 	t.Run("libvirtd hangs, is killed, starts again", func(t *testing.T) {
 		pid := sh(t, "cat /run/libvirt/qemu/one.pid")
@@ -186,7 +206,8 @@ func TestStatus(t *testing.T) {
 		i, j := strings.Index(g.definition, "<kernel>"), strings.Index(g.definition, "</os>")
 		g.definition = g.definition[:i] + "<boot dev='hd'/>" + g.definition[j:] // the BIOS reads its first sector
 		start(t, g)
-		becomes(t, g, true, "paused, I/O error")
+		want := cluster.Health{OK: true, Fault: cluster.FaultIO, Detail: "paused, I/O error: disk hda (" + disk + ") has failed"}
+		reaches(t, g, want)
 		if m := wantState(t, here, "six", "paused"); !m.Running {
 			t.Error("it does not count as running")
 		}
@@ -194,7 +215,12 @@ func TestStatus(t *testing.T) {
 		asked := g
 		vm := *g.svc.VM
 		asked.svc.VM, vm.StatusProgram = &vm, "echo no answer; exit 1"
-		check(t, asked, false, `paused, I/O error: status_program "echo": exit status 1: no answer`)
+		reaches(t, asked, want)
+		seen.clear()
+		if err := here.Resume(t.Context(), "six"); err != nil {
+			t.Fatal(err)
+		}
+		seen.wait(t, "six", "paused", "I/O error") // the disk still fails
 		stop(t, g)
 	})
 	t.Run("in shutdown", func(t *testing.T) {
