@@ -29,8 +29,10 @@ type Health struct {
 	// to nevertheless, e.g. "paused, I/O error". It begins with libvirt's words
 	// for the state and its reason. Empty: all is well.
 	Detail string
-	// Fault is set with OK for a VM that exists but does not work. Detail describes it.
+	// Fault is set for a VM that exists but does not work. Detail describes it.
 	Fault Fault
+	// ProgramFailed: the VM runs, and is not OK only because its status_program failed.
+	ProgramFailed bool
 	// Failure is what has failed when it is not OK, or has just become Partial; nil: Detail says it.
 	Failure *ResourceFailure
 	// Partial says that resources of a service were given up that are not critical.
