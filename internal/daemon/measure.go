@@ -9,7 +9,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
-	"fangnetz/internal/readiness"
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/vmrecord"
 )
@@ -88,7 +88,7 @@ func (m *meter) vmSize(ctx context.Context, k vmrecord.Keeper, svc conf.Service,
 		if text == "" && local.Memory == 0 {
 			text = k.Definition(&svc)
 		}
-		return readiness.SizeOf(text), nil
+		return domxml.SizeOf(text), nil
 	})
 	if local.Running || size.Memory == 0 {
 		return size.Max(local.Size)

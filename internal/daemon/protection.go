@@ -9,7 +9,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
-	"fangnetz/internal/readiness"
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/wire"
 )
@@ -87,7 +87,7 @@ func (d *Daemon) Disks(ctx context.Context, service string) ([]cluster.VMDisk, e
 	if svc == nil || svc.VM == nil {
 		return nil, &wire.Refusal{Code: wire.Invalid, Message: "cluster.conf has no VM " + service}
 	}
-	return readiness.DisksOf(d.executor.keeper(c).Definition(svc)), nil
+	return domxml.DisksOf(d.executor.keeper(c).Definition(svc)), nil
 }
 
 // Outline returns the part of the active cluster.conf that every user may see.
