@@ -99,25 +99,25 @@ func (c *Core) sendInOrder(a aside) {
 }
 
 // broadcastAside multicasts an aside.
-func (d *Daemon) broadcastAside(ctx context.Context, a aside) {
-	d.broadcast(ctx, a, func(data []byte) replica.Message { return replica.Message{Aside: data} })
+func (l *link) broadcastAside(ctx context.Context, a aside) {
+	l.broadcast(ctx, a, func(data []byte) replica.Message { return replica.Message{Aside: data} })
 }
 
 // broadcastProgress multicasts how far a migration has come.
-func (d *Daemon) broadcastProgress(ctx context.Context, m wire.Migration) {
-	d.broadcast(ctx, m, func(data []byte) replica.Message { return replica.Message{Progress: data} })
+func (l *link) broadcastProgress(ctx context.Context, m wire.Migration) {
+	l.broadcast(ctx, m, func(data []byte) replica.Message { return replica.Message{Progress: data} })
 }
 
-func (d *Daemon) broadcast(ctx context.Context, what any, message func(data []byte) replica.Message) {
+func (l *link) broadcast(ctx context.Context, what any, message func(data []byte) replica.Message) {
 	data, err := json.Marshal(what)
 	if err == nil {
 		data, err = json.Marshal(message(data))
 	}
 	if err != nil {
-		d.log.Error("cannot encode a message", "err", err)
+		l.log.Error("cannot encode a message", "err", err)
 		return
 	}
-	d.send(ctx, data)
+	l.send(ctx, data)
 }
 
 // answerTime is what an answer may take beyond the time that its question gives.
@@ -129,8 +129,6 @@ var errLate = errors.New("the node did not answer in time")
 // asides is what a daemon remembers of them.
 type asides struct {
 	leaving map[cluster.NodeID]*departing // the loop's: members that have announced their removal
-	asked   map[string]awaited            // the loop's: questions to others by id
-	lastID  uint64                        // the loop's: of them
 	key     *newKey                       // the loop's: on its way; nil: none
 	keyWait *keyWait                      // the loop's: what this node waits for, as the leader
 	leading bool                          // the loop's: this node makes a new key
@@ -143,7 +141,7 @@ type asides struct {
 }
 
 func (a *asides) init() {
-	a.leaving, a.asked, a.counting = map[cluster.NodeID]*departing{}, map[string]awaited{}, make(chan struct{}, 1)
+	a.leaving, a.counting = map[cluster.NodeID]*departing{}, make(chan struct{}, 1)
 }
 
 // heard takes an aside. The loop's alone.
@@ -162,9 +160,9 @@ func (d *Daemon) heard(ctx context.Context, a Aside) {
 		d.wg.Go(func() { d.broadcastAside(ctx, aside{Answer: &end}) })
 	}
 	if r := a.what.Answer; r != nil {
-		if q, ok := d.asides.asked[r.ID]; ok && q.on == a.From {
+		if q, ok := d.asked[r.ID]; ok && q.on == a.From {
 			q.answer <- *r
-			delete(d.asides.asked, r.ID)
+			delete(d.asked, r.ID)
 		}
 	}
 	if p := a.what.PowerOff; p != nil {
@@ -180,10 +178,10 @@ func (d *Daemon) heard(ctx context.Context, a Aside) {
 
 // viewed follows up a view. The loop's alone.
 func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
-	for id, q := range d.asides.asked {
+	for id, q := range d.asked {
 		if !v.Members.Has(q.on) {
 			q.answer <- answer{Problem: "the node left the cluster"}
-			delete(d.asides.asked, id)
+			delete(d.asked, id)
 		}
 	}
 	d.departed(ctx, v)
@@ -194,19 +192,19 @@ func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
 
 // askMember has another member answer a question, which put makes an aside of. It
 // ends in time.
-func (d *Daemon) askMember(ctx context.Context, on cluster.NodeID, limit time.Duration, put func(*question) aside) answer {
+func (l *link) askMember(ctx context.Context, on cluster.NodeID, limit time.Duration, put func(*question) aside) answer {
 	a := awaited{on, make(chan answer, 1)}
 	key := ""
-	if !d.query(ctx, func() {
-		d.asides.lastID++
-		key = fmt.Sprintf("%s-%d", d.o.Self.Boot, d.asides.lastID)
-		d.asides.asked[key] = a
+	if !l.query(ctx, func() {
+		l.lastID++
+		key = fmt.Sprintf("%s-%d", l.core.self.Boot, l.lastID)
+		l.asked[key] = a
 	}) {
 		return answer{Problem: errStopping.Error()}
 	}
-	defer d.query(context.WithoutCancel(ctx), func() { delete(d.asides.asked, key) })
+	defer l.query(context.WithoutCancel(ctx), func() { delete(l.asked, key) })
 	what := put(&question{ID: key, On: on, Time: limit})
-	d.broadcastAside(ctx, what)
+	l.broadcastAside(ctx, what)
 	late := time.NewTimer(limit + answerTime)
 	defer late.Stop()
 	select {
@@ -214,7 +212,7 @@ func (d *Daemon) askMember(ctx context.Context, on cluster.NodeID, limit time.Du
 		return r
 	case <-late.C:
 		return answer{Problem: errLate.Error()}
-	case <-d.stopped:
+	case <-l.stopped:
 		return answer{Problem: errStopping.Error()}
 	case <-ctx.Done():
 		return answer{Problem: context.Cause(ctx).Error()}

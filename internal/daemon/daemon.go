@@ -158,22 +158,16 @@ type Options struct {
 // Daemon is one node's cmand, between the drivers. It serves package wire's
 // Backend.
 type Daemon struct {
+	*link
+
 	o         Options
-	local     cluster.NodeID
-	log       *slog.Logger
 	executor  Executor
 	since     time.Time
-	asks      chan func() []Effect // run by the loop, between deliveries
-	stopped   chan struct{}        // closed when the loop has ended
-	outbox    chan []byte          // to be multicast, in order
-	leave     chan bool            // holds one when told to end in good order: whether the host is shut down
+	leave     chan bool // holds one when told to end in good order: whether the host is shut down
 	leaveOnce sync.Once
 
 	// These are the loop's alone: others ask it (runOnLoop, query).
 
-	core        *Core
-	replica     *replica.Replica                  // of core
-	replies     map[string]chan reply             // of requests that wait for one, by id
 	cancels     map[*Task]context.CancelCauseFunc // of what is under way
 	entered     joinTimes
 	device      *cluster.QuorumDevice // nil: none
@@ -203,7 +197,6 @@ type Daemon struct {
 
 	checkedRecords sync.Map // by service: a hash of the definition and disks that readiness was checked for
 
-	wg    sync.WaitGroup // what may touch machines, nodes or the ring
 	files sync.WaitGroup // what writes files, or tells others of a configuration; a disk may hang
 }
 
@@ -227,13 +220,11 @@ func New(o Options, config string) *Daemon {
 	if past.Latest() > 0 {
 		o.Log.Info("last quorate membership of this node", "cluster", past.Cluster, "epoch", past.Epoch, "version", past.Version, "members", past.Members)
 	}
+	l := &link{local: local, log: o.Log, asks: make(chan func() []Effect), stopped: make(chan struct{}), outbox: make(chan []byte),
+		replies: map[string]chan reply{}, asked: map[string]awaited{}}
 	d := &Daemon{
-		o: o, local: local, log: o.Log, record: past, recorded: recorded,
-		asks:        make(chan func() []Effect),
-		stopped:     make(chan struct{}),
-		outbox:      make(chan []byte),
+		link: l, o: o, record: past, recorded: recorded,
 		leave:       make(chan bool, 1),
-		replies:     map[string]chan reply{},
 		cancels:     map[*Task]context.CancelCauseFunc{},
 		entered:     joinTimes{},
 		definitions: &definitions{filepath.Join(o.StateDir, "definitions"), o.Log.Warn},
@@ -368,6 +359,3 @@ func (d *Daemon) destroyAll() {
 	}
 	wg.Wait()
 }
-
-// conf is the configuration in force. The loop's alone, and Run's after it.
-func (d *Daemon) conf() *conf.Config { return d.core.Conf() }

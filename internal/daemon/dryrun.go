@@ -12,11 +12,11 @@ import (
 
 // managerCopy is a copy of the manager as it stands, for what would keep the loop waiting;
 // nil without quorum. also is called on the loop at the same moment.
-func (d *Daemon) managerCopy(ctx context.Context, also func()) (*rgmanager.Manager, error) {
+func (l *link) managerCopy(ctx context.Context, also func()) (*rgmanager.Manager, error) {
 	var state []byte
 	var err error
-	if !d.query(ctx, func() {
-		if m := d.replica.Manager(); m != nil {
+	if !l.query(ctx, func() {
+		if m := l.replica.Manager(); m != nil {
 			state, err = m.Snapshot()
 			also()
 		}

@@ -99,13 +99,6 @@ func (d *Daemon) sender(ctx context.Context) {
 	}
 }
 
-func (d *Daemon) send(ctx context.Context, data []byte) {
-	select {
-	case d.outbox <- data:
-	case <-ctx.Done():
-	}
-}
-
 // watch hears of machines that change by themselves.
 func (d *Daemon) watch(ctx context.Context) {
 	err := d.o.Hypervisor.Watch(ctx, func(ev cluster.VMEvent) {
@@ -117,26 +110,6 @@ func (d *Daemon) watch(ctx context.Context) {
 	if err != nil && ctx.Err() == nil {
 		d.log.Error("cannot watch the hypervisor; relying on status checks", "err", err)
 	}
-}
-
-// runOnLoop has the loop run f and carry its effects out. It returns when f has
-// run, or false when it will not: ctx or the loop has ended.
-func (d *Daemon) runOnLoop(ctx context.Context, f func() []Effect) bool {
-	done := make(chan struct{})
-	select {
-	case d.asks <- func() []Effect { defer close(done); return f() }:
-		<-done
-		return true
-	case <-ctx.Done():
-		return false
-	case <-d.stopped:
-		return false
-	}
-}
-
-// query is runOnLoop for what only looks.
-func (d *Daemon) query(ctx context.Context, f func()) bool {
-	return d.runOnLoop(ctx, func() []Effect { f(); return nil })
 }
 
 // series runs functions off the loop, one after the other. The loop's.

@@ -26,7 +26,7 @@ const ofA, ofB = `<cluster name="a" config_version="7"/>`, `<cluster name="b" co
 func keeper(t *testing.T) (*Daemon, *bytes.Buffer) {
 	var log bytes.Buffer
 	o := Options{StateDir: t.TempDir(), RunDir: t.TempDir(), Self: Self{Host: "boot 2"}, Log: slog.New(slog.NewTextHandler(&log, nil))}
-	return &Daemon{o: o, log: o.Log, recording: make(chan struct{}, 1)}, &log
+	return &Daemon{o: o, link: &link{log: o.Log}, recording: make(chan struct{}, 1)}, &log
 }
 
 // TestRecord reads back what is written, and claims nothing that it does not say.

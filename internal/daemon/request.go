@@ -31,12 +31,12 @@ const unsure = "the request may still take effect; check with clustat"
 // request multicasts an event, made for the id that its Reply will carry, and waits
 // for that Reply. When the caller no longer waits, the request is withdrawn if that
 // can still be done; the error says whether it was.
-func (d *Daemon) request(ctx context.Context, event func(id string) rgmanager.Event) (reply, error) {
+func (l *link) request(ctx context.Context, event func(id string) rgmanager.Event) (reply, error) {
 	ch := make(chan reply, 1)
 	id, quorum := "", false
-	ok := d.runOnLoop(ctx, func() (effects []Effect) {
-		if id, effects, quorum = d.core.Request(time.Now(), event); quorum {
-			d.replies[id] = ch
+	ok := l.runOnLoop(ctx, func() (effects []Effect) {
+		if id, effects, quorum = l.core.Request(time.Now(), event); quorum {
+			l.replies[id] = ch
 		}
 		return effects
 	})
@@ -51,21 +51,21 @@ func (d *Daemon) request(ctx context.Context, event func(id string) rgmanager.Ev
 		return r, nil
 	case <-ctx.Done():
 		withdrawn := false
-		if !d.query(context.WithoutCancel(ctx), func() { delete(d.replies, id); withdrawn = d.core.Withdraw(id) }) {
-			withdrawn = !d.core.handedOn(id) // the loop has ended, which owned the core
+		if !l.query(context.WithoutCancel(ctx), func() { delete(l.replies, id); withdrawn = l.core.Withdraw(id) }) {
+			withdrawn = !l.core.handedOn(id) // the loop has ended, which owned the core
 		}
 		select {
 		case r := <-ch: // at the same time
 			return r, nil
 		default:
 		}
-		d.log.Warn("request timed out or was canceled", "id", id, "withdrawn", withdrawn)
+		l.log.Warn("request timed out or was canceled", "id", id, "withdrawn", withdrawn)
 		if !withdrawn {
 			return reply{}, fmt.Errorf("%w; %s", context.Cause(ctx), unsure)
 		}
 		return reply{}, fmt.Errorf("%w; the request was withdrawn", context.Cause(ctx))
-	case <-d.stopped:
-		if d.core.handedOn(id) {
+	case <-l.stopped:
+		if l.core.handedOn(id) {
 			return reply{}, &wire.Refusal{Code: wire.Internal, Message: errStopping.Message + "; " + unsure}
 		}
 		return reply{}, errStopping
@@ -125,13 +125,13 @@ func (d *Daemon) acknowledge(ctx context.Context, name, by, how string) error {
 
 // node finds a node of the configuration in force by its name, in any case;
 // without a name it is the local one. The caller may read both.
-func (d *Daemon) node(ctx context.Context, name string) (c *conf.Config, node conf.Node, err error) {
-	if !d.query(ctx, func() { c = d.conf() }) {
+func (l *link) node(ctx context.Context, name string) (c *conf.Config, node conf.Node, err error) {
+	if !l.query(ctx, func() { c = l.conf() }) {
 		return nil, node, errStopping
 	}
 	found := false
 	for _, n := range c.Nodes {
-		if strings.EqualFold(n.Name, name) || name == "" && n.ID == d.local {
+		if strings.EqualFold(n.Name, name) || name == "" && n.ID == l.local {
 			node, found = n, true
 		}
 	}
@@ -156,9 +156,9 @@ func suggestNodes(nodes []conf.Node, name string) string {
 }
 
 // userAtNode names a user of this node: root@node1. The loop's alone.
-func (d *Daemon) userAtNode(user string) string {
-	name := d.local.String()
-	if n := d.conf().NodeByID(d.local); n != nil {
+func (l *link) userAtNode(user string) string {
+	name := l.local.String()
+	if n := l.conf().NodeByID(l.local); n != nil {
 		name = n.Name
 	}
 	return cmp.Or(user, "unknown") + "@" + name
