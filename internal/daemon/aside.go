@@ -129,11 +129,6 @@ var errLate = errors.New("the node did not answer in time")
 // asides is what a daemon remembers of them.
 type asides struct {
 	leaving map[cluster.NodeID]*departing // the loop's: members that have announced their removal
-	key     *newKey                       // the loop's: on its way; nil: none
-	keyWait *keyWait                      // the loop's: what this node waits for, as the leader
-	leading bool                          // the loop's: this node makes a new key
-
-	keyKnown bool // the loop's: another member has told what became of the key that waits here
 
 	rehearsing atomic.Bool   // this node is at it
 	examining  atomic.Bool   // likewise

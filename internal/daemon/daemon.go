@@ -159,6 +159,7 @@ type Options struct {
 // Backend.
 type Daemon struct {
 	*link
+	keyRotation
 
 	o         Options
 	executor  Executor
@@ -223,7 +224,8 @@ func New(o Options, config string) *Daemon {
 	l := &link{local: local, log: o.Log, asks: make(chan func() []Effect), stopped: make(chan struct{}), outbox: make(chan []byte),
 		replies: map[string]chan reply{}, asked: map[string]awaited{}}
 	d := &Daemon{
-		link: l, o: o, record: past, recorded: recorded,
+		keyRotation: keyRotation{link: l, keyring: o.Keyring},
+		link:        l, o: o, record: past, recorded: recorded,
 		leave:       make(chan bool, 1),
 		cancels:     map[*Task]context.CancelCauseFunc{},
 		entered:     joinTimes{},

@@ -77,6 +77,16 @@ type (
 	}
 )
 
+// keyRotation distributes a new corosync key. Only the loop may use its state.
+type keyRotation struct {
+	*link
+	keyring Keyring  // nil: there is none
+	pending *newKey  // on its way; nil: none
+	wait    *keyWait // what this node waits for, as the leader
+	leading bool     // this node makes a new key
+	known   bool     // another member has told what became of the key that waits here
+}
+
 // keyWait is a step that the leader waits for. The loop's.
 type keyWait struct {
 	id, do  string
@@ -100,10 +110,10 @@ func keySum(key []byte) string {
 var errOnItsWay = errors.New("another key change is in progress")
 
 // Genkey has all members store a new key for the ring.
-func (d *Daemon) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAnswer, error) {
+func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAnswer, error) {
 	var c *conf.Config
 	var v cluster.View
-	if !d.query(ctx, func() { c, v = d.conf(), d.replica.View() }) {
+	if !r.query(ctx, func() { c, v = r.conf(), r.replica.View() }) {
 		return wire.GenkeyAnswer{}, errStopping
 	}
 	refuse := func(code wire.Code, format string, args ...any) (wire.GenkeyAnswer, error) {
@@ -118,7 +128,7 @@ func (d *Daemon) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAnswer, 
 		}
 	}
 	switch {
-	case d.o.Keyring == nil:
+	case r.keyring == nil:
 		return refuse(wire.Unsupported, "a single-node cluster does not run corosync and needs no key")
 	case !c.Totem.SecAuth:
 		return refuse(wire.Unsupported, "corosync uses no key because <totem secauth> is off")
@@ -127,74 +137,74 @@ func (d *Daemon) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAnswer, 
 	case len(a.Away) > 0 && !g.Force:
 		return refuse(wire.Busy, "%s is not a member and would miss the new key; start it first, or use --force and copy the key to it afterwards", strings.Join(a.Away, ", "))
 	}
-	a.File = d.o.Keyring.File()
+	a.File = r.keyring.File()
 	busy := false
-	if !d.query(ctx, func() { busy, d.asides.leading = d.asides.leading, true }) {
+	if !r.query(ctx, func() { busy, r.leading = r.leading, true }) {
 		return wire.GenkeyAnswer{}, errStopping
 	}
 	if busy {
 		return refuse(wire.Busy, "%v", errOnItsWay)
 	}
-	defer d.query(context.WithoutCancel(ctx), func() { d.asides.leading = false })
-	d.log.Warn("distributing a new corosync key", "members", v.Members, "by", socket.Caller(ctx))
+	defer r.query(context.WithoutCancel(ctx), func() { r.leading = false })
+	r.log.Warn("distributing a new corosync key", "members", v.Members, "by", socket.Caller(ctx))
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // a caller that hangs up leaves no node half way
 	defer cancel()
 	go func() {
 		select {
-		case <-d.stopped:
+		case <-r.stopped:
 			cancel()
 		case <-ctx.Done():
 		}
 	}()
-	if err := d.lead(ctx, rand.Text(), v.Members); err != nil {
-		d.log.Error("cannot distribute the new corosync key", "err", err)
+	if err := r.lead(ctx, rand.Text(), v.Members); err != nil {
+		r.log.Error("cannot distribute the new corosync key", "err", err)
 		return wire.GenkeyAnswer{}, err
 	}
-	d.log.Warn("new corosync key stored; stop all nodes to activate it", "file", a.File)
+	r.log.Warn("new corosync key stored; stop all nodes to activate it", "file", a.File)
 	return a, nil
 }
 
 // lead takes a new key through its steps. With an error, no member has it, or
 // will find out that it was given up.
-func (d *Daemon) lead(ctx context.Context, id string, members cluster.NodeIDs) error {
+func (r *keyRotation) lead(ctx context.Context, id string, members cluster.NodeIDs) error {
 	key := make([]byte, keySize)
 	rand.Read(key) // never fails
 	kem, kdf, aead := keySuite()
 	sealed := map[cluster.NodeID][]byte{}
-	offers, err := d.step(ctx, members, keyStep{ID: id, Do: keyOffer, Members: members})
+	offers, err := r.step(ctx, members, keyStep{ID: id, Do: keyOffer, Members: members})
 	for _, o := range offers {
 		public, perr := kem.NewPublicKey(o.Public)
 		if perr == nil {
 			sealed[o.node], perr = hpke.Seal(public, kdf, aead, []byte(id), key)
 		}
 		if perr != nil && err == nil {
-			err = fmt.Errorf("%s: cannot encrypt the key: %v", d.nameOf(ctx, o.node), perr)
+			err = fmt.Errorf("%s: cannot encrypt the key: %v", r.nameOf(ctx, o.node), perr)
 		}
 	}
 	if err == nil {
-		_, err = d.step(ctx, members, keyStep{ID: id, Do: keyStore, Sealed: sealed})
+		_, err = r.step(ctx, members, keyStep{ID: id, Do: keyStore, Sealed: sealed})
 	}
 	if err != nil {
-		d.broadcastAside(ctx, aside{KeyStep: &keyStep{ID: id, Do: keyDrop, Sum: keySum(key)}})
+		r.broadcastAside(ctx, aside{KeyStep: &keyStep{ID: id, Do: keyDrop, Sum: keySum(key)}})
 		return fmt.Errorf("nothing was changed: %w", err)
 	}
 	return nil
 }
 
-func (d *Daemon) nameOf(ctx context.Context, id cluster.NodeID) string {
+func (r *keyRotation) nameOf(ctx context.Context, id cluster.NodeID) string {
 	name := "node " + id.String()
-	d.query(ctx, func() { name = d.conf().NodeName(id) })
+	r.query(ctx, func() { name = r.conf().NodeName(id) })
 	return name
 }
 
 // step has all members do something, and collects their answers. The error is
 // the first problem; a node that has gone or does not answer in time is one.
-func (d *Daemon) step(ctx context.Context, members cluster.NodeIDs, s keyStep) (answers []keyAnswer, err error) {
+func (r *keyRotation) step(ctx context.Context, members cluster.NodeIDs, s keyStep) (answers []keyAnswer, err error) {
 	w := &keyWait{s.ID, s.Do, make(chan keyAnswer, 4*len(members))}
-	if !d.query(ctx, func() { d.asides.keyWait = w }) {
+	if !r.query(ctx, func() { r.wait = w }) {
 		return nil, errStopping
 	}
-	d.broadcastAside(ctx, aside{KeyStep: &s})
+	r.broadcastAside(ctx, aside{KeyStep: &s})
 	answered := func(id cluster.NodeID) bool {
 		return slices.ContainsFunc(answers, func(o keyAnswer) bool { return o.node == id })
 	}
@@ -204,7 +214,7 @@ func (d *Daemon) step(ctx context.Context, members cluster.NodeIDs, s keyStep) (
 		select {
 		case a := <-w.answers:
 			if a.Problem != "" && err == nil {
-				err = fmt.Errorf("%s: %s", d.nameOf(ctx, a.node), a.Problem)
+				err = fmt.Errorf("%s: %s", r.nameOf(ctx, a.node), a.Problem)
 			}
 			if !answered(a.node) {
 				answers = append(answers, a)
@@ -212,11 +222,11 @@ func (d *Daemon) step(ctx context.Context, members cluster.NodeIDs, s keyStep) (
 		case <-late.C:
 			for _, id := range members {
 				if err == nil && !answered(id) {
-					err = fmt.Errorf("%s: %w", d.nameOf(ctx, id), errLate)
+					err = fmt.Errorf("%s: %w", r.nameOf(ctx, id), errLate)
 				}
 			}
 			return answers, err
-		case <-d.stopped:
+		case <-r.stopped:
 			return answers, errStopping
 		}
 	}

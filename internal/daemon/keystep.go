@@ -26,38 +26,38 @@ type newKey struct {
 func (k *newKey) stale() bool { return time.Since(k.since) > 4*keyRound }
 
 // heardOfKey takes a step, or the answer to one. The loop's alone.
-func (d *Daemon) heardOfKey(ctx context.Context, from cluster.NodeID, what *aside) {
-	if d.o.Keyring == nil {
+func (r *keyRotation) heardOfKey(ctx context.Context, from cluster.NodeID, what *aside) {
+	if r.keyring == nil {
 		return
 	}
 	if s := what.KeyStep; s != nil {
-		d.takeStep(ctx, from, *s)
+		r.takeStep(ctx, from, *s)
 	}
 	if a := what.KeyDone; a != nil {
-		if k := d.asides.key; k != nil && k.id == a.ID && a.Do == keyStore && a.Problem == "" {
+		if k := r.pending; k != nil && k.id == a.ID && a.Do == keyStore && a.Problem == "" {
 			if k.stored = k.stored.With(from); len(k.stored) == len(k.members) {
-				d.asides.key = nil
+				r.pending = nil
 			}
 		}
-		d.answered(keyAnswer{from, *a})
+		r.answered(keyAnswer{from, *a})
 	}
-	if q := what.KeyLeft; q != nil && from != d.local && d.asides.key == nil {
-		d.wg.Go(func() {
-			if kept, waiting, err := d.o.Keyring.Sums(); err == nil { // else the other one asks again
-				d.broadcastAside(ctx, aside{KeyFound: &keyFound{from, q.Sum, q.Sum == kept || q.Sum == waiting}})
+	if q := what.KeyLeft; q != nil && from != r.local && r.pending == nil {
+		r.wg.Go(func() {
+			if kept, waiting, err := r.keyring.Sums(); err == nil { // else the other one asks again
+				r.broadcastAside(ctx, aside{KeyFound: &keyFound{from, q.Sum, q.Sum == kept || q.Sum == waiting}})
 			}
 		})
 	}
-	if f := what.KeyFound; f != nil && f.To == d.local {
-		d.asides.keyKnown = true
-		if !f.Has && d.asides.key == nil {
-			d.wg.Go(func() { d.dropKey(f.Sum) })
+	if f := what.KeyFound; f != nil && f.To == r.local {
+		r.known = true
+		if !f.Has && r.pending == nil {
+			r.wg.Go(func() { r.dropKey(f.Sum) })
 		}
 	}
 }
 
-func (d *Daemon) answered(a keyAnswer) {
-	if w := d.asides.keyWait; w != nil && w.id == a.ID && w.do == a.Do {
+func (r *keyRotation) answered(a keyAnswer) {
+	if w := r.wait; w != nil && w.id == a.ID && w.do == a.Do {
 		select {
 		case w.answers <- a:
 		default: // it has all that it waits for
@@ -66,82 +66,82 @@ func (d *Daemon) answered(a keyAnswer) {
 }
 
 // takeStep does what the leader of a new key asks for. The loop's alone.
-func (d *Daemon) takeStep(ctx context.Context, from cluster.NodeID, s keyStep) {
+func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keyStep) {
 	done := func(public []byte, err error) {
 		a := keyDone{ID: s.ID, Do: s.Do, Public: public}
 		if err != nil {
 			a.Problem = err.Error()
 		}
-		d.broadcastAside(ctx, aside{KeyDone: &a})
+		r.broadcastAside(ctx, aside{KeyDone: &a})
 	}
-	k := d.asides.key
+	k := r.pending
 	switch {
-	case s.Do == keyOffer && s.Members.Has(d.local):
+	case s.Do == keyOffer && s.Members.Has(r.local):
 		if k != nil && !k.stale() {
-			d.wg.Go(func() { done(nil, errOnItsWay) })
+			r.wg.Go(func() { done(nil, errOnItsWay) })
 			return
 		}
 		kem, _, _ := keySuite()
 		private, err := kem.GenerateKey()
 		if err != nil {
-			d.wg.Go(func() { done(nil, err) })
+			r.wg.Go(func() { done(nil, err) })
 			return
 		}
-		d.asides.key, d.asides.keyKnown = &newKey{id: s.ID, from: from, members: s.Members, private: private, since: time.Now()}, true
-		d.wg.Go(func() { done(private.PublicKey().Bytes(), nil) })
+		r.pending, r.known = &newKey{id: s.ID, from: from, members: s.Members, private: private, since: time.Now()}, true
+		r.wg.Go(func() { done(private.PublicKey().Bytes(), nil) })
 	case s.Do == keyStore && k != nil && k.id == s.ID:
-		k.steps.run(&d.wg, func() {
+		k.steps.run(&r.wg, func() {
 			_, kdf, aead := keySuite()
-			key, err := hpke.Open(k.private, kdf, aead, []byte(s.ID), s.Sealed[d.local])
+			key, err := hpke.Open(k.private, kdf, aead, []byte(s.ID), s.Sealed[r.local])
 			if err == nil {
-				err = d.o.Keyring.Store(key)
+				err = r.keyring.Store(key)
 			}
 			done(nil, err)
 		})
 	case s.Do == keyDrop && k != nil && k.id == s.ID:
-		d.asides.key = nil
-		k.steps.run(&d.wg, func() { d.dropKey(s.Sum) })
+		r.pending = nil
+		k.steps.run(&r.wg, func() { r.dropKey(s.Sum) })
 	case s.Do == keyDrop:
-		d.wg.Go(func() { d.dropKey(s.Sum) })
+		r.wg.Go(func() { r.dropKey(s.Sum) })
 	}
 }
 
 // dropKey gives the key up that has this sum, if it waits here.
-func (d *Daemon) dropKey(sum string) {
-	_, waiting, err := d.o.Keyring.Sums()
+func (r *keyRotation) dropKey(sum string) {
+	_, waiting, err := r.keyring.Sums()
 	if err == nil && (waiting == "" || waiting != sum) {
 		return
 	}
 	if err == nil {
-		err = d.o.Keyring.Drop()
+		err = r.keyring.Drop()
 	}
 	if err != nil {
-		d.log.Error("cannot remove the corosync key of an aborted key change", "file", d.o.Keyring.File(), "err", err)
+		r.log.Error("cannot remove the corosync key of an aborted key change", "file", r.keyring.File(), "err", err)
 		return
 	}
-	d.log.Warn("corosync key change aborted: not all members stored the key")
+	r.log.Warn("corosync key change aborted: not all members stored the key")
 }
 
 // keyViewed takes a view. A step does not wait for a node that has gone. A new key is
 // given up when its leader has gone before all members had it. All members decide that
 // alike, as the answers are ordered. The loop's alone.
-func (d *Daemon) keyViewed(v cluster.View) {
-	k := d.asides.key
+func (r *keyRotation) keyViewed(v cluster.View) {
+	k := r.pending
 	if k == nil {
 		return
 	}
-	if w := d.asides.keyWait; w != nil && k.id == w.id {
+	if w := r.wait; w != nil && k.id == w.id {
 		for _, id := range k.members {
 			if !v.Members.Has(id) {
-				d.answered(keyAnswer{id, keyDone{ID: w.id, Do: w.do, Problem: "the node left the cluster"}})
+				r.answered(keyAnswer{id, keyDone{ID: w.id, Do: w.do, Problem: "the node left the cluster"}})
 			}
 		}
 	}
 	if !v.Members.Has(k.from) {
-		d.asides.key = nil
-		k.steps.run(&d.wg, func() {
-			_, waiting, _ := d.o.Keyring.Sums() // dropKey asks again, and says what is wrong
-			d.dropKey(waiting)
+		r.pending = nil
+		k.steps.run(&r.wg, func() {
+			_, waiting, _ := r.keyring.Sums() // dropKey asks again, and says what is wrong
+			r.dropKey(waiting)
 		})
 	}
 }
@@ -149,14 +149,14 @@ func (d *Daemon) keyViewed(v cluster.View) {
 // mindKeys looks after a key that waits here: it is kept once the ring uses it
 // and all nodes are there, and given up when a cmand that was restarted
 // learns that the others do not have it.
-func (d *Daemon) mindKeys(ctx context.Context) {
-	if d.o.Keyring == nil {
+func (r *keyRotation) mindKeys(ctx context.Context) {
+	if r.keyring == nil {
 		return
 	}
 	// A node that is added later needs the key file in order to join, so it is not waited for.
 	original := map[string]bool{}
-	if !d.query(ctx, func() {
-		for _, n := range d.conf().Nodes {
+	if !r.query(ctx, func() {
+		for _, n := range r.conf().Nodes {
 			original[n.Name] = true
 		}
 	}) {
@@ -169,35 +169,35 @@ func (d *Daemon) mindKeys(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		_, waiting, err := d.o.Keyring.Sums()
+		_, waiting, err := r.keyring.Sums()
 		if waiting == "" || err != nil {
 			continue
 		}
 		all, known, now := false, false, time.Now()
-		if !d.query(ctx, func() {
-			v := d.replica.View()
-			all = !slices.ContainsFunc(d.conf().Nodes, func(n conf.Node) bool { return original[n.Name] && !v.Members.Has(n.ID) })
+		if !r.query(ctx, func() {
+			v := r.replica.View()
+			all = !slices.ContainsFunc(r.conf().Nodes, func(n conf.Node) bool { return original[n.Name] && !v.Members.Has(n.ID) })
 			switch {
 			case !v.Quorate:
 				quorate = time.Time{}
 			case quorate.IsZero():
 				quorate = now
 			}
-			known = d.asides.keyKnown || d.asides.key != nil
+			known = r.known || r.pending != nil
 		}) {
 			return
 		}
 		if all || !quorate.IsZero() && now.Sub(quorate) >= keyAlone {
-			switch kept, err := d.o.Keyring.Keep(); {
+			switch kept, err := r.keyring.Keep(); {
 			case err != nil:
-				d.log.Error("cannot write the active corosync key", "file", d.o.Keyring.File(), "err", err)
+				r.log.Error("cannot write the active corosync key", "file", r.keyring.File(), "err", err)
 			case kept:
-				d.log.Info("the new corosync key is active", "file", d.o.Keyring.File())
+				r.log.Info("the new corosync key is active", "file", r.keyring.File())
 				continue
 			}
 		}
 		if !known {
-			d.broadcastAside(ctx, aside{KeyLeft: &keyLeft{waiting}})
+			r.broadcastAside(ctx, aside{KeyLeft: &keyLeft{waiting}})
 		}
 	}
 }
