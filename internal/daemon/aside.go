@@ -128,21 +128,14 @@ var errLate = errors.New("the node did not answer in time")
 
 // asides is what a daemon remembers of them.
 type asides struct {
-	leaving map[cluster.NodeID]*departing // the loop's: members that have announced their removal
-
-	rehearsing atomic.Bool   // this node is at it
-	examining  atomic.Bool   // likewise
-	counting   chan struct{} // holds one while the ring is asked for the votes
-}
-
-func (a *asides) init() {
-	a.leaving, a.counting = map[cluster.NodeID]*departing{}, make(chan struct{}, 1)
+	rehearsing atomic.Bool // this node is at it
+	examining  atomic.Bool // likewise
 }
 
 // heard takes an aside. The loop's alone.
 func (d *Daemon) heard(ctx context.Context, a Aside) {
 	if r := a.what.Removal; r != nil {
-		d.asides.leaving[a.From] = &departing{votes: r.Votes, known: d.replica.View().Members}
+		d.voting.leaving[a.From] = &departing{votes: r.Votes, known: d.replica.View().Members}
 	}
 	if q := a.what.Rehearse; q != nil && q.On == d.local {
 		d.wg.Go(func() { d.rehearseFor(ctx, *q) })

@@ -160,6 +160,7 @@ type Options struct {
 type Daemon struct {
 	*link
 	keyRotation
+	voting
 
 	o         Options
 	executor  Executor
@@ -224,6 +225,7 @@ func New(o Options, config string) *Daemon {
 	l := &link{local: local, log: o.Log, asks: make(chan func() []Effect), stopped: make(chan struct{}), outbox: make(chan []byte),
 		replies: map[string]chan reply{}, asked: map[string]awaited{}}
 	d := &Daemon{
+		voting:      voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}},
 		keyRotation: keyRotation{link: l, keyring: o.Keyring},
 		link:        l, o: o, record: past, recorded: recorded,
 		leave:       make(chan bool, 1),
@@ -238,7 +240,6 @@ func New(o Options, config string) *Daemon {
 	d.core = NewCore(o.Self, config, codec, time.Now())
 	d.replica = d.core.replica
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)
-	d.asides.init()
 	d.rechecks.wake = make(chan struct{}, 1)
 	d.resized, d.fenceHealth, d.stopFenceQuery = make(chan struct{}, 1), fenceHealth{}, func() {}
 	if o.Sizer != nil {

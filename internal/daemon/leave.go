@@ -156,26 +156,26 @@ type departing struct {
 // departed lowers the expected votes once a node has gone that had announced its
 // removal. Of the members that heard that, the lowest does it. A node that died on the
 // way has failed, and its votes stay.
-func (d *Daemon) departed(ctx context.Context, v cluster.View) {
-	for id, gone := range d.asides.leaving {
+func (q *voting) departed(ctx context.Context, v cluster.View) {
+	for id, gone := range q.leaving {
 		for _, l := range v.Left {
 			if l.Node == id {
 				gone.left = l.Reason == cluster.LeftCleanly
 				if !gone.left {
-					delete(d.asides.leaving, id)
+					delete(q.leaving, id)
 				}
 			}
 		}
 		switch {
-		case d.asides.leaving[id] == nil:
+		case q.leaving[id] == nil:
 		case v.Members.Has(id):
 			if gone.left { // it is back
-				delete(d.asides.leaving, id)
+				delete(q.leaving, id)
 			}
 		case !v.Online.Has(id):
-			delete(d.asides.leaving, id)
-			if lowest(gone.known, v.Members) == d.local {
-				d.wg.Go(func() { d.lower(ctx, id, gone.votes) })
+			delete(q.leaving, id)
+			if lowest(gone.known, v.Members) == q.local {
+				q.wg.Go(func() { q.lower(ctx, id, gone.votes) })
 			}
 		}
 	}
@@ -196,18 +196,18 @@ func lowest(a, b cluster.NodeIDs) cluster.NodeID {
 const lowerPause = 5 * time.Second
 
 // lower takes votes off the expected ones.
-func (d *Daemon) lower(ctx context.Context, gone cluster.NodeID, votes int) {
-	if d.o.Quorum == nil {
+func (q *voting) lower(ctx context.Context, gone cluster.NodeID, votes int) {
+	if q.quorum == nil {
 		return
 	}
 	for range 5 {
-		if t, ok := d.tally(ctx); ok {
+		if t, ok := q.tally(ctx); ok {
 			if t.TwoNode || t.Expected-votes < 1 {
 				return
 			}
-			err := d.expect(ctx, max(t.Expected-votes, t.Total), fmt.Sprintf("node %d, which left permanently", gone))
+			err := q.expect(ctx, max(t.Expected-votes, t.Total), fmt.Sprintf("node %d, which left permanently", gone))
 			if err == nil {
-				d.log.Info("lowering expected votes for a removed node", "node", gone, "votes", votes)
+				q.log.Info("lowering expected votes for a removed node", "node", gone, "votes", votes)
 				return
 			}
 		}
@@ -217,5 +217,5 @@ func (d *Daemon) lower(ctx context.Context, gone cluster.NodeID, votes int) {
 			return
 		}
 	}
-	d.log.Error("expected votes still include a removed node; lower them with cman_tool expected", "node", gone, "votes", votes)
+	q.log.Error("expected votes still include a removed node; lower them with cman_tool expected", "node", gone, "votes", votes)
 }

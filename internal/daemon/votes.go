@@ -23,6 +23,14 @@ type Quorum interface {
 	Kill(ctx context.Context, node cluster.NodeID) error
 }
 
+// voting reads and changes corosync's votes.
+type voting struct {
+	*link
+	quorum   Quorum                        // nil: the votes are not counted
+	counting chan struct{}                 // holds one while corosync is asked for the votes
+	leaving  map[cluster.NodeID]*departing // the loop's: members that have announced their removal
+}
+
 const (
 	tallyTime = 3 * time.Second  // for a count that is shown
 	voteTime  = 20 * time.Second // for a change
@@ -33,23 +41,23 @@ var errNoVotes = &wire.Refusal{Code: wire.Unsupported, Message: "Operation not s
 
 // tally asks the ring for its count; false: there was no answer in time. Only one
 // question is under way at a time, as a ring that hangs leaves it open.
-func (d *Daemon) tally(ctx context.Context) (cluster.Tally, bool) {
-	if d.o.Quorum == nil {
+func (q *voting) tally(ctx context.Context) (cluster.Tally, bool) {
+	if q.quorum == nil {
 		return cluster.Tally{}, false
 	}
 	ctx, cancel := context.WithTimeout(ctx, tallyTime)
 	defer cancel()
 	select {
-	case d.asides.counting <- struct{}{}:
+	case q.counting <- struct{}{}:
 	case <-ctx.Done():
 		return cluster.Tally{}, false
 	}
 	t, err := within(ctx, func(ctx context.Context) (cluster.Tally, error) {
-		defer func() { <-d.asides.counting }()
-		return d.o.Quorum.Votes(ctx)
+		defer func() { <-q.counting }()
+		return q.quorum.Votes(ctx)
 	})
 	if err != nil {
-		d.log.Warn("cannot get the votes from corosync; showing those in cluster.conf", "err", err)
+		q.log.Warn("cannot get the votes from corosync; showing those in cluster.conf", "err", err)
 	}
 	return t, err == nil
 }
@@ -70,8 +78,8 @@ func count(m *cluster.VoteTable, t cluster.Tally) {
 
 // change has the ring change something, and gives its refusal the C library's
 // words.
-func (d *Daemon) change(ctx context.Context, what string, f func(ctx context.Context) error) error {
-	if d.o.Quorum == nil {
+func (q *voting) change(ctx context.Context, what string, f func(ctx context.Context) error) error {
+	if q.quorum == nil {
 		return errNoVotes
 	}
 	ctx, cancel := context.WithTimeout(ctx, voteTime)
@@ -80,7 +88,7 @@ func (d *Daemon) change(ctx context.Context, what string, f func(ctx context.Con
 	if err == nil {
 		return nil
 	}
-	d.log.Warn(what, "err", err)
+	q.log.Warn(what, "err", err)
 	code := wire.Internal
 	switch {
 	case errors.Is(err, syscall.EINVAL), errors.Is(err, syscall.ENOENT):
@@ -98,21 +106,21 @@ var errInvalid = &wire.Refusal{Code: wire.Invalid, Message: wire.SystemError(sys
 // remember that for the configurations to come. What would leave the ring
 // without quorum is refused (cman, "Quorum arithmetic"): corosync takes it where
 // there is none now.
-func (d *Daemon) SetExpected(ctx context.Context, n int) error {
+func (q *voting) SetExpected(ctx context.Context, n int) error {
 	if n < 1 {
 		return errInvalid
 	}
 	by := socket.Caller(ctx)
-	if t, ok := d.tally(ctx); ok && !t.TwoNode {
+	if t, ok := q.tally(ctx); ok && !t.TwoNode {
 		if dissolves(n, t.Total) {
 			return errInvalid
 		}
 		n = max(n, t.Total) // cman took less, which came to the same; corosync does not
 	}
-	if !d.query(ctx, func() { by = d.userAtNode(by) }) {
+	if !q.query(ctx, func() { by = q.userAtNode(by) }) {
 		return errStopping
 	}
-	return d.expect(ctx, n, by)
+	return q.expect(ctx, n, by)
 }
 
 // dissolves reports whether votes so many are too few for a quorum.
@@ -120,10 +128,10 @@ func dissolves(expected, total int) bool { return max(expected, total)/2+1 > tot
 
 // expect is SetExpected for any caller. All replicas hear of it, so that no
 // configuration to come sets it back.
-func (d *Daemon) expect(ctx context.Context, n int, by string) error {
-	err := d.change(ctx, "cannot set the expected votes", func(ctx context.Context) error { return d.o.Quorum.SetExpected(ctx, n) })
+func (q *voting) expect(ctx context.Context, n int, by string) error {
+	err := q.change(ctx, "cannot set the expected votes", func(ctx context.Context) error { return q.quorum.SetExpected(ctx, n) })
 	if err == nil {
-		d.runOnLoop(ctx, func() []Effect { return d.core.Expect(time.Now(), n, by) })
+		q.runOnLoop(ctx, func() []Effect { return q.core.Expect(time.Now(), n, by) })
 	}
 	return err
 }
@@ -134,36 +142,36 @@ const maxVotes = 255
 
 // SetVotes gives a node, or the local one, so many votes, within the limits of
 // SetExpected.
-func (d *Daemon) SetVotes(ctx context.Context, name string, votes int) error {
-	_, node, err := d.node(ctx, name)
+func (q *voting) SetVotes(ctx context.Context, name string, votes int) error {
+	_, node, err := q.node(ctx, name)
 	switch {
 	case err != nil:
 		return err
 	case votes < 0 || votes > maxVotes:
 		return errInvalid
 	}
-	if t, ok := d.tally(ctx); ok && !t.TwoNode {
+	if t, ok := q.tally(ctx); ok && !t.TwoNode {
 		if was, here := t.Nodes[node.ID]; here && dissolves(t.Expected, t.Total-was+votes) {
 			return errInvalid
 		}
 	}
 	by := socket.Caller(ctx)
-	err = d.change(ctx, "cannot set a node's votes", func(ctx context.Context) error { return d.o.Quorum.SetVotes(ctx, node.ID, votes) })
+	err = q.change(ctx, "cannot set a node's votes", func(ctx context.Context) error { return q.quorum.SetVotes(ctx, node.ID, votes) })
 	if err == nil {
-		d.log.Warn("votes changed", "node", node.Name, "votes", votes, "by", by)
+		q.log.Warn("votes changed", "node", node.Name, "votes", votes, "by", by)
 	}
 	return err
 }
 
 // KillNode puts a node out of the ring.
-func (d *Daemon) KillNode(ctx context.Context, name string) error {
+func (q *voting) KillNode(ctx context.Context, name string) error {
 	if name == "" {
 		return &wire.Refusal{Code: wire.UnknownNode, Message: "no node was specified"}
 	}
-	_, node, err := d.node(ctx, name)
+	_, node, err := q.node(ctx, name)
 	if err != nil {
 		return err
 	}
-	d.log.Warn("evicting a node on request", "node", node.Name, "by", socket.Caller(ctx))
-	return d.change(ctx, "cannot evict the node", func(ctx context.Context) error { return d.o.Quorum.Kill(ctx, node.ID) })
+	q.log.Warn("evicting a node on request", "node", node.Name, "by", socket.Caller(ctx))
+	return q.change(ctx, "cannot evict the node", func(ctx context.Context) error { return q.quorum.Kill(ctx, node.ID) })
 }
