@@ -128,8 +128,7 @@ var errLate = errors.New("the node did not answer in time")
 
 // asides is what a daemon remembers of them.
 type asides struct {
-	rehearsing atomic.Bool // this node is at it
-	examining  atomic.Bool // likewise
+	examining atomic.Bool // cmand doctor is running here
 }
 
 // heard takes an aside. The loop's alone.

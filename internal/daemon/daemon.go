@@ -161,6 +161,7 @@ type Daemon struct {
 	*link
 	keyRotation
 	voting
+	fenceCommands
 
 	o         Options
 	executor  Executor
@@ -225,9 +226,10 @@ func New(o Options, config string) *Daemon {
 	l := &link{local: local, log: o.Log, asks: make(chan func() []Effect), stopped: make(chan struct{}), outbox: make(chan []byte),
 		replies: map[string]chan reply{}, asked: map[string]awaited{}}
 	d := &Daemon{
-		voting:      voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}},
-		keyRotation: keyRotation{link: l, keyring: o.Keyring},
-		link:        l, o: o, record: past, recorded: recorded,
+		fenceCommands: fenceCommands{link: l, runner: o.FenceRunner},
+		voting:        voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}},
+		keyRotation:   keyRotation{link: l, keyring: o.Keyring},
+		link:          l, o: o, record: past, recorded: recorded,
 		leave:       make(chan bool, 1),
 		cancels:     map[*Task]context.CancelCauseFunc{},
 		entered:     joinTimes{},
@@ -277,7 +279,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 		d.files.Go(func() { d.o.Storage.Run(inner, d) })
 	}
 	if d.o.Override != nil {
-		d.wg.Go(func() { d.override(inner) })
+		d.wg.Go(func() { d.override(inner, d.o.Override, d.Watch) })
 	}
 	d.keepConfig()
 	err := d.loop(inner)

@@ -58,13 +58,13 @@ func fenceProblem(c *conf.Config, n conf.Node, runs []wire.FenceRun) (problem st
 }
 
 // shareFenceResults multicasts what status queries have found about some nodes.
-func (d *Daemon) shareFenceResults(ctx context.Context, c *conf.Config, nodes []conf.Node, runs []wire.FenceRun) {
+func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, nodes []conf.Node, runs []wire.FenceRun) {
 	problems := map[cluster.NodeID]string{}
 	for _, n := range nodes {
 		problems[n.ID] = fenceProblem(c, n, runs)
 	}
 	if ctx.Err() == nil { // an interrupted query says nothing about the device
-		d.broadcastAside(ctx, aside{FenceProblems: problems})
+		f.broadcastAside(ctx, aside{FenceProblems: problems})
 	}
 }
 
@@ -82,7 +82,7 @@ func (d *Daemon) monitorFencing(ctx context.Context) {
 		var victim *conf.Node
 		d.query(ctx, func() {
 			st, members := d.status(), d.replica.View().Members
-			quiet := st.Quorate && len(st.Fencing) == 0 && st.Manager.Maintenance == "" && !d.asides.rehearsing.Load()
+			quiet := st.Quorate && len(st.Fencing) == 0 && st.Manager.Maintenance == "" && !d.rehearsing.Load()
 			if c = d.conf(); !quiet || len(members) < 2 || c.FenceDaemon.NoMonitor {
 				return
 			}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"fangnetz/internal/cluster"
@@ -29,6 +30,13 @@ type FenceRunner interface {
 	Status(ctx context.Context, c *conf.Config, node cluster.NodeID, method int) ([]cluster.DeviceState, error)
 }
 
+// fenceCommands serves fence_node, fence_check and fence_ack_manual.
+type fenceCommands struct {
+	*link
+	runner     FenceRunner // nil: fence_node and fence_check are refused
+	rehearsing atomic.Bool // fence_check is querying the devices from this node
+}
+
 // errNoRunner answers where there is nothing to run agents with.
 var errNoRunner = &wire.Refusal{Code: wire.Unsupported, Message: "Operation not supported"}
 
@@ -37,31 +45,31 @@ const byFenceNode = " (fence_node)"
 
 // Fence runs the devices of a node, as fence_node does: what the cluster
 // itself has under way continues beside it.
-func (d *Daemon) Fence(ctx context.Context, q wire.FenceRequest) (wire.FenceAnswer, error) {
-	c, node, err := d.node(ctx, q.Node)
+func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.FenceAnswer, error) {
+	c, node, err := f.node(ctx, q.Node)
 	switch {
 	case err != nil:
 		return wire.FenceAnswer{}, err
-	case d.o.FenceRunner == nil:
+	case f.runner == nil:
 		return wire.FenceAnswer{}, errNoRunner
 	}
 	var incarnation uint64 // of the victim, before the agent is run
-	if !d.query(ctx, func() {
-		if m := d.replica.Manager(); m != nil {
+	if !f.query(ctx, func() {
+		if m := f.replica.Manager(); m != nil {
 			incarnation = m.Incarnation(node.ID)
 		}
 	}) {
 		return wire.FenceAnswer{}, errStopping
 	}
-	r := fenceRun{d.o.FenceRunner, c, node, d.local}
+	r := fenceRun{f.runner, c, node, f.local}
 	by := socket.Caller(ctx)
-	d.log.Warn("fence_node", "action", q.Action, "node", node.Name, "by", by)
+	f.log.Warn("fence_node", "action", q.Action, "node", node.Name, "by", by)
 	var a wire.FenceAnswer
 	method := 0
 	switch q.Action {
 	case wire.FenceOn:
 		if a = r.unfence(ctx); a.Result == wire.FenceSuccess && !q.Unreported {
-			d.tellUnfenced(ctx, node, by)
+			f.tellUnfenced(ctx, node, by)
 		}
 	case wire.FenceStatus:
 		a = r.status(ctx, q.Method)
@@ -71,15 +79,15 @@ func (d *Daemon) Fence(ctx context.Context, q wire.FenceRequest) (wire.FenceAnsw
 	if ctx.Err() != nil {
 		return wire.FenceAnswer{}, context.Cause(ctx)
 	}
-	d.log.Info(fmt.Sprintf("%s %s %s", q.Action, node.Name, a.Result))
+	f.log.Info(fmt.Sprintf("%s %s %s", q.Action, node.Name, a.Result))
 	if q.Action == wire.FenceOff && a.Result == wire.FenceSuccess && !q.Unreported {
-		err := d.tellFenced(ctx, node, by, method, incarnation)
+		err := f.tellFenced(ctx, node, by, method, incarnation)
 		if a.Reported = err == nil; !a.Reported {
-			d.log.Info("the cluster did not accept the result of this manual fencing", "node", node.Name, "why", err)
+			f.log.Info("the cluster did not accept the result of this manual fencing", "node", node.Name, "why", err)
 			a.Problem = err.Error()
 		}
 		_, doubted := errors.AsType[doubt](err)
-		switch there, back := d.survives(ctx, c, node.ID, incarnation); {
+		switch there, back := f.survives(ctx, c, node.ID, incarnation); {
 		case there:
 			a.Result, a.Problem = wire.FenceFailed, fmt.Sprintf("the agent reported success, but %s is still a member after %s", node.Name, c.RingTimeout())
 		case doubted && !back:
@@ -93,13 +101,13 @@ func (d *Daemon) Fence(ctx context.Context, q wire.FenceRequest) (wire.FenceAnsw
 // as the ring takes to miss a dead node. An agent's word is not enough: the caller, such
 // as DRBD, relies on the node being off. back tells that the node's cmand has been
 // started again since.
-func (d *Daemon) survives(ctx context.Context, c *conf.Config, id cluster.NodeID, incarnation uint64) (there, back bool) {
+func (f *fenceCommands) survives(ctx context.Context, c *conf.Config, id cluster.NodeID, incarnation uint64) (there, back bool) {
 	for end := time.Now().Add(c.RingTimeout() + time.Second); ; {
 		there = false
-		d.query(ctx, func() {
-			m := d.replica.Manager()
+		f.query(ctx, func() {
+			m := f.replica.Manager()
 			back = m != nil && m.Incarnation(id) != incarnation
-			there = d.replica.View().Online.Has(id) && !back
+			there = f.replica.View().Online.Has(id) && !back
 		})
 		if !there || ctx.Err() != nil || time.Now().After(end) {
 			return there, back
@@ -115,11 +123,11 @@ const toldTime = 2 * time.Minute
 // tellFenced tells the cluster that an agent has reported success. The cluster believes
 // that once the node has left the ring, and does not fence it again. incarnation is that
 // of the node's cmand before the agent was run.
-func (d *Daemon) tellFenced(ctx context.Context, node conf.Node, by string, method int, incarnation uint64) error {
+func (f *fenceCommands) tellFenced(ctx context.Context, node conf.Node, by string, method int, incarnation uint64) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, toldTime, errLate)
 	defer cancel()
-	r, err := d.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.Fenced{Victim: node.ID, At: now(), ByHand: &rgmanager.ByHand{ID: id, From: d.local, By: d.userAtNode(by) + byFenceNode, Method: method, Incarnation: incarnation}}
+	r, err := f.request(ctx, func(id string) rgmanager.Event {
+		return rgmanager.Fenced{Victim: node.ID, At: now(), ByHand: &rgmanager.ByHand{ID: id, From: f.local, By: f.userAtNode(by) + byFenceNode, Method: method, Incarnation: incarnation}}
 	})
 	switch {
 	case err == nil && r.Result == cluster.Failure && r.Problem != "":
@@ -136,10 +144,36 @@ type doubt string
 func (d doubt) Error() string { return string(d) }
 
 // tellUnfenced tells the cluster that a node may use its storage again.
-func (d *Daemon) tellUnfenced(ctx context.Context, node conf.Node, by string) {
-	d.runOnLoop(ctx, func() []Effect {
-		return d.core.Unfenced(time.Now(), node.ID, d.userAtNode(by)+byFenceNode)
+func (f *fenceCommands) tellUnfenced(ctx context.Context, node conf.Node, by string) {
+	f.runOnLoop(ctx, func() []Effect {
+		return f.core.Unfenced(time.Now(), node.ID, f.userAtNode(by)+byFenceNode)
 	})
+}
+
+// AckFence takes the administrator's word that a node is off.
+func (f *fenceCommands) AckFence(ctx context.Context, name string) error {
+	return f.acknowledge(ctx, name, socket.Caller(ctx), "")
+}
+
+// acknowledge tells all that a node is off, by the word of a user of this node;
+// how is the way that it came, as the history writes it.
+func (f *fenceCommands) acknowledge(ctx context.Context, name, by, how string) error {
+	_, node, err := f.node(ctx, name)
+	if err != nil {
+		return err
+	}
+	r, err := f.request(ctx, func(id string) rgmanager.Event {
+		return rgmanager.Acknowledged{ID: id, From: f.local, At: now(), By: f.userAtNode(by) + how, Node: node.ID, Incarnation: f.replica.Manager().Incarnation(node.ID)}
+	})
+	switch {
+	case err != nil:
+		return err
+	case r.Result == cluster.NoQuorum:
+		return &wire.Refusal{Code: wire.NoQuorum, Message: cluster.NoQuorum.String()}
+	case r.Result != cluster.Success:
+		return &wire.Refusal{Code: wire.NotWaiting, Message: r.Problem}
+	}
+	return nil
 }
 
 // fenceRun is one node's devices, and what runs their agents.

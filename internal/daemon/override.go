@@ -27,27 +27,27 @@ const (
 
 // override serves the pipe of fence_ack_manual as long as a node may have
 // to be released: from the first attempt that failed until none waits.
-func (d *Daemon) override(ctx context.Context) {
+func (f *fenceCommands) override(ctx context.Context, open func(path string) (Pipe, error), watch func(context.Context, func(wire.Event) error) error) {
 	path := ""
-	d.query(ctx, func() { path = d.conf().FenceDaemon.OverridePath })
+	f.query(ctx, func() { path = f.conf().FenceDaemon.OverridePath })
 	if path != "" {
 		if err := RemovePipe(path); err != nil { // left by one that was killed
-			d.log.Error("override_path", "err", err)
+			f.log.Error("override_path", "err", err)
 		}
 	}
-	o := &overrider{open: d.o.Override, log: d.log, ack: func(ctx context.Context, name string) error {
+	o := &overrider{open: open, log: f.log, ack: func(ctx context.Context, name string) error {
 		ctx, cancel := context.WithTimeout(ctx, ackTime)
 		defer cancel()
-		return d.acknowledge(ctx, name, "override pipe", "")
+		return f.acknowledge(ctx, name, "override pipe", "")
 	}}
 	wanted := make(chan pipeFor)
 	var wg sync.WaitGroup
 	wg.Go(func() { o.run(ctx, wanted) })
 	var last pipeFor
-	d.Watch(ctx, func(ev wire.Event) error {
+	watch(ctx, func(ev wire.Event) error {
 		w := pipeFor{victims: victims(ev.Status)}
 		if len(w.victims) > 0 {
-			d.query(ctx, func() { w.path = d.conf().FenceDaemon.OverridePath })
+			f.query(ctx, func() { w.path = f.conf().FenceDaemon.OverridePath })
 		}
 		if w.path == last.path && strings.Join(w.victims, "\n") == strings.Join(last.victims, "\n") {
 			return nil

@@ -28,28 +28,28 @@ var errRehearsing = errors.New("fence_check is already running on that node")
 
 // Rehearse asks every device of every node for its state: from here, or from
 // each member, one after the other.
-func (d *Daemon) Rehearse(ctx context.Context, q wire.Rehearsal) (wire.RehearsalAnswer, error) {
+func (f *fenceCommands) Rehearse(ctx context.Context, q wire.Rehearsal) (wire.RehearsalAnswer, error) {
 	var c *conf.Config
 	var members cluster.NodeIDs
-	if !d.query(ctx, func() { c, members = d.conf(), d.replica.View().Members }) {
+	if !f.query(ctx, func() { c, members = f.conf(), f.replica.View().Members }) {
 		return wire.RehearsalAnswer{}, errStopping
 	}
 	answer := wire.RehearsalAnswer{Runs: []wire.FenceRun{}}
-	d.log.Info("checking fence devices", "all", q.All, "by", socket.Caller(ctx))
-	runs, err := d.rehearse(ctx, c, q.Force)
+	f.log.Info("checking fence devices", "all", q.All, "by", socket.Caller(ctx))
+	runs, err := f.rehearse(ctx, c, q.Force)
 	switch {
 	case errors.Is(err, errRehearsing):
 		return answer, &wire.Refusal{Code: wire.Busy, Message: "another fence_check is in progress"}
 	case err != nil:
 		return answer, err
 	}
-	byNode := map[cluster.NodeID][]wire.FenceRun{d.local: runs}
+	byNode := map[cluster.NodeID][]wire.FenceRun{f.local: runs}
 	silent := map[cluster.NodeID]string{}
 	for _, id := range members {
-		if !q.All || id == d.local {
+		if !q.All || id == f.local {
 			continue
 		}
-		r := d.askMember(ctx, id, rehearseTime, func(q *question) aside { return aside{Rehearse: q} })
+		r := f.askMember(ctx, id, rehearseTime, func(q *question) aside { return aside{Rehearse: q} })
 		if ctx.Err() != nil {
 			return answer, context.Cause(ctx)
 		}
@@ -72,15 +72,15 @@ func (d *Daemon) Rehearse(ctx context.Context, q wire.Rehearsal) (wire.Rehearsal
 }
 
 // rehearseFor does it for another member, and answers.
-func (d *Daemon) rehearseFor(ctx context.Context, q question) {
+func (f *fenceCommands) rehearseFor(ctx context.Context, q question) {
 	answer := answer{ID: q.ID}
 	var c *conf.Config
-	if !d.query(ctx, func() { c = d.conf() }) {
+	if !f.query(ctx, func() { c = f.conf() }) {
 		return
 	}
 	inTime, cancel := context.WithTimeoutCause(ctx, min(q.Time, rehearseTime), errLate)
 	defer cancel()
-	runs, err := d.rehearse(inTime, c, false)
+	runs, err := f.rehearse(inTime, c, false)
 	if err != nil {
 		answer.Problem = err.Error()
 	}
@@ -91,17 +91,17 @@ func (d *Daemon) rehearseFor(ctx context.Context, q question) {
 		}
 		answer.Runs = append(answer.Runs, r)
 	}
-	d.broadcastAside(ctx, aside{Answer: &answer})
+	f.broadcastAside(ctx, aside{Answer: &answer})
 }
 
 // rehearse asks every device from here. Who hangs is left behind when the time
 // is over; the answer is complete all the same.
-func (d *Daemon) rehearse(ctx context.Context, c *conf.Config, force bool) ([]wire.FenceRun, error) {
-	if d.o.FenceRunner == nil {
+func (f *fenceCommands) rehearse(ctx context.Context, c *conf.Config, force bool) ([]wire.FenceRun, error) {
+	if f.runner == nil {
 		return nil, errNoRunner
 	}
-	if d.asides.rehearsing.CompareAndSwap(false, true) {
-		defer d.asides.rehearsing.Store(false)
+	if f.rehearsing.CompareAndSwap(false, true) {
+		defer f.rehearsing.Store(false)
 	} else if !force {
 		return nil, errRehearsing
 	}
@@ -111,18 +111,18 @@ func (d *Daemon) rehearse(ctx context.Context, c *conf.Config, force bool) ([]wi
 	var all []wire.FenceRun
 	room := make(chan struct{}, rehearseAtOnce)
 	device := map[string]chan struct{}{}
-	for _, f := range c.FenceDevices {
-		device[f.Name] = make(chan struct{}, 1)
+	for _, dev := range c.FenceDevices {
+		device[dev.Name] = make(chan struct{}, 1)
 	}
 	var wg sync.WaitGroup
 	for _, n := range c.Nodes {
-		r := fenceRun{d.o.FenceRunner, c, n, d.local}
+		r := fenceRun{f.runner, c, n, f.local}
 		if len(n.Fence) == 0 {
 			all = append(all, r.run(0, 0, conf.Device{}, "error no method"))
 		}
 	}
 	for _, n := range c.Nodes {
-		r := fenceRun{d.o.FenceRunner, c, n, d.local}
+		r := fenceRun{f.runner, c, n, f.local}
 		for method := range n.Fence {
 			wg.Go(func() {
 				for _, l := range append(locks(device, n.Fence[method].Devices), room) {
@@ -140,7 +140,7 @@ func (d *Daemon) rehearse(ctx context.Context, c *conf.Config, force bool) ([]wi
 		}
 	}
 	wg.Wait()
-	d.shareFenceResults(ctx, c, c.Nodes, all)
+	f.shareFenceResults(ctx, c, c.Nodes, all)
 	place := map[string]int{}
 	for i, n := range c.Nodes {
 		place[n.Name] = i

@@ -97,32 +97,6 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 	return wire.Answer{Result: r.Result, Owner: r.Owner, Problem: r.Problem}, err
 }
 
-// AckFence takes the administrator's word that a node is off.
-func (d *Daemon) AckFence(ctx context.Context, name string) error {
-	return d.acknowledge(ctx, name, socket.Caller(ctx), "")
-}
-
-// acknowledge tells all that a node is off, by the word of a user of this node;
-// how is the way that it came, as the history writes it.
-func (d *Daemon) acknowledge(ctx context.Context, name, by, how string) error {
-	_, node, err := d.node(ctx, name)
-	if err != nil {
-		return err
-	}
-	r, err := d.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.Acknowledged{ID: id, From: d.local, At: now(), By: d.userAtNode(by) + how, Node: node.ID, Incarnation: d.replica.Manager().Incarnation(node.ID)}
-	})
-	switch {
-	case err != nil:
-		return err
-	case r.Result == cluster.NoQuorum:
-		return &wire.Refusal{Code: wire.NoQuorum, Message: cluster.NoQuorum.String()}
-	case r.Result != cluster.Success:
-		return &wire.Refusal{Code: wire.NotWaiting, Message: r.Problem}
-	}
-	return nil
-}
-
 // node finds a node of the configuration in force by its name, in any case;
 // without a name it is the local one. The caller may read both.
 func (l *link) node(ctx context.Context, name string) (c *conf.Config, node conf.Node, err error) {
