@@ -162,6 +162,7 @@ type Daemon struct {
 	keyRotation
 	voting
 	fenceCommands
+	recordSyncer
 
 	o         Options
 	executor  Executor
@@ -186,19 +187,16 @@ type Daemon struct {
 	// stopFenceQuery cancels the periodic query, which must not keep a device from fencing.
 	stopFenceQuery func()
 
-	rechecks    readinessQueue
-	resized     chan struct{} // holds one when sizes may have changed
-	protection  protectionCache
-	asides      asides
-	history     *history
-	definitions *definitions
-	configs     configs
-	writing     chan struct{} // holds one while cluster.conf is written, and the record after it
-	recording   chan struct{} // holds one while the record is written
-	record      Record        // of the one that holds recording
-	recorded    bool          // likewise: the record is on the disk
-
-	checkedRecords sync.Map // by service: a hash of the definition and disks that readiness was checked for
+	rechecks   readinessQueue
+	resized    chan struct{} // holds one when sizes may have changed
+	protection protectionCache
+	asides     asides
+	history    *history
+	configs    configs
+	writing    chan struct{} // holds one while cluster.conf is written, and the record after it
+	recording  chan struct{} // holds one while the record is written
+	record     Record        // of the one that holds recording
+	recorded   bool          // likewise: the record is on the disk
 
 	files sync.WaitGroup // what writes files, or tells others of a configuration; a disk may hang
 }
@@ -230,15 +228,15 @@ func New(o Options, config string) *Daemon {
 		voting:        voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}},
 		keyRotation:   keyRotation{link: l, keyring: o.Keyring},
 		link:          l, o: o, record: past, recorded: recorded,
-		leave:       make(chan bool, 1),
-		cancels:     map[*Task]context.CancelCauseFunc{},
-		entered:     joinTimes{},
-		definitions: &definitions{filepath.Join(o.StateDir, "definitions"), o.Log.Warn},
-		writing:     make(chan struct{}, 1), recording: make(chan struct{}, 1),
+		leave:   make(chan bool, 1),
+		cancels: map[*Task]context.CancelCauseFunc{},
+		entered: joinTimes{},
+		writing: make(chan struct{}, 1), recording: make(chan struct{}, 1),
 		since: time.Now(), watchers: map[chan struct{}]bool{}, migrations: map[string]wire.Migration{},
 	}
+	d.recordSyncer = recordSyncer{link: l, executor: &d.executor, redefined: d.RecheckVM, definitions: &definitions{filepath.Join(o.StateDir, "definitions"), o.Log.Warn}}
 	d.executor = Executor{Fencer: o.Fencer, Network: o.Ring, EpochStore: o.EpochStore, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
-	d.openRecords(&o.Self)
+	d.openRecords(&o)
 	d.core = NewCore(o.Self, config, codec, time.Now())
 	d.replica = d.core.replica
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)

@@ -9,7 +9,6 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
-	"fangnetz/internal/domxml"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/wire"
 )
@@ -75,19 +74,6 @@ func (d *Daemon) forecast(ctx context.Context) (cluster.Protection, error) {
 	report, err := m.Protection(seen)
 	report.FenceUnchecked = unchecked
 	return report, err
-}
-
-// Disks lists the disks in the record of a VM.
-func (d *Daemon) Disks(ctx context.Context, service string) ([]cluster.VMDisk, error) {
-	var c *conf.Config
-	if !d.query(ctx, func() { c = d.conf() }) {
-		return nil, errStopping
-	}
-	svc := c.Service(service)
-	if svc == nil || svc.VM == nil {
-		return nil, &wire.Refusal{Code: wire.Invalid, Message: "cluster.conf has no VM " + service}
-	}
-	return domxml.DisksOf(d.executor.keeper(c).Definition(svc)), nil
 }
 
 // Outline returns the part of the active cluster.conf that every user may see.

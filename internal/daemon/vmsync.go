@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"sync"
 	"time"
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/socket"
 	"fangnetz/internal/vmrecord"
@@ -28,39 +30,48 @@ type recordSync struct {
 	Service string
 }
 
-// openRecords opens the record store and connects it to the executor and to self.
-func (d *Daemon) openRecords(self *Self) {
-	store, err := vmrecord.Open(vmrecord.InStateDir(d.o.StateDir, d.o.Disk), d.local)
+// recordSyncer connects this node's store of VM records with the executor and the clients.
+type recordSyncer struct {
+	*link
+	executor    *Executor
+	definitions *definitions
+	redefined   func(service string) // called when a VM's definition or disks have changed
+	checked     sync.Map             // by service: a hash of the definition and disks at the last such call
+}
+
+// openRecords opens the record store and connects it to the executor and to o.Self.
+func (s *recordSyncer) openRecords(o *Options) {
+	store, err := vmrecord.Open(vmrecord.InStateDir(o.StateDir, o.Disk), s.local)
 	if err != nil {
-		d.log.Error("cannot read some VM records; requesting them from other nodes", "err", err)
+		s.log.Error("cannot read some VM records; requesting them from other nodes", "err", err)
 	}
 	keys := vmrecord.NewKeyPair()
-	d.executor.Records, d.executor.Cipher, d.executor.RecordStored = store, keys, d.recordStored
-	self.Records, self.RecordKey, self.Definitions = store.Versions(), keys.PublicKey(), d.definitions.services()
+	s.executor.Records, s.executor.Cipher, s.executor.RecordStored = store, keys, s.recordStored
+	o.Self.Records, o.Self.RecordKey, o.Self.Definitions = store.Versions(), keys.PublicKey(), s.definitions.services()
 }
 
 // recordStored runs off the loop after a generation has been written.
-func (d *Daemon) recordStored(service string) {
-	d.definitions.remove(service)
-	stored, _ := d.executor.Records.Newest(service) // a start reports an unreadable record
+func (s *recordSyncer) recordStored(service string) {
+	s.definitions.remove(service)
+	stored, _ := s.executor.Records.Newest(service) // a start reports an unreadable record
 	requirements := vmrecord.Hash(fmt.Append(nil, stored.Definition, stored.Disks))
-	if before, _ := d.checkedRecords.Swap(service, requirements); before != requirements { // not at every TPM write
-		d.RecheckVM(service)
+	if before, _ := s.checked.Swap(service, requirements); before != requirements { // not at every TPM write
+		s.redefined(service)
 	}
 }
 
 // awaitRecord waits for the record that a task needs.
-func (d *Daemon) awaitRecord(ctx context.Context, t *Task) {
+func (s *recordSyncer) awaitRecord(ctx context.Context, t *Task) {
 	if service, version := t.NeedsRecord(); !version.IsZero() {
 		ctx, cancel := context.WithTimeout(ctx, RecordWait)
 		defer cancel()
-		d.executor.Records.Await(ctx, service, version)
+		s.executor.Records.Await(ctx, service, version)
 	}
 }
 
 // recordRefusal returns why the record of a service cannot be used now. It runs on the loop.
-func (d *Daemon) recordRefusal(service string) wire.Answer {
-	switch m, svc := d.replica.Manager(), d.conf().Service(service); {
+func (s *recordSyncer) recordRefusal(service string) wire.Answer {
+	switch m, svc := s.replica.Manager(), s.conf().Service(service); {
 	case svc == nil:
 		return wire.Answer{Result: cluster.NoService}
 	case svc.VM == nil:
@@ -72,15 +83,15 @@ func (d *Daemon) recordRefusal(service string) wire.Answer {
 }
 
 // SyncRecord returns when all members have stored the state that a VM had at the time of the call.
-func (d *Daemon) SyncRecord(ctx context.Context, service string) (wire.Answer, error) {
+func (s *recordSyncer) SyncRecord(ctx context.Context, service string) (wire.Answer, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, syncTime, fmt.Errorf("timed out after %v", syncTime))
 	defer cancel()
 	var refusal wire.Answer
 	var sources cluster.NodeIDs
 	var c *conf.Config
-	if !d.query(ctx, func() {
-		if c, refusal = d.conf(), d.recordRefusal(service); refusal.Result == cluster.Success {
-			sources, refusal = d.recordSources(service)
+	if !s.query(ctx, func() {
+		if c, refusal = s.conf(), s.recordRefusal(service); refusal.Result == cluster.Success {
+			sources, refusal = s.recordSources(service)
 		}
 	}) {
 		return wire.Answer{}, errStopping
@@ -89,41 +100,41 @@ func (d *Daemon) SyncRecord(ctx context.Context, service string) (wire.Answer, e
 		return refusal, nil
 	}
 	for _, id := range sources {
-		if a := d.askMember(ctx, id, syncTime, func(q *question) aside { return aside{Sync: &recordSync{*q, service}} }); a.Problem != "" {
+		if a := s.askMember(ctx, id, syncTime, func(q *question) aside { return aside{Sync: &recordSync{*q, service}} }); a.Problem != "" {
 			return wire.Answer{Result: cluster.Failure, Problem: c.NodeName(id) + ": " + a.Problem}, nil
 		}
 	}
-	return d.awaitStored(ctx, service, c)
+	return s.awaitStored(ctx, service, c)
 }
 
 // recordSources returns the nodes on which a VM can have changed. It runs on the loop.
-func (d *Daemon) recordSources(service string) (cluster.NodeIDs, wire.Answer) {
-	m, members := d.replica.Manager(), d.replica.Members()
+func (s *recordSyncer) recordSources(service string) (cluster.NodeIDs, wire.Answer) {
+	m, members := s.replica.Manager(), s.replica.Members()
 	sources := m.MayRunOn(service)
 	for _, id := range sources {
 		if !members.Has(id) {
-			return nil, wire.Answer{Result: cluster.TryAgain, Problem: "the VM may be running on " + d.conf().NodeName(id) + ", which is unreachable"}
+			return nil, wire.Answer{Result: cluster.TryAgain, Problem: "the VM may be running on " + s.conf().NodeName(id) + ", which is unreachable"}
 		}
 	}
 	if len(sources) > 0 {
 		return sources, wire.Answer{}
 	}
 	if status := m.RecordStatus(service); status != nil && members.Has(status.Holder) {
-		return cluster.NodeIDs{d.local}.With(status.Holder), wire.Answer{}
+		return cluster.NodeIDs{s.local}.With(status.Holder), wire.Answer{}
 	}
 	return members, wire.Answer{}
 }
 
 // awaitStored waits until every member has stored the current generation or a later one.
-func (d *Daemon) awaitStored(ctx context.Context, service string, c *conf.Config) (wire.Answer, error) {
+func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.Config) (wire.Answer, error) {
 	var behind []string
 	for {
 		var refusal wire.Answer
 		var status *cluster.RecordStatus
 		inStep := false
-		if !d.query(context.WithoutCancel(ctx), func() {
-			if inStep, refusal = d.replica.InStep(), d.recordRefusal(service); refusal.Result == cluster.Success {
-				status = d.replica.Manager().RecordStatus(service)
+		if !s.query(context.WithoutCancel(ctx), func() {
+			if inStep, refusal = s.replica.InStep(), s.recordRefusal(service); refusal.Result == cluster.Success {
+				status = s.replica.Manager().RecordStatus(service)
 			}
 		}) {
 			return wire.Answer{}, errStopping
@@ -167,14 +178,14 @@ func (c *Core) answerSync(q recordSync) {
 }
 
 // RestoreRecord makes a copy from this node's store the newest record of a stopped VM.
-func (d *Daemon) RestoreRecord(ctx context.Context, req wire.RestoreRecord) (wire.Answer, error) {
+func (s *recordSyncer) RestoreRecord(ctx context.Context, req wire.RestoreRecord) (wire.Answer, error) {
 	by := socket.Caller(ctx)
 	var refusal wire.Answer
 	var c *conf.Config
 	var recipients [][]byte
-	if !d.query(ctx, func() {
-		if refusal = d.recordRefusal(req.Service); refusal.Result == cluster.Success {
-			c, recipients = d.conf(), d.replica.Manager().RecordRecipients()
+	if !s.query(ctx, func() {
+		if refusal = s.recordRefusal(req.Service); refusal.Result == cluster.Success {
+			c, recipients = s.conf(), s.replica.Manager().RecordRecipients()
 		}
 	}) {
 		return wire.Answer{}, errStopping
@@ -182,22 +193,35 @@ func (d *Daemon) RestoreRecord(ctx context.Context, req wire.RestoreRecord) (wir
 	if refusal.Result != cluster.Success {
 		return refusal, nil
 	}
-	payload, err := d.executor.keeper(c).Restore(c.Service(req.Service), req.Copy, req.ForgetDisks)
-	change, sealErr := d.executor.proposal(vmrecord.Change{Payload: payload, Modified: now(), Partial: true}, recipients)
+	payload, err := s.executor.keeper(c).Restore(c.Service(req.Service), req.Copy, req.ForgetDisks)
+	change, sealErr := s.executor.proposal(vmrecord.Change{Payload: payload, Modified: now(), Partial: true}, recipients)
 	if err = errors.Join(err, sealErr); err != nil {
 		return wire.Answer{Result: cluster.Failure, Problem: err.Error()}, nil
 	}
-	change.Node, change.Service = d.local, req.Service
-	r, err := d.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.RecordRestored{ID: id, By: d.userAtNode(by), Copy: req.Copy, Change: change}
+	change.Node, change.Service = s.local, req.Service
+	r, err := s.request(ctx, func(id string) rgmanager.Event {
+		return rgmanager.RecordRestored{ID: id, By: s.userAtNode(by), Copy: req.Copy, Change: change}
 	})
 	return wire.Answer{Result: r.Result, Problem: r.Problem}, err
 }
 
+// Disks lists the disks in the record of a VM.
+func (s *recordSyncer) Disks(ctx context.Context, service string) ([]cluster.VMDisk, error) {
+	var c *conf.Config
+	if !s.query(ctx, func() { c = s.conf() }) {
+		return nil, errStopping
+	}
+	svc := c.Service(service)
+	if svc == nil || svc.VM == nil {
+		return nil, &wire.Refusal{Code: wire.Invalid, Message: "cluster.conf has no VM " + service}
+	}
+	return domxml.DisksOf(s.executor.keeper(c).Definition(svc)), nil
+}
+
 // relocationRefusal returns why a running VM must not be stopped for a relocation: its state
 // could not follow it. It runs on the loop.
-func (d *Daemon) relocationRefusal(service string) string {
-	m := d.replica.Manager()
+func (s *recordSyncer) relocationRefusal(service string) string {
+	m := s.replica.Manager()
 	if m == nil || len(m.MayRunOn(service)) == 0 {
 		return ""
 	}
