@@ -17,7 +17,9 @@ func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
 		if _, routine := e.Event.(rgmanager.RecordsReported); !routine {
 			d.log.Info("event", "what", e.Event.String())
 		}
-		d.configs.recordProposer([]rgmanager.Event{e.Event})
+		if p, ok := e.Event.(rgmanager.Proposed); ok {
+			d.configHistory.proposed = p
+		}
 		d.changed()
 	case *Task:
 		switch e.Action.(type) {
@@ -43,9 +45,9 @@ func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
 			delete(d.replies, e.ID)
 		}
 	case ConfigActivated:
-		d.keepConfig()
+		d.keepConfig(&d.files)
 		d.recheckAllVMs()
-		d.configs.told.run(&d.files, func() {
+		d.reconfiguring.run(&d.files, func() {
 			if err := d.o.Reconfigure(ctx, e.Conf, e.Expected); err != nil {
 				d.log.Error("cannot apply the new configuration to corosync or the watchdog", "version", e.Conf.Version, "err", err)
 			}

@@ -20,13 +20,14 @@ import (
 	"fangnetz/internal/wire"
 )
 
-// configs keeps the configurations that were in force on this node: each text in
+// configHistory keeps the configurations that were in force on this node: each text in
 // config/VERSION.conf below the state directory, and the list of them, the latest
 // last, in config/history.json. They hold passwords: mode 0600.
-type configs struct {
+type configHistory struct {
+	*link
+	o        *Options
 	proposed rgmanager.Proposed // the loop's: the latest
 	changes  series             // the loop's: two configurations may come into force in quick succession
-	told     series             // the loop's: the same for Reconfigure, which waits for no disk
 	mu       sync.Mutex         // of the files
 }
 
@@ -35,17 +36,6 @@ const keptConfigs = 50
 
 // shownChanges is how many changes an entry tells of.
 const shownChanges = 5
-
-// recordProposer remembers which node proposed a configuration.
-func (c *configs) recordProposer(events []rgmanager.Event) {
-	for _, ev := range events {
-		if p, ok := ev.(rgmanager.Proposed); ok {
-			c.proposed = p
-		}
-	}
-}
-
-func (d *Daemon) configFile(name string) string { return configFile(d.o.StateDir, name) }
 
 func configFile(stateDir, name string) string { return filepath.Join(stateDir, "config", name) }
 
@@ -65,16 +55,16 @@ func LastConfig(stateDir string) []byte {
 }
 
 // keepConfig keeps the text that has just come into force. The loop's.
-func (d *Daemon) keepConfig() {
-	text, entry := d.replica.Config(), wire.ConfigEntry{Since: time.Now().Unix()}
-	if p := d.configs.proposed; p.Text == text {
-		if n := d.conf().NodeByID(p.From); n != nil {
+func (h *configHistory) keepConfig(files *sync.WaitGroup) {
+	text, entry := h.replica.Config(), wire.ConfigEntry{Since: time.Now().Unix()}
+	if p := h.proposed; p.Text == text {
+		if n := h.conf().NodeByID(p.From); n != nil {
 			entry.Node = n.Name
 		}
 	}
-	d.configs.changes.run(&d.files, func() {
-		if err := d.addConfig(text, entry); err != nil {
-			d.log.Warn("cannot save the configuration for ccs_tool rollback", "err", err)
+	h.changes.run(files, func() {
+		if err := h.addConfig(text, entry); err != nil {
+			h.log.Warn("cannot save the configuration for ccs_tool rollback", "err", err)
 		}
 	})
 }
@@ -95,25 +85,25 @@ func (d *Daemon) keepEdit(text []byte) {
 
 // addConfig writes text and its entry, which it completes. A text that is the
 // latest already, as after a restart, is not written again.
-func (d *Daemon) addConfig(text string, entry wire.ConfigEntry) error {
-	d.configs.mu.Lock()
-	defer d.configs.mu.Unlock()
-	doc, err := conf.Parse(d.o.Config, []byte(text))
+func (h *configHistory) addConfig(text string, entry wire.ConfigEntry) error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	doc, err := conf.Parse(h.o.Config, []byte(text))
 	if err != nil {
 		return err
 	}
 	c, _ := doc.Config()
 	entry.Version, entry.Size, entry.Nodes, entry.Services = c.Version, len(text), len(c.Nodes), len(c.Services)
-	entries, lost := configEntries(d.o.StateDir)
+	entries, lost := configEntries(h.o.StateDir)
 	if lost != nil {
-		d.log.Warn("starting a new configuration history", "err", lost)
+		h.log.Warn("starting a new configuration history", "err", lost)
 	}
 	if n := len(entries); n > 0 {
-		before, err := os.ReadFile(d.configFile(fileOf(entries[n-1].Version)))
+		before, err := os.ReadFile(configFile(h.o.StateDir, fileOf(entries[n-1].Version)))
 		if err == nil && string(before) == text {
 			return nil
 		}
-		if old, err := conf.Parse(d.o.Config, before); err == nil {
+		if old, err := conf.Parse(h.o.Config, before); err == nil {
 			was, _ := old.Config()
 			for _, change := range conf.Diff(old, doc) { // which everyone may read
 				entry.Changes = append(entry.Changes, was.Secrets.Redact(c.Secrets.Redact(change.String())))
@@ -123,10 +113,10 @@ func (d *Daemon) addConfig(text string, entry wire.ConfigEntry) error {
 	if more := len(entry.Changes) - shownChanges; more > 0 {
 		entry.Changes, entry.More = entry.Changes[:shownChanges], more
 	}
-	if err := os.MkdirAll(d.configFile(""), 0o700); err != nil {
+	if err := os.MkdirAll(configFile(h.o.StateDir, ""), 0o700); err != nil {
 		return err
 	}
-	if err := d.o.Disk.WriteFile(d.configFile(fileOf(c.Version)), []byte(text), 0o600); err != nil {
+	if err := h.o.Disk.WriteFile(configFile(h.o.StateDir, fileOf(c.Version)), []byte(text), 0o600); err != nil {
 		return err
 	}
 	entries = append(slices.DeleteFunc(entries, func(e wire.ConfigEntry) bool { return e.Version == c.Version }), entry)
@@ -135,13 +125,13 @@ func (d *Daemon) addConfig(text string, entry wire.ConfigEntry) error {
 	if err != nil {
 		return err
 	}
-	if err := d.o.Disk.WriteFile(d.configFile("history.json"), index, 0o600); err != nil {
+	if err := h.o.Disk.WriteFile(configFile(h.o.StateDir, "history.json"), index, 0o600); err != nil {
 		return err
 	}
 	if lost != nil {
 		return nil // the texts that it told of may be all that is left
 	}
-	return d.pruneConfigs(entries)
+	return h.pruneConfigs(entries)
 }
 
 func fileOf(version int) string { return fmt.Sprintf("%d.conf", version) }
@@ -163,13 +153,13 @@ func configEntries(stateDir string) ([]wire.ConfigEntry, error) {
 }
 
 // pruneConfigs removes the texts that no entry tells of.
-func (d *Daemon) pruneConfigs(entries []wire.ConfigEntry) error {
-	files, err := os.ReadDir(d.configFile(""))
+func (h *configHistory) pruneConfigs(entries []wire.ConfigEntry) error {
+	files, err := os.ReadDir(configFile(h.o.StateDir, ""))
 	for _, f := range files {
 		version, isText := strings.CutSuffix(f.Name(), ".conf")
 		n, nerr := strconv.Atoi(version)
 		if isText && nerr == nil && !slices.ContainsFunc(entries, func(e wire.ConfigEntry) bool { return e.Version == n }) {
-			err = errors.Join(err, os.Remove(d.configFile(f.Name())))
+			err = errors.Join(err, os.Remove(configFile(h.o.StateDir, f.Name())))
 		}
 	}
 	return err
@@ -177,17 +167,17 @@ func (d *Daemon) pruneConfigs(entries []wire.ConfigEntry) error {
 
 // Config is the text of a configuration: that in force for version 0, else one
 // that was.
-func (d *Daemon) Config(ctx context.Context, version int) (wire.ConfigText, error) {
+func (h *configHistory) Config(ctx context.Context, version int) (wire.ConfigText, error) {
 	var now wire.ConfigText
-	if !d.query(ctx, func() { now = wire.ConfigText{Version: d.conf().Version, Text: []byte(d.replica.Config())} }) {
+	if !h.query(ctx, func() { now = wire.ConfigText{Version: h.conf().Version, Text: []byte(h.replica.Config())} }) {
 		return now, errStopping
 	}
 	if version == 0 || version == now.Version {
 		return now, nil
 	}
-	d.configs.mu.Lock()
-	defer d.configs.mu.Unlock()
-	text, err := os.ReadFile(d.configFile(fileOf(version)))
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	text, err := os.ReadFile(configFile(h.o.StateDir, fileOf(version)))
 	if errors.Is(err, fs.ErrNotExist) {
 		return wire.ConfigText{}, &wire.Refusal{Code: wire.UnknownVersion, Message: fmt.Sprintf("version %d is not in this node's history; see ccs_tool history", version)}
 	}
@@ -195,12 +185,25 @@ func (d *Daemon) Config(ctx context.Context, version int) (wire.ConfigText, erro
 }
 
 // ConfigHistory lists the configurations that were in force here.
-func (d *Daemon) ConfigHistory(context.Context) ([]wire.ConfigEntry, error) {
-	d.configs.mu.Lock()
-	defer d.configs.mu.Unlock()
-	entries, err := configEntries(d.o.StateDir)
+func (h *configHistory) ConfigHistory(context.Context) ([]wire.ConfigEntry, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	entries, err := configEntries(h.o.StateDir)
 	if entries == nil {
 		entries = []wire.ConfigEntry{} // null would be no answer
 	}
 	return entries, err
+}
+
+// Outline returns the part of the active cluster.conf that every user may see.
+func (h *configHistory) Outline(ctx context.Context) (string, error) {
+	active, err := h.Config(ctx, 0)
+	if err != nil {
+		return "", err
+	}
+	doc, err := conf.Parse("cluster.conf", []byte(active.Text))
+	if err != nil {
+		return "", err
+	}
+	return doc.Outline()
 }

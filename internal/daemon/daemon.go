@@ -163,6 +163,7 @@ type Daemon struct {
 	voting
 	fenceCommands
 	recordSyncer
+	configHistory
 
 	o         Options
 	executor  Executor
@@ -172,18 +173,19 @@ type Daemon struct {
 
 	// These are the loop's alone: others ask it (runOnLoop, query).
 
-	cancels     map[*Task]context.CancelCauseFunc // of what is under way
-	entered     joinTimes
-	device      *cluster.QuorumDevice // nil: none
-	late        lag
-	decisions   int                       // on messages of the ring
-	deciding    time.Duration             // what they took
-	watchers    map[chan struct{}]bool    // notified when something has changed
-	migrations  map[string]wire.Migration // under way, by service
-	shown       *wire.Event               // what the watchers saw last
-	stale       bool                      // shown is out of date
-	readiness   readiness.Table           // results of all members
-	fenceHealth fenceHealth               // likewise
+	cancels       map[*Task]context.CancelCauseFunc // of what is under way
+	reconfiguring series                            // calls of Options.Reconfigure, which wait for no disk
+	entered       joinTimes
+	device        *cluster.QuorumDevice // nil: none
+	late          lag
+	decisions     int                       // on messages of the ring
+	deciding      time.Duration             // what they took
+	watchers      map[chan struct{}]bool    // notified when something has changed
+	migrations    map[string]wire.Migration // under way, by service
+	shown         *wire.Event               // what the watchers saw last
+	stale         bool                      // shown is out of date
+	readiness     readiness.Table           // results of all members
+	fenceHealth   fenceHealth               // likewise
 	// stopFenceQuery cancels the periodic query, which must not keep a device from fencing.
 	stopFenceQuery func()
 
@@ -192,7 +194,6 @@ type Daemon struct {
 	protection protectionCache
 	asides     asides
 	history    *history
-	configs    configs
 	writing    chan struct{} // holds one while cluster.conf is written, and the record after it
 	recording  chan struct{} // holds one while the record is written
 	record     Record        // of the one that holds recording
@@ -224,6 +225,7 @@ func New(o Options, config string) *Daemon {
 	l := &link{local: local, log: o.Log, asks: make(chan func() []Effect), stopped: make(chan struct{}), outbox: make(chan []byte),
 		replies: map[string]chan reply{}, asked: map[string]awaited{}}
 	d := &Daemon{
+		configHistory: configHistory{link: l, o: &o},
 		fenceCommands: fenceCommands{link: l, runner: o.FenceRunner},
 		voting:        voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}},
 		keyRotation:   keyRotation{link: l, keyring: o.Keyring},
@@ -279,7 +281,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	if d.o.Override != nil {
 		d.wg.Go(func() { d.override(inner, d.o.Override, d.Watch) })
 	}
-	d.keepConfig()
+	d.keepConfig(&d.files)
 	err := d.loop(inner)
 	close(d.stopped)
 	cancel()

@@ -194,7 +194,7 @@ func (d *Daemon) writeVital(path string, text []byte, mode fs.FileMode) error {
 	}
 	entries, _ := configEntries(d.o.StateDir)            // of a damaged list nothing is removed
 	for _, e := range entries[:max(0, len(entries)-1)] { // the last one was in force here, see LastConfig
-		if os.Remove(d.configFile(fileOf(e.Version))) != nil {
+		if os.Remove(configFile(d.o.StateDir, fileOf(e.Version))) != nil {
 			continue // removed before
 		}
 		d.log.Warn("the disk is full: removed an old configuration from the rollback history", "version", e.Version)

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/wire"
 )
@@ -74,17 +73,4 @@ func (d *Daemon) forecast(ctx context.Context) (cluster.Protection, error) {
 	report, err := m.Protection(seen)
 	report.FenceUnchecked = unchecked
 	return report, err
-}
-
-// Outline returns the part of the active cluster.conf that every user may see.
-func (d *Daemon) Outline(ctx context.Context) (string, error) {
-	active, err := d.Config(ctx, 0)
-	if err != nil {
-		return "", err
-	}
-	doc, err := conf.Parse("cluster.conf", []byte(active.Text))
-	if err != nil {
-		return "", err
-	}
-	return doc.Outline()
 }

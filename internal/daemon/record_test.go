@@ -142,13 +142,14 @@ func TestEarlierRelease(t *testing.T) {
 func TestRoomOnAFullDisk(t *testing.T) {
 	d, log := keeper(t)
 	d.o.Config = filepath.Join(t.TempDir(), "cluster.conf")
+	history := configHistory{link: d.link, o: &d.o}
 	for version := range 4 {
-		if err := d.addConfig(fmt.Sprintf(`<cluster name="a" config_version="%d"/>`, version+1), wire.ConfigEntry{}); err != nil {
+		if err := history.addConfig(fmt.Sprintf(`<cluster name="a" config_version="%d"/>`, version+1), wire.ConfigEntry{}); err != nil {
 			t.Fatal(err)
 		}
 	}
 	kept := func(version int) bool {
-		_, err := os.Stat(d.configFile(fileOf(version)))
+		_, err := os.Stat(configFile(d.o.StateDir, fileOf(version)))
 		return err == nil
 	}
 	d.o.Disk.Create = func(dir, pattern string) (*os.File, error) {
