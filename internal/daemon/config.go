@@ -70,17 +70,17 @@ func (h *configHistory) keepConfig(files *sync.WaitGroup) {
 }
 
 // keepEdit keeps an administrator's edit of cluster.conf, which text is about to replace.
-func (d *Daemon) keepEdit(text []byte) {
-	edit := conf.LostEdit(d.o.Config, text)
+func (s *stateFiles) keepEdit(text []byte) {
+	edit := conf.LostEdit(s.o.Config, text)
 	if edit == nil {
 		return
 	}
-	file := conf.ReplacedEditFile(d.o.Config)
-	if err := d.o.Disk.Replace(file, edit, 0o640); err != nil {
-		d.log.Warn("cannot save an unactivated edit of cluster.conf; the update overwrites it", "err", err)
+	file := conf.ReplacedEditFile(s.o.Config)
+	if err := s.o.Disk.Replace(file, edit, 0o640); err != nil {
+		s.o.Log.Warn("cannot save an unactivated edit of cluster.conf; the update overwrites it", "err", err)
 		return
 	}
-	d.log.Warn("an update from another node replaces an unactivated edit of cluster.conf; the edit was saved", "file", file)
+	s.o.Log.Warn("an update from another node replaces an unactivated edit of cluster.conf; the edit was saved", "file", file)
 }
 
 // addConfig writes text and its entry, which it completes. A text that is the

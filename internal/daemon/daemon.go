@@ -164,6 +164,7 @@ type Daemon struct {
 	fenceCommands
 	recordSyncer
 	configHistory
+	stateFiles
 
 	o         Options
 	executor  Executor
@@ -194,10 +195,6 @@ type Daemon struct {
 	protection protectionCache
 	asides     asides
 	history    *history
-	writing    chan struct{} // holds one while cluster.conf is written, and the record after it
-	recording  chan struct{} // holds one while the record is written
-	record     Record        // of the one that holds recording
-	recorded   bool          // likewise: the record is on the disk
 
 	files sync.WaitGroup // what writes files, or tells others of a configuration; a disk may hang
 }
@@ -229,15 +226,15 @@ func New(o Options, config string) *Daemon {
 		fenceCommands: fenceCommands{link: l, runner: o.FenceRunner},
 		voting:        voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}},
 		keyRotation:   keyRotation{link: l, keyring: o.Keyring},
-		link:          l, o: o, record: past, recorded: recorded,
+		link:          l, o: o,
 		leave:   make(chan bool, 1),
 		cancels: map[*Task]context.CancelCauseFunc{},
 		entered: joinTimes{},
-		writing: make(chan struct{}, 1), recording: make(chan struct{}, 1),
-		since: time.Now(), watchers: map[chan struct{}]bool{}, migrations: map[string]wire.Migration{},
+		since:   time.Now(), watchers: map[chan struct{}]bool{}, migrations: map[string]wire.Migration{},
 	}
 	d.recordSyncer = recordSyncer{link: l, executor: &d.executor, redefined: d.RecheckVM, definitions: &definitions{filepath.Join(o.StateDir, "definitions"), o.Log.Warn}}
 	d.executor = Executor{Fencer: o.Fencer, Network: o.Ring, EpochStore: o.EpochStore, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
+	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, record: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
 	d.core = NewCore(o.Self, config, codec, time.Now())
 	d.replica = d.core.replica

@@ -50,13 +50,13 @@ func readIntent(o Options, c *conf.Config) (saved SavedIntent) {
 
 // writeIntent replaces the file atomically. It has no timeout, because a write that finishes
 // late must not replace a newer one.
-func (d *Daemon) writeIntent(ctx context.Context, saved SavedIntent) error {
+func (s *stateFiles) writeIntent(ctx context.Context, saved SavedIntent) error {
 	text, err := json.MarshalIndent(saved, "", "  ")
 	if err != nil {
 		return err
 	}
 	_, err = within(ctx, func(context.Context) (struct{}, error) {
-		return struct{}{}, d.o.Disk.WriteFile(intentFile(d.o), append(text, '\n'), 0o644)
+		return struct{}{}, s.o.Disk.WriteFile(intentFile(*s.o), append(text, '\n'), 0o644)
 	})
 	return err
 }

@@ -141,14 +141,24 @@ const (
 	stageTime = 30 * time.Second
 )
 
+// stateFiles writes cluster.conf, the quorum record and the intent, in order and off the loop.
+type stateFiles struct {
+	o              *Options
+	storeDiskEpoch func(context.Context, Persist)
+	writing        chan struct{} // holds one while cluster.conf is written, and the record after it
+	recording      chan struct{} // holds one while the record is written
+	record         Record        // of the one that holds recording
+	recorded       bool          // likewise: the record is on the disk
+}
+
 // writeInOrder runs f, which writes, and gives it up after limit. The calls run one
 // after the other, in their order: a write that was given up and ends late must not
 // replace a newer one.
-func (d *Daemon) writeInOrder(ctx context.Context, limit time.Duration, f func() error) error {
+func (s *stateFiles) writeInOrder(ctx context.Context, limit time.Duration, f func() error) error {
 	return inTime(ctx, limit, func(ctx context.Context) error {
 		select {
-		case d.writing <- struct{}{}:
-			defer func() { <-d.writing }()
+		case s.writing <- struct{}{}:
+			defer func() { <-s.writing }()
 		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
@@ -165,18 +175,18 @@ func inTime(ctx context.Context, limit time.Duration, f func(ctx context.Context
 }
 
 // persist carries a Persist out. A disk that is full may have room again soon.
-func (d *Daemon) persist(ctx context.Context, a Persist) error {
+func (s *stateFiles) persist(ctx context.Context, a Persist) error {
 	deadline := time.Now().Add(persistTime)
 	for said := false; ; said = true {
-		err := d.writeInOrder(ctx, time.Until(deadline), func() error { return d.persistOnce(a) })
+		err := s.writeInOrder(ctx, time.Until(deadline), func() error { return s.persistOnce(a) })
 		if err == nil {
-			d.executor.StoreDiskEpoch(ctx, a)
+			s.storeDiskEpoch(ctx, a)
 		}
 		if err == nil || ctx.Err() != nil || time.Until(deadline) <= persistPause {
 			return err
 		}
 		if !said {
-			d.log.Warn("cannot save cluster state; operations are suspended until the write succeeds", "for", time.Until(deadline).Round(time.Second), "err", err)
+			s.o.Log.Warn("cannot save cluster state; operations are suspended until the write succeeds", "for", time.Until(deadline).Round(time.Second), "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -187,18 +197,18 @@ func (d *Daemon) persist(ctx context.Context, a Persist) error {
 
 // writeVital writes a file without which the daemon ends. On a full disk the oldest
 // configurations that are kept for ccs_tool rollback make room, one by one.
-func (d *Daemon) writeVital(path string, text []byte, mode fs.FileMode) error {
-	err := d.o.Disk.WriteFile(path, text, mode)
+func (s *stateFiles) writeVital(path string, text []byte, mode fs.FileMode) error {
+	err := s.o.Disk.WriteFile(path, text, mode)
 	if !full(err) {
 		return err
 	}
-	entries, _ := configEntries(d.o.StateDir)            // of a damaged list nothing is removed
+	entries, _ := configEntries(s.o.StateDir)            // of a damaged list nothing is removed
 	for _, e := range entries[:max(0, len(entries)-1)] { // the last one was in force here, see LastConfig
-		if os.Remove(configFile(d.o.StateDir, fileOf(e.Version))) != nil {
+		if os.Remove(configFile(s.o.StateDir, fileOf(e.Version))) != nil {
 			continue // removed before
 		}
-		d.log.Warn("the disk is full: removed an old configuration from the rollback history", "version", e.Version)
-		if err = d.o.Disk.WriteFile(path, text, mode); !full(err) {
+		s.o.Log.Warn("the disk is full: removed an old configuration from the rollback history", "version", e.Version)
+		if err = s.o.Disk.WriteFile(path, text, mode); !full(err) {
 			break
 		}
 	}
@@ -208,31 +218,31 @@ func (d *Daemon) writeVital(path string, text []byte, mode fs.FileMode) error {
 // full reports whether a disk, or a quota of it, has no room.
 func full(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
-func (d *Daemon) persistOnce(a Persist) error {
-	if a.Watchdog != "" && d.o.SetDisarmed != nil {
-		return d.o.SetDisarmed(a.Watchdog == rgmanager.Disarmed)
+func (s *stateFiles) persistOnce(a Persist) error {
+	if a.Watchdog != "" && s.o.SetDisarmed != nil {
+		return s.o.SetDisarmed(a.Watchdog == rgmanager.Disarmed)
 	}
 	if a.Config != "" {
-		d.keepEdit([]byte(a.Config))
-		if err := d.writeVital(d.o.Config, []byte(a.Config), 0o640); err != nil {
+		s.keepEdit([]byte(a.Config))
+		if err := s.writeVital(s.o.Config, []byte(a.Config), 0o640); err != nil {
 			return fmt.Errorf("cannot save the configuration received from the cluster: %w", err)
 		}
-		d.log.Info("saved the configuration received from the cluster", "version", a.Version)
+		s.o.Log.Info("saved the configuration received from the cluster", "version", a.Version)
 	}
 	if a.Latest() == 0 {
 		return nil
 	}
-	return d.remember(func(r *Record) { *r = a.Record(*r, d.o.Self.Host) })
+	return s.remember(func(r *Record) { *r = a.Record(*r, s.o.Self.Host) })
 }
 
 // stage stores a configuration beside the one in force; an empty one removes
 // what was stored.
-func (d *Daemon) stage(ctx context.Context, text string) error {
-	return d.writeInOrder(ctx, stageTime, func() error {
+func (s *stateFiles) stage(ctx context.Context, text string) error {
+	return s.writeInOrder(ctx, stageTime, func() error {
 		if text == "" {
-			return d.o.Disk.Discard(d.o.Config)
+			return s.o.Disk.Discard(s.o.Config)
 		}
-		_, err := d.o.Disk.Stage(d.o.Config, []byte(text))
+		_, err := s.o.Disk.Stage(s.o.Config, []byte(text))
 		return err
 	})
 }

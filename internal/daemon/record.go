@@ -122,29 +122,29 @@ func earlierRecord(o Options) Record {
 
 // remember changes the record and makes it durable. It may take as long as the
 // disk does; a later call waits for an earlier one.
-func (d *Daemon) remember(change func(*Record)) error {
-	d.recording <- struct{}{}
-	defer func() { <-d.recording }()
-	next := d.record
+func (s *stateFiles) remember(change func(*Record)) error {
+	s.recording <- struct{}{}
+	defer func() { <-s.recording }()
+	next := s.record
 	change(&next)
-	if d.recorded && reflect.DeepEqual(next, d.record) {
+	if s.recorded && reflect.DeepEqual(next, s.record) {
 		return nil
 	}
 	text, err := next.text()
 	if err != nil {
 		return err
 	}
-	path := recordFile(d.o)
-	if d.o.Disk.WriteFile(path, text, 0o644) != nil && d.o.Disk.Overwrite(path, text) != nil {
-		if err := d.writeVital(path, text, 0o644); err != nil {
+	path := recordFile(*s.o)
+	if s.o.Disk.WriteFile(path, text, 0o644) != nil && s.o.Disk.Overwrite(path, text) != nil {
+		if err := s.writeVital(path, text, 0o644); err != nil {
 			return fmt.Errorf("cannot save the quorum record: %w", err)
 		}
 	}
-	d.record, d.recorded = next, true
-	epoch, durable, fleeting := earlierFiles(d.o)
+	s.record, s.recorded = next, true
+	epoch, durable, fleeting := earlierFiles(*s.o)
 	for _, path := range []string{epoch, durable, fleeting} {
 		if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			d.log.Warn("cannot remove a file of an earlier release", "err", err)
+			s.o.Log.Warn("cannot remove a file of an earlier release", "err", err)
 		}
 	}
 	return nil
@@ -154,21 +154,21 @@ func (d *Daemon) remember(change func(*Record)) error {
 // it follows a power cut: of two nodes, one may then fence the other for nothing, or wait
 // for it. No machine runs twice for that. So a disk that fails does not keep the node out
 // of its cluster, which would fence it with all that runs there.
-func (d *Daemon) begun(ctx context.Context) {
+func (s *stateFiles) begun(ctx context.Context) {
 	err := inTime(ctx, persistTime, func(context.Context) error {
-		return d.remember(func(r *Record) { r.Host, r.Clean = d.o.Self.Host, false })
+		return s.remember(func(r *Record) { r.Host, r.Clean = s.o.Self.Host, false })
 	})
 	if err != nil && ctx.Err() == nil {
-		d.log.Warn("cannot record that cmand is running; the next start may not detect a power failure", "err", err)
+		s.o.Log.Warn("cannot record that cmand is running; the next start may not detect a power failure", "err", err)
 	}
 }
 
 // left notes that cmand has left in good order.
-func (d *Daemon) left() {
+func (s *stateFiles) left() {
 	err := inTime(context.Background(), filesTime, func(context.Context) error {
-		return d.remember(func(r *Record) { r.Clean = true })
+		return s.remember(func(r *Record) { r.Clean = true })
 	})
 	if err != nil {
-		d.log.Warn("cannot record the clean shutdown; the next start will assume a crash", "err", err)
+		s.o.Log.Warn("cannot record the clean shutdown; the next start will assume a crash", "err", err)
 	}
 }

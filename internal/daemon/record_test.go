@@ -22,24 +22,24 @@ import (
 
 const ofA, ofB = `<cluster name="a" config_version="7"/>`, `<cluster name="b" config_version="7"/>`
 
-// keeper returns a daemon that can only remember, in folders of its own, and its log.
-func keeper(t *testing.T) (*Daemon, *bytes.Buffer) {
+// keeper returns state files in temporary directories, and their log.
+func keeper(t *testing.T) (*stateFiles, *bytes.Buffer) {
 	var log bytes.Buffer
 	o := Options{StateDir: t.TempDir(), RunDir: t.TempDir(), Self: Self{Host: "boot 2"}, Log: slog.New(slog.NewTextHandler(&log, nil))}
-	return &Daemon{o: o, link: &link{log: o.Log}, recording: make(chan struct{}, 1)}, &log
+	return &stateFiles{o: &o, recording: make(chan struct{}, 1)}, &log
 }
 
 // TestRecord reads back what is written, and claims nothing that it does not say.
 func TestRecord(t *testing.T) {
 	d, log := keeper(t)
-	if r, _ := readRecord(d.o); !reflect.DeepEqual(r, Record{Clean: true}) || log.Len() > 0 {
+	if r, _ := readRecord(*d.o); !reflect.DeepEqual(r, Record{Clean: true}) || log.Len() > 0 {
 		t.Errorf("without a file: %+v, log %q", r, log)
 	}
 	if err := d.persistOnce(Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 42, Promised: 43}, Cluster: "a", Version: 7, Members: cluster.NodeIDs{1, 3}}); err != nil {
 		t.Fatal(err)
 	}
 	want := Record{Cluster: "a", Epochs: rgmanager.Epochs{Epoch: 42, Promised: 43}, Version: 7, Members: cluster.NodeIDs{1, 3}, Host: "boot 2"}
-	r, _ := readRecord(d.o)
+	r, _ := readRecord(*d.o)
 	if !reflect.DeepEqual(r, want) {
 		t.Errorf("read back as %+v, want %+v", r, want)
 	}
@@ -52,20 +52,20 @@ func TestRecord(t *testing.T) {
 	if err := d.persistOnce(Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 43, Promised: 43}, Cluster: "a", Version: 8}); err != nil {
 		t.Fatal(err)
 	}
-	if r, _ = readRecord(d.o); r.Epoch != 43 || r.Version != 7 {
+	if r, _ = readRecord(*d.o); r.Epoch != 43 || r.Version != 7 {
 		t.Errorf("established while version 8 is on its way: %+v", r)
 	}
 	if r.Unclean("boot 2") || !r.Unclean("boot 3") {
 		t.Error("a power cut is taken for a restart, or the reverse")
 	}
 	d.left()
-	if r, _ := readRecord(d.o); r.Unclean("boot 3") || r.Epoch != 43 {
+	if r, _ := readRecord(*d.o); r.Unclean("boot 3") || r.Epoch != 43 {
 		t.Errorf("after it has left: %+v", r)
 	}
-	if err := os.WriteFile(recordFile(d.o), []byte(`{"Epoch":4x`), 0o644); err != nil {
+	if err := os.WriteFile(recordFile(*d.o), []byte(`{"Epoch":4x`), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	if r, _ := readRecord(d.o); r.Epoch != 0 || !strings.Contains(log.String(), "unknown whether") {
+	if r, _ := readRecord(*d.o); r.Epoch != 0 || !strings.Contains(log.String(), "unknown whether") {
 		t.Errorf("damaged: %+v, log %q", r, log)
 	}
 }
@@ -75,7 +75,7 @@ func TestRecord(t *testing.T) {
 func TestRecordOnAFullDisk(t *testing.T) {
 	d, log := keeper(t)
 	d.begun(t.Context())
-	if info, err := os.Stat(recordFile(d.o)); err != nil || info.Size() != recordSize {
+	if info, err := os.Stat(recordFile(*d.o)); err != nil || info.Size() != recordSize {
 		t.Fatalf("the record is %+v, %v", info, err)
 	}
 	d.o.Disk = disk.Disk{
@@ -85,10 +85,10 @@ func TestRecordOnAFullDisk(t *testing.T) {
 	if err := d.persistOnce(Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 43}, Cluster: "a", Members: cluster.NodeIDs{1}}); err != nil {
 		t.Error(err)
 	}
-	if r, _ := readRecord(d.o); r.Epoch != 43 || r.Clean {
+	if r, _ := readRecord(*d.o); r.Epoch != 43 || r.Clean {
 		t.Errorf("read back as %+v", r)
 	}
-	if err := os.Remove(recordFile(d.o)); err != nil {
+	if err := os.Remove(recordFile(*d.o)); err != nil {
 		t.Fatal(err)
 	}
 	d.begun(t.Context())
@@ -111,7 +111,7 @@ func TestEarlierRelease(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d, log := keeper(t)
-			epoch, durable, fleeting := earlierFiles(d.o)
+			epoch, durable, fleeting := earlierFiles(*d.o)
 			files := map[string]bool{epoch: true, durable: tt.durable, fleeting: tt.fleeting}
 			for path, there := range files {
 				if there {
@@ -120,12 +120,12 @@ func TestEarlierRelease(t *testing.T) {
 					}
 				}
 			}
-			d.record, d.recorded = readRecord(d.o)
+			d.record, d.recorded = readRecord(*d.o)
 			if e, _ := d.record.Claim(replica.NewSmallCodec().Conf(ofA)); e.Epoch != 42 || d.record.Unclean("boot 2") != tt.unclean || log.Len() > 0 {
 				t.Errorf("taken over as %+v, log %q", d.record, log)
 			}
 			d.begun(t.Context())
-			if r, _ := readRecord(d.o); r.Epoch != 42 || r.Cluster != "a" || r.Clean || r.Host != "boot 2" {
+			if r, _ := readRecord(*d.o); r.Epoch != 42 || r.Cluster != "a" || r.Clean || r.Host != "boot 2" {
 				t.Errorf("written as %+v", r)
 			}
 			for path := range files {
@@ -142,7 +142,7 @@ func TestEarlierRelease(t *testing.T) {
 func TestRoomOnAFullDisk(t *testing.T) {
 	d, log := keeper(t)
 	d.o.Config = filepath.Join(t.TempDir(), "cluster.conf")
-	history := configHistory{link: d.link, o: &d.o}
+	history := configHistory{link: &link{log: d.o.Log}, o: d.o}
 	for version := range 4 {
 		if err := history.addConfig(fmt.Sprintf(`<cluster name="a" config_version="%d"/>`, version+1), wire.ConfigEntry{}); err != nil {
 			t.Fatal(err)
