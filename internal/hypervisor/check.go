@@ -40,7 +40,7 @@ var stopReasons = map[string]string{
 // svc.VM.StatusTimeout.
 //
 // With deep set the status_program must succeed too, within
-// svc.VM.DeepTimeout, unless the VM is paused. A pause that nobody asked for is a fault, and
+// svc.VM.DeepTimeout, unless the VM was paused on purpose. Any other pause is a fault, and
 // so is a QEMU process whose end libvirtd does not confirm.
 //
 // An error means that there was no answer: it says nothing about the machine.
@@ -76,20 +76,25 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 		h.disableAutostart(ctx, at, svc.Name)
 	}
 	h.repairVolumes(ctx, at, svc)
-	if m.State == "paused" {
-		return h.pauseHealth(ctx, at, m), nil
-	}
-	health := cluster.Health{OK: true}
-	if !deep || svc.VM.StatusProgram == "" {
+	health := h.runningHealth(ctx, at, m)
+	if intentional := m.State == "paused" && health.Fault == ""; !deep || svc.VM.StatusProgram == "" || intentional {
 		return health, nil
 	}
-	if err := askProgram(ctx, svc); ctx.Err() != nil {
+	failure := askProgram(ctx, svc)
+	if ctx.Err() != nil {
 		return cluster.Health{}, context.Cause(ctx)
-	} else if err != nil {
-		if now, _, _ := h.look(ctx, svc.Name); now.State == "paused" { // it was paused while the program ran
-			return h.pauseHealth(ctx, at, now), nil
+	}
+	if failure == nil {
+		return health, nil
+	}
+	if now, _, _ := h.look(ctx, svc.Name); now.State == "paused" && m.State != "paused" { // paused while the program ran
+		if health = h.runningHealth(ctx, at, now); health.Fault == "" {
+			return health, nil
 		}
-		health = cluster.Health{Detail: m.State + ", " + m.Reason + ": " + err.Error()}
+	}
+	health.OK, health.ProgramFailed = false, true
+	if health.Fault == "" {
+		health.Detail = m.State + ", " + m.Reason + ": " + failure.Error()
 	}
 	return health, nil
 }

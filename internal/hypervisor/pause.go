@@ -19,10 +19,12 @@ var intentionalPauses = []string{"user", "migrating", "saving", "dumping", "from
 
 const pausedByIO = "I/O error"
 
-// pauseHealth describes a paused VM.
-func (h *Host) pauseHealth(ctx context.Context, c *conn, m cluster.VM) cluster.Health {
+// runningHealth describes a VM whose guest is running or paused.
+func (h *Host) runningHealth(ctx context.Context, c *conn, m cluster.VM) cluster.Health {
 	health := cluster.Health{OK: true, Detail: "paused, " + m.Reason}
 	switch {
+	case m.State != "paused":
+		health.Detail = ""
 	case slices.Contains(intentionalPauses, m.Reason):
 	case m.Reason == "watchdog":
 		health.Fault, health.Detail = cluster.FaultWatchdog, health.Detail+": the guest stopped resetting its watchdog device"

@@ -215,6 +215,7 @@ func TestStatus(t *testing.T) {
 		asked := g
 		vm := *g.svc.VM
 		asked.svc.VM, vm.StatusProgram = &vm, "echo no answer; exit 1"
+		want.OK, want.ProgramFailed = false, true
 		reaches(t, asked, want)
 		seen.clear()
 		if err := here.Resume(t.Context(), "six"); err != nil {
