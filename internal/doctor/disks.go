@@ -3,31 +3,25 @@ package doctor
 import (
 	"context"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
-	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
-	"fangnetz/internal/mounts"
+	"fangnetz/internal/storage"
 )
 
-// disks checks whether the VMs' writable disks are the same on all nodes. A disk that is
-// missing is a finding of the readiness check.
-func disks(_ context.Context, h *host, say *notes) error {
+// disks notes which block devices the VMs write to, so that the nodes can compare them.
+func disks(ctx context.Context, h *host, say *notes) error {
+	survey := storage.Survey{Root: strings.TrimSuffix(h.Root, "/"), Limit: 5 * time.Second}
 	for _, m := range h.vms() {
 		for _, d := range m.domain.Disks {
-			if d.Path() == "" || !d.Writable() {
-				continue
+			if d.Path() == "" || !d.Writable() || survey.Find(ctx, d.Path()) != nil {
+				continue // the readiness check reports a disk that is missing or hangs
 			}
-			switch id, local, err := h.identify(d.Path()); {
-			case err != nil:
-			case local != "" && !m.alone:
-				say.warn("findmnt -T "+d.Path(), "disk %s of %s is on a local file system (%s); after a failover the VM would find a different disk or none", d.Path(), m.FullName(), local)
-			case id != "":
+			if id := h.identify(d.Path()); id != "" {
 				say.fact("disk", d.Path(), id)
 			}
 		}
@@ -35,29 +29,13 @@ func disks(_ context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// shared are file systems that several hosts may have at a time.
-var shared = []string{"nfs", "nfs4", "cifs", "smb3", "ceph", "gfs2", "ocfs2", "lustre", "gpfs", "beegfs", "9p", "virtiofs", "afs", "fuse.glusterfs", "fuse.ceph", "fuse.sshfs", "fuse"}
-
-// identify tells what is at a path so that nodes can compare it; own is the file
-// system of a file that no other host can have.
-func (h *host) identify(path string) (id, own string, err error) {
-	real, err := filepath.EvalSymlinks(h.path(path))
-	if err != nil {
-		return "", "", err
+// identify returns the blockID of the device at a path. It is empty for other files.
+func (h *host) identify(path string) string {
+	var st unix.Stat_t
+	if unix.Stat(h.path(path), &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFBLK {
+		return ""
 	}
-	info, err := os.Stat(real)
-	if err != nil {
-		return "", "", err
-	}
-	if st, ok := info.Sys().(*syscall.Stat_t); ok && info.Mode().Type()&fs.ModeDevice != 0 {
-		return h.blockID(unix.Major(uint64(st.Rdev)), unix.Minor(uint64(st.Rdev))), "", nil
-	}
-	table, _ := mounts.Active(h.Root)
-	kind := table.Of(strings.TrimPrefix(real, strings.TrimSuffix(filepath.Clean(h.Root), "/"))).Type
-	if slices.Contains(shared, kind) {
-		kind = ""
-	}
-	return "", kind, nil
+	return h.blockID(unix.Major(st.Rdev), unix.Minor(st.Rdev))
 }
 
 // blockID is the identifier that its maker gave a block device, the same on all

@@ -129,7 +129,12 @@ func TestFaults(t *testing.T) {
 			f.problems = readiness.Problems{{Severity: cluster.Blocker, Check: "bridges", Text: "no br7", Command: "ip link"},
 				{Severity: cluster.Unknown, Check: "disks", Text: "timed out", Command: "dmesg"}}
 		}, "error bridges vm:vm1 cannot start on this node: no br7\nwarning disks vm:vm1: timed out"},
-		"a disk is this node's alone": {func(f *fixture) { in(f.files, definition, "/srv/nfs/vm1.img", "/usr/bin/qemu") }, "warning disks local file system (ext4)"},
+		"a disk is this node's alone": {func(f *fixture) {
+			f.problems = readiness.Problems{{Severity: cluster.Unshared, Check: "disks", Text: "local", Command: "virsh"}}
+		}, "warning disks vm:vm1: local"},
+		"a read-only system disk": {func(f *fixture) {
+			f.files["/proc/self/mountinfo"] += "24 22 8:2 / /var/lib/cmand rw - ext4 /dev/sda2 ro\n"
+		}, "error disk space the file system of /var/lib/cmand is read-only"},
 		"a network disk is not locked": {func(f *fixture) {
 			in(f.files, definition, "type='file' device='disk'><source file='/srv/nfs/vm1.img'/>", "type='network' device='disk'><source protocol='nbd'><host name='127.0.0.1' port='1'/></source>")
 		}, "advice locks does not cover the disk of vm:vm1 on nbd"},

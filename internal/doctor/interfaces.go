@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+
+	"fangnetz/internal/readiness"
 )
 
 // device is a network interface, as `ip -json -details address` tells of it.
@@ -75,9 +77,6 @@ func (all interfaces) ports(master string) (ports []device) {
 	return ports
 }
 
-// guests are the kinds of a bridge's ports that lead to a machine, not to the network.
-var guests = []string{"tun", "tap", "veth", "macvtap"}
-
 // below follows a device down to what is plugged in: under a bridge to its port,
 // under a VLAN to what it goes over.
 func (all interfaces) below(d device) device {
@@ -86,7 +85,7 @@ func (all interfaces) below(d device) device {
 		switch d.Info.Kind {
 		case "bridge":
 			for _, port := range all.ports(d.Name) {
-				if !slices.Contains(guests, port.Info.Kind) {
+				if !slices.Contains(readiness.GuestPorts, port.Info.Kind) {
 					next = &port
 					break
 				}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/readiness"
 )
 
 // foreign are daemons that do what cmand does, and would be in its way.
@@ -97,7 +98,11 @@ const (
 )
 
 // space looks whether there is room for what cmand, corosync and libvirt write.
-func space(_ context.Context, h *host, say *notes) error {
+func space(ctx context.Context, h *host, say *notes) error {
+	node := readiness.Node{Root: strings.TrimSuffix(h.Root, "/")}
+	if p := readiness.Probe(ctx, node, readiness.SystemDisk(filepath.Dir(h.File), h.StateDir, h.RunDir)); p != nil {
+		say.problem(*p, nil)
+	}
 	var errs error
 	seen := map[Space]bool{} // folders of one file system have the same
 	for _, dir := range []string{filepath.Dir(h.File), h.StateDir, h.RunDir, "/var/log/cluster", "/var/lib/libvirt", "/var/log"} {

@@ -3,16 +3,20 @@ package doctor
 import (
 	"context"
 	"slices"
+
+	"fangnetz/internal/readiness"
 )
 
-// uplinks finds bridges that have lost their network. The ports of running VMs keep such a bridge up.
+// uplinks applies the probe of a VM's bridge to all bridges of the node.
 func uplinks(_ context.Context, h *host, say *notes) error {
-	all, _ := h.links() // the links check reports the error
-	for _, d := range all {
-		ports := slices.DeleteFunc(all.ports(d.Name), func(p device) bool { return slices.Contains(guests, p.Info.Kind) })
-		if d.Info.Kind == "bridge" && len(ports) > 0 && !slices.ContainsFunc(ports, device.up) {
-			say.fault("ip link show master "+d.Name+" # check the cable and the switch port",
-				"%s, the uplink of bridge %s, has no carrier, so VMs on this bridge cannot reach the network", ports[0].Name, d.Name)
+	devices, _ := h.links() // the links check reports the error
+	var all readiness.Links
+	for _, d := range devices {
+		all = append(all, readiness.Link{Name: d.Name, Kind: d.Info.Kind, Master: d.Master, Up: slices.Contains(d.Flags, "UP"), Carrier: d.up()})
+	}
+	for _, l := range all {
+		if p := all.LostUplink(l); p != nil && l.Kind == "bridge" && l.Up {
+			say.problem(*p, nil)
 		}
 	}
 	return nil

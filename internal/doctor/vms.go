@@ -1,7 +1,9 @@
 package doctor
 
 import (
+	"cmp"
 	"context"
+	"strings"
 	"time"
 
 	"fangnetz/internal/cluster"
@@ -38,21 +40,25 @@ func vmReadiness(ctx context.Context, h *host, say *notes) error {
 	if len(vms) == 0 {
 		return nil
 	}
-	report := h.Readiness(ctx, readiness.Request{VMs: vms, Timeout: checkTime - 5*time.Second})
+	report := h.Readiness(ctx, readiness.Request{VMs: vms, Pinned: readiness.Pinned(h.Conf), Timeout: checkTime - 5*time.Second})
 	if report.HostUUID != "" {
 		say.fact("host uuid", report.HostUUID, "libvirt")
 	}
+	var problems []readiness.Problem
+	services := map[readiness.Problem][]string{} // by problem, without what differs between VMs
 	for _, svc := range vms {
 		for _, p := range report.Problems[svc.FullName()] {
-			severity, effect := cluster.FoundWarning, ""
-			switch p.Severity {
-			case cluster.Blocker:
-				severity, effect = cluster.FoundError, " cannot start on this node"
-			case cluster.MigrationBlocker:
-				severity, effect = cluster.FoundAdvice, " cannot be live-migrated"
+			key := readiness.Problem{Severity: p.Severity, Text: p.Text}
+			if services[key] == nil {
+				problems = append(problems, p)
 			}
-			say.add(p.Check, severity, p.Command, svc.FullName()+effect+": "+p.Text)
+			services[key] = append(services[key], svc.FullName())
 		}
+	}
+	for _, p := range problems {
+		say.problem(p, services[readiness.Problem{Severity: p.Severity, Text: p.Text}])
+	}
+	for _, svc := range vms {
 		if h.DiskDifferences == nil {
 			continue
 		}
@@ -62,4 +68,28 @@ func vmReadiness(ctx context.Context, h *host, say *notes) error {
 		}
 	}
 	return nil
+}
+
+// effects give the severity of a problem's finding, and what the problem means for VMs.
+var effects = map[cluster.Severity]struct{ severity, text string }{
+	cluster.Hung:             {cluster.FoundError, " cannot run on this node"},
+	cluster.Failing:          {cluster.FoundError, " cannot run on this node"},
+	cluster.Blocker:          {cluster.FoundError, " cannot start on this node"},
+	cluster.StartBlocker:     {cluster.FoundError, " cannot start on this node"},
+	cluster.MigrationBlocker: {cluster.FoundAdvice, " cannot be live-migrated"},
+}
+
+// maxNamed is the number of VMs that a finding names.
+const maxNamed = 5
+
+// problem notes the result of a check or probe, once for all services that it affects.
+func (n *notes) problem(p readiness.Problem, services []string) {
+	effect, subject := effects[p.Severity], strings.Join(services[:min(len(services), maxNamed)], ", ")
+	if more := len(services) - maxNamed; more > 0 {
+		subject += " and " + cluster.Plural(more, "other VM")
+	}
+	if subject != "" {
+		subject += effect.text + ": "
+	}
+	n.add(p.Check, cmp.Or(effect.severity, cluster.FoundWarning), p.Command, subject+p.Text)
 }

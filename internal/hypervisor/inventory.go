@@ -39,11 +39,22 @@ func inquire[T any](ctx context.Context, i inventory, f func(*link) (T, error)) 
 	return v, err
 }
 
+// unavailable turns a lost or refused connection into readiness.Unmet.
+func unavailable(ctx context.Context, err error) error {
+	if isUnanswered(err) && ctx.Err() == nil {
+		return readiness.Unmet("is not available: " + err.Error())
+	}
+	return err
+}
+
+func (i inventory) Ping(ctx context.Context) error {
+	_, err := inquire(ctx, i, (*link).GetLibVersion)
+	return unavailable(ctx, err)
+}
+
 func (i inventory) HostUUID(ctx context.Context) (string, error) {
 	text, err := inquire(ctx, i, (*link).GetCapabilities)
-	if disconnected := isUnanswered(err) && ctx.Err() == nil; disconnected {
-		return "", readiness.Unmet("is not available: " + err.Error())
-	}
+	err = unavailable(ctx, err)
 	var caps struct {
 		UUID string `xml:"host>uuid"`
 	}
@@ -53,13 +64,26 @@ func (i inventory) HostUUID(ctx context.Context) (string, error) {
 	return caps.UUID, err
 }
 
-func (i inventory) Definition(ctx context.Context, vm string) (string, error) {
-	return onDomain(ctx, i.c, 0, vm, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE) })
+func (i inventory) Definition(ctx context.Context, vm string, live bool) (string, error) {
+	flags := libvirt.DOMAIN_XML_INACTIVE
+	if live {
+		flags = 0
+	}
+	return onDomain(ctx, i.c, 0, vm, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(flags) })
 }
 
-func (i inventory) DomainUUID(ctx context.Context, vm string) (string, error) {
-	uuid, err := onDomain(ctx, i.c, 0, vm, (*libvirt.Domain).GetUUIDString)
-	return uuid, ignore(err, libvirt.ERR_NO_DOMAIN)
+func (i inventory) Domain(ctx context.Context, vm string) (uuid string, active bool, err error) {
+	type identity struct {
+		uuid   string
+		active bool
+	}
+	found, err := onDomain(ctx, i.c, 0, vm, func(d *libvirt.Domain) (id identity, err error) {
+		if id.uuid, err = d.GetUUIDString(); err == nil {
+			id.active, err = d.IsActive()
+		}
+		return id, err
+	})
+	return found.uuid, found.active, ignore(err, libvirt.ERR_NO_DOMAIN)
 }
 
 func (i inventory) Pool(ctx context.Context, name string) (readiness.Object, error) {
@@ -69,8 +93,11 @@ func (i inventory) Pool(ctx context.Context, name string) (readiness.Object, err
 			return o, err
 		}
 		defer p.Free()
-		if o.Active, err = p.IsActive(); err == nil {
-			o.Autostart, err = p.GetAutostart()
+		if o.Active, err = p.IsActive(); err != nil {
+			return o, err
+		}
+		if o.Autostart, err = p.GetAutostart(); err == nil {
+			o.XML, err = p.GetXMLDesc(0)
 		}
 		return o, err
 	})

@@ -16,7 +16,7 @@ import (
 func readinessOf(t testing.TB, h *Host, definition string) readiness.Report {
 	node := readiness.Node{Libvirt: h.Inventory, Definition: func(conf.Service) (string, error) { return definition, nil }}
 	for range 4 { // a new libvirtd first probes QEMU
-		if r := readiness.Check(t.Context(), node, readiness.Request{VMs: []conf.Service{vm("vm1")}, Timeout: time.Minute}); r.HostUUID != "" {
+		if r := readiness.Check(t.Context(), node, readiness.Request{VMs: []conf.Service{vm("vm1")}, Pinned: []string{"vm:vm1"}, Timeout: time.Minute}); r.HostUUID != "" {
 			return r
 		}
 	}
@@ -29,7 +29,7 @@ func readinessOf(t testing.TB, h *Host, definition string) readiness.Report {
 func wantPrediction(t *testing.T, h *Host, definition, want string) {
 	t.Helper()
 	problems := readinessOf(t, h, definition).Problems["vm:vm1"]
-	if got := problems.Summary(cluster.Blocker); !strings.Contains(got, want) || want == "" && len(problems) > 0 {
+	if got := problems.Summary(cluster.Blocker, cluster.StartBlocker); !strings.Contains(got, want) || want == "" && len(problems) > 0 {
 		t.Errorf("problems are %+v; want %q", problems, want)
 	}
 	if err := h.Start(t.Context(), vm("vm1"), definition); (err == nil) != (want == "") {
@@ -89,7 +89,7 @@ func (h *hosts) newVolume(t *testing.T, here, there *Host) {
 		h.virsh(t, host, "'pool-autostart images; pool-start --build images'")
 		defer h.virsh(t, host, "'pool-destroy images; pool-undefine images'")
 	}
-	wantPrediction(t, there, using("a"), `volume "a" in storage pool "images" does not exist`)
+	wantPrediction(t, there, using("a"), `volume "images/a" does not exist`)
 	h.virsh(t, here, "vol-create-as images a 2M")
 	wantPrediction(t, there, using("a"), "")
 
@@ -204,6 +204,7 @@ func BenchmarkReadiness(b *testing.B) {
 	req := readiness.Request{Timeout: time.Minute}
 	for i := range 1000 {
 		req.VMs = append(req.VMs, vm(fmt.Sprint("vm", i)))
+		req.Pinned = append(req.Pinned, req.VMs[i].FullName())
 	}
 	cpuTime := func() float64 {
 		var u syscall.Rusage

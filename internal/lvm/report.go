@@ -69,3 +69,32 @@ func (run Command) ClusteredGroups(ctx context.Context) (names []string) {
 	}
 	return names
 }
+
+// Layout holds the devices of shared groups, by group and by group/volume.
+type Layout map[string][]string
+
+// Layout reads where the volumes of all DLM groups are. Like List, it takes no lock.
+func (sh Shell) Layout(ctx context.Context) (Layout, error) {
+	run := Command(func(ctx context.Context, argv ...string) (string, error) {
+		return sh(ctx, environment+strings.Join(argv, " ")+" || [ $? = 5 ]")
+	})
+	rows, err := run.report(ctx, "pvs", "vg_name,lv_name,pv_name", "-S", "vg_lock_type=dlm")
+	layout := Layout{}
+	for _, f := range rows {
+		for _, key := range []string{f[0], f[0] + "/" + f[1]} {
+			if IsDevice(f[2]) && !slices.Contains(layout[key], f[2]) {
+				layout[key] = append(layout[key], f[2])
+			}
+		}
+	}
+	return layout, err
+}
+
+// Devices returns the physical volumes of a volume. For one that is built from hidden volumes,
+// such as a thin volume, it returns those of the whole group.
+func (l Layout) Devices(v Volume) []string {
+	if own := l[v.String()]; len(own) > 0 {
+		return own
+	}
+	return l[v.Group]
+}

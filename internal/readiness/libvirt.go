@@ -22,9 +22,14 @@ const (
 // Libvirt looks objects up in one libvirtd (package hypervisor).
 type Libvirt interface {
 	HostUUID(ctx context.Context) (string, error)
-	Definition(ctx context.Context, vm string) (string, error)
-	// DomainUUID is empty if no domain has the name.
-	DomainUUID(ctx context.Context, vm string) (string, error)
+	// Ping makes the cheapest call that libvirtd answers.
+	Ping(ctx context.Context) error
+	// Definition returns the XML for the VM's next start, or that with which it runs.
+	Definition(ctx context.Context, vm string, live bool) (string, error)
+	// Domain returns an empty UUID if no domain has the name.
+	Domain(ctx context.Context, vm string) (uuid string, active bool, err error)
+	// Job describes the job that prevents a migration, with the remedy. It is empty if there is none.
+	Job(ctx context.Context, vm string) (string, error)
 	Pool(ctx context.Context, name string) (Object, error)
 	// VolumePath refreshes the pool if refresh is set and the volume is unknown.
 	VolumePath(ctx context.Context, pool, volume string, refresh bool) (string, error)

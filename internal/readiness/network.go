@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/xml"
 	"errors"
-	"fmt"
 	"net"
 	"net/netip"
 
@@ -22,9 +21,9 @@ func (c *vmCheck) networks(ctx context.Context) {
 		case n.Source.Network != "":
 			c.network(ctx, n.Source.Network)
 		case n.Type == "bridge":
-			c.bridge(n.Source.Bridge)
+			c.link("bridge", n.Source.Bridge)
 		case n.Type == "direct":
-			c.link("interface", n.Source.Dev, "ip link")
+			c.link("interface", n.Source.Dev)
 		}
 		c.filters(ctx, n.Filters, map[string]bool{})
 	}
@@ -33,7 +32,7 @@ func (c *vmCheck) networks(ctx context.Context) {
 			c.network(ctx, g.Listen.Network)
 		} else if ip, err := netip.ParseAddr(cmp.Or(g.Listen.Address, g.Address)); err == nil {
 			err := cachedError(c, "address", ip, func() error { return bindable(ip) })
-			c.require(err, "console listen address "+ip.String(), "virsh edit "+quote(c.svc.Name))
+			c.require(err, need("console listen address", ip.String()), "virsh edit "+quote(c.svc.Name))
 		}
 	}
 }
@@ -58,29 +57,34 @@ func (c *vmCheck) network(ctx context.Context, name string) {
 		Bridge struct {
 			Name string `xml:"name,attr"`
 		} `xml:"bridge"`
+		Forward struct {
+			Mode       string `xml:"mode,attr"`
+			Interfaces []struct {
+				Dev string `xml:"dev,attr"`
+			} `xml:"interface"`
+		} `xml:"forward"`
 	}
 	o, ok := c.active(ctx, "network", "net", name, c.libvirt.Network)
-	if ok && xml.Unmarshal([]byte(o.XML), &def) == nil && def.Bridge.Name != "" {
-		c.bridge(def.Bridge.Name)
+	switch {
+	case !ok || xml.Unmarshal([]byte(o.XML), &def) != nil:
+	case def.Bridge.Name != "":
+		c.link("bridge", def.Bridge.Name)
+	case len(def.Forward.Interfaces) == 1 && def.Forward.Mode != "passthrough": // macvtap
+		c.link("interface", def.Forward.Interfaces[0].Dev)
 	}
 }
 
-func (c *vmCheck) bridge(name string) {
-	c.link("bridge", name, "ip link add "+quote(name)+" type bridge # also add it, with a port, to the network configuration")
-}
-
-func (c *vmCheck) link(kind, name, command string) {
-	links, err := cached(c, "interfaces", "", net.Interfaces)
-	for _, l := range links {
-		if l.Name != name {
-			continue
-		}
-		if l.Flags&net.FlagUp == 0 {
-			c.add(cluster.Caution, "ip link set "+quote(name)+" up", "%s %s is down", kind, name)
-		}
-		return
+func (c *vmCheck) link(kind, name string) {
+	t := uplinkTarget(kind, name)
+	c.use(t)
+	links, err := cached(c, "interfaces", "", readLinks)
+	if err != nil {
+		c.note(unchecked(t, c.subject, err))
+	} else if p := links.probe(t); p != nil {
+		c.note(p)
+	} else if l, _ := links.named(name); !l.Up {
+		c.add(t.Need, cluster.Caution, "ip link set "+quote(name)+" up", "%s %s is down", kind, name)
 	}
-	c.require(cmp.Or[error](err, Missing), kind+" "+name, command)
 }
 
 // filters requires network filters and the filters that they refer to.
@@ -100,7 +104,7 @@ func (c *vmCheck) filters(ctx context.Context, refs []domxml.FilterRef, seen map
 			}
 			return def.Refs, err
 		})
-		c.require(err, fmt.Sprintf("network filter %q", ref.Name), "virsh nwfilter-define FILE")
+		c.require(err, need("network filter", ref.Name), "virsh nwfilter-define FILE")
 		c.filters(ctx, nested, seen)
 	}
 }

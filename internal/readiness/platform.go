@@ -27,10 +27,10 @@ type cpuModel struct {
 // platform checks KVM, the emulator, the machine type, firmware selection and the CPU.
 func (c *vmCheck) platform(ctx context.Context) {
 	d := &c.domain
-	if d.Type == "kvm" && !c.require(c.stat("/dev/kvm"), "KVM device /dev/kvm", "modprobe kvm_intel || modprobe kvm_amd # or enable virtualization in the firmware") {
+	if d.Type == "kvm" && !c.require(c.stat(ctx, "/dev/kvm"), need("KVM device", "/dev/kvm"), "modprobe kvm_intel || modprobe kvm_amd # or enable virtualization in the firmware") {
 		return
 	}
-	if d.Emulator != "" && !c.file("emulator", d.Emulator) {
+	if d.Emulator != "" && !c.file(ctx, "emulator", d.Emulator) {
 		return
 	}
 	p := Platform{d.Emulator, d.OS.Type.Arch, d.OS.Type.Machine, d.Type}
@@ -41,17 +41,17 @@ func (c *vmCheck) platform(ctx context.Context) {
 		}
 		return caps, err
 	})
-	if !c.require(err, fmt.Sprintf("machine type %q", cmp.Or(p.Machine, "default")), "virsh capabilities | grep machine") {
+	if !c.require(err, need("machine type", cmp.Or(p.Machine, "default")), "virsh capabilities | grep machine") {
 		return
 	}
 	if caps.VCPU.Max > 0 && d.VCPUs > caps.VCPU.Max {
-		c.add(cluster.Blocker, "virsh domcapabilities", "%d virtual CPUs exceed the limit of %d", d.VCPUs, caps.VCPU.Max)
+		c.add(need("virtual CPUs", fmt.Sprint(d.VCPUs)), cluster.Blocker, "virsh domcapabilities", "%d virtual CPUs exceed the limit of %d", d.VCPUs, caps.VCPU.Max)
 	}
 	if d.OS.Firmware == "efi" && d.OS.Loader.Path == "" && !slices.Contains(caps.Firmware, "efi") {
-		c.add(cluster.Blocker, "apt-get install ovmf || dnf install edk2-ovmf", "UEFI firmware is not installed")
+		c.add(need("firmware", "efi"), cluster.Blocker, "apt-get install ovmf || dnf install edk2-ovmf", "UEFI firmware is not installed")
 	}
 	if d.CPU.Model != "" && cmp.Or(d.CPU.Mode, "custom") == "custom" {
-		c.require(c.customCPU(ctx, p, caps.Models), "CPU model "+d.CPU.Model, "virsh domcapabilities | grep usable")
+		c.require(c.customCPU(ctx, p, caps.Models), need("CPU model", d.CPU.Model), "virsh domcapabilities | grep usable")
 	}
 }
 

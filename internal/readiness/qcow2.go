@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// qcow2 holds the files that the header of an image refers to. The header is parsed
+// Qcow2 holds the files that the header of an image refers to. The header is parsed
 // here because one qemu-img process per disk is too expensive for a periodic check.
-type qcow2 struct{ backing, backingFormat, dataFile string }
+type Qcow2 struct{ Backing, BackingFormat, DataFile string }
 
 const (
 	headerSize       = 8192 // covers the header, its extensions and a backing file name
@@ -18,33 +18,33 @@ const (
 	extDataFile      = 0x44415441
 )
 
-// readQcow2 bypasses the page cache where it can: another node writes to the image, and
+// ReadQcow2 bypasses the page cache where it can: another node writes to the image, and
 // a cached header would be stale when the VM starts here.
-func readQcow2(path string) (qcow2, error) {
+func ReadQcow2(path string) (Qcow2, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECT, 0)
 	if errors.Is(err, unix.EINVAL) {
 		f, err = os.Open(path)
 	}
 	if err != nil {
-		return qcow2{}, err
+		return Qcow2{}, err
 	}
 	defer f.Close()
 	aligned, err := unix.Mmap(-1, 0, headerSize, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err != nil {
-		return qcow2{}, err
+		return Qcow2{}, err
 	}
 	defer unix.Munmap(aligned)
 	n, err := f.Read(aligned)
 	if _, failed := errors.AsType[*os.PathError](err); failed { // unlike the end of an empty file
-		return qcow2{}, err
+		return Qcow2{}, err
 	}
 	return parseQcow2(aligned[:n])
 }
 
 // parseQcow2 follows docs/interop/qcow2 of QEMU.
-func parseQcow2(b []byte) (qcow2, error) {
+func parseQcow2(b []byte) (Qcow2, error) {
 	if len(b) < 104 || string(b[:4]) != "QFI\xfb" {
-		return qcow2{}, Unmet("is not in qcow2 format")
+		return Qcow2{}, Unmet("is not in qcow2 format")
 	}
 	size := uint64(len(b))
 	u32 := func(at uint64) uint64 { return uint64(binary.BigEndian.Uint32(b[at:])) }
@@ -54,7 +54,7 @@ func parseQcow2(b []byte) (qcow2, error) {
 		}
 		return string(b[at : at+length])
 	}
-	image := qcow2{backing: text(binary.BigEndian.Uint64(b[8:]), u32(16))}
+	image := Qcow2{Backing: text(binary.BigEndian.Uint64(b[8:]), u32(16))}
 	at := uint64(72)
 	if version := u32(4); version >= 3 {
 		at = u32(100)
@@ -63,9 +63,9 @@ func parseQcow2(b []byte) (qcow2, error) {
 		length := u32(at + 4)
 		switch u32(at) {
 		case extBackingFormat:
-			image.backingFormat = text(at+8, length)
+			image.BackingFormat = text(at+8, length)
 		case extDataFile:
-			image.dataFile = text(at+8, length)
+			image.DataFile = text(at+8, length)
 		}
 		at += 8 + (length+7)&^7
 	}

@@ -1,28 +1,21 @@
-// Package readiness answers one question without starting anything: can this VM
-// start on this node? It compares a libvirt definition with the node's storage,
-// networks, secrets, firmware, CPU and devices.
-//
-// The answer is advisory. cmand doctor, clusvcadm --dry-run and the status show it,
-// but no placement or recovery decision depends on it. Only a live migration is refused for it.
+// Package readiness answers one question without starting anything: can this VM run on this
+// node? Check compares a libvirt definition with the node's storage, networks, secrets, firmware,
+// CPU and devices. Probe examines one thing that running VMs depend on. Neither keeps any state.
 package readiness
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
-	"fangnetz/internal/domxml"
 )
 
 // Problem is one unmet requirement of a VM.
 type Problem struct {
-	Need     cluster.Need
+	Need     cluster.Need // zero if the check of the VM did not finish
 	Severity cluster.Severity
 	Check    string // the subject, as in the findings of cmand doctor
 	Text     string // names the object, but neither the VM nor the node
@@ -56,15 +49,30 @@ type Request struct {
 	// MigrateTo names, by service, the nodes to which this node might migrate the VM.
 	MigrateTo map[string][]string
 	// Live is the definition with which the only VM runs. It replaces that of the next start.
-	Live    string
+	Live string
+	// Pinned names the services that only one node may run. Their disks need not be shared.
+	Pinned []string `json:",omitempty"`
+	// Hung are the needs whose probes hang. They are reported as such, and not accessed.
+	Hung    []cluster.Need `json:",omitempty"`
 	Timeout time.Duration
+}
+
+// Pinned returns the value of Request.Pinned for a configuration.
+func Pinned(c *conf.Config) (services []string) {
+	for _, svc := range c.Services {
+		if svc.VM != nil && len(AllowedNodes(c, svc.Domain)) == 1 {
+			services = append(services, svc.FullName())
+		}
+	}
+	return services
 }
 
 // Report is one node's answer.
 type Report struct {
 	HostUUID string              `json:",omitempty"` // libvirt's; empty if unknown
 	Problems map[string]Problems `json:",omitempty"` // by service; ready VMs are left out
-	Hooks    bool                `json:",omitempty"` // libvirt has QEMU hook scripts; set only with Request.Live
+	Uses     map[string][]Target `json:",omitempty"` // by service, what must be probed continuously
+	Hooks    bool                `json:",omitempty"` // libvirt has QEMU hook scripts
 }
 
 // Node is what the check may use of the local node.
@@ -77,186 +85,6 @@ type Node struct {
 	Libvirt func(svc conf.Service) (Libvirt, error)
 	// Login connects to libvirtd on another node as a migration of the VM would.
 	Login func(ctx context.Context, svc conf.Service, node string) error
-}
-
-const (
-	workers   = 4                // fewer than libvirtd's max_workers, which starts and stops need too
-	vmTimeout = 15 * time.Second // after which a worker abandons a VM whose storage hangs
-)
-
-// Check examines the VMs of a request and returns within its timeout. System calls on
-// storage that hangs are left behind, so a daemon should call it in a child process.
-func Check(ctx context.Context, n Node, req Request) Report {
-	ctx, cancel := context.WithTimeout(ctx, req.Timeout)
-	defer cancel()
-	r := &round{Node: n, migrateTo: req.MigrateTo, report: Report{Problems: map[string]Problems{}}}
-	if req.Live != "" {
-		r.Definition = func(conf.Service) (string, error) { return req.Live, nil }
-		r.report.Hooks = n.hasHooks()
-	}
-	queue := make(chan conf.Service)
-	var wg sync.WaitGroup
-	for range workers {
-		wg.Go(func() {
-			for svc := range queue {
-				r.checkInTime(ctx, svc)
-			}
-		})
-	}
-	for _, svc := range req.VMs {
-		queue <- svc
-	}
-	close(queue)
-	wg.Wait()
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.report
-}
-
-// round is the state of one call of Check.
-type round struct {
-	Node
-	migrateTo map[string][]string
-	answers   sync.Map // see cached
-
-	mu     sync.Mutex // guards report and vmCheck.problems
-	report Report
-}
-
-// vmCheck is the examination of one VM.
-type vmCheck struct {
-	*round
-	svc      conf.Service
-	domain   domxml.Domain
-	libvirt  Libvirt
-	subject  string // of the step that runs
-	problems Problems
-}
-
-func (r *round) checkInTime(ctx context.Context, svc conf.Service) {
-	c := &vmCheck{round: r, svc: svc}
-	done := make(chan struct{})
-	if ctx.Err() == nil {
-		go func() { c.run(ctx); close(done) }()
-	}
-	late := Problems{{cluster.Need{}, cluster.Unknown, "disks", "the check timed out because storage or libvirtd does not respond", "dmesg | tail; virsh list"}}
-	select {
-	case <-done:
-		late = nil
-	case <-ctx.Done():
-	case <-time.After(vmTimeout):
-	}
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if all := slices.Concat(c.problems, late); len(all) > 0 {
-		r.report.Problems[svc.FullName()] = all
-	}
-}
-
-func (c *vmCheck) run(ctx context.Context) {
-	if !c.connect(ctx) || !c.readDefinition(ctx) {
-		return
-	}
-	for _, step := range []struct {
-		subject string
-		check   func(context.Context)
-	}{
-		{"processors", c.platform}, {"bridges", c.networks}, {"secrets", c.secrets},
-		{"devices", c.devices}, {"disks", c.storage}, {"libvirt", c.identity}, {"ssh", c.login},
-	} {
-		c.subject = step.subject
-		step.check(ctx)
-	}
-}
-
-// connect reports whether the VM's libvirtd responds.
-func (c *vmCheck) connect(ctx context.Context) bool {
-	c.subject = "libvirt"
-	err := errors.Join(c.svc.VM.StartRefusals()...)
-	if err == nil {
-		c.libvirt, err = c.Libvirt(c.svc)
-	}
-	if err != nil {
-		c.add(cluster.Blocker, "ccs_tool check", "%v", err)
-		return false
-	}
-	uuid, err := cached(c, "host UUID", "", func() (string, error) { return c.libvirt.HostUUID(ctx) })
-	if !c.require(err, "libvirtd", "systemctl restart libvirtd || systemctl restart virtqemud") {
-		return false
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.report.HostUUID = uuid
-	return true
-}
-
-func (c *vmCheck) readDefinition(ctx context.Context) bool {
-	c.subject = "disks"
-	command := "virsh dumpxml " + quote(c.svc.Name) + "; virsh define FILE"
-	text, err := c.Definition(c.svc)
-	if text == "" && err == nil {
-		if text, err = c.libvirt.Definition(ctx, c.svc.Name); err != nil {
-			// Not a blocker: a start also asks the other nodes for a definition.
-			c.add(cluster.Unknown, command, "no definition is available (%v); define the VM on the node that will start it first", err)
-			return false
-		}
-	}
-	if err == nil {
-		c.domain, err = domxml.Parse(text)
-	}
-	switch {
-	case err != nil:
-		c.add(cluster.Blocker, command, "cannot use the definition: %v", err)
-	case c.domain.Name != c.svc.Name:
-		c.add(cluster.Blocker, command, "the definition is for a VM named %q", c.domain.Name)
-	}
-	return err == nil
-}
-
-func (c *vmCheck) login(ctx context.Context) {
-	for _, node := range c.migrateTo[c.svc.FullName()] {
-		c.loginTo(ctx, node)
-	}
-}
-
-func (c *vmCheck) loginTo(ctx context.Context, node string) {
-	route := [...]string{node, c.svc.VM.Mapping, c.svc.VM.MigrationURI}
-	switch err := cachedError(c, "login", route, func() error { return c.Login(ctx, c.svc, node) }); {
-	case err != nil && ctx.Err() != nil:
-		c.add(cluster.Unknown, "ssh "+quote(node), "the SSH login to %s timed out", node)
-	case err != nil:
-		c.add(cluster.MigrationBlocker, LoginRemedy(node, err), "cannot connect to %s: %v", node, err)
-	}
-}
-
-func (c *vmCheck) add(s cluster.Severity, command, format string, args ...any) {
-	p := Problem{cluster.Need{}, s, c.subject, fmt.Sprintf(format, args...), command}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if !slices.Contains(c.problems, p) {
-		c.problems = append(c.problems, p)
-	}
-}
-
-// require turns the error of a lookup into a problem, and reports whether there was none.
-func (c *vmCheck) require(err error, object, command string) bool {
-	if unmet, ok := errors.AsType[Unmet](err); ok {
-		c.add(cluster.Blocker, command, "%s %s", object, unmet)
-	} else if err != nil {
-		c.add(cluster.Unknown, "", "cannot check %s: %v", object, err)
-	}
-	return err == nil
-}
-
-// cached asks each question once per round and libvirtd: VMs share most requirements.
-func cached[K comparable, T any](c *vmCheck, question string, about K, ask func() (T, error)) (T, error) {
-	once, _ := c.answers.LoadOrStore([...]any{c.svc.VM.HypervisorURI, question, about}, sync.OnceValues(ask))
-	return once.(func() (T, error))()
-}
-
-func cachedError[K comparable](c *vmCheck, question string, about K, ask func() error) error {
-	_, err := cached(c, question, about, func() (struct{}, error) { return struct{}{}, ask() })
-	return err
 }
 
 // quote makes a name one word of a suggested shell command.
@@ -281,5 +109,5 @@ func MigrationProblem(service string, source, target Report) string {
 	if text := source.Problems[service].Summary(cluster.MigrationBlocker); text != "" {
 		return text
 	}
-	return target.Problems[service].Summary(cluster.Blocker)
+	return target.Problems[service].Summary(cluster.Hung, cluster.Failing, cluster.Blocker)
 }

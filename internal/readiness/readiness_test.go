@@ -29,6 +29,8 @@ type fakeLibvirt struct {
 
 func (*fakeLibvirt) HostUUID(context.Context) (string, error) { return "u", nil }
 
+func (*fakeLibvirt) Domain(context.Context, string) (string, bool, error) { return "", false, nil }
+
 func (*fakeLibvirt) Capabilities(context.Context, Platform) (string, error) {
 	return "<domainCapabilities><vcpu max='8'/></domainCapabilities>", nil
 }
@@ -40,7 +42,7 @@ func (*fakeLibvirt) Pool(_ context.Context, name string) (Object, error) {
 	case "fails":
 		return Object{}, errors.New("connection reset")
 	}
-	return Object{Active: true, Autostart: name != "manual"}, nil
+	return Object{Active: true, Autostart: name != "manual", XML: "<pool type='dir'><target><path>/pool</path></target></pool>"}, nil
 }
 
 func (f *fakeLibvirt) VolumePath(_ context.Context, _, _ string, refresh bool) (string, error) {
@@ -129,7 +131,7 @@ func TestRequirements(t *testing.T) {
 		{device(file, "qcow2", "/loop", ""), "[{blocker disks the backing chain of /loop is circular"},
 		{device(file, "qcow2", "/loop", "<backingStore/>"), "[]"},
 		{device(file, "qcow2", "/loop", "<backingStore type='file'><source file='/b'/></backingStore>"), "[{blocker disks backing file /b"},
-		{device(rbd, hosts[0]), "[{blocker disks storage server"},
+		{device(rbd, hosts[0]), "[{failing disks storage server"},
 		{device(rbd, hosts[0]+hosts[1]), "[{warning disks storage server"},
 		{device(volumeDisk, "manual", 1), `[{warning disks storage pool "manual" will not be active after a reboot`},
 		{device(volumeDisk, "fails", 1), `[{unknown disks cannot check storage pool "fails"`},
@@ -167,7 +169,7 @@ func TestDamagedQcow2(t *testing.T) {
 			b[random.IntN(112)] = byte(random.Uint32())
 		}
 		b = b[:min(len(b), random.IntN(1000))]
-		if image, err := parseQcow2(b); err != nil && image != (qcow2{}) || !strings.Contains(string(b), image.backing) {
+		if image, err := parseQcow2(b); err != nil && image != (Qcow2{}) || !strings.Contains(string(b), image.Backing) {
 			t.Fatalf("parseQcow2(%x) = %+v, %v", b, image, err)
 		}
 	}

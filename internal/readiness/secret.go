@@ -31,6 +31,6 @@ func (c *vmCheck) secrets(ctx context.Context) {
 		if errors.Is(err, Undefined) {
 			command = "virsh secret-define FILE; " + command
 		}
-		c.require(err, "secret "+cmp.Or(s.UUID, s.Usage), command)
+		c.require(err, need("secret", cmp.Or(s.UUID, s.Usage)), command)
 	}
 }

@@ -1,0 +1,61 @@
+package hypervisor
+
+import (
+	"context"
+	"fmt"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/domxml"
+)
+
+// domainJobs are the long operations, other than a migration, that keep a domain locked.
+var domainJobs = map[libvirt.DomainJobOperationType]string{
+	libvirt.DOMAIN_JOB_OPERATION_BACKUP: "a backup", libvirt.DOMAIN_JOB_OPERATION_DUMP: "a memory dump",
+	libvirt.DOMAIN_JOB_OPERATION_SNAPSHOT: "a snapshot", libvirt.DOMAIN_JOB_OPERATION_SAVE: "a save",
+}
+
+var blockJobs = map[libvirt.DomainBlockJobType]string{
+	libvirt.DOMAIN_BLOCK_JOB_TYPE_PULL: "pull", libvirt.DOMAIN_BLOCK_JOB_TYPE_COPY: "copy", libvirt.DOMAIN_BLOCK_JOB_TYPE_BACKUP: "backup",
+	libvirt.DOMAIN_BLOCK_JOB_TYPE_COMMIT: "commit", libvirt.DOMAIN_BLOCK_JOB_TYPE_ACTIVE_COMMIT: "commit",
+}
+
+// Job implements readiness.Libvirt.
+func (i inventory) Job(ctx context.Context, vm string) (string, error) {
+	return blockingJob(ctx, i.c, vm)
+}
+
+// blockingJob describes the job for which libvirt would refuse to migrate a running VM, with the
+// remedy. It is empty if there is none.
+func blockingJob(ctx context.Context, c *conn, vm string) (string, error) {
+	job, err := onDomain(ctx, c, c.limits.ask, vm, func(d *libvirt.Domain) (string, error) {
+		stats, err := d.GetJobStats(0)
+		if err != nil {
+			return "", err
+		}
+		if stats.Type == libvirt.DOMAIN_JOB_NONE {
+			return blockJob(d, vm)
+		}
+		if name := domainJobs[stats.Operation]; name != "" && stats.OperationSet {
+			return fmt.Sprintf("%s is running; wait for it, or end it with 'virsh domjobabort %s'", name, vm), nil
+		}
+		return "", nil
+	})
+	return job, ignore(ignore(err, libvirt.ERR_NO_SUPPORT), libvirt.ERR_OPERATION_INVALID) // the VM has stopped
+}
+
+func blockJob(d *libvirt.Domain, vm string) (string, error) {
+	text, err := d.GetXMLDesc(0)
+	if err != nil {
+		return "", err
+	}
+	domain, err := domxml.Parse(text)
+	for _, disk := range domain.Disks {
+		// libvirt refuses the question for disks that cannot have a job.
+		if info, err := d.GetBlockJobInfo(disk.Target.Dev, 0); err == nil && info != nil && blockJobs[info.Type] != "" {
+			return fmt.Sprintf("a block %s job is running on disk %s; complete it, or end it with 'virsh blockjob %s %[2]s --abort'",
+				blockJobs[info.Type], disk.Target.Dev, vm), nil
+		}
+	}
+	return "", err
+}

@@ -1,0 +1,55 @@
+package readiness
+
+import (
+	"context"
+	"slices"
+
+	"fangnetz/internal/cluster"
+	"fangnetz/internal/domxml"
+)
+
+// instance examines the domain that has the VM's name on this node. If it is another VM,
+// libvirt refuses the definition. That happens when a VM was created separately on each node.
+func (c *vmCheck) instance(ctx context.Context) {
+	if c.hangs() {
+		return // libvirtd may hold the domain's lock, and each question would occupy one of its workers
+	}
+	name := need("VM", c.svc.Name)
+	uuid, active, err := c.libvirt.Domain(ctx, c.svc.Name)
+	if !c.require(err, name, "") || uuid == "" {
+		return
+	}
+	if c.domain.UUID != "" && !domxml.SameUUID(uuid, c.domain.UUID) {
+		c.add(name, cluster.Blocker, "virsh domrename "+quote(c.svc.Name)+" NEWNAME", "a different VM (UUID %s) has the same name", uuid)
+	} else if active {
+		c.running(ctx)
+	}
+}
+
+func (c *vmCheck) hangs() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.problems, func(p Problem) bool { return p.Severity == cluster.Hung })
+}
+
+// running adds what a running VM uses beyond its definition, and the job that would prevent its migration.
+func (c *vmCheck) running(ctx context.Context) {
+	live := *c
+	live.targetsOnly = true
+	text, err := c.libvirt.Definition(ctx, c.svc.Name, true)
+	if err == nil {
+		live.domain, err = domxml.Parse(text)
+	}
+	if err != nil {
+		return // the VM has just stopped
+	}
+	live.networks(ctx)
+	live.storage(ctx)
+	if len(c.req.MigrateTo[c.svc.FullName()]) == 0 {
+		return
+	}
+	job, err := c.libvirt.Job(ctx, c.svc.Name)
+	if n := need("jobs of", c.svc.Name); c.require(err, n, "") && job != "" {
+		c.add(n, cluster.MigrationBlocker, "virsh domjobinfo "+quote(c.svc.Name), "%s", job)
+	}
+}

@@ -1,0 +1,96 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+
+	"fangnetz/internal/cluster"
+	"fangnetz/internal/domxml"
+	"fangnetz/internal/lvm"
+)
+
+// lvmDriver has the logical volumes of groups that DLM protects. Such a device exists only on
+// the node that runs the VM, so the targets are its physical volumes.
+type lvmDriver struct{}
+
+func (lvmDriver) name() string { return "lvm" }
+
+// lvmReports stands for the devices of inactive volumes while LVM cannot say which they are.
+var lvmReports = Target{Need: cluster.Need{Kind: cluster.NeedDevice, Name: "scan of LVM"}, Driver: "lvm"}
+
+func (lvmDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Location, bool) {
+	if !lvm.IsDevice(d.Path()) || !lvm.Enabled(s.Root) {
+		return Location{}, false
+	}
+	here, active := blockDriver{}.locate(ctx, s, d)
+	all, err := once(s, "lvs", func() (lvm.Volumes, error) {
+		return guard(ctx, s, lvmReports, 2*s.Limit, func() (lvm.Volumes, error) { return lvm.Local.List(ctx) })
+	})
+	v, ok := all.Find(d.Path())
+	switch {
+	case err != nil && active:
+		return Location{Targets: here.Targets, Unshareable: err}, true
+	case err != nil:
+		return Location{Err: err}, true
+	case !ok:
+		return Location{}, false
+	case active:
+		return Location{Targets: here.Targets, Unshareable: v.CheckShareable()}, true
+	}
+	layout, err := once(s, "pvs", func() (lvm.Layout, error) {
+		return guard(ctx, s, lvmReports, 2*s.Limit, func() (lvm.Layout, error) { return lvm.Local.Layout(ctx) })
+	})
+	l := Location{Err: err, Unshareable: v.CheckShareable()}
+	for _, device := range layout.Devices(v) {
+		below, _ := blockDriver{}.locate(ctx, s, domxml.Disk{Source: domxml.Source{Dev: device}})
+		l.Targets = append(l.Targets, below.Targets...)
+	}
+	return l, true
+}
+
+func (lvmDriver) probe(ctx context.Context, _ string, _ Target) error {
+	_, err := lvm.Local.List(ctx)
+	return err
+}
+
+func (lvmDriver) enabled(root string) bool { return lvm.Enabled(root) }
+
+func (lvmDriver) volumes(ctx context.Context, local Shell, paths []string) (map[string]Volume, error) {
+	all, err := local.List(ctx)
+	found := map[string]Volume{}
+	for _, path := range paths {
+		if v, ok := all.Find(path); ok {
+			found[path] = logicalVolume{v}
+		}
+	}
+	return found, err
+}
+
+type logicalVolume struct{ lvm.Volume }
+
+func (v logicalVolume) Shareable() bool { return v.Volume.CheckShareable() == nil }
+
+func (v logicalVolume) CheckShareable(ctx context.Context, local Shell) error {
+	all, err := local.List(ctx)
+	if err != nil {
+		return err
+	}
+	if now, ok := all.Find("/dev/" + v.String()); ok {
+		return now.CheckShareable()
+	}
+	return fmt.Errorf("LVM no longer lists the logical volume %s", v)
+}
+
+func (v logicalVolume) Activate(ctx context.Context, on Shell, mode Mode) error {
+	return on.Activate(ctx, v.Volume, mode)
+}
+
+func (v logicalVolume) Acquire(ctx context.Context, on Shell, mode Mode, peers map[string]Shell) error {
+	return on.Acquire(ctx, v.Volume, mode, peers)
+}
+
+func (v logicalVolume) Refresh(ctx context.Context, on Shell) error { return on.Refresh(ctx, v.Volume) }
+
+func (v logicalVolume) Deactivate(ctx context.Context, on Shell) error {
+	return on.Deactivate(ctx, v.Volume)
+}
