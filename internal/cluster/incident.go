@@ -14,6 +14,7 @@ const (
 	IncidentDown     IncidentKind = "down"
 	IncidentBlocked  IncidentKind = "blocked"  // it may still be running on a node that does not report
 	IncidentFailed   IncidentKind = "failed"   // it failed to stop
+	IncidentImpaired IncidentKind = "impaired" // a VM is paused, restarts in a loop, or has lost its storage or network
 	IncidentDegraded IncidentKind = "degraded" // a non-critical resource failed
 )
 

@@ -35,6 +35,8 @@ const (
 	RiskSuspended  RiskKind = "suspended" // by a freeze, the lock or maintenance mode
 	RiskMemory     RiskKind = "memory"
 	RiskOvercommit RiskKind = "overcommit" // the default policy starts the VM although it does not fit
+	RiskUnshared   RiskKind = "unshared"   // the VM restarts on another copy of a local disk
+	RiskNetwork    RiskKind = "network"    // the VM restarts on a node that has lost an uplink
 	RiskPlacement  RiskKind = "placement"  // no node is eligible and ready
 )
 
@@ -44,6 +46,10 @@ func (r Risk) String() string {
 	switch r.Kind {
 	case RiskQuorum:
 		effect = "will stop"
+	case RiskUnshared:
+		effect = "will restart without current data"
+	case RiskNetwork:
+		effect = "will restart without a network"
 	case RiskOvercommit:
 		effect = "will restart without enough memory"
 	}

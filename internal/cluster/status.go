@@ -102,12 +102,14 @@ type Service struct {
 	// never set if cluster.conf allows the VM on one node only.
 	NoFailoverTarget bool `json:"no_failover_target,omitempty"`
 	// NotReady lists the nodes on which the VM fails the readiness check. With
-	// NoFailoverTarget it also lists the nodes that are offline or drained.
+	// NoFailoverTarget it also lists the nodes that placement rejects.
 	NotReady []NotReady `json:"not_ready,omitempty"`
 	// FailedResources names the failed non-critical resources, separated by commas.
 	FailedResources string `json:"failed_resources,omitempty"`
 	// AwaitsRoom is set while memory or strict anti-affinity keeps the service from starting.
 	AwaitsRoom bool `json:"awaits_room,omitempty"`
+	// Retrying is set while the cluster repeats the start of a service that is down.
+	Retrying bool `json:"retrying,omitempty"`
 	// Size is that of the VM, or of all VMs inside the service.
 	Size Size `json:"size,omitzero"`
 }

@@ -14,7 +14,7 @@ func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
 	case Send:
 		d.send(ctx, e.Data)
 	case Applied:
-		if _, routine := e.Event.(rgmanager.RecordsReported); !routine {
+		if _, routine := e.Event.(rgmanager.RecordsReported); !routine && !rgmanager.Quiet(e.Event) {
 			d.log.Info("event", "what", e.Event.String())
 		}
 		if p, ok := e.Event.(rgmanager.Proposed); ok {
@@ -25,7 +25,9 @@ func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
 		switch e.Action.(type) {
 		case Look, Listen, Check, Compute, StoreIntent, RefreshRecord, rgmanager.StoreRecords: // often
 		default:
-			d.log.Info("action", "what", e.Action.String())
+			if !rgmanager.Quiet(e.Action) {
+				d.log.Info("action", "what", e.Action.String())
+			}
 		}
 		d.begin(ctx, e)
 	case Cancel:

@@ -140,6 +140,9 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 		c.multicast(rgmanager.Partial{Node: c.local, At: c.stamp(), Service: a.Service, Op: t.records[a.Service].Op, Partial: end.Health.Partial,
 			Resources: end.Health.FailedResources, Failure: end.Health.Failure})
 	}
+	if end.Err == nil && (end.Health.OK || end.Health.ProgramFailed) {
+		c.reportFault(a.Service, t.records[a.Service].Op, end.Health)
+	}
 	said, text := c.checks.said[a.Service], end.Health.Detail
 	if end.Err != nil {
 		text = "status check got no answer: " + end.Err.Error()
@@ -147,9 +150,11 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	switch {
 	case end.Err == nil && !end.Health.OK:
 		delete(c.checks.said, a.Service)
-		c.broken(a.Service, t.records[a.Service].Op, text, end.Health.Failure)
+		c.broken(a.Service, t.records[a.Service].Op, end.Health)
 		return
 	case text == said:
+		return
+	case text == "" && c.replica.Manager().Resuming(a.Service): // it may pause again at once
 		return
 	case text == "":
 		c.log(slog.LevelInfo, "running again", "service", a.Service, "was", said)
@@ -160,14 +165,15 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 }
 
 // broken tells all nodes that a service does not run here as it should.
-func (c *Core) broken(service string, op rgmanager.Op, why string, failure *cluster.ResourceFailure) {
+func (c *Core) broken(service string, op rgmanager.Op, h cluster.Health) {
+	why, failure := h.Detail, h.Failure
 	if c.awaitReboot(service, why) {
 		return
 	}
 	if failure == nil {
 		failure = &cluster.ResourceFailure{Resource: service, Operation: "status", Code: -1, Output: why}
 	}
-	c.multicast(rgmanager.Broken{Node: c.local, At: c.stamp(), Service: service, Op: op, Reason: why, Failure: failure})
+	c.multicast(rgmanager.Broken{Node: c.local, At: c.stamp(), Service: service, Op: op, Reason: why, ProgramFailed: h.ProgramFailed, Failure: failure})
 }
 
 // check asks the hypervisor how a machine is.

@@ -31,6 +31,9 @@ type Core struct {
 
 	intent intentStore
 
+	health, healthSent cluster.NodeHealth // the monitor's latest report, and the latest one sent
+	healthSentAt       time.Time
+
 	lastID  uint64                     // of requests
 	pending map[string]*pendingRequest // by id, until it is answered
 
@@ -72,8 +75,9 @@ type Core struct {
 
 // timer is an rgmanager.Wait whose time is counted here.
 type timer struct {
-	at time.Time
-	id rgmanager.Op
+	at    time.Time
+	id    rgmanager.Op
+	quiet bool
 }
 
 // Self is what a daemon knows of its node and of its own life.
@@ -269,7 +273,7 @@ func (c *Core) Tick(now time.Time) []Effect {
 	}
 	for _, w := range slices.Clone(c.timers) {
 		if !now.Before(w.at) {
-			c.multicast(rgmanager.Elapsed{Wait: w.id, At: c.stamp()})
+			c.multicast(rgmanager.Elapsed{Wait: w.id, At: c.stamp(), Quiet: w.quiet})
 		}
 	}
 	c.timers = slices.DeleteFunc(c.timers, func(w timer) bool { return !now.Before(w.at) })
@@ -298,6 +302,7 @@ func (c *Core) Tick(now time.Time) []Effect {
 		c.heartbeat()
 		c.syncIntent()
 		c.syncStorage()
+		c.syncHealth()
 		c.confirmStops()
 		c.heartbeatAt = now.Add(replica.HeartbeatInterval)
 	}

@@ -60,6 +60,8 @@ type Hypervisor interface {
 	StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error
 	Stop(ctx context.Context, svc conf.Service) error
 	Destroy(ctx context.Context, name string) error
+	// Resume does nothing unless an I/O error has paused the VM.
+	Resume(ctx context.Context, name string) error
 	// Migrate reports, along with an error, whether the machine is known to
 	// have stayed here.
 	Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (here bool, err error)

@@ -31,6 +31,7 @@ type Executor struct {
 	Progress     func(wire.Migration)                    // of a migration; often
 	Log          func(text string, args ...any)          // nothing is wrong
 	Warn         func(text string, args ...any)          //
+	Health       Health                                  // nil: nothing is probed
 	meter        *meter                                  // nil: sizes are not measured
 }
 
@@ -62,7 +63,15 @@ func (x *Executor) Execute(ctx context.Context, t *Task) rgmanager.Event {
 		ev.Unstarted = errors.Is(err, cluster.ErrUnstarted)
 		return ev
 	case rgmanager.Stop:
-		return ended(x.stop(ctx, t.Conf.Service(a.Service), a.Hard), a.Service, "stop")
+		svc := t.Conf.Service(a.Service)
+		if a.Guarded && svc != nil {
+			if err := x.guardStop(ctx, a, svc.Name); err != nil {
+				return rgmanager.Done{Error: err.Error(), Unstarted: true}
+			}
+		}
+		return ended(x.stop(ctx, svc, a.Hard), a.Service, "stop")
+	case rgmanager.Resume:
+		x.resume(ctx, a, t)
 	case rgmanager.Migrate:
 		return x.migrate(ctx, a, t.Conf)
 	case rgmanager.Convalesce:
@@ -162,6 +171,9 @@ func isResourceGroup(q rgmanager.Sought) bool { return !strings.HasPrefix(q.Serv
 
 // probe says what runs here.
 func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *Task) rgmanager.Event {
+	if x.Health != nil {
+		x.Health.AwaitFirst(ctx)
+	}
 	machines, untold := x.machines(ctx, t.Conf)
 	err := untold
 	if len(machines) > 0 && errors.Is(err, context.DeadlineExceeded) {
@@ -275,6 +287,9 @@ func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *Task) error 
 		return errNoAgents(svc.FullName())
 	case svc.VM == nil:
 		return x.Services.Start(ctx, t.Text, svc.FullName())
+	}
+	if err := x.gate(ctx, a.Service); err != nil {
+		return err
 	}
 	return x.startVM(ctx, *svc, a, t.Conf)
 }

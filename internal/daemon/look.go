@@ -161,7 +161,7 @@ func (c *Core) looked(t *Task, seen Looked) {
 			if machine.State != "" {
 				reason = machine.State + ", " + machine.Reason
 			}
-			c.broken(name, before.Op, reason, nil)
+			c.broken(name, before.Op, cluster.Health{Detail: reason})
 		case incoming(machine): // it does not run here yet
 		case !m.Expects(c.local, name, machine.Running):
 			c.multicast(rgmanager.Sighted{Node: c.local, At: c.stamp(), Service: name, Running: machine.Running})

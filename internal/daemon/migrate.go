@@ -21,6 +21,9 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 	if svc == nil || to == nil {
 		return done(errRemoved)
 	}
+	if err := x.gate(ctx, a.Service); err != nil {
+		return rgmanager.Done{Error: err.Error(), Running: true, Unstarted: true}
+	}
 	if a.Within > 0 {
 		var cancel func()
 		ctx, cancel = context.WithTimeout(ctx, a.Within)
@@ -44,6 +47,6 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 			"memory", fmt.Sprintf("%.0f MiB", mib), "rate", fmt.Sprintf("%.0f MiB/s", mib/took.Seconds()))
 	}
 	end := done(err)
-	end.Running = here
+	end.Running, end.Unstarted = here, err != nil && last.Processed == 0 && ctx.Err() == nil
 	return end
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
-	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/wire"
 )
 
@@ -39,38 +38,14 @@ func (d *Daemon) Protection(ctx context.Context) (report cluster.Protection, err
 }
 
 func (d *Daemon) forecast(ctx context.Context) (cluster.Protection, error) {
-	seen := rgmanager.Observations{NotReady: map[cluster.NodeID]map[string]string{}, FenceProblems: map[cluster.NodeID]string{}}
-	var st cluster.Status
+	var deviceProblem string
 	m, err := d.managerCopy(ctx, func() {
-		st = d.status()
-		for id, result := range d.fenceHealth {
-			seen.FenceProblems[id] = result.problem
+		if device := d.status().Device; device != nil && !device.Voting {
+			deviceProblem = cmp.Or(device.Problem, "it casts no vote")
 		}
 	})
 	if err != nil || m == nil || !m.Quorate {
 		return cluster.Protection{}, cmp.Or[error](err, &wire.Refusal{Code: wire.NoQuorum, Message: cluster.NoQuorum.String()})
 	}
-	var unchecked []string
-	for _, n := range st.Members {
-		seen.NotReady[n.ID] = map[string]string{}
-		if _, checked := seen.FenceProblems[n.ID]; !checked && n.Online && len(st.Members) > 1 {
-			unchecked = append(unchecked, n.Name)
-		}
-	}
-	for _, s := range st.Services {
-		for _, n := range s.NotReady {
-			seen.NotReady[n.Node][s.Name] = n.Reason
-		}
-		if r := s.Record; r != nil && r.Problem != "" {
-			for _, reasons := range seen.NotReady {
-				reasons[s.Name] = "the VM record is stale: " + r.Problem
-			}
-		}
-	}
-	if device := st.Device; device != nil && !device.Voting {
-		seen.DeviceProblem = cmp.Or(device.Problem, "it casts no vote")
-	}
-	report, err := m.Protection(seen)
-	report.FenceUnchecked = unchecked
-	return report, err
+	return m.Protection(deviceProblem)
 }

@@ -23,7 +23,6 @@ func (d *Daemon) status() cluster.Status {
 	if m := d.replica.Manager(); m != nil {
 		st := m.Status(d.local)
 		st.Device = d.device
-		d.readiness.Annotate(&st, m.Conf())
 		if !st.Quorate && d.core.Disarmed() {
 			st.Manager.Maintenance = cluster.InMaintenance
 		}

@@ -33,6 +33,8 @@ type Task struct {
 	Text   string           // its cluster.conf
 
 	recipients [][]byte // public keys for which VM records are encrypted
+	// recordLost: no member has the record that the task needs, so it cannot be on its way.
+	recordLost bool
 
 	key   string // what it touches, see Core.work
 	begun bool
@@ -79,6 +81,8 @@ func (c *Core) execute(a rgmanager.Action) {
 		c.queue(c.task(a, a.Service))
 	case rgmanager.Convalesce:
 		c.queue(c.task(a, a.Service))
+	case rgmanager.Resume:
+		c.queue(c.task(a, a.Service))
 	case rgmanager.Fence:
 		c.beginFence(a)
 	case rgmanager.Unfence:
@@ -104,7 +108,7 @@ func (c *Core) execute(a rgmanager.Action) {
 	case rgmanager.SendRecords:
 		c.queueRecords(a.Services)
 	case rgmanager.Wait:
-		c.timers = append(c.timers, timer{c.now.Add(a.For), a.ID})
+		c.timers = append(c.timers, timer{c.now.Add(a.For), a.ID, a.Backoff != rgmanager.NoBackoff})
 	case rgmanager.Depart:
 		c.released = true
 	default:
@@ -114,7 +118,11 @@ func (c *Core) execute(a rgmanager.Action) {
 
 // task makes a task of an action. Tasks of one key run one after the other.
 func (c *Core) task(a rgmanager.Action, key string) *Task {
-	return &Task{Action: a, Conf: c.Conf(), Text: c.replica.Config(), key: key}
+	t := &Task{Action: a, Conf: c.Conf(), Text: c.replica.Config(), key: key}
+	if service, version := t.NeedsRecord(); !version.IsZero() {
+		t.recordLost = c.records.storing == 0 && !c.replica.Manager().RecordAvailable(service)
+	}
+	return t
 }
 
 func (c *Core) start(t *Task) {
@@ -164,6 +172,8 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 			c.probeAt = c.now.Add(probePause)
 		default:
 			c.probing = nil
+			c.healthSentAt = time.Time{} // the report must precede the first placement
+			c.syncHealth()
 		}
 	case rgmanager.Fence:
 		switch {
@@ -222,6 +232,8 @@ func (c *Core) endLocalTask(t *Task, ev rgmanager.Event) bool {
 		if end, ok := ev.(Checked); ok {
 			c.checked(t, a, end)
 		}
+	case rgmanager.Resume:
+		c.recheck(a.Service)
 	case Compute:
 		if ev != nil {
 			c.applyOutput(c.replica.Finished(ev))
@@ -267,7 +279,7 @@ func (a Compute) String() string { return "compute " + a.Name }
 func (c *Core) stamped(a rgmanager.Action, ev rgmanager.Event) rgmanager.Event {
 	switch ev := ev.(type) {
 	case rgmanager.Done:
-		ev.Node, ev.At = c.local, c.stamp()
+		ev.Node, ev.At, ev.Quiet = c.local, c.stamp(), rgmanager.Quiet(a)
 		switch a := a.(type) {
 		case rgmanager.Start:
 			ev.Op = a.Op
@@ -284,7 +296,7 @@ func (c *Core) stamped(a rgmanager.Action, ev rgmanager.Event) rgmanager.Event {
 		}
 		return ev
 	case rgmanager.Found:
-		ev.Node, ev.At = c.local, c.stamp()
+		ev.Node, ev.At, ev.Quiet = c.local, c.stamp(), rgmanager.Quiet(a)
 		return ev
 	case rgmanager.Probed:
 		ev.Node, ev.At = c.local, c.stamp()

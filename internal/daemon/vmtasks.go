@@ -43,6 +43,9 @@ type Refreshed struct {
 // NeedsRecord returns the record that should have arrived before a task is executed. The
 // caller waits for it for at most RecordWait. The version is zero if the task needs none.
 func (t *Task) NeedsRecord() (service string, version cluster.RecordVersion) {
+	if t.recordLost { // the wait would hold a start slot, and delay other VMs
+		return "", cluster.RecordVersion{}
+	}
 	switch a := t.Action.(type) {
 	case rgmanager.Start:
 		return a.Service, a.Record.Version

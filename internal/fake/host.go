@@ -44,8 +44,9 @@ type Host struct {
 	MutedUntil int64 // until then libvirtd does not answer
 	Boots      int   // tells its lives apart: whoever boots it counts
 
-	w     *World
-	watch func(cluster.VMEvent)
+	broken map[string][]string // by need, the VMs that lack it
+	w      *World
+	watch  func(cluster.VMEvent)
 }
 
 // Run is one life of a service: a QEMU, or what agents have started.
@@ -69,7 +70,7 @@ func NewWorld() *World {
 func (w *World) Host(id cluster.NodeID) *Host {
 	h := w.hosts[id]
 	if h == nil {
-		h = &Host{ID: id, Runs: map[string]*Run{}, Incoming: map[string]int{}, Defined: map[string]bool{}, TPM: map[string]int{}, w: w}
+		h = &Host{ID: id, Runs: map[string]*Run{}, Incoming: map[string]int{}, Defined: map[string]bool{}, TPM: map[string]int{}, broken: map[string][]string{}, w: w}
 		w.hosts[id] = h
 	}
 	return h

@@ -97,6 +97,19 @@ func (h Hypervisor) Stop(_ context.Context, svc conf.Service) error {
 // Destroy ends a machine at once.
 func (h Hypervisor) Destroy(_ context.Context, name string) error { return h.Host.Stop(machine + name) }
 
+// Resume ends a pause that an I/O error has caused.
+func (h Hypervisor) Resume(_ context.Context, name string) error {
+	h.w.Lock()
+	defer h.w.Unlock()
+	if h.Muted() {
+		return ErrMuted
+	}
+	if r := h.Runs[machine+name]; r != nil && (r.Health.Fault == cluster.FaultIO || r.Health.Fault == cluster.FaultFull) {
+		r.Health = cluster.Health{OK: true}
+	}
+	return nil
+}
+
 // Migrate reports half-way where it takes its time, and may be given up until the end.
 func (h Hypervisor) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (here bool, err error) {
 	if h.w.Takes != nil {
@@ -131,6 +144,8 @@ func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
 		return false, errors.New("the VM is not running on the source node")
 	case to == nil || !h.w.Reaches(h, to) || to.Muted() || to.Runs[name] != nil:
 		return true, errors.New("the target node cannot accept the VM")
+	case to.Refusal(name) != nil:
+		return true, to.Refusal(name)
 	}
 	err = how.Do(func() {
 		delete(h.Runs, name)
@@ -199,6 +214,9 @@ func (h *Host) Start(name, with string) error {
 		return fmt.Errorf("%s is not defined on this node", name)
 	case with != "" && with != definition(name):
 		return fmt.Errorf("the definition belongs to another VM: %s", with)
+	}
+	if err := h.unmet(name, "disk", "io", "storage"); err != nil {
+		return err
 	}
 	return h.How("start", name).Do(func() {
 		h.w.Starts[name]++

@@ -30,6 +30,7 @@ type (
 	Find struct {
 		On       cluster.NodeID
 		Services []Sought
+		Quiet    bool // see Quiet
 	}
 
 	// Start starts a service; one that runs already is a success. Definition
@@ -40,6 +41,7 @@ type (
 		Service    string
 		Definition string
 		Record     StartRecord
+		Quiet      bool // see Quiet
 	}
 
 	// Stop stops a service; one that does not run is a success. Hard leaves
@@ -49,6 +51,15 @@ type (
 		On      cluster.NodeID
 		Service string
 		Hard    bool
+		// Guarded: do nothing, and answer Unstarted, if the stop would block libvirtd.
+		Guarded bool
+		Quiet   bool // see Quiet
+	}
+
+	// Resume lets a VM continue if an I/O error has paused it. It has no answer.
+	Resume struct {
+		On      cluster.NodeID
+		Service string
 	}
 
 	// Migrate moves a running VM to the node To. Answer: Done.
@@ -121,6 +132,9 @@ type (
 		ID  Op
 		On  cluster.NodeID
 		For time.Duration
+		// Backoff is set for the pause before a retry or a resume, and for the time after which
+		// a VM counts as stable.
+		Backoff BackoffKind
 	}
 
 	// Depart lets the cmand of a leaving node end: no managed service runs there.
@@ -171,6 +185,7 @@ func (a Probe) Node() cluster.NodeID       { return a.On }
 func (a Find) Node() cluster.NodeID        { return a.On }
 func (a Start) Node() cluster.NodeID       { return a.On }
 func (a Stop) Node() cluster.NodeID        { return a.On }
+func (a Resume) Node() cluster.NodeID      { return a.On }
 func (a Migrate) Node() cluster.NodeID     { return a.On }
 func (a Convalesce) Node() cluster.NodeID  { return a.On }
 func (a Fence) Node() cluster.NodeID       { return a.On }
@@ -200,6 +215,7 @@ func (a Stop) String() string {
 	}
 	return fmt.Sprintf("stop %s on %d", a.Service, a.On)
 }
+func (a Resume) String() string { return fmt.Sprintf("resume %s on %d", a.Service, a.On) }
 func (a Migrate) String() string {
 	return fmt.Sprintf("migrate %s from %d to %d", a.Service, a.On, a.To)
 }

@@ -14,7 +14,11 @@ func (m *Manager) Candidates(name string) []cluster.Candidate {
 	for _, id := range m.nodeIDs() {
 		if m.conf.NodeByID(id) != nil {
 			v := rate(id)
-			list = append(list, cluster.Candidate{Node: id, Score: v.Score.String(), Reason: m.explain(s, v).String()})
+			why := m.explain(s, v)
+			if text := m.notReady(s, id); text != "" && v.Rule != whyNotReady {
+				why = m.combine(whyAnd, why, m.because(whyNotReady, text))
+			}
+			list = append(list, cluster.Candidate{Node: id, Score: v.Score.String(), Reason: why.String()})
 		}
 	}
 	return list
@@ -27,6 +31,8 @@ func (m *Manager) explain(s *service, v verdict) reason {
 		return reason{}
 	case whyExclusive:
 		return m.because(v.Rule, v.Rival)
+	case whyNotReady:
+		return m.because(v.Rule, m.problems(s, v.Node, anyProblem))
 	case whyNoMemory:
 		return m.because(v.Rule, s.Demand.Memory, max(0, m.freeFor(s, v.Node)))
 	case whyAntiAffinity:

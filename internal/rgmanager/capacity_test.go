@@ -204,7 +204,7 @@ func (h *hostModel) checkNoneWaitsInVain() {
 // checkForecast powers a node off and compares the outcome with the protection report.
 func (h *hostModel) checkForecast(id cluster.NodeID) {
 	before, _ := h.m.Snapshot()
-	report, err := h.m.Protection(Observations{})
+	report, err := h.m.Protection("")
 	if after, _ := h.m.Snapshot(); err != nil || !bytes.Equal(before, after) {
 		h.Fatalf("the report failed or changed the state: %v", err)
 	}
@@ -292,7 +292,7 @@ func BenchmarkPlacement(b *testing.B) {
 		var rest time.Duration
 		for b.Loop() {
 			b.StopTimer()
-			t, err := m.forecast(Observations{})
+			t, err := m.forecast()
 			if err != nil {
 				b.Fatal(err)
 			}
@@ -320,7 +320,7 @@ func BenchmarkProtection(b *testing.B) {
 			if err != nil {
 				b.Fatal(err)
 			}
-			if report, err := copied.Protection(Observations{}); err != nil || report.Services != 1000 {
+			if report, err := copied.Protection(""); err != nil || report.Services != 1000 {
 				b.Fatalf("examined %d services: %v", report.Services, err)
 			}
 		}

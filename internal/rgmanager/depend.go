@@ -36,7 +36,7 @@ func (m *Manager) enforceDependencies() {
 	}
 	for _, s := range m.dependent {
 		stoppable := s.State == cluster.Started && !s.Frozen && len(s.DuplicateOn) < 2 && m.node(s.Owner).answers()
-		if !stoppable || !m.dependencyLost(s) {
+		if !stoppable || !m.dependencyLost(s) || m.storageHangs(s) {
 			continue
 		}
 		if j := s.Job; j != nil && j.Phase == queued && j.Then == migrating {

@@ -73,6 +73,10 @@ func (m *Manager) evacuate(s *service) {
 		m.noteUnmoved(id, s.name, m.because(whyDuplicate))
 	case !ok:
 		m.noteUnmoved(id, s.name, m.combine(whyDetail, m.because(whyNoTarget), m.stuck(s)))
+	case m.storageHangs(s):
+		m.noteUnmoved(id, s.name, m.whyPinned(s))
+	case k == relocate && !m.safeToMove(s, target):
+		m.noteUnmoved(id, s.name, m.combine(whyDetail, m.because(whyNoTarget), m.whyUnfit(s, target)))
 	case m.Locked && k == relocate:
 		m.noteUnmoved(id, s.name, m.because(whyLockedNoMigration))
 	case !n.takesPart():
@@ -136,6 +140,12 @@ func (m *Manager) bringBack(s *service) {
 		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterUnlock))
 	case !online.Has(id):
 		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterJoin, m.nodeName(id)))
+	case m.storageHangs(s):
+		m.noteUnmoved(id, s.name, m.whyPinned(s))
+	case !m.safeToMove(s, id):
+		m.noteUnmoved(id, s.name, m.because(whyReturnsWhenFit, m.problems(s, id, anyProblem)))
+	case m.onProbation(id):
+		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterDelay))
 	case !m.fit(s, id, online).allowed() || s.comparePeers(id, s.Owner) > 0:
 		s.Home = 0
 		why := m.explain(s, m.rater(s, online)(id))

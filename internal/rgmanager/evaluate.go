@@ -125,17 +125,22 @@ func (m *Manager) stay(id cluster.NodeID) {
 // something is being done with is looked at when that has ended.
 func (m *Manager) failback(id cluster.NodeID) {
 	for _, s := range m.order {
-		if j := s.Job; j != nil {
-			if j.Drain != id { // else it is on its way back
-				j.Joined = j.Joined.With(id)
-			}
-			continue
-		}
-		if s.Home == id {
-			m.bringBack(s)
-		}
-		m.moveTo(s, id)
+		m.offerNode(s, id)
 	}
+}
+
+// offerNode is failback for one service.
+func (m *Manager) offerNode(s *service, id cluster.NodeID) {
+	if j := s.Job; j != nil {
+		if j.Drain != id { // else it is on its way back
+			j.Joined = j.Joined.With(id)
+		}
+		return
+	}
+	if s.Home == id {
+		m.bringBack(s)
+	}
+	m.moveTo(s, id)
 }
 
 // stopsToo reports whether what a service depends on is being stopped for a move: then it is
@@ -148,7 +153,7 @@ func (m *Manager) stopsToo(s *service) bool {
 // moveTo moves a service to a node, if it runs and that node suits it better. An owner
 // that has not answered yet suits it as well as when it has.
 func (m *Manager) moveTo(s *service, id cluster.NodeID) {
-	if m.paused() {
+	if m.paused() || m.onProbation(id) || m.storageHangs(s) || !m.safeToMove(s, id) {
 		return
 	}
 	movable := s.State == cluster.Started && s.Job == nil && !s.Frozen && len(s.DuplicateOn) < 2

@@ -88,11 +88,12 @@ type (
 		At      Time
 		Error   string // empty: success
 		Running bool   // Migrate that failed: it still runs here
-		// Unstarted: Start that failed, with nothing begun. What is known of the
+		// Unstarted: the operation failed with nothing begun. What is known of the
 		// service is what was known before.
 		Unstarted bool `json:",omitempty"`
 		// Failure is what has failed, of a service; nil: not known.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
+		Quiet   bool                     `json:",omitempty" since:"11"` // see Quiet
 	}
 
 	// Found says which services a node runs, in answer to Find.
@@ -102,6 +103,7 @@ type (
 		Services []Sighting
 		// Measurement is set with memory placement, so that a start uses the latest size.
 		Measurement Measurement `json:",omitzero"`
+		Quiet       bool        `json:",omitempty" since:"11"` // see Quiet
 	}
 
 	// Fenced ends the operation Op that was to fence Victim by one method.
@@ -162,6 +164,8 @@ type (
 		Op Op
 		// Reason is libvirt's word, e.g. crashed.
 		Reason string
+		// ProgramFailed: the VM runs, but its status_program has failed.
+		ProgramFailed bool `json:",omitempty" since:"11"`
 		// Failure is what has failed; nil: not known.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 	}
@@ -218,8 +222,9 @@ type (
 
 	// Elapsed ends a Wait.
 	Elapsed struct {
-		Wait Op
-		At   Time
+		Wait  Op
+		At    Time
+		Quiet bool `json:",omitempty" since:"11"` // see Quiet
 	}
 )
 
@@ -389,6 +394,7 @@ var eventTypes = []Event{
 	Request{}, Done{}, Found{}, Fenced{}, Unfenced{}, Expected{}, Probed{}, Broken{},
 	Sighted{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Proposed{}, Acknowledged{},
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
+	HealthChanged{}, FenceChecked{}, Impaired{},
 }
 
 // DecodeEvent undoes EncodeEvent. A kind that this release does not know is

@@ -64,6 +64,7 @@ func (m *Manager) scheduleFencing(id cluster.NodeID, delay time.Duration, why re
 	}
 	m.move(id, fencePending)
 	n.Victim.Why = why
+	m.noteNodeFailed(id)
 	m.abandonNode(id)
 	if slices.ContainsFunc(m.methods(id), m.fabric) {
 		m.startTimer(m.outlive(), outliveTimer, id)
@@ -216,6 +217,7 @@ func (m *Manager) confirmDown(id cluster.NodeID) {
 	m.node(id).Shared = sharedStorage{}
 	m.forgetByHand(id)
 	for _, s := range m.order {
+		m.recoverFailed(s, id)
 		m.clearOwner(s, id)
 		m.migrationResolved(s, id)
 	}

@@ -16,6 +16,7 @@ func (m *Manager) finish(s *service, r cluster.Result) {
 	m.closeJob(s, r, s.Owner)
 	m.updateHome(s, j)
 	m.noteStopper(s, j)
+	m.countResult(s, j)
 	m.laterWith(s, func() { m.finished(s, j) })
 }
 
@@ -25,7 +26,7 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	q := j.Request
 	if enableFailed := q != nil && q.Verb == cluster.Enable && r == cluster.Failure; enableFailed {
 		m.do(Reply{On: q.From, ID: q.ID, Result: r, Owner: owner, Problem: j.Why.summary()})
-	} else if migrateFailed := q != nil && q.Verb == cluster.Migrate && r != cluster.Success; migrateFailed {
+	} else if notMoved := q != nil && r != cluster.Success && (q.Verb == cluster.Migrate || m.storageHangs(s)); notMoved {
 		m.do(Reply{On: q.From, ID: q.ID, Result: r, Owner: owner, Problem: j.Fault.String()})
 	} else {
 		m.answer(q, r, owner)

@@ -33,7 +33,7 @@ type verdict struct {
 func (v verdict) allowed() bool { return v.Score != illegal && v.Rival == "" }
 
 // fit applies all placement rules to one node: node state, exclusive services, failover
-// domain, room. online are the nodes that the caller chooses from, usually Manager.eligible.
+// domain, hung probes, room. online are the nodes that the caller chooses from, usually Manager.eligible.
 func (m *Manager) fit(s *service, id cluster.NodeID, online cluster.NodeIDs) verdict {
 	v := verdict{Node: id, Rival: m.rival(s, id, (*service).takes)}
 	if online.Has(id) {
@@ -41,6 +41,9 @@ func (m *Manager) fit(s *service, id cluster.NodeID, online cluster.NodeIDs) ver
 	}
 	if v.Rival != "" {
 		v.Rule = whyExclusive
+	}
+	if v.allowed() && m.fitness(s, id) == hanging {
+		v.Score, v.Rule = illegal, whyNotReady
 	}
 	if rule := m.noRoom(s, id); rule != "" && v.allowed() {
 		v.Score, v.Rule, v.Full = illegal, rule, true
@@ -58,6 +61,8 @@ func (m *Manager) unavailable(id cluster.NodeID) code {
 		return whyOffline
 	case n.leaves():
 		return whyLeaving
+	case n.Condemned != nil:
+		return whyCondemned
 	case n.Drained:
 		return whyDrained
 	case !n.answers():

@@ -24,6 +24,9 @@ func (m *Manager) recordJob(s *service, j *job, r cluster.Result, owner cluster.
 	if j.Kind == look && (j.AlreadyReported || len(j.RunningOn) < 2 && owner == j.From) {
 		return // nothing new
 	}
+	if j.Retry && s.State == cluster.Stopped {
+		return // the incident has the latest cause
+	}
 	e := cluster.Entry{Began: j.Began, Service: s.name, What: j.what(), From: j.From, To: owner, Result: r, Reason: j.Why.summary(),
 		Failure: m.shownFailure(s, j.Began)}
 	if j.Request != nil {
@@ -40,6 +43,8 @@ func (j *job) what() string {
 	switch {
 	case j.Request != nil:
 		return string(j.Request.Verb)
+	case j.Remedy:
+		return string(recovery)
 	case j.Kind == look && len(j.RunningOn) > 1:
 		return "doubled"
 	case j.Kind == look:

@@ -12,7 +12,13 @@ import (
 // It is derived from the state for display, and no decision depends on it.
 func (m *Manager) incident(s *service) *cluster.Incident {
 	switch {
-	case !m.Quorate || m.Maintenance.On || s.Job != nil || s.SlotWait != nil || s.Frozen:
+	case !m.Quorate || m.Maintenance.On || s.Frozen:
+		return nil
+	case m.impairedCause(s) != "":
+		return &cluster.Incident{Kind: cluster.IncidentImpaired, Cause: m.impairedCause(s)}
+	case s.Backoff.Reported && (s.Job != nil || s.SlotWait != nil): // an attempt resolves nothing yet
+		return &cluster.Incident{Kind: cluster.IncidentDown, Cause: m.downCause(s)}
+	case s.Job != nil || s.SlotWait != nil:
 		return nil
 	case s.State == cluster.Failed:
 		return &cluster.Incident{Kind: cluster.IncidentFailed, Cause: cmp.Or(m.lastFailure(s), "it may still be running on "+m.nodeName(s.LastOwner))}
@@ -25,6 +31,21 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: "it may still be running on " + m.names(s.MayRun)}
 	}
 	return &cluster.Incident{Kind: cluster.IncidentDown, Cause: m.downCause(s)}
+}
+
+// impairedCause explains why a VM does not work although it starts; empty if nothing is known.
+func (m *Manager) impairedCause(s *service) string {
+	var causes []string
+	if s.Backoff.Crashes >= crashLoop && !s.Backoff.Reported && s.State != cluster.Failed {
+		causes = append(causes, strings.TrimSuffix(fmt.Sprintf("it has stopped %d times in a row; %s", s.Backoff.Crashes, m.lastFailure(s)), "; "))
+	}
+	if s.Impairment.Fault != "" {
+		causes = append(causes, s.Impairment.Detail)
+	}
+	if s.State == cluster.Started && m.suffers(s, s.Owner, harmsRunningVM) {
+		causes = append(causes, "on "+m.nodeName(s.Owner)+", "+m.problems(s, s.Owner, harmsRunningVM))
+	}
+	return strings.Join(causes, "; ")
 }
 
 // shouldRun is false for a service that is off by request or by its configuration.
@@ -41,7 +62,8 @@ func (m *Manager) noteStopper(s *service, j *job) {
 		return
 	}
 	s.StoppedBy = ""
-	requested := j.Kind == stop && j.Request != nil
+	failedDisable := j.Kind == disable && s.State == cluster.Failed && m.has(featureHealth)
+	requested := j.Kind == stop && j.Request != nil || failedDisable
 	if s.Owner == 0 && (requested || j.Kind == recovery) {
 		s.StoppedBy = j.Kind
 	}
@@ -63,11 +85,13 @@ func (m *Manager) downCause(s *service) string {
 		return m.because(whyAwaitsRoom, why).String()
 	}
 	var reasons []string
-	for _, c := range m.Candidates(s.name) {
-		if c.Reason == "" {
-			return cmp.Or(m.lastFailure(s), "it was not restarted; see clustat --history "+s.name)
+	rate := m.rater(s, m.eligible())
+	for _, id := range m.nodeIDs() {
+		v := rate(id)
+		if v.Rule == "" {
+			return cmp.Or(m.lastFailure(s), m.problems(s, id, preventsStart), "it was not restarted; see clustat --history "+s.name)
 		}
-		reasons = append(reasons, m.nodeName(c.Node)+": "+c.Reason)
+		reasons = append(reasons, m.nodeName(id)+": "+m.explain(s, v).String())
 	}
 	if len(reasons) > maxOthers {
 		reasons = append(reasons[:maxOthers], "...")

@@ -63,6 +63,10 @@ type job struct {
 	Joined cluster.NodeIDs
 	// Drain is the node that is being drained or shut down, or filled again; 0: none.
 	Drain cluster.NodeID `json:",omitempty"`
+	// Retry: an earlier start has failed, so this one is reported only if it succeeds.
+	Retry bool `json:",omitempty"`
+	// Remedy: fault_timeout has caused the job.
+	Remedy bool `json:",omitempty"`
 
 	Began Time
 	// From is the owner when it began.
@@ -128,6 +132,7 @@ func (m *Manager) begin(s *service, j *job) {
 		s.AwaitsRoom = nil
 	}
 	j.Began, j.From = m.Now, s.Owner
+	m.countJob(s, j)
 	switch j.Kind {
 	case look:
 		m.locate(s, finding, m.answering())
@@ -178,21 +183,24 @@ func (m *Manager) startNow(s *service) {
 	case cluster.Disabled:
 		m.note(j.Node, "notice", "Starting disabled service %s", s.name)
 	case cluster.Recovering:
-		m.note(j.Node, "notice", "Recovering failed service %s", s.name)
+		m.noteAttempt(s, j.Node, "notice", "Recovering failed service %s", s.name)
 	default:
 		m.noteTakeover(s)
-		m.note(j.Node, "notice", "Starting stopped service %s", s.name)
+		m.noteAttempt(s, j.Node, "notice", "Starting stopped service %s", s.name)
 	}
 	s.Restarts++
 	if s.State != cluster.Recovering {
-		s.Restarts, s.Failure = 0, nil
+		s.Restarts = 0
+		if !j.Retry { // the incident still shows it
+			s.Failure = nil
+		}
 	}
 	m.transition(s, cluster.Starting)
 	s.Owner, s.Changed = j.Node, m.Now
 	j.Suspect = s.MayRun.Has(j.Node)
 	s.MayRun = cluster.NodeIDs{j.Node}
 	j.Phase = starting // in the slot of the search
-	m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Definition: s.Definition, Record: m.startRecord(s.name)})
+	m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Definition: s.Definition, Record: m.startRecord(s.name), Quiet: j.Retry})
 }
 
 // stopOn stops the service on id; its state meanwhile is st.
@@ -223,7 +231,8 @@ func (m *Manager) stopNow(s *service) {
 		return
 	}
 	m.note(j.Node, "notice", "Stopping service %s", s.name)
-	m.do(Stop{Op: op, On: j.Node, Service: s.name})
+	mayBeRefused := m.has(featureHealth) && s.conf.VM != nil && j.From == j.Node && j.Kind != leave
+	m.do(Stop{Op: op, On: j.Node, Service: s.name, Hard: m.destroys(s), Guarded: mayBeRefused})
 }
 
 func (j *job) String() string { return fmt.Sprintf("%s, %s on %d", j.Kind, j.Phase, j.Node) }

@@ -16,11 +16,7 @@ func (m *Manager) leaving(ev Leaving) {
 		return
 	}
 	m.move(ev.Node, leaving)
-	for _, s := range m.order {
-		if s.Vacated == ev.Node {
-			s.Vacated = 0 // at an earlier shutdown
-		}
-	}
+	m.forgetVacated(ev.Node)
 	if ev.Host {
 		n.Policy = m.conf.ShutdownPolicy
 	}
@@ -32,6 +28,15 @@ func (m *Manager) leaving(ev Leaving) {
 		m.note(id, "notice", "Member %d shutting down", ev.Node)
 	}
 	m.depart()
+}
+
+// forgetVacated lets the VMs migrate again that an earlier shutdown of a node has tried to migrate.
+func (m *Manager) forgetVacated(id cluster.NodeID) {
+	for _, s := range m.order {
+		if s.Vacated == id {
+			s.Vacated = 0
+		}
+	}
 }
 
 // depart stops what runs on each node that is leaving, and releases those where
@@ -62,8 +67,13 @@ func (m *Manager) depart() {
 func (m *Manager) vacate(s *service) {
 	id := s.Owner
 	n := m.node(id)
-	tried := s.Vacated == id
-	if n.Policy == conf.ShutdownMigrate && s.State == cluster.Started && !tried && !s.removed && s.migratory() && !m.dependencyLost(s) && len(s.DuplicateOn) < 2 {
+	hangs := m.storageHangs(s)
+	if hangs && slices.ContainsFunc(m.order, func(o *service) bool { return o.Owner == id && o.hasGuest() && !o.Frozen && !m.storageHangs(o) }) {
+		return // its stop can block libvirtd, so the other VMs leave first
+	}
+	wanted := n.Policy == conf.ShutdownMigrate && s.Vacated != id && !s.removed && !m.dependencyLost(s)
+	possible := s.State == cluster.Started && s.migratory() && len(s.DuplicateOn) < 2 && !hangs
+	if wanted && possible {
 		if len(m.blockers(s, id)) > 0 {
 			return // it may have been on its way to a node that is to be fenced first
 		}
@@ -115,7 +125,7 @@ func (m *Manager) thaw(s *service, id cluster.NodeID) {
 	s.Home = id // if it cannot start yet
 	idle := s.Job == nil && s.State == cluster.Stopped
 	mayStart := !m.Locked && !m.paused() && m.dependencyMet(s) && len(m.blockers(s, 0)) == 0
-	if idle && mayStart && m.fit(s, id, m.eligible()).allowed() {
+	if idle && mayStart && m.fit(s, id, m.eligible()).allowed() && !m.passedOver(s, id) {
 		m.begin(s, &job{Kind: start, Origin: id, Why: m.because(whyNodeBack, m.nodeName(id))})
 	}
 }

@@ -76,6 +76,8 @@ var lifecycleTimers = map[purpose][]Lifecycle{
 	evacuateTimer: {leaving, released},
 	departTimer:   {leaving},
 	doubtTimer:    {ready},
+	failbackTimer: {ready},
+	evictTimer:    {ready},
 	unfenceTimer:  {joining, ready, leaving, released},
 }
 
@@ -139,10 +141,14 @@ func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
 	case !from.victim():
 		n.Victim = victim{Since: m.Now}
 	}
+	m.reprieve(id)
 	n.SaidOff = to == down && !n.takesPart()
 	n.Probed = n.answers() && (to == leaving || to == released)
 	if n.State = to; !n.leaves() {
 		n.Policy, n.Until = "", 0
+	}
+	if !n.takesPart() {
+		n.Health = health{}
 	}
 }
 

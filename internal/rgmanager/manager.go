@@ -105,6 +105,7 @@ func (m *Manager) index() {
 	m.dependent = filter(m.order, func(s *service) bool { return s.conf.Depend != "" })
 	m.ledger = nil
 	m.indexGroups()
+	m.markRetried()
 	m.rank()
 }
 
@@ -144,6 +145,18 @@ func (m *Manager) Step(ev Event) []Action {
 	if !current {
 		return nil
 	}
+	m.apply(ev)
+	m.finishStep()
+	if _, searched := ev.(Found); !searched || m.slotFreed { // most events of a failover change no timer
+		m.supervise()
+	}
+	m.ledger = nil
+	m.updateRoster()
+	return m.actions
+}
+
+// apply passes an event to its handler.
+func (m *Manager) apply(ev Event) {
 	switch ev := ev.(type) {
 	case View:
 		m.membership(ev)
@@ -191,13 +204,15 @@ func (m *Manager) Step(ev Event) []Action {
 		m.diskEpoch(ev)
 	case Measured:
 		m.measured(ev.Node, ev.Measurement)
+	case HealthChanged:
+		m.healthChanged(ev)
+	case FenceChecked:
+		m.fenceChecked(ev)
+	case Impaired:
+		m.impaired(ev)
 	case Elapsed:
 		m.elapsed(ev)
 	}
-	m.finishStep()
-	m.ledger = nil
-	m.updateRoster()
-	return m.actions
 }
 
 // do adds an action to those of this step.

@@ -102,7 +102,7 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 			left = append(left, id)
 			clean := n.State == released || reasons[id] == cluster.LeftCleanly
 			idle := n.answers() && !m.busy(id) || len(m.mayRunOn(id)) == 0 && !m.paused()
-			if !up && clean && idle {
+			if evicted := n.Condemned != nil && n.Condemned.Evicted; !up && clean && idle && !evicted {
 				m.move(id, down)
 			} else {
 				m.move(id, unknown)
@@ -320,7 +320,7 @@ func (m *Manager) reassignWork(left cluster.NodeIDs) {
 			continue
 		}
 		w.On = by
-		m.do(Wait{ID: w.Op, On: by, For: w.For})
+		m.do(w.wait())
 	}
 	for _, id := range m.nodeIDs() {
 		n := m.node(id)

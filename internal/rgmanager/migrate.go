@@ -74,7 +74,7 @@ func (m *Manager) migrateNow(s *service) {
 	j := s.Job
 	online := m.eligible()
 	if j.Drain != 0 && j.Drain == s.Owner && !m.fit(s, j.Target, online).allowed() { // any other node will do
-		j.Target, _ = m.bestTarget(s, online.Without(s.Owner), online)
+		j.Target, _ = m.bestTarget(s, j.untried(online.Without(s.Owner)), online)
 	}
 	switch {
 	case s.removed:
@@ -103,10 +103,38 @@ func (m *Manager) migrated(s *service, ev Done) {
 	m.note(j.Node, "err", "Migration of %s to %s failed: %s", s.name, m.nodeName(j.Target), ev.Error)
 	if ev.Running && m.node(j.Target).answers() {
 		s.MayRun = s.MayRun.Without(j.Target)
-		m.finish(s, cluster.RunsOnOriginal)
+		if !ev.Unstarted || !m.has(featureHealth) || !m.tryNextTarget(s) {
+			m.finish(s, cluster.RunsOnOriginal)
+		}
 		return
 	}
 	m.locate(s, settling, m.ends(j))
+}
+
+// tryNextTarget continues a refused migration with another node, if any other node will do. A
+// migration that has transferred memory is not repeated: the guest is then the likely cause.
+func (m *Manager) tryNextTarget(s *service) bool {
+	j, owner := s.Job, m.node(s.Owner)
+	if j.rebalances() && m.Rebalance != nil {
+		m.Rebalance.refused(s.name, j.Target)
+	}
+	outOfTime := owner.leaves() && owner.Policy != conf.ShutdownMigrate
+	if anyNode := j.Drain == s.Owner || j.Remedy; !anyNode || outOfTime || s.removed || m.storageHangs(s) {
+		return false
+	}
+	j.Tried = j.Tried.With(j.Target)
+	left := filter(j.untried(m.eligible().Without(s.Owner)), func(id cluster.NodeID) bool { return !j.Remedy || m.safeToMove(s, id) })
+	target, ok := m.bestTarget(s, left, left)
+	if ok {
+		j.Target, j.Phase = target, ""
+		m.freeSlot()
+		m.migrateOn(s)
+	}
+	return ok
+}
+
+func (j *job) untried(ids cluster.NodeIDs) cluster.NodeIDs {
+	return filter(ids, func(id cluster.NodeID) bool { return !j.Tried.Has(id) })
 }
 
 // arrived ends a migration that its source calls a success. The target may have

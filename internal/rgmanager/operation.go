@@ -41,7 +41,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason) {
 	switch j.Phase {
 	case starting:
 		if ev.Error != "" {
-			m.note(j.Node, "warning", "#68: Failed to start %s; %s", s.name, ev.Error)
+			m.noteAttempt(s, j.Node, "warning", "#68: Failed to start %s; %s", s.name, ev.Error)
 			m.disown(s, j.Node, cluster.Recoverable)
 			if j.Phase = cleaning; ev.Unstarted { // a stop that gets no answer either would end in failed
 				if !j.Suspect { // else it may still run there
@@ -50,7 +50,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason) {
 				m.tryNext(s)
 				return
 			}
-			m.do(Stop{Op: m.opOf(s), On: j.Node, Service: s.name})
+			m.do(Stop{Op: m.opOf(s), On: j.Node, Service: s.name, Quiet: j.Retry})
 			return
 		}
 		m.note(j.Node, "notice", "Service %s started", s.name)
@@ -59,6 +59,10 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason) {
 		s.DefinedOn = j.Node
 		m.finish(s, cluster.Success)
 	case cleaning, stopping:
+		if ev.Error != "" && ev.Unstarted && m.has(featureHealth) {
+			m.stopRefused(s)
+			return
+		}
 		if ev.Error != "" {
 			m.stopFailed(s, ev.Error)
 			return
@@ -167,7 +171,7 @@ func (m *Manager) afterStop(s *service) {
 // adopt notes that a service runs on one node, and on no other.
 func (m *Manager) adopt(s *service, id cluster.NodeID) {
 	if s.Owner != id && s.Owner != 0 {
-		s.LastOwner = s.Owner
+		s.LastOwner, s.Impairment = s.Owner, impairment{}
 	}
 	m.transition(s, cluster.Started)
 	s.Owner, s.MayRun, s.DefinedOn = id, cluster.NodeIDs{id}, id

@@ -31,7 +31,7 @@ func (m *Manager) bestTarget(s *service, candidates, online cluster.NodeIDs) (cl
 	high, rate := illegal, m.rater(s, online)
 	for _, id := range candidates {
 		v := rate(id)
-		preferred := target == 0 || cmp.Or(s.comparePeers(id, target), cmp.Compare(high, v.Score), m.compareLoad(s, id, target)) <= 0
+		preferred := target == 0 || cmp.Or(m.compareFitness(s, id, target), s.comparePeers(id, target), cmp.Compare(high, v.Score), m.compareLoad(s, id, target)) <= 0
 		if v.allowed() && preferred {
 			target, high = id, v.Score
 		}

@@ -51,6 +51,7 @@ func (m *Manager) probed(ev Probed) {
 	if cameUp {
 		m.note(0, "info", "State change: %s UP", m.nodeName(ev.Node))
 		m.stay(ev.Node)
+		m.beginProbation(ev.Node)
 		m.nodeAvailable(ev.Node)
 		return
 	}

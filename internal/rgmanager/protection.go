@@ -1,7 +1,6 @@
 package rgmanager
 
 import (
-	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -13,21 +12,12 @@ import (
 	"fangnetz/internal/conf"
 )
 
-// Observations are the inputs of the protection report that are not replicated state.
-type Observations struct {
-	// NotReady says why a VM would fail to start, by node and service.
-	NotReady map[cluster.NodeID]map[string]string
-	// FenceProblems says why no fence method of a node works.
-	FenceProblems map[cluster.NodeID]string
-	// DeviceProblem says why the quorum device cannot be relied on.
-	DeviceProblem string
-}
-
 // Protection lets each node fail in a copy of the manager, and reports the started services that
-// do not come back. Operations in progress are completed first. Call it off the event loop.
-func (m *Manager) Protection(seen Observations) (cluster.Protection, error) {
+// do not come back. Operations in progress are completed first. deviceProblem says why the quorum
+// device cannot be relied on; it is the only input that is not replicated.
+func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
 	report := cluster.Protection{Risks: []cluster.Risk{}}
-	t, err := m.forecast(seen)
+	t, err := m.forecast()
 	if err != nil {
 		return report, err
 	}
@@ -46,17 +36,20 @@ func (m *Manager) Protection(seen Observations) (cluster.Protection, error) {
 	}
 	report.Services = len(examined)
 	for _, id := range m.nodesWhere(func(n *node) bool { return n.Online }) {
-		risks, err := m.risks(id, examined, seen)
+		risks, err := m.risks(id, examined, deviceProblem)
 		if err != nil {
 			return report, err
 		}
 		report.Risks = append(report.Risks, risks...)
+		if m.node(id).FenceCheck == nil && len(m.conf.Nodes) > 1 {
+			report.FenceUnchecked = append(report.FenceUnchecked, m.nodeName(id))
+		}
 	}
 	return report, nil
 }
 
 // risks returns what the failure of one node would do. Services with the same cause share a risk.
-func (m *Manager) risks(id cluster.NodeID, examined []*service, seen Observations) (risks []cluster.Risk, err error) {
+func (m *Manager) risks(id cluster.NodeID, examined []*service, deviceProblem string) (risks []cluster.Risk, err error) {
 	add := func(kind cluster.RiskKind, cause string, services ...*service) {
 		for _, s := range services {
 			i := slices.IndexFunc(risks, func(r cluster.Risk) bool { return r.Cause == cause })
@@ -71,14 +64,14 @@ func (m *Manager) risks(id cluster.NodeID, examined []*service, seen Observation
 		add(cluster.RiskSuspended, "maintenance mode suspends recovery", own...)
 		return risks, nil
 	}
-	if cause := m.quorumRisk(id, seen); cause != "" {
+	if cause := m.quorumRisk(id, deviceProblem); cause != "" {
 		add(cluster.RiskQuorum, cause, examined...)
 		return risks, nil
 	}
-	if cause := cmp.Or(m.fencingRisk(id), seen.FenceProblems[id]); cause != "" {
+	if cause := m.fencingRisk(id); cause != "" {
 		add(cluster.RiskFencing, cause, own...)
 	}
-	t, err := m.forecast(seen)
+	t, err := m.forecast()
 	if err != nil {
 		return nil, err
 	}
@@ -87,10 +80,14 @@ func (m *Manager) risks(id cluster.NodeID, examined []*service, seen Observation
 	t.run()
 	for _, before := range examined {
 		s := t.m.Services[before.name]
-		if s.State != cluster.Started {
-			kind, cause := t.m.whyLost(s, seen)
+		switch kind, defect := m.defect(before, before.Owner, s.Owner); {
+		case s.State != cluster.Started:
+			kind, cause := t.m.whyLost(s)
 			add(kind, cause, s)
-		} else if s.Owner != before.Owner && t.m.lacksMemory(s, s.Owner) {
+		case s.Owner == before.Owner:
+		case defect != "":
+			add(kind, defect, s)
+		case t.m.lacksMemory(s, s.Owner):
 			add(cluster.RiskOvercommit, t.m.shortfall(s, s.Owner).String(), s)
 		}
 	}
@@ -107,7 +104,7 @@ func (m *Manager) assumeFenced(id cluster.NodeID) {
 }
 
 // quorumRisk returns why the other nodes would have no quorum without this one.
-func (m *Manager) quorumRisk(id cluster.NodeID, seen Observations) string {
+func (m *Manager) quorumRisk(id cluster.NodeID, deviceProblem string) string {
 	ring := m.nodesWhere(func(n *node) bool { return n.Online })
 	rest := ring.Without(id)
 	if len(rest) == 0 {
@@ -116,13 +113,13 @@ func (m *Manager) quorumRisk(id cluster.NodeID, seen Observations) string {
 	switch t := m.conf.Tally(rest, ring, m.ExpectedByHand); {
 	case !t.Enough():
 		return fmt.Sprintf("quorum needs %d votes and %d would remain", t.Needed, t.Votes())
-	case !t.EnoughWithoutDevice() && seen.DeviceProblem != "":
-		return "quorum would depend on the quorum device, which is unavailable: " + seen.DeviceProblem
+	case !t.EnoughWithoutDevice() && deviceProblem != "":
+		return "quorum would depend on the quorum device, which is unavailable: " + deviceProblem
 	}
 	return ""
 }
 
-// fencingRisk returns why cluster.conf offers no way to fence a node automatically.
+// fencingRisk returns why a node cannot be fenced automatically.
 func (m *Manager) fencingRisk(id cluster.NodeID) string {
 	cause := m.nodeName(id) + " has no fence device"
 	for _, method := range m.methods(id) {
@@ -138,14 +135,15 @@ func (m *Manager) fencingRisk(id cluster.NodeID) string {
 		case !ineffective.IsZero():
 			cause = ineffective.String()
 		default:
-			return ""
+			problem, _ := m.FenceProblem(id)
+			return problem
 		}
 	}
 	return cause
 }
 
 // whyLost explains why a service is not started after a simulated failure.
-func (m *Manager) whyLost(s *service, seen Observations) (cluster.RiskKind, string) {
+func (m *Manager) whyLost(s *service) (cluster.RiskKind, string) {
 	switch {
 	case s.Frozen:
 		return cluster.RiskSuspended, "frozen services do not fail over"
@@ -159,7 +157,7 @@ func (m *Manager) whyLost(s *service, seen Observations) (cluster.RiskKind, stri
 		}
 	}
 	for _, id := range m.eligible() {
-		if problem := seen.NotReady[id][s.name]; problem != "" && len(causes) < maxOthers {
+		if problem := m.startObstacle(s, id); problem != "" && len(causes) < maxOthers {
 			causes = append(causes, "on "+m.nodeName(id)+", "+problem)
 		}
 	}
@@ -169,13 +167,13 @@ func (m *Manager) whyLost(s *service, seen Observations) (cluster.RiskKind, stri
 	return kind, strings.Join(causes, "; ")
 }
 
-// forecast returns a trial in which the starts fail that the readiness check predicts to fail.
-func (m *Manager) forecast(seen Observations) (*trial, error) {
+// forecast returns a trial without a request. A rebalance does not continue in it.
+func (m *Manager) forecast() (*trial, error) {
 	copied, err := m.clone()
-	return &trial{m: copied, failure: func(a Action) string {
-		start, _ := a.(Start)
-		return seen.NotReady[start.On][start.Service]
-	}}, err
+	if err == nil {
+		copied.Rebalance = nil
+	}
+	return &trial{m: copied}, err
 }
 
 // clone is a fast Restore of a Snapshot. Idle services are copied without encoding them: of what

@@ -35,4 +35,8 @@ func (m *Manager) speak(protocol int) {
 
 // forget clears the fields that a protocol version lacks, when a member of the older
 // release joins.
-func (st *state) forget(protocol int) {}
+func (st *state) forget(protocol int) {
+	if protocol < int(featureHealth) {
+		st.forgetHealth()
+	}
+}

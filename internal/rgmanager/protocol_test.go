@@ -7,6 +7,7 @@ import (
 	"os"
 	"reflect"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -37,6 +38,7 @@ func TestProtocol(t *testing.T) {
 			}
 			full := reflect.New(reflect.TypeOf(ev))
 			fill(full.Elem())
+			clearLater(full.Elem(), version)
 			all = append(all, ev.kind(), full.Interface())
 		}
 		text, err := json.MarshalIndent(all, "", " ")
@@ -53,6 +55,16 @@ func TestProtocol(t *testing.T) {
 		}
 		if diff := cmp.Diff(strings.Split(retired.ReplaceAllString(string(want), ""), "\n"), strings.Split(string(text), "\n")); err != nil || diff != "" {
 			t.Errorf("protocol version %d (CONTRIBUTING.md, \"How to change the replicated state\"): %v\n%s", version, err, diff)
+		}
+	}
+}
+
+// clearLater clears the fields of an event whose tag names a later version. An older member
+// ignores such a field, so a rule that reads it must test the feature.
+func clearLater(ev reflect.Value, version int) {
+	for i := range ev.NumField() {
+		if since, _ := strconv.Atoi(ev.Type().Field(i).Tag.Get("since")); since > version {
+			ev.Field(i).SetZero()
 		}
 	}
 }

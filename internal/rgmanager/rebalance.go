@@ -28,8 +28,23 @@ type rebalance struct {
 	// Service is being migrated to Target; empty between migrations.
 	Service string
 	Target  cluster.NodeID
-	// Failed has the target of each failed migration. These VMs are not tried again.
+	// Failed has the target of each VM whose last migration failed.
 	Failed map[string]cluster.NodeID
+	// Refused has the targets that have refused a VM. Only after a refusal is a VM tried again.
+	Refused map[string]cluster.NodeIDs `json:",omitempty"`
+}
+
+func (r *rebalance) refused(name string, target cluster.NodeID) {
+	if r.Refused == nil {
+		r.Refused = map[string]cluster.NodeIDs{}
+	}
+	r.Refused[name] = r.Refused[name].With(target)
+}
+
+// mayTry reports whether the earlier migrations of a VM allow one to a target.
+func (r *rebalance) mayTry(name string, target cluster.NodeID) bool {
+	failedOn, refused := r.Failed[name], r.Refused[name]
+	return (failedOn == 0 || refused.Has(failedOn)) && !refused.Has(target)
 }
 
 // improvement is a migration and its benefit.
@@ -65,6 +80,7 @@ func (m *Manager) advanceRebalance() {
 		return
 	case s.Owner == r.Target:
 		r.Moved++
+		delete(r.Failed, s.name)
 	default:
 		r.Failed[s.name] = r.Target
 	}
@@ -79,14 +95,14 @@ func (m *Manager) advanceRebalance() {
 	case m.anyNode((*node).victim):
 		m.endRebalance(cluster.FencePending)
 	default:
-		m.improve(m.bestImprovement())
+		m.improve(m.safeImprovement())
 	}
 }
 
-func (m *Manager) improve(next improvement) {
+func (m *Manager) improve(next improvement, skipped []string) {
 	s := next.service
 	if s == nil {
-		m.endRebalance(cluster.Success)
+		m.endRebalance(cluster.Success, skipped...)
 		return
 	}
 	why := m.because(whyUneven, m.nodeName(s.Owner), m.nodeName(next.target))
@@ -119,18 +135,21 @@ func (m *Manager) endRebalance(result cluster.Result, lines ...string) {
 }
 
 // bestImprovement returns the most useful migration; its service is nil if there is none.
-func (m *Manager) bestImprovement() (chosen improvement) {
+func (m *Manager) bestImprovement(risky riskyMoves) (chosen improvement) {
 	online := m.eligible()
 	for _, s := range m.order {
 		idle := s.State == cluster.Started && s.Job == nil && len(s.MayRun) == 1 && online.Has(s.Owner)
 		live := s.migratory() && s.conf.VM.Migrate != "pause"
-		if !idle || !live || s.Frozen || s.removed || m.Rebalance.Failed[s.name] != 0 {
+		if !idle || !live || s.Frozen || s.removed || m.storageHangs(s) {
 			continue
 		}
 		for _, id := range online {
 			next, helps := m.benefit(s, id, online)
 			leads := helps && (chosen.service == nil || next.compare(chosen) > 0)
-			if leads && !m.lacksMemory(s, id) && m.fit(s, id, online).allowed() {
+			if !leads || risky.covers(s, id) || !m.Rebalance.mayTry(s.name, id) {
+				continue
+			}
+			if m.safeToMove(s, id) && !m.lacksMemory(s, id) && m.fit(s, id, online).allowed() {
 				chosen = next
 			}
 		}

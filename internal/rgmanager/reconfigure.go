@@ -113,6 +113,7 @@ func (m *Manager) lose(s *service) {
 // if it is frozen, or if an administrator has started it although it is disabled.
 func (m *Manager) drop(s *service) {
 	m.abandon(s, cluster.NoService)
+	m.cancelTimers(s)
 	delete(m.Services, s.name)
 	m.setOrphan(s.name, orphan{MayRun: s.MayRun})
 }
@@ -133,7 +134,7 @@ func (m *Manager) stopRemoved() {
 		return
 	}
 	for _, s := range m.removedServices() {
-		if s.Job == nil && s.State == cluster.Started && m.ready().Has(s.Owner) {
+		if s.Job == nil && s.State == cluster.Started && m.ready().Has(s.Owner) && !m.storageHangs(s) {
 			m.begin(s, &job{Kind: remove, Origin: s.Owner, Why: m.because(whyRemoved)})
 		}
 		stopped := len(s.MayRun) == 0 && s.State != cluster.Failed

@@ -18,6 +18,9 @@ func (m *Manager) broken(ev Broken) {
 		s.LastOp != ev.Op || s.Frozen || !m.node(ev.Node).answers() {
 		return
 	}
+	if ev.ProgramFailed && m.has(featureHealth) && m.excusesProgram(s) {
+		return
+	}
 	if j := s.Job; j != nil {
 		if j.Phase != queued {
 			return
@@ -86,9 +89,10 @@ func (m *Manager) recover(s *service) {
 		m.finish(s, cluster.DependencyRule)
 	case policy == "relocate":
 		j.Relocating = true
-		m.tryNextNode(s)
+		m.restartNow(s)
 	case !m.exceeded(s, j.Origin):
-		m.startOn(s, j.Origin)
+		j.Relocating = m.passedOver(s, j.Origin)
+		m.restartNow(s)
 	case strings.Contains(policy, "disable"):
 		m.note(j.Origin, "notice", "Restart threshold for %s exceeded; disabling", s.name)
 		m.addReason(j, m.because(whyRestartLimit))
@@ -98,7 +102,7 @@ func (m *Manager) recover(s *service) {
 		m.note(j.Origin, "notice", "Restart threshold for %s exceeded; attempting to relocate", s.name)
 		m.addReason(j, m.because(whyRestartLimit))
 		j.Relocating = true
-		m.tryNextNode(s)
+		m.restartNow(s)
 	}
 }
 

@@ -15,7 +15,7 @@ func (m *Manager) startFailed(s *service) {
 	}
 	j.Tried = j.Tried.With(j.Node)
 	if !j.Relocating && j.Kind != relocate && j.Kind != enableByDomain {
-		m.note(j.Node, "warning", "#71: Relocating failed service %s", s.name)
+		m.noteAttempt(s, j.Node, "warning", "#71: Relocating failed service %s", s.name)
 		j.Relocating = true
 	}
 	m.tryNextNode(s)
@@ -28,7 +28,7 @@ func (m *Manager) tryNextNode(s *service) {
 	m.placed, m.ledger = nil, nil // it has left a place
 	online := m.eligible()
 	requested := m.fit(s, j.Target, online)
-	if j.Target != 0 && requested.Rival != "" { // since it was chosen
+	if j.Target != 0 && (requested.Rival != "" || requested.Rule == whyNotReady) { // since it was chosen
 		j.Tried = j.Tried.With(j.Target)
 	}
 	own := j.Kind == relocate && j.Request == nil // a failback: it was well where it was
@@ -74,7 +74,7 @@ func (m *Manager) lastResort(s *service) {
 		m.outOfNodes(s)
 		return
 	}
-	m.note(j.Origin, "warning", "#70: Failed to relocate %s; restarting locally", s.name)
+	m.noteAttempt(s, j.Origin, "warning", "#70: Failed to relocate %s; restarting locally", s.name)
 	j.LastResort = true
 	m.startOn(s, j.Origin)
 }

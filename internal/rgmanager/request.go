@@ -82,6 +82,10 @@ func (m *Manager) accept(r Request, s *service) *job {
 	if j != nil && m.Locked && j.starts() {
 		j, result = nil, cluster.TryAgain // before anything is stopped
 	}
+	if j != nil && m.storageHangs(s) {
+		m.refuse(&r, cluster.TryAgain, s.Owner, m.whyPinned(s).String())
+		return nil
+	}
 	if j == nil {
 		m.refuse(&r, result, m.ownerFor(r, s, result), m.objection(r, s, result))
 		if r.Verb == cluster.Unfreeze && result == cluster.Success {
@@ -237,15 +241,15 @@ func (m *Manager) planEnable(r Request, s *service) (*job, cluster.Result) {
 		}
 		origin = r.Target
 	}
-	drained := r.Target == 0 && m.node(origin).Drained // then any other node will do
+	elsewhere := r.Target == 0 && (m.node(origin).Drained || m.passedOver(s, origin)) // any other node will do
 	v := m.fit(s, origin, m.eligible())
-	conflict := drained || v.Rival != ""
+	conflict := elsewhere || v.Rival != ""
 	switch {
 	case !s.Frozen && m.eligible().Has(origin) && found(s, origin):
 		return nil, cluster.Success
-	case !drained && v.Score == illegal:
+	case !elsewhere && v.Score == illegal:
 		return nil, cluster.Failure
-	case conflict && !drained && (s.State == cluster.Disabled || s.State == cluster.Uninitialized):
+	case conflict && !elsewhere && (s.State == cluster.Disabled || s.State == cluster.Uninitialized):
 		return nil, cluster.InvalidOperation
 	case !m.dependencyMet(s):
 		return nil, cluster.DependencyRule
@@ -304,7 +308,7 @@ func (m *Manager) planRelocate(r Request, s *service) (*job, cluster.Result) {
 		return nil, cluster.Aborted
 	case target != 0 && target != s.Owner && m.fit(s, target, m.eligible()).Rival != "":
 		return nil, cluster.DependencyRule
-	case target != 0 && m.noRoom(s, target) != "", target == 0 && !m.stuck(s).IsZero():
+	case target != 0 && (m.noRoom(s, target) != "" || m.fitness(s, target) == hanging), target == 0 && !m.stuck(s).IsZero():
 		return nil, cluster.DependencyRule
 	case m.outlivesDependency(s):
 		return nil, cluster.DependencyRule
@@ -360,8 +364,9 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 	case s.Frozen:
 		return nil, cluster.FrozenService
 	case k == stop && (s.State == cluster.Stopped || s.State == cluster.Disabled || s.State == cluster.Uninitialized):
-		if len(s.AwaitsRoom) > 0 {
+		if len(s.AwaitsRoom) > 0 || s.State == cluster.Stopped && m.has(featureHealth) {
 			s.AwaitsRoom, s.StoppedBy = nil, stop
+			s.Backoff.reset()
 		}
 		return nil, cluster.Success
 	case k == stop && (s.State == cluster.Failed || s.State == cluster.Recoverable):

@@ -13,7 +13,7 @@ func (m *Manager) noteForMonitors(id cluster.NodeID, format string, args ...any)
 
 // noteTakeover logs the automatic start of a service whose last owner is down.
 func (m *Manager) noteTakeover(s *service) {
-	if s.Job.Kind == start && s.LastOwner != 0 && m.node(s.LastOwner).down() {
+	if s.Job.Kind == start && !s.Job.Retry && s.LastOwner != 0 && m.node(s.LastOwner).down() {
 		m.noteForMonitors(s.Job.Node, "Taking over service %s from down member %s", s.name, m.nodeName(s.LastOwner))
 	}
 }

@@ -38,20 +38,23 @@ func (m *Manager) fullNodes(s *service, online cluster.NodeIDs) cluster.NodeIDs 
 	return filter(online, func(id cluster.NodeID) bool { return m.fit(s, id, online).Full })
 }
 
-// shortlist returns the nodes that accept a service and have the fewest members of its group.
+// shortlist returns the fittest of the nodes that accept a service, and of those the ones with
+// the fewest members of its group.
 func (m *Manager) shortlist(s *service, online cluster.NodeIDs) cluster.NodeIDs {
 	allowed := filter(online, func(id cluster.NodeID) bool { return m.fit(s, id, online).allowed() })
-	if s.group == nil || len(allowed) == 0 {
+	if len(allowed) == 0 {
 		return allowed
 	}
-	emptiest := slices.MinFunc(allowed, s.comparePeers)
-	return filter(allowed, func(id cluster.NodeID) bool { return s.comparePeers(id, emptiest) == 0 })
+	compare := func(a, b cluster.NodeID) int { return cmp.Or(m.compareFitness(s, a, b), s.comparePeers(a, b)) }
+	first := slices.MinFunc(allowed, compare)
+	return filter(allowed, func(id cluster.NodeID) bool { return compare(id, first) == 0 })
 }
 
 // rater returns Manager.fit for a service that is about to be placed. The failover domain chooses
-// among the shortlist, so its second node is the best while the first is full.
+// among the shortlist, so its second node is the best while the first is full or unfit.
 func (m *Manager) rater(s *service, online cluster.NodeIDs) func(cluster.NodeID) verdict {
-	if indifferent := s.group == nil && len(s.domain.nodes) == 0; indifferent || !m.constrained(s) {
+	indifferent := s.group == nil && len(s.domain.nodes) == 0 || !m.constrained(s)
+	if indifferent && all(online, func(id cluster.NodeID) bool { return m.fitness(s, id) == fit }) {
 		return func(id cluster.NodeID) verdict { return m.fit(s, id, online) }
 	}
 	short := m.shortlist(s, online)
@@ -60,7 +63,11 @@ func (m *Manager) rater(s *service, online cluster.NodeIDs) func(cluster.NodeID)
 			return m.fit(s, id, short)
 		}
 		v := m.fit(s, id, online)
-		if v.allowed() {
+		switch {
+		case !v.allowed():
+		case m.compareFitness(s, id, short[0]) > 0:
+			v.Score, v.Rule = good, whyNotReady
+		default:
 			v.Score, v.Rule = good, whyAntiAffinity
 		}
 		return v
@@ -84,11 +91,15 @@ func (m *Manager) shortfall(s *service, id cluster.NodeID) reason {
 }
 
 // stuck returns why no other node has room for a service. It is empty if another node accepts
-// the service, or if room is not the obstacle.
+// the service, or if neither room nor a hung probe is the obstacle.
 func (m *Manager) stuck(s *service) reason {
 	others := m.eligible().Without(s.Owner)
 	if full := m.fullNodes(s, others); len(full) > 0 && len(m.shortlist(s, others)) == 0 {
 		return m.whyFull(s, full)
+	}
+	hung := filter(others, func(id cluster.NodeID) bool { return m.fit(s, id, others).Rule == whyNotReady })
+	if len(hung) > 0 && len(m.shortlist(s, others)) == 0 {
+		return m.whyUnfit(s, hung[0])
 	}
 	return reason{}
 }
@@ -96,7 +107,7 @@ func (m *Manager) stuck(s *service) reason {
 // awaitRoom lets a stopped service wait for the nodes that are full, if there are any.
 func (m *Manager) awaitRoom(s *service, online cluster.NodeIDs) {
 	waited := len(s.AwaitsRoom) > 0
-	if s.AwaitsRoom = m.fullNodes(s, online); len(s.AwaitsRoom) == 0 || waited {
+	if s.AwaitsRoom = m.fullNodes(s, online); len(s.AwaitsRoom) == 0 || waited || s.Job != nil && s.Job.Retry {
 		return
 	}
 	why := m.because(whyAwaitsRoom, m.whyFull(s, s.AwaitsRoom))

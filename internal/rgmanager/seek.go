@@ -34,7 +34,7 @@ func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	}
 	op := m.opOf(s)
 	for _, id := range ids {
-		m.find(id, Sought{op, s.name})
+		m.find(id, Sought{op, s.name}, j.Retry)
 	}
 	if len(ids) == 0 {
 		m.laterFor(s, m.located)
@@ -144,7 +144,10 @@ func (m *Manager) suspectLastOwner(s *service) {
 // startNodeLost reports whether the node chosen for a start has become unusable during the search.
 func (m *Manager) startNodeLost(s *service) bool {
 	id, online := s.Job.Node, m.eligible()
-	if s.Job.LastResort {
+	switch {
+	case m.fitness(s, id) == hanging, m.node(id).Condemned != nil:
+		return true
+	case s.Job.LastResort:
 		return !m.ready().Has(id)
 	}
 	return !online.Has(id) || m.fit(s, id, online).Rival != ""
@@ -164,11 +167,11 @@ func (m *Manager) lookAgain(id cluster.NodeID) {
 }
 
 // find adds a question to those that the same event has led to.
-func (m *Manager) find(id cluster.NodeID, q Sought) {
+func (m *Manager) find(id cluster.NodeID, q Sought, quiet bool) {
 	if i, ok := m.finds[id]; ok {
 		a := m.actions[i].(Find)
 		q.Op.Incarnation = m.node(id).Incarnation // there may be thousands: only this one is not stamped yet
-		a.Services = append(a.Services, q)
+		a.Services, a.Quiet = append(a.Services, q), a.Quiet && quiet
 		m.actions[i] = a
 		return
 	}
@@ -176,7 +179,7 @@ func (m *Manager) find(id cluster.NodeID, q Sought) {
 		m.finds = map[cluster.NodeID]int{}
 	}
 	m.finds[id] = len(m.actions)
-	m.do(Find{On: id, Services: []Sought{q}})
+	m.do(Find{On: id, Services: []Sought{q}, Quiet: quiet})
 }
 
 // found takes a node's answers.

@@ -29,6 +29,7 @@ type configured struct {
 	conf    *conf.Service
 	domain  *domain
 	group   *group // nil: no anti-affinity
+	retried bool   // see Manager.markRetried
 	removed bool   // deleted from cluster.conf, but not yet known to be stopped
 }
 
@@ -53,7 +54,10 @@ type observed struct {
 	Partial bool `json:",omitempty"`
 	// FailedResources names those resources. It is only used while Partial is set.
 	FailedResources string `json:",omitempty"`
-	// StoppedBy is stop or recovery if clusvcadm -s or a recovery left the service off.
+	// Impairment is only used while the service is started.
+	Impairment impairment `json:",omitzero"`
+	// StoppedBy is stop or recovery if clusvcadm -s or a recovery left the service off, and
+	// disable if the stop of clusvcadm -d has failed.
 	StoppedBy kind `json:",omitempty"`
 
 	// MayRun holds every node that may be running the service. The service starts on a node
@@ -86,6 +90,9 @@ type activity struct {
 	Home cluster.NodeID `json:",omitempty"`
 	// Vacated is the node whose shutdown has already tried to migrate the service.
 	Vacated cluster.NodeID `json:",omitempty"`
+	// Backoff counts recent failures, and FaultTimer counts fault_timeout.
+	Backoff    backoff `json:",omitzero"`
+	FaultTimer Op      `json:",omitzero"`
 }
 
 // flags returns the flags that clustat shows.

@@ -53,7 +53,7 @@ func (m *Manager) Resume(local cluster.NodeID) []Action {
 	m.actions, m.finds = nil, nil
 	for _, op := range slices.Sorted(maps.Keys(m.Timers)) {
 		if w := m.Timers[op]; w.On == local {
-			m.do(Wait{ID: w.Op, On: local, For: w.For})
+			m.do(w.wait())
 		}
 	}
 	for _, id := range m.nodeIDs() {

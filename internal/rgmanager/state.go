@@ -101,7 +101,7 @@ type node struct {
 	Probed bool `json:",omitempty"`
 	// Policy is what becomes of its services because its host is shut down, one of
 	// conf's ShutdownPolicy; empty: they are stopped. Until is when their migration
-	// must have ended. Only used while leaving and released.
+	// must have ended. Only used while leaving, released or condemned.
 	Policy string `json:",omitempty"`
 	Until  Time   `json:",omitempty"`
 	// Victim says how far its fencing is. Only used while it is a victim.
@@ -126,6 +126,14 @@ type node struct {
 	// Watchdog is how many milliseconds after its last feeding the armed watchdog
 	// resets the host; 0: it has none.
 	Watchdog int64 `json:",omitempty"`
+	// Health is the latest report of its cmand.
+	Health health `json:",omitzero"`
+	// FenceCheck is nil until a member has queried its fence devices.
+	FenceCheck *fenceCheck `json:",omitempty"`
+	// Failed: failback_delay has not passed since it last failed.
+	Failed bool `json:",omitempty"`
+	// Condemned is set while fault_fencing empties and evicts it. Only used while ready.
+	Condemned *condemnation `json:",omitempty"`
 	// Size is zero until the node has reported it.
 	Size HostSize `json:",omitzero"`
 	// Clock is what is known of its clock; nil: no stamp of it has come.

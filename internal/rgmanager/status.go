@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -27,7 +28,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		n := m.node(id)
 		st.Members = append(st.Members, cluster.Member{Name: name, ID: id, Configured: configured,
 			Known: configured || n.Online || n.takesPart(), Online: n.Online, Local: id == local, Manager: n.takesPart() && !n.leaves() && !m.keptOut(id),
-			Drained: n.Drained, Problem: n.Problem.String(), ClockOffset: m.offset(n), Capacity: m.capacity(id)})
+			Drained: n.Drained, Problem: cmp.Or(n.Problem.String(), m.hostProblem(id)), ClockOffset: m.offset(n), Capacity: m.capacity(id)})
 		m.showStorage(&st.Members[len(st.Members)-1])
 	}
 	for _, n := range m.conf.Nodes {
@@ -52,6 +53,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 			st.Fencing = append(st.Fencing, f)
 		}
 	}
+	online, anyProblems := m.eligible(), m.anyNode(func(n *node) bool { return len(n.Health.Problems) > 0 })
 	for _, s := range m.order {
 		svc := cluster.Service{Name: s.name, State: s.State, Flags: s.flags(),
 			Owner: s.Owner, LastOwner: s.LastOwner, Restarts: s.Restarts, LastTransition: m.shown(s.Changed) / 1000,
@@ -63,6 +65,8 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		if s.Partial {
 			svc.FailedResources = s.FailedResources
 		}
+		m.showReadiness(&svc, s, online, anyProblems)
+		svc.Retrying = m.has(featureHealth) && m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
 		st.Services = append(st.Services, svc)
 	}
 	return st

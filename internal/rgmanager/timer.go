@@ -21,6 +21,12 @@ type timer struct {
 	Purpose purpose
 	// Node is the node that it is about.
 	Node cluster.NodeID
+	// Service is set instead for a timer that Manager.supervise keeps.
+	Service string `json:",omitempty"`
+}
+
+func (w *timer) wait() Wait {
+	return Wait{ID: w.Op, On: w.On, For: w.For, Backoff: backoffKinds[w.Purpose]}
 }
 
 // purpose is what a timer of a node is for.
@@ -38,6 +44,14 @@ const (
 	byHandTimer   purpose = "byhand"   // it must have left the ring, since fence_node has succeeded; node.ByHand owns it
 	switchTimer   purpose = "switch"   // members must have confirmed maintenance mode; state.Switch owns it
 	settleTimer   purpose = "settle"   // the pause before both ends of a migration are asked again; the job owns it
+	failbackTimer purpose = "failback" // failback_delay
+	evictTimer    purpose = "evict"    // it must have left the membership, since fault_fencing has evicted it
+
+	retryTimer  purpose = "retry"  // the pause before a stopped service is started again
+	resumeTimer purpose = "resume" // the pause before a paused VM is resumed
+	stableTimer purpose = "stable" // stableTime
+	faultTimer  purpose = "fault"  // fault_timeout
+	deadTimer   purpose = "dead"   // libvirtd has this long to confirm the end of a QEMU process
 )
 
 // GraceTime is how long a node's cmand may be gone, its ring going on, before
@@ -46,11 +60,35 @@ const GraceTime = 15 * time.Second
 
 // startTimer starts counting time on the lowest member, and returns its name.
 func (m *Manager) startTimer(d time.Duration, p purpose, id cluster.NodeID) Op {
-	op := m.nextOp()
-	w := &timer{Op: op, On: m.lowestMember(), For: d, Purpose: p, Node: id}
-	m.Timers[op.N] = w
-	m.do(Wait{ID: op, On: w.On, For: d})
-	return op
+	return m.addTimer(&timer{For: d, Purpose: p, Node: id})
+}
+
+func (m *Manager) addTimer(w *timer) Op {
+	w.Op, w.On = m.nextOp(), m.lowestMember()
+	m.Timers[w.Op.N] = w
+	m.do(w.wait())
+	return w.Op
+}
+
+// keepTimer makes *op a timer of a service with that purpose, or none if the purpose is empty.
+// A timer that already has the purpose keeps counting.
+func (m *Manager) keepTimer(s *service, op *Op, p purpose, d time.Duration) {
+	if *op != (Op{}) {
+		if w := m.Timers[op.N]; w != nil && w.Purpose == p {
+			return
+		}
+		delete(m.Timers, op.N)
+		*op = Op{}
+	}
+	if p != "" {
+		*op = m.addTimer(&timer{For: d, Purpose: p, Service: s.name})
+	}
+}
+
+// cancelTimers ends the timers that Manager.supervise keeps for a service.
+func (m *Manager) cancelTimers(s *service) {
+	m.keepTimer(s, &s.Backoff.Timer, "", 0)
+	m.keepTimer(s, &s.FaultTimer, "", 0)
 }
 
 // timerRuns reports whether there is a wait for a node and a purpose.
@@ -99,5 +137,13 @@ func (m *Manager) elapsed(ev Elapsed) {
 		m.lookAgain(w.Node)
 	case evacuateTimer:
 		m.evacuationOver(w.Node)
+	case failbackTimer:
+		m.endProbation(w.Node)
+	case evictTimer:
+		m.spare(w.Node, "it is still a member after its eviction")
+	case retryTimer, resumeTimer, stableTimer:
+		m.backoffElapsed(m.Services[w.Service], w.Purpose)
+	case faultTimer, deadTimer:
+		m.faultTimedOut(m.Services[w.Service])
 	}
 }

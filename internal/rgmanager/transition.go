@@ -17,7 +17,7 @@ var transitions = map[cluster.State][]cluster.State{
 	cluster.Stopping:      {cluster.Stopped, cluster.Failed, cluster.Started, cluster.Recoverable, cluster.Disabled},
 	cluster.Recoverable:   {cluster.Stopped, cluster.Recovering, cluster.Failed, cluster.Started, cluster.Starting, cluster.Stopping},
 	cluster.Recovering:    {cluster.Starting, cluster.Started, cluster.Stopped, cluster.Disabled, cluster.Stopping},
-	cluster.Failed:        {cluster.Stopping, cluster.Disabled},
+	cluster.Failed:        {cluster.Stopping, cluster.Disabled, cluster.Stopped},
 	cluster.Disabled:      {cluster.Starting, cluster.Started, cluster.Stopping, cluster.Recovering},
 	cluster.Migrating:     {cluster.Stopping}, // only in a status loaded from RHEL 5
 }
@@ -29,6 +29,9 @@ func (m *Manager) transition(s *service, to cluster.State) {
 	listed := to == s.State || to == cluster.Uninitialized || slices.Contains(transitions[s.State], to)
 	if !listed && m.unlisted == nil {
 		m.unlisted = fmt.Errorf("%s: unexpected transition from %s to %s", s.name, s.State, to)
+	}
+	if to != s.State {
+		s.Impairment = impairment{}
 	}
 	switch s.State = to; to {
 	case cluster.Starting, cluster.Started, cluster.Recovering:
@@ -57,5 +60,6 @@ func (m *Manager) reinitialize(s *service) {
 func (m *Manager) forgetObserved(s *service) {
 	m.transition(s, cluster.Uninitialized)
 	s.observed = observed{State: s.State, MayRun: s.MayRun, PendingMigration: s.PendingMigration}
+	m.cancelTimers(s)
 	s.activity = activity{}
 }

@@ -14,9 +14,10 @@ const maxSteps = 100_000
 
 // Try says what a request would lead to from now on: its
 // answer, where the service would run then, and each operation on the way. The
-// manager itself does not change. A Start or Migrate fails if failure returns a reason.
-func (m *Manager) Try(r Request, failure func(Action) string) (cluster.Result, cluster.NodeID, cluster.DryRun) {
-	t := &trial{request: r, failure: failure, DryRun: cluster.DryRun{Steps: []string{}, Candidates: m.Candidates(r.Service)}}
+// manager itself does not change. A Start or Migrate fails if the reported problems predict
+// that, or if refuse returns a reason.
+func (m *Manager) Try(r Request, refuse func(Action) string) (cluster.Result, cluster.NodeID, cluster.DryRun) {
+	t := &trial{request: r, refuse: refuse, DryRun: cluster.DryRun{Steps: []string{}, Candidates: m.Candidates(r.Service)}}
 	state, err := m.Snapshot()
 	if err == nil {
 		t.m, err = Restore(state)
@@ -39,9 +40,28 @@ type trial struct {
 	cluster.DryRun
 	m       *Manager // a copy
 	request Request
-	failure func(Action) string
+	refuse  func(Action) string // nil: only the reported problems count
 	todo    []Action
 	reply   *Reply
+}
+
+// failure returns why an operation is predicted to fail; empty if it succeeds.
+func (t *trial) failure(a Action) string {
+	if why := t.m.predict(a); why != "" || t.refuse == nil {
+		return why
+	}
+	return t.refuse(a)
+}
+
+// warnOfDefect reports a start after which the VM would not work correctly.
+func (t *trial) warnOfDefect(a Start) {
+	s := t.m.Services[a.Service]
+	if s == nil || s.LastOwner == a.On {
+		return
+	}
+	if _, text := t.m.defect(s, s.LastOwner, a.On); text != "" {
+		t.Warnings = append(t.Warnings, s.name+": "+text)
+	}
 }
 
 // step feeds an event to the copy, and notes what it leads to.
@@ -68,6 +88,8 @@ func (t *trial) take(actions []Action) {
 			if reason := t.failure(a); reason != "" {
 				t.Steps[len(t.Steps)-1] += " (would fail: " + reason + ")"
 				t.NotReady = true
+			} else if start, ok := a.(Start); ok {
+				t.warnOfDefect(start)
 			}
 			t.todo = append(t.todo, a)
 		case Fence: // at the end of maintenance mode
@@ -123,7 +145,7 @@ func (t *trial) end(a Action) {
 		t.step(Done{Op: a.Op, Node: a.On, At: now})
 	case Migrate:
 		reason := t.failure(a)
-		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: reason, Running: reason != ""})
+		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: reason, Running: reason != "", Unstarted: reason != ""})
 	case Convalesce:
 		t.step(Done{Op: a.Op, Node: a.On, At: now})
 	case Probe:

@@ -103,6 +103,11 @@ func (m *Manager) RecordNeeded(name string) bool {
 	return status != nil && slices.ContainsFunc(status.Behind, func(id cluster.NodeID) bool { return m.node(id).takesPart() })
 }
 
+// RecordAvailable reports whether a member has stored the newest record of a VM.
+func (m *Manager) RecordAvailable(name string) bool {
+	return len(m.nodesAmong(m.VMRecords[name].Stored, (*node).takesPart)) > 0
+}
+
 // RecordsMissingOn returns the records of configured VMs that a node has not stored, without payloads.
 func (m *Manager) RecordsMissingOn(id cluster.NodeID) []RecordData {
 	var missing []RecordData

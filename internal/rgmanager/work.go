@@ -53,6 +53,7 @@ func (m *Manager) finishStep() {
 		m.enforceDependencies()
 		m.useFreedRoom()
 		m.advanceRebalance()
+		m.advanceCondemnations()
 		if len(m.work) > 0 {
 			continue
 		}

@@ -92,20 +92,24 @@ func (w *World) capacity(*args) string {
 
 // protection treats injected start and fence failures as the results of the real checks.
 func (w *World) protection(*args) string {
-	seen := rgmanager.Observations{NotReady: map[cluster.NodeID]map[string]string{}, FenceProblems: map[cluster.NodeID]string{}}
+	m := w.twin()
+	if m == nil {
+		return w.broken.Error() + "\n"
+	}
 	for _, id := range w.up {
 		h := w.hosts.Host(id)
 		if h.How("fence", id.String()) == fake.Cleanly {
-			seen.FenceProblems[id] = "fencing fails"
+			m.Step(rgmanager.FenceChecked{Problems: map[cluster.NodeID]string{id: "fencing fails"}})
 		}
-		seen.NotReady[id] = map[string]string{}
-		for name := range w.known {
+		health := h.Health()
+		for _, name := range m.Names() {
 			if h.How("start", name) == fake.Cleanly {
-				seen.NotReady[id][name] = "the start fails"
+				health.Problems = append(health.Problems, cluster.Problem{Severity: cluster.StartBlocker, Text: "the start fails", Services: []string{name}})
 			}
 		}
+		m.Step(rgmanager.HealthChanged{Node: id, Health: health})
 	}
-	report, err := w.m.Protection(seen)
+	report, err := m.Protection("")
 	if err != nil {
 		return err.Error() + "\n"
 	}

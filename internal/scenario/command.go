@@ -24,7 +24,7 @@ type verb struct {
 var verbs = slices.Concat(
 	[]verb{
 		{name: "cluster", text: "cluster.conf", help: "load the cluster.conf that follows, with all nodes down, in manual mode", run: (*World).reset},
-	}, nodeVerbs, quorumVerbs, serviceVerbs, operationVerbs, requestVerbs, capacityVerbs, questionVerbs)
+	}, nodeVerbs, quorumVerbs, serviceVerbs, operationVerbs, requestVerbs, capacityVerbs, healthVerbs, questionVerbs)
 
 // Do plays one command and returns what it led to: an action a line, or the
 // answer of a question. Log lines, history and questions to nodes are left out
@@ -98,7 +98,11 @@ func TakesText(c Command) bool {
 func (w *World) shown(all bool) string {
 	var b strings.Builder
 	for _, a := range w.actions {
-		switch a.(type) {
+		switch a := a.(type) {
+		case rgmanager.Wait:
+			if a.Backoff != rgmanager.NoBackoff && !w.backoff {
+				continue
+			}
 		case rgmanager.Probe, rgmanager.Find, rgmanager.Note, rgmanager.History:
 			if note, _ := a.(rgmanager.Note); !all || note.ForMonitors {
 				continue

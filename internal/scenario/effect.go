@@ -27,7 +27,9 @@ func (w *World) carryOut(a rgmanager.Action) {
 	case rgmanager.StopFencing:
 		w.fences = slices.DeleteFunc(w.fences, func(f rgmanager.Fence) bool { return f.Op == a.Op })
 	case rgmanager.Wait:
-		w.timers = append(slices.DeleteFunc(w.timers, func(o rgmanager.Wait) bool { return o.ID == a.ID }), a)
+		w.wait(a)
+	case rgmanager.Resume:
+		w.resume(a)
 	case rgmanager.Evict:
 		if w.reached.Has(a.Victim) {
 			w.evict(a.Victim)
@@ -66,6 +68,7 @@ func (w *World) end(a rgmanager.Action) {
 		if w.m.Roster != "" && w.m.AwaitsInventory(a.On) { // a node counts as up to date only after this report
 			w.step(rgmanager.RecordsReported{Node: a.On, Key: []byte(a.On.String())})
 		}
+		w.reportHealth(a.On)
 		w.step(w.probed(a))
 	case rgmanager.Unfence:
 		w.step(rgmanager.Unfenced{Op: a.Op, Node: a.On, At: w.now, Error: says(h.How("unfence", a.On.String()).Do(nil))})
@@ -94,7 +97,8 @@ func (w *World) end(a rgmanager.Action) {
 			to = w.hosts.Host(a.To)
 		}
 		here, err := h.Migrate(a.Service, to)
-		w.step(rgmanager.Done{Op: a.Op, Node: a.On, At: w.now, Error: says(err), Running: here})
+		refused := err != nil && to != nil && to.Refusal(a.Service) != nil
+		w.step(rgmanager.Done{Op: a.Op, Node: a.On, At: w.now, Error: says(err), Running: here, Unstarted: refused})
 	case rgmanager.Convalesce:
 		w.done(a.Op, a.On, h.How("convalesce", a.Service).Do(nil))
 	case rgmanager.Stage:

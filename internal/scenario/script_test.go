@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/fake"
 )
 
 const three = `<cluster name="three" config_version="1">
@@ -193,7 +194,8 @@ func command(choose func(n int) int) Command {
 	word := func(kind string) string {
 		list := map[string][]string{"NODE": {"n1", "n2", "n3"}, "SERVICE": {"a", "b", "c"}, "SUBJECT": {"a", "b", "n1", "n2", "configuration"},
 			"OPERATION": {"find", "start", "stop", "migrate", "fence"}, "SECONDS": {"1", "100"}, "NUMBER": {"1", "2"},
-			"STATE": {"stopped", "started", "failed", "disabled", "recovering"}, "FILE": {"none"}, "SIZE": {"1G", "4G"}}[kind]
+			"STATE": {"stopped", "started", "failed", "disabled", "recovering"}, "FILE": {"none"}, "SIZE": {"1G", "4G"},
+			"NEED": fake.NeedNames(), "CAUSE": {"io", "full", "watchdog"}}[kind]
 		return list[choose(len(list))]
 	}
 	for _, field := range formField.FindAllString(v.form, -1) {

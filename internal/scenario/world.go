@@ -35,6 +35,8 @@ type World struct {
 	unclean bool
 	left    []cluster.Departure
 
+	backoff bool // see World.wait
+
 	deviceDown bool
 	diskEpoch  uint64
 	epochs     map[cluster.NodeID]rgmanager.Epochs // as each node has stored them
