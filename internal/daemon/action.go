@@ -48,7 +48,8 @@ func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
 		}
 	case ConfigActivated:
 		d.keepConfig(&d.files)
-		d.recheckAllVMs()
+		d.monitor.RecheckAll()
+		d.remeasure()
 		d.reconfiguring.run(&d.files, func() {
 			if err := d.o.Reconfigure(ctx, e.Conf, e.Expected); err != nil {
 				d.log.Error("cannot apply the new configuration to corosync or the watchdog", "version", e.Conf.Version, "err", err)
@@ -77,9 +78,15 @@ func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
 func (d *Daemon) begin(ctx context.Context, t *Task) {
 	inner, cancel := context.WithCancelCause(ctx)
 	d.cancels[t] = cancel
+	if _, fences := t.Action.(rgmanager.Fence); fences {
+		d.monitor.YieldFenceDevices()
+	}
 	d.wg.Go(func() {
 		defer cancel(nil)
 		end := d.perform(inner, t)
+		if done, ok := end.(rgmanager.Done); ok && done.Error != "" {
+			d.recheckAfter(ctx, t.Action)
+		}
 		d.runOnLoop(ctx, func() []Effect {
 			delete(d.cancels, t)
 			return d.core.Ended(time.Now(), t, end)

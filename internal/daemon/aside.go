@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"sync/atomic"
 	"time"
 
 	"fangnetz/internal/cluster"
@@ -17,22 +16,18 @@ import (
 // aside is what daemons tell each other and no manager hears. A daemon that joins later
 // does not hear it either.
 type aside struct {
-	Removal  *removal    `json:",omitempty"`
-	Rehearse *question   `json:",omitempty"`          // have all fence devices tell their state
-	Examine  *question   `json:",omitempty"`          // look for what is wrong with yourself
-	Abort    *abort      `json:",omitempty"`          // give a migration up
-	Sync     *recordSync `json:",omitempty"`          // multicast your changes to a VM
-	Answer   *answer     `json:"Rehearsed,omitempty"` // to each of these
-	KeyStep  *keyStep    `json:",omitempty"`
-	KeyDone  *keyDone    `json:",omitempty"`
-	KeyLeft  *keyLeft    `json:",omitempty"`
-	KeyFound *keyFound   `json:",omitempty"`
-	PowerOff *powerOff   `json:",omitempty"`
-
-	Readiness *readiness.Update  `json:",omitempty"`
-	Preflight *preflightQuestion `json:",omitempty"`
-	// FenceProblems has the result of status queries by victim; empty: a method works.
-	FenceProblems map[cluster.NodeID]string `json:",omitempty"`
+	Removal  *removal       `json:",omitempty"`
+	Rehearse *question      `json:",omitempty"`          // have all fence devices tell their state
+	Examine  *question      `json:",omitempty"`          // look for what is wrong with yourself
+	Check    *checkQuestion `json:",omitempty"`          // check VMs now
+	Abort    *abort         `json:",omitempty"`          // give a migration up
+	Sync     *recordSync    `json:",omitempty"`          // multicast your changes to a VM
+	Answer   *answer        `json:"Rehearsed,omitempty"` // to each of these
+	KeyStep  *keyStep       `json:",omitempty"`
+	KeyDone  *keyDone       `json:",omitempty"`
+	KeyLeft  *keyLeft       `json:",omitempty"`
+	KeyFound *keyFound      `json:",omitempty"`
+	PowerOff *powerOff      `json:",omitempty"`
 }
 
 // removal says that the sender is about to leave, and that its votes are to be
@@ -51,7 +46,7 @@ type answer struct {
 	ID      string
 	Runs    []wire.FenceRun      `json:",omitempty"` // to Rehearse
 	Found   *cluster.Examination `json:",omitempty"` // to Examine
-	Ready   *readiness.Report    `json:",omitempty"` // to Preflight
+	Ready   *readiness.Report    `json:",omitempty"` // to Check
 	Problem string               `json:",omitempty"` // why there is nothing
 }
 
@@ -126,11 +121,6 @@ const answerTime = 15 * time.Second
 // errLate says that a question has found no answer in time.
 var errLate = errors.New("the node did not answer in time")
 
-// asides is what a daemon remembers of them.
-type asides struct {
-	examining atomic.Bool // cmand doctor is running here
-}
-
 // heard takes an aside. The loop's alone.
 func (d *Daemon) heard(ctx context.Context, a Aside) {
 	if r := a.what.Removal; r != nil {
@@ -141,6 +131,9 @@ func (d *Daemon) heard(ctx context.Context, a Aside) {
 	}
 	if q := a.what.Examine; q != nil && q.On == d.local {
 		d.wg.Go(func() { d.examineFor(ctx, *q) })
+	}
+	if q := a.what.Check; q != nil && q.On == d.local {
+		d.wg.Go(func() { d.answerCheck(ctx, *q) })
 	}
 	if q := a.what.Abort; q != nil && q.On == d.local {
 		end := answer{ID: q.ID, Problem: d.abortHere(q.Service, q.By)}
@@ -155,11 +148,6 @@ func (d *Daemon) heard(ctx context.Context, a Aside) {
 	if p := a.what.PowerOff; p != nil {
 		d.recordPowerOff(a.From, *p)
 	}
-	if problems := a.what.FenceProblems; problems != nil {
-		d.fenceHealth.apply(a.From, problems, time.Now())
-		d.protection.current.Store(false)
-	}
-	d.heardOfReadiness(ctx, a.From, a.what)
 	d.heardOfKey(ctx, a.From, a.what)
 }
 
@@ -173,8 +161,7 @@ func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
 	}
 	d.departed(ctx, v)
 	d.keyViewed(v)
-	d.readinessViewed(v)
-	d.stopFenceQuery()
+	d.monitor.YieldFenceDevices()
 }
 
 // askMember has another member answer a question, which put makes an aside of. It

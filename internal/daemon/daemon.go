@@ -19,6 +19,7 @@ import (
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
 	"fangnetz/internal/disk"
+	"fangnetz/internal/health"
 	"fangnetz/internal/readiness"
 	"fangnetz/internal/replica"
 	"fangnetz/internal/rgmanager"
@@ -148,8 +149,10 @@ type Options struct {
 	// Examine looks for what is wrong with this host, in a process of its own; nil:
 	// it is refused.
 	Examine func(ctx context.Context) (cluster.Examination, error)
-	// Readiness checks whether VMs can start on this node; nil: they are not checked.
-	Readiness func(ctx context.Context, req readiness.Request) (readiness.Report, error)
+	// Prober checks whether this node can run its VMs; nil: it finds no problems.
+	Prober health.Prober
+	// HostTargets are the needs of the whole node that Prober probes.
+	HostTargets []readiness.Target
 	// Sizer measures this node and its VMs; nil: their sizes stay unknown.
 	Sizer Sizer
 	// Override opens the pipe of fence_ack_manual (OpenPipe); nil: there is none.
@@ -167,6 +170,8 @@ type Daemon struct {
 	recordSyncer
 	configHistory
 	stateFiles
+	healthChecks
+	examiner
 
 	o         Options
 	executor  Executor
@@ -187,15 +192,9 @@ type Daemon struct {
 	migrations    map[string]wire.Migration // under way, by service
 	shown         *wire.Event               // what the watchers saw last
 	stale         bool                      // shown is out of date
-	readiness     readiness.Table           // results of all members
-	fenceHealth   fenceHealth               // likewise
-	// stopFenceQuery cancels the periodic query, which must not keep a device from fencing.
-	stopFenceQuery func()
 
-	rechecks   readinessQueue
 	resized    chan struct{} // holds one when sizes may have changed
 	protection protectionCache
-	asides     asides
 	history    *history
 
 	files sync.WaitGroup // what writes files, or tells others of a configuration; a disk may hang
@@ -224,29 +223,34 @@ func New(o Options, config string) *Daemon {
 	l := &link{local: local, log: o.Log, asks: make(chan func() []Effect), stopped: make(chan struct{}), outbox: make(chan []byte),
 		replies: map[string]chan reply{}, asked: map[string]awaited{}}
 	d := &Daemon{
-		configHistory: configHistory{link: l, o: &o},
-		fenceCommands: fenceCommands{link: l, runner: o.FenceRunner},
-		voting:        voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}},
-		keyRotation:   keyRotation{link: l, keyring: o.Keyring},
-		link:          l, o: o,
-		leave:   make(chan bool, 1),
-		cancels: map[*Task]context.CancelCauseFunc{},
-		entered: joinTimes{},
-		since:   time.Now(), watchers: map[chan struct{}]bool{}, migrations: map[string]wire.Migration{},
+		link: l, o: o, since: time.Now(), leave: make(chan bool, 1), resized: make(chan struct{}, 1), entered: joinTimes{},
+		cancels: map[*Task]context.CancelCauseFunc{}, watchers: map[chan struct{}]bool{}, migrations: map[string]wire.Migration{},
 	}
+	d.keyRotation = keyRotation{link: l, keyring: o.Keyring}
+	d.voting = voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}}
+	d.fenceCommands = fenceCommands{link: l, runner: o.FenceRunner}
+	d.configHistory = configHistory{link: l, o: &o}
 	d.recordSyncer = recordSyncer{link: l, executor: &d.executor, redefined: d.RecheckVM, definitions: &definitions{filepath.Join(o.StateDir, "definitions"), o.Log.Warn}}
-	d.executor = Executor{Fencer: o.Fencer, Network: o.Ring, EpochStore: o.EpochStore, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
+	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine}
+	d.healthChecks = healthChecks{link: l, monitor: health.New(health.Options{
+		Node: local, Cluster: &d.healthChecks, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}
+	d.executor = Executor{Health: d.monitor, Fencer: o.Fencer, Network: o.Ring, EpochStore: o.EpochStore, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, record: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
 	d.core = NewCore(o.Self, config, codec, time.Now())
 	d.replica = d.core.replica
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)
-	d.rechecks.wake = make(chan struct{}, 1)
-	d.resized, d.fenceHealth, d.stopFenceQuery = make(chan struct{}, 1), fenceHealth{}, func() {}
 	if o.Sizer != nil {
 		d.executor.meter = &meter{Sizer: o.Sizer}
 	}
 	return d
+}
+
+// RecheckVM schedules a check and a measurement of a VM, such as vm:web, whose definition has
+// changed on this node. It does not block, and any goroutine may call it.
+func (d *Daemon) RecheckVM(service string) {
+	d.monitor.Recheck(service)
+	d.remeasure()
 }
 
 // Leave asks the daemon to end in good order: its services are stopped, so
@@ -271,9 +275,8 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.wg.Go(func() { d.watchRing(inner) })
 	d.wg.Go(func() { d.mindKeys(inner) })
 	d.wg.Go(func() { d.monitorDevice(inner) })
-	d.wg.Go(func() { d.monitorReadiness(inner) })
+	d.wg.Go(func() { d.monitor.Run(inner) })
 	d.wg.Go(func() { d.monitorSizes(inner) })
-	d.wg.Go(func() { d.monitorFencing(inner) })
 	if d.o.Storage != nil {
 		d.files.Go(func() { d.o.Storage.Run(inner, d) })
 	}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/health"
 	"fangnetz/internal/socket"
 	"fangnetz/internal/wire"
 )
@@ -17,29 +19,41 @@ const examineTime = 80 * time.Second
 
 var errExamining = errors.New("cmand doctor is already running on that node")
 
+// examiner serves cmand doctor.
+type examiner struct {
+	*healthChecks
+	examineHost func(context.Context) (cluster.Examination, error) // nil: it is refused
+	examining   atomic.Bool
+}
+
 // Examine has every member look at itself, all at a time.
-func (d *Daemon) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
+func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 	all := wire.ExamineAnswer{Nodes: []cluster.Examination{}}
-	if d.o.Examine == nil {
+	if e.examineHost == nil {
 		return all, errNoRunner
 	}
 	var c *conf.Config
 	var members cluster.NodeIDs
-	if !d.query(ctx, func() { c, members = d.conf(), d.replica.View().Members }) {
+	if !e.query(ctx, func() { c, members = e.conf(), e.replica.View().Members }) {
 		return all, errStopping
 	}
-	d.log.Info("running cmand doctor on all members", "by", socket.Caller(ctx))
+	e.log.Info("running cmand doctor on all members", "by", socket.Caller(ctx))
 	answers := make([]answer, len(c.Nodes))
 	var wg sync.WaitGroup
+	allVMs := map[cluster.NodeID]health.Question{}
+	for _, id := range members {
+		allVMs[id] = health.Question{}
+	}
+	wg.Go(func() { e.askChecks(ctx, examineTime-checkAnswerTime, allVMs) }) // so that the status agrees with the findings
 	for i, n := range c.Nodes {
 		switch {
-		case n.ID == d.local:
-			wg.Go(func() { answers[i] = d.examine(ctx) })
+		case n.ID == e.local:
+			wg.Go(func() { answers[i] = e.examine(ctx) })
 		case !members.Has(n.ID):
 			answers[i].Problem = "the node is not a member"
 		default:
 			wg.Go(func() {
-				answers[i] = d.askMember(ctx, n.ID, examineTime, func(q *question) aside { return aside{Examine: q} })
+				answers[i] = e.askMember(ctx, n.ID, examineTime, func(q *question) aside { return aside{Examine: q} })
 			})
 		}
 	}
@@ -58,25 +72,24 @@ func (d *Daemon) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 }
 
 // examineFor does it for another member, and answers.
-func (d *Daemon) examineFor(ctx context.Context, q question) {
-	a := d.examine(ctx)
+func (e *examiner) examineFor(ctx context.Context, q question) {
+	a := e.examine(ctx)
 	a.ID = q.ID
-	d.broadcastAside(ctx, aside{Answer: &a})
+	e.broadcastAside(ctx, aside{Answer: &a})
 }
 
 // examine looks at this node, once at a time.
-func (d *Daemon) examine(ctx context.Context) answer {
-	if d.o.Examine == nil {
+func (e *examiner) examine(ctx context.Context) answer {
+	if e.examineHost == nil {
 		return answer{Problem: errNoRunner.Error()}
 	}
-	if !d.asides.examining.CompareAndSwap(false, true) {
+	if !e.examining.CompareAndSwap(false, true) {
 		return answer{Problem: errExamining.Error()}
 	}
-	defer d.asides.examining.Store(false)
-	d.recheckAllVMs() // so that the status agrees with the findings
+	defer e.examining.Store(false)
 	ctx, cancel := context.WithTimeoutCause(ctx, examineTime, errLate)
 	defer cancel()
-	found, err := within(ctx, d.o.Examine)
+	found, err := within(ctx, e.examineHost)
 	if err != nil {
 		return answer{Problem: err.Error()}
 	}

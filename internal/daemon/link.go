@@ -4,10 +4,12 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"time"
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
 	"fangnetz/internal/replica"
+	"fangnetz/internal/rgmanager"
 )
 
 // link is a feature's access to the event loop, and through it to the other members.
@@ -56,3 +58,45 @@ func (l *link) send(ctx context.Context, data []byte) {
 
 // conf is the configuration in force. The loop's alone, and Run's after it.
 func (l *link) conf() *conf.Config { return l.core.Conf() }
+
+// update has the loop call f, and carry out the effects that f emits.
+func (l *link) update(ctx context.Context, f func(*Core)) bool {
+	return l.runOnLoop(ctx, func() []Effect {
+		l.core.begin(time.Now())
+		f(l.core)
+		return l.core.end()
+	})
+}
+
+// ActiveConfig returns the active configuration to a goroutine other than the loop.
+func (l *link) ActiveConfig(ctx context.Context) (c *conf.Config, err error) {
+	if !l.query(ctx, func() { c = l.conf() }) {
+		return nil, errStopping
+	}
+	return c, nil
+}
+
+// tracksHealth reports whether the cluster accepts health reports. It runs on the loop.
+func (l *link) tracksHealth() bool {
+	m := l.replica.Manager()
+	return m != nil && m.TracksHealth()
+}
+
+// managerCopy is a copy of the manager as it stands, for what would keep the loop waiting;
+// nil without quorum. also is called on the loop at the same moment.
+func (l *link) managerCopy(ctx context.Context, also func()) (*rgmanager.Manager, error) {
+	var state []byte
+	var err error
+	if !l.query(ctx, func() {
+		if m := l.replica.Manager(); m != nil {
+			state, err = m.Snapshot()
+			also()
+		}
+	}) {
+		return nil, errStopping
+	}
+	if err != nil || state == nil {
+		return nil, err
+	}
+	return rgmanager.Restore(state)
+}

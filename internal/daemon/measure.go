@@ -151,16 +151,14 @@ func (d *Daemon) reportSizes(ctx context.Context) (done bool) {
 		return false
 	}
 	r := d.executor.meter.measure(ctx, d.executor.keeper(c), func(name string) bool { return wanted[name] })
-	d.runOnLoop(ctx, func() []Effect {
+	d.update(ctx, func(core *Core) {
 		m := d.replica.Manager()
 		if done = accepts(m) && m.Conf().Version == c.Version; !done {
-			return nil
+			return
 		}
-		d.core.begin(time.Now())
 		if news := m.News(d.local, r); !news.IsZero() {
-			d.core.multicast(rgmanager.Measured{Node: d.local, Measurement: news})
+			core.multicast(rgmanager.Measured{Node: d.local, Measurement: news})
 		}
-		return d.core.end()
 	})
 	return done
 }

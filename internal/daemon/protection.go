@@ -38,10 +38,10 @@ func (d *Daemon) Protection(ctx context.Context) (report cluster.Protection, err
 }
 
 func (d *Daemon) forecast(ctx context.Context) (cluster.Protection, error) {
-	var deviceProblem string
+	deviceProblem := ""
 	m, err := d.managerCopy(ctx, func() {
-		if device := d.status().Device; device != nil && !device.Voting {
-			deviceProblem = cmp.Or(device.Problem, "it casts no vote")
+		if d.device != nil && !d.device.Voting {
+			deviceProblem = cmp.Or(d.device.Problem, "it casts no vote")
 		}
 	})
 	if err != nil || m == nil || !m.Quorate {

@@ -74,8 +74,8 @@ func (f *fenceCommands) Rehearse(ctx context.Context, q wire.Rehearsal) (wire.Re
 // rehearseFor does it for another member, and answers.
 func (f *fenceCommands) rehearseFor(ctx context.Context, q question) {
 	answer := answer{ID: q.ID}
-	var c *conf.Config
-	if !f.query(ctx, func() { c = f.conf() }) {
+	c, err := f.ActiveConfig(ctx)
+	if err != nil {
 		return
 	}
 	inTime, cancel := context.WithTimeoutCause(ctx, min(q.Time, rehearseTime), errLate)
@@ -140,7 +140,7 @@ func (f *fenceCommands) rehearse(ctx context.Context, c *conf.Config, force bool
 		}
 	}
 	wg.Wait()
-	f.shareFenceResults(ctx, c, c.Nodes, all)
+	f.shareFenceResults(ctx, c, c.Nodes, all, false)
 	place := map[string]int{}
 	for i, n := range c.Nodes {
 		place[n.Name] = i

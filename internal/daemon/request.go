@@ -100,8 +100,8 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 // node finds a node of the configuration in force by its name, in any case;
 // without a name it is the local one. The caller may read both.
 func (l *link) node(ctx context.Context, name string) (c *conf.Config, node conf.Node, err error) {
-	if !l.query(ctx, func() { c = l.conf() }) {
-		return nil, node, errStopping
+	if c, err = l.ActiveConfig(ctx); err != nil {
+		return nil, node, err
 	}
 	found := false
 	for _, n := range c.Nodes {
@@ -139,7 +139,7 @@ func (l *link) userAtNode(user string) string {
 }
 
 // toRequest is an action of clusvcadm as the manager hears it. The loop's alone.
-func (d *Daemon) toRequest(id, user string, a wire.Action) rgmanager.Request {
-	return rgmanager.Request{ID: id, From: d.local, At: now(), By: d.userAtNode(user), Verb: a.Verb, Service: a.Service,
+func (l *link) toRequest(id, user string, a wire.Action) rgmanager.Request {
+	return rgmanager.Request{ID: id, From: l.local, At: now(), By: l.userAtNode(user), Verb: a.Verb, Service: a.Service,
 		Target: a.Target, ByDomain: a.ByDomain}
 }

@@ -207,9 +207,9 @@ func (s *recordSyncer) RestoreRecord(ctx context.Context, req wire.RestoreRecord
 
 // Disks lists the disks in the record of a VM.
 func (s *recordSyncer) Disks(ctx context.Context, service string) ([]cluster.VMDisk, error) {
-	var c *conf.Config
-	if !s.query(ctx, func() { c = s.conf() }) {
-		return nil, errStopping
+	c, err := s.ActiveConfig(ctx)
+	if err != nil {
+		return nil, err
 	}
 	svc := c.Service(service)
 	if svc == nil || svc.VM == nil {

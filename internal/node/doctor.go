@@ -126,6 +126,9 @@ func (v *visit) all(ctx context.Context, st cluster.Status) error {
 	case err != nil:
 		return err
 	}
+	if now, err := v.client.Status(ctx); err == nil { // the nodes have published what they found
+		st = now
+	}
 	v.take(a.Nodes, st)
 	v.findings = append(v.findings, doctor.Protection(ctx, st, v.client.Protection)...)
 	for _, n := range a.Silent {

@@ -2,17 +2,10 @@ package node
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"io"
 	"net"
 	"net/netip"
-	"os/exec"
 	"os/user"
-	"strings"
 	"sync"
-
-	"github.com/urfave/cli/v2"
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
@@ -20,7 +13,6 @@ import (
 	"fangnetz/internal/fence"
 	"fangnetz/internal/hypervisor"
 	"fangnetz/internal/member"
-	"fangnetz/internal/proc"
 	"fangnetz/internal/readiness"
 	"fangnetz/internal/ssh"
 	"fangnetz/internal/wire"
@@ -94,41 +86,5 @@ func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Ho
 			return differences
 		},
 		Metadata: func(agent string) (*fence.Metadata, error) { return agents.Metadata(ctx, agent) },
-	}
-}
-
-// maxExamination bounds what another process says about this host, bytes.
-const maxExamination = 1 << 20
-
-// examiner has a process of its own look at this host: a disk or a device that
-// hangs does not affect the daemon.
-func examiner(p paths) func(ctx context.Context) (cluster.Examination, error) {
-	return func(ctx context.Context) (cluster.Examination, error) {
-		var found cluster.Examination
-		cmd := exec.Command("/proc/self/exe", "--config", p.config, "--run-dir", p.runDir, "--state-dir", p.stateDir, "examine")
-		cmd.Args[0] = "cmand-doctor" // so that pidof cmand finds the daemon alone
-		out, complaint := proc.Head(maxExamination), proc.Head(4<<10)
-		cmd.Stdout, cmd.Stderr = out, complaint
-		if err := proc.Run(ctx, cmd); err != nil {
-			return found, fmt.Errorf("%v: %s", err, strings.TrimSpace(complaint.String()))
-		}
-		if out.Truncated() {
-			return found, fmt.Errorf("the report exceeds %d bytes", maxExamination)
-		}
-		return found, json.Unmarshal([]byte(out.String()), &found)
-	}
-}
-
-// examineCommand is that process: only cmand starts it.
-func examineCommand(p *paths, stdout io.Writer) *cli.Command {
-	return &cli.Command{
-		Name: "examine", Hidden: true, HideHelpCommand: true,
-		Action: func(c *cli.Context) error {
-			found, err := examineHost(c.Context, *p)
-			if err != nil {
-				return err
-			}
-			return json.NewEncoder(stdout).Encode(found)
-		},
 	}
 }

@@ -1,17 +1,16 @@
 package node
 
 import (
-	"bytes"
 	"context"
-	"encoding/json"
-	"errors"
-	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/exec"
-	"time"
+	"path/filepath"
 
+	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/health"
 	"fangnetz/internal/hypervisor"
 	"fangnetz/internal/readiness"
 	"fangnetz/internal/ssh"
@@ -26,62 +25,50 @@ func startDefinition(p paths, svc conf.Service) (string, error) {
 	return text, err
 }
 
-// checkReadiness runs the readiness check in this process.
-func checkReadiness(ctx context.Context, p paths, req readiness.Request) readiness.Report {
-	h := hypervisor.Open(hypervisor.Options{})
-	defer h.Disconnect()
-	return readiness.Check(ctx, readiness.Node{
+// readinessNode is this node as package readiness sees it.
+func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
+	return readiness.Node{
 		Definition: func(svc conf.Service) (string, error) { return startDefinition(p, svc) },
 		Libvirt:    h.Inventory,
 		Login: func(ctx context.Context, svc conf.Service, node string) error {
 			return hypervisor.CheckPeer(ctx, &ssh.Dialer{}, &conf.Config{Services: []conf.Service{svc}}, node)
 		},
-	}, req)
-}
-
-// maxReadinessChecks limits the child processes, which cannot exit while storage hangs.
-const maxReadinessChecks = 4
-
-// readinessChecker runs the check in a child process. The daemon itself must not open
-// disk images: it would hang with the storage, or be killed by a forced unmount.
-func readinessChecker(p paths) func(context.Context, readiness.Request) (readiness.Report, error) {
-	slots := make(chan struct{}, maxReadinessChecks)
-	return func(ctx context.Context, req readiness.Request) (report readiness.Report, err error) {
-		input, err := json.Marshal(req)
-		if err != nil {
-			return report, err
-		}
-		select {
-		case slots <- struct{}{}:
-		case <-ctx.Done():
-			return report, errors.New("earlier readiness checks are still running")
-		}
-		cmd := exec.CommandContext(ctx, "/proc/self/exe", "--config", p.config, "--run-dir", p.runDir, "--state-dir", p.stateDir, "readiness")
-		cmd.Args[0] = "cmand-readiness" // so that pidof cmand finds only the daemon
-		output, stdout := io.Pipe()
-		defer output.Close()
-		var stderr bytes.Buffer
-		cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(input), stdout, &stderr, time.Second
-		go func() { // the report is used even if the process cannot exit
-			err := cmd.Run()
-			stdout.CloseWithError(fmt.Errorf("the readiness check failed: %v: %.500s", err, bytes.TrimSpace(stderr.Bytes())))
-			<-slots
-		}()
-		err = json.NewDecoder(output).Decode(&report)
-		return report, err
 	}
 }
 
-// readinessCommand is that child process.
-func readinessCommand(p *paths, stdout io.Writer) *cli.Command {
+// checkReadiness runs the readiness check in this process.
+func checkReadiness(ctx context.Context, p paths, req readiness.Request) readiness.Report {
+	h := hypervisor.Open(hypervisor.Options{})
+	defer h.Disconnect()
+	return readiness.Check(ctx, readinessNode(p, h), req)
+}
+
+func hostTargets(p paths) []readiness.Target {
+	return readiness.HostTargets(filepath.Dir(p.config), p.stateDir, p.runDir)
+}
+
+// probeChild returns a child process for work that may hang on a disk or a device. It has a
+// name of its own, so that pidof cmand finds only the daemon.
+func probeChild(p paths, name string, log *slog.Logger) *health.Child {
+	return health.NewChild(func() *exec.Cmd {
+		cmd := exec.Command("/proc/self/exe", "--config", p.config, "--run-dir", p.runDir, "--state-dir", p.stateDir, "probe")
+		cmd.Args[0] = name
+		return cmd
+	}, log)
+}
+
+// probeCommand is that child process.
+func probeCommand(p *paths, stdout io.Writer) *cli.Command {
 	return &cli.Command{
-		Name: "readiness", Hidden: true, HideHelpCommand: true,
+		Name: "probe", Hidden: true, HideHelpCommand: true,
 		Action: func(c *cli.Context) error {
-			var req readiness.Request
-			if err := json.NewDecoder(os.Stdin).Decode(&req); err != nil {
-				return err
+			n := readinessNode(*p, hypervisor.Open(hypervisor.Options{})) // the probes of libvirtd share one connection
+			local := health.Local{
+				CheckVMs:    func(ctx context.Context, req readiness.Request) readiness.Report { return checkReadiness(ctx, *p, req) },
+				ProbeTarget: func(ctx context.Context, t readiness.Target) *readiness.Problem { return readiness.Probe(ctx, n, t) },
+				Examine:     func(ctx context.Context) (cluster.Examination, error) { return examineHost(ctx, *p) },
 			}
-			return json.NewEncoder(stdout).Encode(checkReadiness(c.Context, *p, req))
+			return local.Serve(c.Context, os.Stdin, stdout)
 		},
 	}
 }

@@ -17,6 +17,7 @@ import (
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
 	"fangnetz/internal/disk"
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/hypervisor"
 	"fangnetz/internal/vmrecord"
 	"fangnetz/internal/wire"
@@ -128,13 +129,14 @@ func nextStart(p paths, svc conf.Service) (text string, differences []string, er
 	if text, err = cmp.Or(file, record.Definition), cmp.Or(fileErr, err); err != nil || len(record.Disks) == 0 {
 		return text, nil, err
 	}
-	domain, err := vmrecord.ParseDomain(text)
+	domain, err := domxml.Open(text)
 	if err != nil {
 		return "", nil, err
 	}
-	changed, err := vmrecord.ApplyDisks(domain, record.Disks, disk.Follow)
+	unresolved := func(path string) string { return path } // following links could hang on storage that has not been probed
+	changed, err := vmrecord.ApplyDisks(domain, record.Disks, unresolved)
 	for _, d := range changed {
 		differences = append(differences, d.Difference())
 	}
-	return vmrecord.FormatXML(domain), differences, err
+	return domain.String(), differences, err
 }

@@ -3,19 +3,23 @@ package readiness
 import (
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"fangnetz/internal/cluster"
 )
 
-// Blocked returns why a VM failed a member's last check, or the empty string.
-func (t *Table) Blocked(node cluster.NodeID, service string) string { return t.blocked[node][service] }
+// PreventsArrival reports whether a problem of this severity on the target makes a migration fail.
+func PreventsArrival(s cluster.Severity) bool {
+	return s == cluster.Blocker || s == cluster.Failing || s == cluster.Hung
+}
 
-// Confirmed returns the blockers that an earlier summary also contains. It returns none
-// for a node with libvirt hooks, which may provide what is missing when the VM arrives.
-func (r Report) Confirmed(service, earlier string) string {
-	unconfirmed := func(p Problem) bool { return r.Hooks || !strings.Contains(earlier, p.Text) }
-	return slices.DeleteFunc(slices.Clone(r.Problems[service]), unconfirmed).Summary(cluster.Blocker)
+// StillUnmet describes the needs that prevent a migration to this node, and that it had reported
+// earlier too. On a node with libvirt hooks a missing object does not count, because a hook may supply it.
+func (r Report) StillUnmet(service string, earlier []cluster.Problem) string {
+	confirmed := slices.DeleteFunc(slices.Clone(r.Problems[service]), func(p Problem) bool {
+		known := slices.ContainsFunc(earlier, func(e cluster.Problem) bool { return e.Need == p.Need })
+		return !known || r.Hooks && p.Severity == cluster.Blocker
+	})
+	return confirmed.Summary(cluster.Hung, cluster.Failing, cluster.Blocker)
 }
 
 func (n Node) hasHooks() bool {
