@@ -21,8 +21,8 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
-	"fangnetz/internal/lvm"
 	"fangnetz/internal/ssh"
+	"fangnetz/internal/storage"
 )
 
 // Options says where libvirt and its peers are. The zero value suits cmand.
@@ -100,7 +100,7 @@ func newHost(uri string) *Host {
 		uri = conf.DefaultURI
 	}
 	return &Host{uri: uri, socketDir: DefaultSocketDir, stateDir: "/var/lib/cmand", limits: defaultLimits, note: func(string, string) {},
-		volumes: volumeState{shell: lvm.Local}, places: map[string][]*conn{}, stopped: map[string]string{}, late: map[string]int{}}
+		volumes: volumeState{shell: storage.LocalShell}, places: map[string][]*conn{}, stopped: map[string]string{}, late: map[string]int{}}
 }
 
 // Configure says which machines there are, so that List and Watch look

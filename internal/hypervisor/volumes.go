@@ -14,7 +14,7 @@ import (
 
 	"fangnetz/internal/conf"
 	"fangnetz/internal/domxml"
-	"fangnetz/internal/lvm"
+	"fangnetz/internal/storage"
 	"fangnetz/internal/vmrecord"
 )
 
@@ -24,8 +24,8 @@ const volumeTimeout = time.Minute
 // volumeState is what a Host knows about logical volumes in shared groups. None of it has to
 // survive a restart: a lock that is left behind is taken over by the next node that needs it.
 type volumeState struct {
-	root  string // prefix for lvm.Enabled; empty except in tests
-	shell lvm.Shell
+	root  string // prefix for storage.HasVolumes; empty except in tests
+	shell storage.Shell
 	vms   sync.Map // *vmVolumes by VM name
 }
 
@@ -44,8 +44,8 @@ type blockDevice struct {
 
 // volumeUse is a volume with the mode in which a running VM holds it.
 type volumeUse struct {
-	lvm.Volume
-	mode lvm.Mode
+	storage.Volume
+	mode storage.Mode
 }
 
 // blockDevices returns the devices of a domain XML, after applying the recorded disks. Errors
@@ -58,7 +58,7 @@ func blockDevices(definition string, recorded []vmrecord.Disk) []blockDevice {
 	_, _ = vmrecord.ApplyDisks(domain, recorded, func(image string) string { return image })
 	var devices []blockDevice
 	add := func(path string, shared bool) {
-		if lvm.IsDevice(path) && !slices.ContainsFunc(devices, func(d blockDevice) bool { return d.path == path }) {
+		if storage.IsDevice(path) && !slices.ContainsFunc(devices, func(d blockDevice) bool { return d.path == path }) {
 			devices = append(devices, blockDevice{path, shared})
 		}
 	}
@@ -78,7 +78,7 @@ func blockDevices(definition string, recorded []vmrecord.Disk) []blockDevice {
 
 // of returns the state of a VM, or nil if this node has no shared groups.
 func (s *volumeState) of(name string) *vmVolumes {
-	if !lvm.Enabled(s.root) {
+	if !storage.HasVolumes(s.root) {
 		return nil
 	}
 	vm, _ := s.vms.LoadOrStore(name, &vmVolumes{busy: make(chan struct{}, 1)})
@@ -98,18 +98,19 @@ func (vm *vmVolumes) unlock() { <-vm.busy }
 
 // resolve returns those devices that are volumes of shared groups.
 func (s *volumeState) resolve(ctx context.Context, devices []blockDevice) ([]volumeUse, error) {
-	if len(devices) == 0 {
-		return nil, nil
+	var paths []string
+	for _, d := range devices {
+		paths = append(paths, d.path)
 	}
-	all, err := s.shell.List(ctx)
+	all, err := storage.Volumes(ctx, s.root, s.shell, paths)
 	var uses []volumeUse
 	for _, d := range devices {
-		switch v, ok := all.Find(d.path); {
+		switch v, ok := all[d.path]; {
 		case !ok:
-		case d.shared && v.CheckShareable() == nil:
-			uses = append(uses, volumeUse{v, lvm.Shared})
+		case d.shared && v.Shareable():
+			uses = append(uses, volumeUse{v, storage.Shared})
 		default:
-			uses = append(uses, volumeUse{v, lvm.Exclusive})
+			uses = append(uses, volumeUse{v, storage.Exclusive})
 		}
 	}
 	return uses, err
@@ -141,9 +142,9 @@ func (h *Host) acquireVolumes(ctx context.Context, svc conf.Service, vm *vmVolum
 	uses, err := h.volumes.resolve(ctx, devices)
 	for _, u := range uses {
 		if refresh {
-			err = errors.Join(err, h.volumes.shell.Refresh(ctx, u.Volume))
+			err = errors.Join(err, u.Refresh(ctx, h.volumes.shell))
 		}
-		err = errors.Join(err, h.volumes.shell.Acquire(ctx, u.Volume, u.mode, h.peerShells(svc)))
+		err = errors.Join(err, u.Acquire(ctx, h.volumes.shell, u.mode, h.peerShells(svc)))
 	}
 	vm.held.Store(err == nil)
 	return err
@@ -207,8 +208,8 @@ func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevi
 		uses, err := h.volumes.resolve(ctx, slices.Concat(vm.devices, more))
 		vm.devices = nil
 		for i, u := range uses {
-			if u.mode == lvm.Exclusive && slices.Index(uses, u) == i {
-				err = errors.Join(err, h.volumes.shell.Deactivate(ctx, u.Volume))
+			if u.mode == storage.Exclusive && slices.Index(uses, u) == i {
+				err = errors.Join(err, u.Deactivate(ctx, h.volumes.shell))
 			}
 		}
 		if err != nil {
@@ -232,7 +233,7 @@ func (h *Host) shareVolumes(ctx context.Context, here *conn, to remote, name str
 		return unshare, err
 	}
 	source, target := h.volumes.shell, remoteShell(to)
-	var converted []lvm.Volume
+	var converted []storage.Volume
 	unshare = func(ctx context.Context, arrived bool) {
 		defer vm.unlock()
 		owner, other := source, target
@@ -250,13 +251,13 @@ func (h *Host) shareVolumes(ctx context.Context, here *conn, to remote, name str
 	uses, err := h.volumes.resolve(ctx, devices)
 	vm.held.Store(false)
 	for _, u := range uses {
-		if err := source.Activate(ctx, u.Volume, lvm.Shared); err != nil {
+		if err := u.Activate(ctx, source, storage.Shared); err != nil {
 			return unshare, err
 		}
-		if u.mode == lvm.Exclusive {
+		if u.mode == storage.Exclusive {
 			converted = append(converted, u.Volume)
 		}
-		if err := errors.Join(target.Refresh(ctx, u.Volume), target.Activate(ctx, u.Volume, lvm.Shared)); err != nil {
+		if err := errors.Join(u.Refresh(ctx, target), u.Activate(ctx, target, storage.Shared)); err != nil {
 			return unshare, fmt.Errorf("on the target: %w", err)
 		}
 	}
@@ -265,24 +266,24 @@ func (h *Host) shareVolumes(ctx context.Context, here *conn, to remote, name str
 
 // makeExclusive ends the sharing of volumes. If a migration's outcome is uncertain, owner may
 // be wrong. LVM then refuses both steps, because the VM has the volume open on the other node.
-func makeExclusive(ctx context.Context, volumes []lvm.Volume, owner, other lvm.Shell) (err error) {
+func makeExclusive(ctx context.Context, volumes []storage.Volume, owner, other storage.Shell) (err error) {
 	ctx, cancel := withLimit(ctx, volumeTimeout)
 	defer cancel()
 	for _, v := range volumes {
-		err = errors.Join(err, other.Deactivate(ctx, v), owner.Activate(ctx, v, lvm.Exclusive))
+		err = errors.Join(err, v.Deactivate(ctx, other), v.Activate(ctx, owner, storage.Exclusive))
 	}
 	return err
 }
 
-func remoteShell(r remote) lvm.Shell {
+func remoteShell(r remote) storage.Shell {
 	return func(ctx context.Context, script string) (string, error) { return "", r.Run(ctx, bourne(script)) }
 }
 
 // peerShells reach the other nodes as a migration of the VM would.
-func (h *Host) peerShells(svc conf.Service) map[string]lvm.Shell {
+func (h *Host) peerShells(svc conf.Service) map[string]storage.Shell {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	shells := map[string]lvm.Shell{}
+	shells := map[string]storage.Shell{}
 	for _, node := range h.peers {
 		shells[node] = func(ctx context.Context, script string) (string, error) {
 			ctx, cancel := withLimit(ctx, volumeTimeout)
