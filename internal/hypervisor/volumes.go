@@ -257,6 +257,9 @@ func (h *Host) shareVolumes(ctx context.Context, here *conn, to remote, name str
 		if u.mode == storage.Exclusive {
 			converted = append(converted, u.Volume)
 		}
+		if err := u.CheckShareable(ctx, source); err != nil { // a pvmove or snapshot can begin until the lock is shared
+			return unshare, err
+		}
 		if err := errors.Join(u.Refresh(ctx, target), u.Activate(ctx, target, storage.Shared)); err != nil {
 			return unshare, fmt.Errorf("on the target: %w", err)
 		}

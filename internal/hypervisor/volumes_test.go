@@ -23,12 +23,16 @@ type lockTable struct {
 	mu         sync.Mutex
 	locks      map[string][2]string // by volume and node: "ey", "sy" or "n", as in lvchange -a
 	openOnPeer bool
+	moveBegins bool // a pvmove of "own" begins just before its lock is shared
 }
 
 func (l *lockTable) run(node int, script string) (string, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	change := regexp.MustCompile(`-a(ey|sy|n) vg/(\w+)`).FindStringSubmatch(script)
+	if change == nil && l.moveBegins && l.locks["own"][0] == "sy" {
+		return "dlm:vg:own:a:b:-wI-ao----\n", nil
+	}
 	if change == nil {
 		return "dlm:vg:own:a:b:-wi\ndlm:vg:common:a:c:-wi\n", nil
 	}
@@ -118,6 +122,21 @@ func TestVolumeLocksFollowVM(t *testing.T) {
 	succeed(h.Start(ctx, web, volumeDefinition))
 	share()(ctx, true)
 	l.await(t, "after a migration", "common:[sy sy] own:[n ey]")
+}
+
+func TestVolumeIsCheckedOnceShared(t *testing.T) {
+	h, l := hostWithVolumes(t)
+	if err := h.Start(t.Context(), vm("web"), volumeDefinition); err != nil {
+		t.Fatal(err)
+	}
+	l.moveBegins = true
+	unshare, err := h.shareVolumes(t.Context(), h.at("web")[0], l, "web")
+	if err == nil || !strings.Contains(err.Error(), "pvmove") {
+		t.Errorf("shareVolumes = %v; want a refusal that names pvmove", err)
+	}
+	l.await(t, "before the target activates it", "own:[sy n]")
+	unshare(t.Context(), false)
+	l.await(t, "after the refusal", "own:[ey n]")
 }
 
 func TestDestroyDoesNotWaitForDLM(t *testing.T) {
