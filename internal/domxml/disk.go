@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/xml"
 	"path"
+	"slices"
 
 	"fangnetz/internal/cluster"
 )
@@ -93,6 +94,26 @@ func (d Disk) Chain() []Disk {
 		chain = append(chain, *b)
 	}
 	return chain
+}
+
+// Images returns every image that the XML lists: disks, their backing images and data files, and
+// a variable store with a <source>. Backing images are ReadOnly, and a data file is as
+// ReadOnly and Shareable as its image.
+func (d Domain) Images() (images []Disk) {
+	for _, disk := range append(slices.Clip(d.Disks), d.OS.NVRAM.Disk) {
+		for i, image := range disk.Chain() {
+			image.ReadOnly = image.ReadOnly || i > 0 || disk.Device == "cdrom"
+			if image.Source.Data != nil {
+				data := *image.Source.Data
+				data.ReadOnly, data.Shareable = image.ReadOnly, image.Shareable
+				images = append(images, data)
+			}
+			if image.Image() != "" {
+				images = append(images, image)
+			}
+		}
+	}
+	return images
 }
 
 // DisksOf lists the disks in a definition. Of a network disk it gives only the protocol, because

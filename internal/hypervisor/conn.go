@@ -21,6 +21,7 @@ const (
 type limits struct {
 	ask     time.Duration // for a question: what runs, in which state
 	monitor time.Duration // for an optional question to QEMU
+	storage time.Duration // for a system call on the files of a VM
 	cleanup time.Duration // for libvirtd to notice the end of a QEMU
 	again   time.Duration // from one question to the next
 	button  time.Duration // between shutdown requests; some guests take a quick second press as a cancellation
@@ -34,7 +35,7 @@ type limits struct {
 	leave   time.Duration // for all of the last three once the caller has given up
 }
 
-var defaultLimits = limits{ask: 10 * time.Second, monitor: 2 * time.Second, cleanup: 2 * time.Second,
+var defaultLimits = limits{ask: 10 * time.Second, storage: 10 * time.Second, monitor: 2 * time.Second, cleanup: 2 * time.Second,
 	again: 500 * time.Millisecond, button: 10 * time.Second, destroy: 60 * time.Second, job: 250 * time.Millisecond,
 	prepare: 2 * time.Minute, stall: 30 * time.Second, abort: 60 * time.Second, resolve: 30 * time.Second, clean: 5 * time.Second, leave: 800 * time.Millisecond}
 
@@ -49,13 +50,17 @@ type conn struct {
 	limits limits
 	calls  chan struct{} // one slot for each libvirt call under way
 
+	// reusesSlots frees the slot of a call when its caller gives up. It is for calls that hang
+	// with their storage: the VMs of one file server must not take all slots.
+	reusesSlots bool
+
 	// state has its own call slots, for calls that also read files and can hang with the storage.
 	state *conn
 	// monitor has its own call slots, for questions that libvirtd passes on to QEMU.
 	monitor *conn
 	pidDir  string // where libvirtd keeps the PID files of its QEMUs; empty: unknown
 
-	asked sync.Map // machine of a question under way, "" for all: a channel that closes when that has returned
+	asked gate // by VM name, or "" for all VMs
 
 	mu     sync.Mutex
 	idle   []*link // open, and in no call
@@ -63,7 +68,7 @@ type conn struct {
 }
 
 func newConn(uri string, l limits) *conn {
-	state := &conn{uri: uri, limits: l, calls: make(chan struct{}, maxCalls)}
+	state := &conn{uri: uri, limits: l, calls: make(chan struct{}, maxCalls), reusesSlots: true}
 	monitor := &conn{uri: uri, limits: l, calls: make(chan struct{}, maxMonitorCalls)}
 	c := &conn{uri: uri, limits: l, calls: make(chan struct{}, maxCalls), state: state, monitor: monitor}
 	if uri == "qemu:///system" || uri == "qemu+unix:///system" {
@@ -165,23 +170,19 @@ func await[T any](ctx context.Context, c *conn, returned <-chan answer[T]) (v T,
 // empty. The next one waits until it has really returned: libvirtd holds a machine locked
 // that it starts from a disk that hangs, and the questions about it would take all calls.
 func query[T any](ctx context.Context, c *conn, name string, f func(context.Context, *link) (T, error)) (v T, err error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, c.limits.ask, fmt.Errorf("timed out after %v", c.limits.ask))
+	return queryWithin(ctx, c, c.limits.ask, name, f)
+}
+
+// queryWithin is query with another timeout.
+func queryWithin[T any](ctx context.Context, c *conn, limit time.Duration, name string, f func(context.Context, *link) (T, error)) (v T, err error) {
+	ctx, cancel := withLimit(ctx, limit)
 	defer cancel()
-	done := make(chan struct{})
-	for {
-		before, busy := c.asked.LoadOrStore(name, done)
-		if !busy {
-			break
-		}
-		select {
-		case <-before.(chan struct{}):
-		case <-ctx.Done():
-			return v, c.timeoutError(ctx)
-		}
-	}
-	end := func() {
-		c.asked.Delete(name)
-		close(done)
+	end, err := c.asked.enter(ctx, name, limit)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return v, c.timeoutError(ctx)
+	case err != nil:
+		return v, c.notResponding(err)
 	}
 	returned, err := begin(ctx, c, f)
 	if err != nil {
@@ -207,7 +208,11 @@ func begin[T any](ctx context.Context, c *conn, f func(context.Context, *link) (
 	}
 	returned := make(chan answer[T], 1)
 	go func() {
-		defer func() { <-c.calls }()
+		release := sync.OnceFunc(func() { <-c.calls })
+		defer release()
+		if c.reusesSlots {
+			defer context.AfterFunc(ctx, release)()
+		}
 		var a answer[T]
 		if err := recovered(func() { a.v, a.err = use(ctx, c, f) }); err != nil {
 			a.err = err
@@ -262,7 +267,11 @@ func (c *conn) timeoutError(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return fmt.Errorf("stopped waiting for libvirtd at %s: %w", c.uri, context.Cause(ctx))
 	}
-	return unanswered{fmt.Errorf("libvirtd at %s is not responding: %w", c.uri, context.Cause(ctx))}
+	return c.notResponding(context.Cause(ctx))
+}
+
+func (c *conn) notResponding(cause error) error {
+	return unanswered{fmt.Errorf("libvirtd at %s is not responding: %w", c.uri, cause)}
 }
 
 // take returns an idle connection, a new one when there is none.

@@ -30,8 +30,8 @@ type source struct {
 // sourceOf returns what svc is started from: the first that exists of the
 // xmlfile, a file in path, the definition given. A file that is there and
 // cannot be read is an error: another definition might be another machine.
-func sourceOf(ctx context.Context, svc conf.Service, given string) (source, error) {
-	s, err := withDeadline(ctx, func() (source, error) { return fileSource(svc) })
+func (h *Host) sourceOf(ctx context.Context, svc conf.Service, given string) (source, error) {
+	s, err := h.fileSource(ctx, svc)
 	if err != nil {
 		return source{}, err
 	}
@@ -55,12 +55,17 @@ func sourceOf(ctx context.Context, svc conf.Service, given string) (source, erro
 // readDefinition returns the text of the file that svc is to be created from;
 // empty when there is none (rgmanager, "Virtual machines: actions").
 func readDefinition(svc conf.Service) (string, error) {
-	s, err := fileSource(svc)
+	s, err := findSource(svc)
 	return s.xml, err
 }
 
-// fileSource is readDefinition that also returns the name of the file.
-func fileSource(svc conf.Service) (source, error) {
+// fileSource is findSource with a timeout.
+func (h *Host) fileSource(ctx context.Context, svc conf.Service) (source, error) {
+	return onStorage(ctx, h, svc.FullName()+" "+svc.VM.XMLFile+" "+svc.VM.Path, func() (source, error) { return findSource(svc) })
+}
+
+// findSource is readDefinition that also returns the name of the file.
+func findSource(svc conf.Service) (source, error) {
 	if svc.VM.XMLFile != "" {
 		text, err := readXML(svc.VM.XMLFile)
 		return source{xml: text, file: svc.VM.XMLFile}, err
@@ -131,6 +136,10 @@ func withDeadline[T any](ctx context.Context, f func() (T, error)) (T, error) {
 		return a.v, a.err
 	case <-ctx.Done():
 		var none T
-		return none, fmt.Errorf("the storage that holds the VM's files is not responding: %w", context.Cause(ctx))
+		return none, errStorageHangs(context.Cause(ctx))
 	}
+}
+
+func errStorageHangs(cause error) error {
+	return fmt.Errorf("the storage that holds the VM's files is not responding: %w", cause)
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"fangnetz/internal/domxml"
+	"fangnetz/internal/testing/prereq"
 	"fangnetz/internal/vmrecord"
 )
 
@@ -39,8 +40,30 @@ func TestKindsOfDisks(t *testing.T) {
 		if err != nil {
 			guarded = "refused"
 		}
-		if locked := fmt.Sprint(blockDevices(text, nil)); recorded != tt.recorded || guarded != tt.guarded || locked != tt.locked {
+		if locked := fmt.Sprint(blockDevices(imagesOf(text, nil))); recorded != tt.recorded || guarded != tt.guarded || locked != tt.locked {
 			t.Errorf("%s: recorded %q, guarded by a saved state %s, locked %s; want %q, %s, %s", text, recorded, guarded, locked, tt.recorded, tt.guarded, tt.locked)
+		}
+	}
+}
+
+func TestVariableStoreAndDataFileAreDevices(t *testing.T) {
+	dir := t.TempDir()
+	prereq.Programs(t, "qemu-img")
+	sh(t, "cd %s && qemu-img create -q -f qcow2 -o data_file=data top 1M && qemu-img amend -o data_file=/dev/vg/hidden top && cp top raw && "+
+		"qemu-img create -q -u -f qcow2 -F raw -b /dev/vg/base overlay 1M", dir)
+	disk := func(format, name string) string {
+		return fmt.Sprintf("<disk><driver type='%s'/><source file='%s/%s'/></disk>", format, dir, name)
+	}
+	for body, want := range map[string]string{
+		"<os><nvram type='block'><source dev='/dev/vg/vars'/></nvram></os>":                                                           "[{/dev/vg/vars false}]",
+		"<devices><disk><source file='/a'><dataStore type='block'><source dev='/dev/vg/data'/></dataStore></source></disk></devices>": "[{/dev/vg/data false}]",
+		"<devices>" + disk("qcow2", "top") + "</devices>":                                                                             "[{/dev/vg/hidden false}]",
+		"<devices>" + disk("qcow2", "overlay") + "</devices>":                                                                         "[{/dev/vg/base true}]",
+		"<devices>" + disk("raw", "raw") + "</devices>":                                                                               "[]",
+	} {
+		images := newHost("").withHeaderImages(t.Context(), imagesOf("<domain>"+body+"</domain>", nil))
+		if got := fmt.Sprint(blockDevices(images)); got != want {
+			t.Errorf("%s: %s; want %s", body, got, want)
 		}
 	}
 }

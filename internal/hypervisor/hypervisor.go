@@ -46,6 +46,8 @@ type Host struct {
 	stateDir   string
 	node       string
 	volumes    volumeState
+	fileCalls  gate     // see onStorage
+	guests     sync.Map // []cluster.Guest by *conn, as last listed
 	files      stateFiles
 	migrating  sync.Map                                                      // names of VMs with an outgoing migration
 	dial       func(ctx context.Context, to ssh.Destination) (remote, error) // SSH to a node

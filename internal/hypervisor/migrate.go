@@ -71,6 +71,9 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	case !m.Running:
 		return NotRunning, fmt.Errorf("the VM is %s (%s)", m.State, m.Reason)
 	}
+	if job, _ := blockingJob(ctx, here, svc.Name); job != "" { // libvirt would refuse only after 30 s
+		return StillHere, errors.New(job)
+	}
 	flags, params, err := migration(svc.VM, m.Definition != "")
 	if err != nil {
 		return StillHere, err
@@ -141,7 +144,7 @@ func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Se
 	if err != nil {
 		return nil // the migration itself reports what is wrong
 	}
-	refreshPools(ctx, there, live)
+	h.pathsOf(ctx, there, imagesOf(live, nil), false)
 	if h.checkTarget == nil {
 		return nil
 	}

@@ -21,6 +21,11 @@ import (
 // onState runs f, which reads or changes the state of one VM, with a timeout. Calls for the
 // same VM run one at a time, and do not hold up its status checks.
 func onState[T any](ctx context.Context, c *conn, name string, f func(context.Context, *link) (T, error)) (T, error) {
+	// If libvirtd does not answer for this VM, one waiting call is enough.
+	exists := withDomain(name, func(*libvirt.Domain) (none T, err error) { return none, nil })
+	if none, err := query(ctx, c, name, exists); isUnanswered(err) {
+		return none, err
+	}
 	return query(ctx, c.state, name, f)
 }
 
@@ -167,7 +172,8 @@ func nameOfUUID(l *link, uuid string) string {
 
 // DefinitionFile implements vmrecord.Host.
 func (h *Host) DefinitionFile(ctx context.Context, svc conf.Service) (string, error) {
-	return withDeadline(ctx, func() (string, error) { return readDefinition(svc) })
+	s, err := h.fileSource(ctx, svc)
+	return s.xml, err
 }
 
 // InstallState implements vmrecord.Host.

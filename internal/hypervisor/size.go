@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"sync"
 	"syscall"
 
 	"libvirt.org/go/libvirt"
@@ -27,6 +28,11 @@ func (h *Host) Guests(ctx context.Context) ([]cluster.Guest, error) {
 	var all []cluster.Guest
 	for _, c := range h.all() {
 		guests, err := query(ctx, c, sizeQuery, listGuests)
+		if err == nil {
+			h.guests.Store(c, guests)
+		} else if last, listed := h.guests.Load(c); listed && isUnanswered(err) {
+			guests, err = updateGuests(ctx, c, last.([]cluster.Guest), err)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("cannot read the sizes of the VMs: %w", err)
 		}
@@ -37,6 +43,31 @@ func (h *Host) Guests(ctx context.Context) ([]cluster.Guest, error) {
 		}
 	}
 	return all, nil
+}
+
+// updateGuests replaces a listing that one locked domain holds up. It asks for each domain of the
+// last listing, and counts a silent one as running. It returns cause if none answers.
+func updateGuests(ctx context.Context, c *conn, last []cluster.Guest, cause error) (guests []cluster.Guest, err error) {
+	ctx, cancel := withLimit(ctx, c.limits.monitor)
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, before := range last {
+		wg.Go(func() {
+			g, err := query(ctx, c, before.Name, withDomain(before.Name, readGuest))
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case err == nil:
+				guests, cause = append(guests, g), nil
+			case !isNoDomain(err):
+				before.Running = true
+				guests = append(guests, before)
+			}
+		})
+	}
+	wg.Wait()
+	return guests, cause
 }
 
 // sizeQuery is no valid domain name, so a measurement that hangs holds up no other query.

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
+	"strings"
 	"time"
 
 	"libvirt.org/go/libvirt"
@@ -64,8 +66,14 @@ type StartError struct {
 }
 
 func (e *StartError) Error() string {
-	return fmt.Sprintf("cannot start VM %q: %v", e.VM, e.Err)
+	cause := qemuPreamble.ReplaceAllString(e.Err.Error(), "QEMU: ")
+	return fmt.Sprintf("cannot start VM %q: %s", e.VM, strings.ReplaceAll(strings.TrimSpace(cause), "\n", "; "))
 }
+
+// qemuPreamble matches what precedes QEMU's own message: libvirt's words, a time, and a JSON
+// option. Without the time, repeated failures have the same text.
+var qemuPreamble = regexp.MustCompile(`(?:internal error: (?:process exited while connecting to monitor|(?i:qemu) unexpectedly closed the monitor(?: \(vm='[^']*'\))?): )?` +
+	`\d{4}-\d\d-\d\dT[\d:.]+Z \S+: (?:-\w+ \{.*?\}: )?`)
 
 func (e *StartError) Unwrap() error { return e.Err }
 
@@ -88,7 +96,7 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	if err != nil {
 		return false, err
 	}
-	from, err := sourceOf(ctx, svc, record.Definition)
+	from, err := h.sourceOf(ctx, svc, record.Definition)
 	if err != nil {
 		return false, err
 	}
@@ -101,15 +109,23 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 		return true, nil
 	}
 	h.recordStop(svc.Name, "") // the next end has a reason of its own
+	definition := cmp.Or(from.xml, m.Definition)
+	images := imagesOf(definition, record.Disks)
+	inactive, err := h.prepareHost(ctx, own, svc, definition, images)
+	if err != nil {
+		return false, err
+	}
 	defer func() {
 		if !begun {
 			h.releaseVolumes(ctx, svc.Name, nil, volumeTimeout)
 		}
+		if !begun && inactive != nil {
+			err = fmt.Errorf("%w; %v", err, inactive)
+		}
 	}()
-	if err := h.activateVolumes(ctx, svc, cmp.Or(from.xml, m.Definition), record.Disks); err != nil {
+	if err := h.activateVolumes(ctx, svc, images); err != nil {
 		return false, err
 	}
-	refreshPools(ctx, own, cmp.Or(from.xml, m.Definition))
 	restored, begun, err := h.restore(ctx, own, svc, from)
 	if err != nil {
 		return begun, err
@@ -139,6 +155,21 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 		return true, nil
 	}
 	return true, h.awaitProgram(ctx, svc)
+}
+
+// prepareHost starts the autostart pools and networks of a VM, and fails if its storage hangs.
+// inactive names a pool or network that did not start. That is no error yet, because a hook may
+// supply what is missing.
+func (h *Host) prepareHost(ctx context.Context, c *conn, svc conf.Service, definition string, images []domxml.Disk) (inactive, err error) {
+	paths, inactive := h.pathsOf(ctx, c, images, true)
+	if isUnanswered(inactive) {
+		return nil, fmt.Errorf("cannot access a storage pool of the VM: %w", inactive)
+	}
+	missing, err := h.probePaths(ctx, append(paths, svc.VM.Snapshot))
+	if err != nil {
+		return nil, err
+	}
+	return cmp.Or(inactive, h.startPoolsOf(ctx, c, missing), startNetworks(ctx, c, definition)), nil
 }
 
 // startable looks at the machine before it is started. The error says why it

@@ -15,7 +15,6 @@ import (
 	"fangnetz/internal/conf"
 	"fangnetz/internal/domxml"
 	"fangnetz/internal/storage"
-	"fangnetz/internal/vmrecord"
 )
 
 // LVM commands block while DLM waits for quorum or fencing.
@@ -48,29 +47,12 @@ type volumeUse struct {
 	mode storage.Mode
 }
 
-// blockDevices returns the devices of a domain XML, after applying the recorded disks. Errors
-// in the XML are left for the start to report.
-func blockDevices(definition string, recorded []vmrecord.Disk) []blockDevice {
-	domain, err := domxml.Open(definition)
-	if err != nil {
-		return nil
-	}
-	_, _ = vmrecord.ApplyDisks(domain, recorded, func(image string) string { return image })
-	var devices []blockDevice
-	add := func(path string, shared bool) {
+// blockDevices returns the images that may be volumes.
+func blockDevices(images []domxml.Disk) (devices []blockDevice) {
+	for _, image := range images {
+		path := cmp.Or(image.Source.Dev, image.Source.File)
 		if storage.IsDevice(path) && !slices.ContainsFunc(devices, func(d blockDevice) bool { return d.path == path }) {
-			devices = append(devices, blockDevice{path, shared})
-		}
-	}
-	for _, disk := range domain.Disks {
-		shared := bool(disk.Shareable || disk.ReadOnly) || disk.Device == "cdrom"
-		for i, image := range disk.Chain() {
-			add(cmp.Or(image.Source.Dev, image.Source.File), shared || i > 0)
-		}
-	}
-	for _, disk := range recorded { // a definition need not list the backing chain
-		for _, path := range disk.Backing {
-			add(path, true)
+			devices = append(devices, blockDevice{path, bool(image.Shareable || image.ReadOnly)})
 		}
 	}
 	return devices
@@ -117,13 +99,13 @@ func (s *volumeState) resolve(ctx context.Context, devices []blockDevice) ([]vol
 }
 
 // currentDevices returns the devices in libvirt's XML, which includes hot-plugged disks.
-func currentDevices(ctx context.Context, c *conn, name string) ([]blockDevice, error) {
+func (h *Host) currentDevices(ctx context.Context, c *conn, name string) ([]blockDevice, error) {
 	text, err := onDomain(ctx, c, c.limits.ask, name, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(0) })
-	return blockDevices(text, nil), err
+	return blockDevices(h.withHeaderImages(ctx, imagesOf(text, nil))), err
 }
 
 // activateVolumes activates the volumes of a VM that is about to start.
-func (h *Host) activateVolumes(ctx context.Context, svc conf.Service, definition string, recorded []vmrecord.Disk) error {
+func (h *Host) activateVolumes(ctx context.Context, svc conf.Service, images []domxml.Disk) error {
 	vm := h.volumes.of(svc.Name)
 	if vm == nil {
 		return nil
@@ -132,7 +114,15 @@ func (h *Host) activateVolumes(ctx context.Context, svc conf.Service, definition
 		return err
 	}
 	defer vm.unlock()
-	return h.acquireVolumes(ctx, svc, vm, blockDevices(definition, recorded), true)
+	for known := -1; len(images) > known; images = h.withHeaderImages(ctx, images) {
+		if devices := blockDevices(images); known < 0 || len(devices) > len(vm.devices) {
+			if err := h.acquireVolumes(ctx, svc, vm, devices, true); err != nil {
+				return err
+			}
+		}
+		known = len(images)
+	}
+	return nil
 }
 
 // acquireVolumes takes the locks of a running VM. The caller has locked vm. refresh
@@ -166,7 +156,7 @@ func (h *Host) repairVolumes(ctx context.Context, c *conn, svc conf.Service) {
 		defer vm.unlock()
 		ctx, cancel := withLimit(context.WithoutCancel(ctx), volumeTimeout)
 		defer cancel()
-		devices, err := currentDevices(ctx, c, svc.Name)
+		devices, err := h.currentDevices(ctx, c, svc.Name)
 		if err == nil {
 			err = h.acquireVolumes(ctx, svc, vm, devices, false)
 		}
@@ -181,7 +171,7 @@ func (h *Host) devicesBeforeStop(ctx context.Context, name string) []blockDevice
 	if h.volumes.of(name) == nil {
 		return nil
 	}
-	devices, _ := currentDevices(ctx, h.at(name)[0], name) // releaseVolumes has a fallback
+	devices, _ := h.currentDevices(ctx, h.at(name)[0], name) // releaseVolumes has a fallback
 	return devices
 }
 
@@ -244,7 +234,7 @@ func (h *Host) shareVolumes(ctx context.Context, here *conn, to remote, name str
 			h.note(name, "the VM's logical volumes stay shared until its next status check: "+err.Error())
 		}
 	}
-	devices, err := currentDevices(ctx, here, name)
+	devices, err := h.currentDevices(ctx, here, name)
 	if err != nil {
 		return unshare, err
 	}

@@ -13,6 +13,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/ssh"
+	"fangnetz/internal/testing/prereq"
 	"fangnetz/internal/vmrecord"
 )
 
@@ -139,6 +140,18 @@ func TestVolumeIsCheckedOnceShared(t *testing.T) {
 	l.await(t, "after the refusal", "own:[ey n]")
 }
 
+func TestStartActivatesDataFile(t *testing.T) {
+	prereq.Programs(t, "qemu-img")
+	h, l := hostWithVolumes(t)
+	dir := t.TempDir()
+	sh(t, "cd %s && qemu-img create -q -f qcow2 -o data_file=data top 1M && qemu-img amend -o data_file=/dev/vg/own top", dir)
+	text := strings.Replace(volumeDefinition, "type='block'><source dev='/dev/vg/own'/>", "type='file'><driver type='qcow2'/><source file='"+dir+"/top'/>", 1)
+	if err := h.Start(t.Context(), vm("web"), text); err != nil {
+		t.Fatal(err)
+	}
+	l.await(t, "after the start", "own:[ey n]")
+}
+
 func TestDestroyDoesNotWaitForDLM(t *testing.T) {
 	h, l := hostWithVolumes(t)
 	if err := h.Start(t.Context(), vm("web"), volumeDefinition); err != nil {
@@ -154,8 +167,8 @@ func TestDestroyDoesNotWaitForDLM(t *testing.T) {
 }
 
 func TestBlockDevicesIncludeRecordedDisks(t *testing.T) {
-	got := blockDevices(volumeDefinition, []vmrecord.Disk{{Target: "vdc", Source: "/dev/vg/new", Hotplugged: true, Backing: []string{"/images/mid", "/dev/vg/base"},
-		XML: "<disk type='block'><source dev='/dev/vg/new'/><target dev='vdc'/></disk>"}})
+	got := blockDevices(imagesOf(volumeDefinition, []vmrecord.Disk{{Target: "vdc", Source: "/dev/vg/new", Hotplugged: true, Backing: []string{"/images/mid", "/dev/vg/base"},
+		XML: "<disk type='block'><source dev='/dev/vg/new'/><target dev='vdc'/></disk>"}}))
 	want := []blockDevice{{"/dev/vg/own", false}, {"/dev/vg/common", true}, {"/dev/vg/new", false}, {"/dev/vg/base", true}}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)

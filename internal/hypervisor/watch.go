@@ -107,6 +107,9 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 		return err
 	}
 	emit(cluster.VMEvent{Refresh: true})
+	reading := map[string]chan struct{}{} // by VM name; closed when its latest event has been delivered
+	var readers sync.WaitGroup
+	defer readers.Wait()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
@@ -124,20 +127,33 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 			if !slices.Contains(h.at(ch.name), from) {
 				continue // not managed there
 			}
-			m, found, err := h.VM(ctx, ch.name)
-			if err != nil {
-				missed.Store(true)
-				continue
-			}
-			if !found { // a transient domain leaves nothing but the event
-				m = cluster.VM{Name: ch.name, UUID: ch.uuid, State: stateWord(libvirt.DOMAIN_SHUTOFF), Reason: ch.stopped}
-				if ch.stopped != "" {
-					h.recordStop(ch.name, ch.stopped)
+			previous, done := reading[ch.name], make(chan struct{})
+			reading[ch.name] = done
+			readers.Go(func() { // a domain that hangs must not hold up the events of others
+				defer close(done)
+				if previous != nil {
+					<-previous
 				}
-			}
-			emit(cluster.VMEvent{VM: m})
+				if m, err := h.afterChange(ctx, ch); err == nil {
+					emit(cluster.VMEvent{VM: m})
+				} else {
+					missed.Store(true)
+				}
+			})
 		}
 	}
+}
+
+// afterChange reads the VM of an event.
+func (h *Host) afterChange(ctx context.Context, ch change) (cluster.VM, error) {
+	m, found, err := h.VM(ctx, ch.name)
+	if err != nil || found {
+		return m, err
+	}
+	if ch.stopped != "" { // a transient domain leaves nothing but the event
+		h.recordStop(ch.name, ch.stopped)
+	}
+	return cluster.VM{Name: ch.name, UUID: ch.uuid, State: stateWord(libvirt.DOMAIN_SHUTOFF), Reason: ch.stopped}, nil
 }
 
 // alive reports whether the connection that the last call used is still open.
