@@ -174,6 +174,23 @@ func TestStartActivatesPoolsAndNetworks(t *testing.T) {
 	}
 }
 
+func TestFailingStartIsNotedOnce(t *testing.T) {
+	h, noted := driver(t), 0
+	h.note = func(string, string) { noted++ }
+	svc := vm("web")
+	svc.VM.XMLFile = t.TempDir() + "/web.xml"
+	write(t, svc.VM.XMLFile, withDevices("<invalid/><disk device='invalid'/>"))
+	record := vmrecord.Record{Disks: []vmrecord.Disk{{Target: "vdb", Source: "/a", Hotplugged: true, XML: "<disk><source file='/a'/><target dev='vdb'/></disk>"}}}
+	for range 3 {
+		if err := h.StartFrom(t.Context(), svc, record); err == nil {
+			t.Fatal("the start succeeded")
+		}
+	}
+	if noted != 1 {
+		t.Errorf("%d notes; want 1", noted)
+	}
+}
+
 func TestStartErrorIsOneLine(t *testing.T) {
 	const lock = `2026-01-02T03:04:05.785462Z qemu-system-x86_64: -device {"driver":"ide-hd","file":{"a":1}}: Failed to get "write" lock` + "\nIs another process using the image [/a]?"
 	const want = `cannot start VM "web": QEMU: Failed to get "write" lock; Is another process using the image [/a]?`

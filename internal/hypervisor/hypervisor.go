@@ -53,6 +53,7 @@ type Host struct {
 	dial       func(ctx context.Context, to ssh.Destination) (remote, error) // SSH to a node
 	limits     limits
 	note       func(machine, text string)
+	startNotes sync.Map // by VM name: the set of texts that were noted since its last successful start
 	diskErrors sync.Map // cluster.Health by name, of VMs that an I/O error has paused
 	refused    sync.Map // machine whose autostart could not be switched off: when
 

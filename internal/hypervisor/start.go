@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+	"sync"
 	"time"
 
 	"libvirt.org/go/libvirt"
@@ -52,7 +53,16 @@ func (h *Host) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.
 	if begun, err := h.start(ctx, svc, record); err != nil {
 		return &StartError{svc.Name, begun, err}
 	}
+	h.startNotes.Delete(svc.Name)
 	return nil
+}
+
+// noteOnce is note for a text that every retry of a failing start would repeat.
+func (h *Host) noteOnce(name, text string) {
+	noted, _ := h.startNotes.LoadOrStore(name, new(sync.Map))
+	if _, repeated := noted.(*sync.Map).LoadOrStore(text, true); !repeated {
+		h.note(name, text)
+	}
 }
 
 // StartError is the error of a start.
@@ -209,7 +219,7 @@ func (h *Host) create(ctx context.Context, l *link, name string, from source) er
 	}
 	var flags libvirt.DomainCreateFlags
 	if saved, err := d.HasManagedSaveImage(0); err == nil && saved {
-		h.note(name, "discarding the managed save image, because the disks may have changed since the save")
+		h.noteOnce(name, "discarding the managed save image, because the disks may have changed since the save")
 		flags = libvirt.DOMAIN_START_FORCE_BOOT
 	}
 	if err := ctx.Err(); err != nil {

@@ -25,7 +25,7 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 			"run 'cmand record restore --forget-disks vm:%s current'", err, from.origin(name), name)
 	}
 	for _, d := range changed {
-		h.note(name, d.Difference()+"; starting the VM on the disk that it last ran on")
+		h.noteOnce(name, d.Difference()+"; starting the VM on the disk that it last ran on")
 	}
 	if !from.transient {
 		if len(changed) == 0 {

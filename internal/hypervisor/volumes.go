@@ -187,7 +187,7 @@ func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevi
 	waiting, stopWaiting := context.WithTimeout(ctx, wait)
 	defer stopWaiting()
 	if err := vm.lock(waiting); err != nil {
-		h.note(name, "the VM's logical volumes stay active: "+err.Error())
+		h.noteOnce(name, "the VM's logical volumes stay active: "+err.Error())
 		return
 	}
 	go func() {
@@ -203,7 +203,7 @@ func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevi
 			}
 		}
 		if err != nil {
-			h.note(name, "the VM's logical volumes stay active: "+err.Error())
+			h.noteOnce(name, "the VM's logical volumes stay active: "+err.Error())
 		}
 	}()
 	<-waiting.Done()

@@ -27,7 +27,9 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 	case err != nil:
 		return Record{}, err
 	case former != "":
-		k.Warn("the VM was renamed; starting it with the state recorded under its former name", "service", name, "former", former)
+		if _, repeated := k.Store.renames.LoadOrStore([2]string{former, name}, true); !repeated { // a failing start is retried
+			k.Warn("the VM was renamed; starting it with the state recorded under its former name", "service", name, "former", former)
+		}
 		c.Record = inherited
 	case c.Version.IsZero():
 		return Record{Definition: definition}, nil

@@ -22,6 +22,8 @@ const (
 // Store holds one node's copies of all records, by service name. A received generation is
 // usable at once, so a slow or full disk does not delay a start. It is safe for concurrent use.
 type Store struct {
+	renames sync.Map // pairs of former and current name that have been logged
+
 	files Files
 	local cluster.NodeID
 
