@@ -22,6 +22,8 @@ type condemnation struct {
 	Evicted bool `json:",omitempty"`
 }
 
+func (n *node) evicted() bool { return n.Condemned != nil && n.Condemned.Evicted }
+
 // fencesFor reports whether cluster.conf allows fencing for a service.
 func (m *Manager) fencesFor(s *service) bool {
 	return m.has(featureHealth) && m.conf.FaultFencing && s.conf.VM != nil && !s.removed && s.conf.VM.FaultTimeout > 0

@@ -102,7 +102,7 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 			left = append(left, id)
 			clean := n.State == released || reasons[id] == cluster.LeftCleanly
 			idle := n.answers() && !m.busy(id) || len(m.mayRunOn(id)) == 0 && !m.paused()
-			if evicted := n.Condemned != nil && n.Condemned.Evicted; !up && clean && idle && !evicted {
+			if !up && clean && idle && !n.evicted() {
 				m.move(id, down)
 			} else {
 				m.move(id, unknown)

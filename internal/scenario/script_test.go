@@ -244,13 +244,18 @@ func replay(conf string, list []Command, auto bool) error {
 // is half-way, and what is stopped has a reason.
 func calm(w *World) error {
 	w.hosts.Forgive()
-	w.defined, w.Auto = false, true
+	w.defined, w.Auto, w.backoff = false, true, false
 	do := func(line string) {
 		c, err := Parse(line)
 		if err != nil {
 			panic(err)
 		}
 		w.Do(c, "") // may be refused
+	}
+	for _, n := range w.m.Conf().Nodes {
+		for _, need := range fake.NeedNames() {
+			do("repair " + need + " " + n.Name)
+		}
 	}
 	do("release")
 	for _, n := range w.m.Status(0).Members {

@@ -45,6 +45,12 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	if m != nil {
 		s.askedFor(m).stop = s.now
 	}
+	if svc := p.core.Manager().Services[a.Service]; m != nil && svc != nil && svc.Job != nil && svc.Job.Remedy && m.Health.Fault != cluster.FaultWatchdog {
+		s.checkRemedy(h, a.Service)
+	}
+	if m != nil && (h.suffered(a.Service) || m.Health.Fault == cluster.FaultWatchdog) && strings.Contains(s.set.limits, "fault_timeout") {
+		return
+	}
 	if m == nil || m.ByHand || s.split || !p.quorate || s.now-m.Since < healthy || s.now-p.quorateAt < healthy || s.now-h.MutedUntil < healthy ||
 		s.now-p.stalledUntil < healthy || s.now-s.formedAt < healthy || s.tampered[a.Service] || s.stuck[a.Service] {
 		return
@@ -68,7 +74,7 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	case job == "recover":
 		ok = false // its status check cannot have failed
 	case job == "leave":
-		ok = s.left
+		ok = s.left || p.core.Manager().Nodes[h.ID].Condemned != nil
 	case job == "stop", job == "disable":
 		ok = wanted("stop", "disable", "update") || c.Depend != ""
 	case job == "relocate", job == "migrate":

@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/rgmanager"
 )
 
-// checks hold a cluster to the invariants of docs/dev/architecture.md, I1 to I13, and
+// checks hold a cluster to the invariants of docs/dev/architecture.md, I1 to I18, and
 // remember what they need for that.
 type checks struct {
 	broken error // the first invariant that was broken
@@ -188,6 +188,7 @@ func (s *Sim) checkPeriodically() {
 	s.hidden()
 	s.outlived()
 	s.rested()
+	s.checkRecovery()
 	s.timed()
 	for _, h := range s.hosts {
 		if h.exemptFromSelfStop() {

@@ -17,6 +17,10 @@ import (
 // do plays one command.
 func (s *Sim) do(c scenario.Command) {
 	s.trace(0, "---- %s", c)
+	if s.predicting = c.Verb == "predict"; s.predicting {
+		c.Verb, c.Args = c.Args[0], c.Args[1:]
+		defer func() { s.predicting = false }()
+	}
 	o := s.parse(c)
 	for _, h := range o.nodes {
 		o.happen(s, h)
@@ -46,6 +50,10 @@ func (s *Sim) do(c scenario.Command) {
 	case "crash":
 		for _, h := range s.hosts {
 			h.vanish(o.svc, "crashed")
+		}
+	case "pause":
+		for _, h := range s.hosts {
+			h.pause(o.svc, cluster.Fault(o.words[1]))
 		}
 	case "update":
 		s.update(o.at, o.words, o.nodes)
@@ -99,6 +107,9 @@ func (s *Sim) parse(c scenario.Command) order {
 func (o order) happen(s *Sim, h *host) {
 	switch o.verb {
 	case "down", "killed":
+		if p := s.atRest(); s.predicting && p != nil {
+			s.predictPowerCut(p, h)
+		}
 		if p := h.proc; o.number > 0 && p != nil {
 			p.crashAfter, p.cut = o.number, o.verb == "down"
 		} else if o.verb == "down" {
@@ -154,6 +165,8 @@ func (o order) change(s *Sim, h *host) {
 		s.world.Tell(o.words[0], o.svc, h.ID, fake.Outcome(o.words[len(o.words)-1]))
 	case "works":
 		s.world.Tell(o.words[0], o.svc, h.ID, fake.Works)
+	case "break", "repair":
+		h.setNeed(o.words[0], o.verb == "break", o.words[1:])
 	case "agent":
 		device := ""
 		if len(o.words) > 1 {

@@ -80,9 +80,11 @@ func (s *Sim) checkServices(m *rgmanager.Manager) {
 			}
 		}
 		troubled := s.tampered[name] || s.stuck[svc.Name]
+		undefined := !slices.ContainsFunc(s.listed(), func(h *host) bool { return h.Defined[name] }) // its host was removed
 		depends := slices.IndexFunc(st.Services, func(o cluster.Service) bool { return o.Name == c.Depend && o.State != cluster.Started })
 		switch {
 		case len(on) == 0 && s.recordLost(m, name): // refusing the start is correct
+		case (svc.State == cluster.Stopped || svc.Retrying) && len(on) == 0 && undefined:
 		case m.Activity(svc.Name) != "" && len(svc.DuplicateOn) == 0:
 			s.fail("I10", "%s is still busy: %s", svc.Name, m.Activity(svc.Name))
 		case svc.Flags&cluster.Frozen != 0 && !s.wanted["freeze "+svc.Name] && s.allBack():
@@ -94,7 +96,6 @@ func (s *Sim) checkServices(m *rgmanager.Manager) {
 		case s.split && svc.State == cluster.Disabled && (s.wanted["disable "+svc.Name] || strings.Contains(c.Recovery, "disable")): // in one half; the other one started it
 		case len(on) > 0 && !troubled:
 			s.fail("I10", "%s is shown as %s and runs on %v", svc.Name, svc.State, on)
-		case svc.State == cluster.Stopped && !slices.ContainsFunc(s.listed(), func(h *host) bool { return h.Defined[name] }): // the host with the definition was removed
 		case svc.State == cluster.Stopped && c.Domain != "" && (len(m.Conf().Nodes) < len(s.hosts) || len(s.listed()) < len(s.hosts)): // no node of its domain is left
 		case svc.State == cluster.Stopped && (depends >= 0 || c.Depend != "" && m.Conf().Service(c.Depend) == nil || s.set.exclusive() || doubled): // with a double a node cannot leave, nor come back
 		case svc.State == cluster.Disabled && (s.wanted["disable "+svc.Name] || !c.Autostart || strings.Contains(c.Recovery, "disable")):

@@ -39,6 +39,8 @@ type host struct {
 
 	agent map[string]fake.Outcome // how fencing this host goes by a device, or by any (""), see agents
 
+	outages map[string]outage // by VM
+
 	gone       bool     // for good
 	expected   int      // votes that corosync has learned to expect
 	registered bool     // with its storage

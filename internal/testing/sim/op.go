@@ -22,6 +22,8 @@ type op struct {
 	boots int   // of a migration's target, when it began
 	taken bool  // effect
 	at    int64 // when
+	// mayBlock: the task is a stop that even hung storage must not prevent.
+	mayBlock bool
 }
 
 // briefest is the least that a migration takes.
@@ -45,6 +47,7 @@ func (p *process) begin(t *daemon.Task) {
 		d = between(h.rng, 100, 3000)
 	case rgmanager.Stop:
 		s.stopBegun(p, a)
+		o.mayBlock = p.mustStop(a.Service)
 		d = between(h.rng, 10, 200)
 		if !a.Hard {
 			s.taskBegun(p, a.Service, "stop")
@@ -64,6 +67,9 @@ func (p *process) begin(t *daemon.Task) {
 		if d = between(h.rng, 500, 5000); s.device(a) == "watchdog" {
 			d = max(d, a.SelfFence.Milliseconds())
 		}
+	case rgmanager.Evict:
+		s.checkEviction(p, a)
+		d = between(h.rng, 1, 50)
 	case daemon.Listen:
 		d = timing.KnetTick.Milliseconds()
 	case rgmanager.Unfence:
@@ -162,7 +168,7 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 			h.s.after(between(h.rng, 100, 20000), func() { h.s.incoming(a, -1) })
 		}
 	}
-	executor := daemon.Executor{Fencer: powerSwitch{h}, Network: h, EpochStore: h, Hypervisor: fake.Hypervisor{Host: h.Host},
+	executor := daemon.Executor{Fencer: powerSwitch{h}, Network: h, EpochStore: h, Hypervisor: blockable{fake.Hypervisor{Host: h.Host}, h.s, o.mayBlock}, Health: o.p,
 		Records: o.p.records, Cipher: labelCipher(o.p.boot()), RecordStored: func(string) {},
 		Kept: func(*conf.Service) (string, int64) { return "", 0 },
 		Log:  func(string, ...any) {}, Warn: func(string, ...any) {}}

@@ -45,6 +45,7 @@ type process struct {
 	locked      bool                     // by an administrator, as it knew last
 	shown       map[string]string
 	audible     audibleVictim
+	health      cluster.NodeHealth // as published last
 
 	tasks []*op               // under way, in the order of their beginning
 	asked map[string]*request // by id
@@ -81,6 +82,7 @@ func (h *host) spawn() {
 		return
 	}
 	p.arm()
+	p.monitor()
 	if !h.corosync {
 		h.listed = s.settings(h.disk.conf)
 		h.corosync, h.aloneSince = true, s.now

@@ -16,13 +16,19 @@ type request struct {
 	at        int64
 	answered  bool
 	withdrawn bool // and said to be
+	predicted *prediction
 }
 
 // request has an administrator ask a host's cmand for something.
 func (s *Sim) request(h *host, verb cluster.Verb, service string, target cluster.NodeID, byDomain bool) {
-	s.ask(h, &request{verb: verb, service: service, target: target}, func(id string) rgmanager.Event {
-		return h.dated(rgmanager.Request{ID: id, From: h.ID, At: s.time().UnixMilli(), By: "root", Verb: verb, Service: service,
-			Target: target, ByDomain: byDomain})
+	w := &request{verb: verb, service: service, target: target}
+	r := rgmanager.Request{ID: "dry run", From: h.ID, By: "root", Verb: verb, Service: service, Target: target, ByDomain: byDomain}
+	if p := s.atRest(); s.predicting && p != nil {
+		s.predictRequest(p, w, r)
+	}
+	s.ask(h, w, func(id string) rgmanager.Event {
+		r.ID, r.At = id, s.time().UnixMilli()
+		return h.dated(r)
 	})
 }
 
@@ -102,6 +108,7 @@ func (s *Sim) replied(p *process, r rgmanager.Reply) {
 		return
 	}
 	w.answered = true
+	s.checkPrediction(w, r)
 	s.maintenance.answered(w, r.Result)
 	s.trace(p.h.ID, "answer to %s %s: %s", w.verb, w.service, r.Result)
 	if w.verb == "update" && r.Result == cluster.Success {

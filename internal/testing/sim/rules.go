@@ -20,6 +20,7 @@ type rules struct {
 	paced   pace
 	bereft  map[string]int64 // services that run without what they depend on: since when
 	idle    map[string]int64 // services that could run and do not: since when
+	down    map[string]int64 // likewise after the last fault, and paused VMs
 	failing map[string]bool  // services whose last start failed
 }
 
@@ -36,7 +37,7 @@ const (
 
 func newRules() rules {
 	return rules{stands: map[string]stand{}, ran: map[string]int64{}, home: map[string]cluster.NodeID{}, drained: map[cluster.NodeID]int64{}, bereft: map[string]int64{},
-		idle: map[string]int64{}, failing: map[string]bool{}}
+		idle: map[string]int64{}, down: map[string]int64{}, failing: map[string]bool{}}
 }
 
 // saw takes in how a service stands.
@@ -219,7 +220,7 @@ func (s *Sim) rested() {
 	for _, svc := range st.Services {
 		c := m.Conf().Service(svc.Name)
 		if fit > 1 && !s.wanted["lock "] && !s.wanted["freeze "+svc.Name] && !s.wanted["unfreeze "+svc.Name] && svc.State == cluster.Stopped && svc.Flags == 0 && c.Domain == "" && c.Depend == "" && m.Activity(svc.Name) == "" &&
-			len(m.MayRunOn(svc.Name)) == 0 && !s.wanted["stop "+svc.Name] && !s.failing[svc.Name] && !s.tampered[svc.Name] && !s.stuck[svc.Name] {
+			!s.delayed(m, svc.Name) && len(m.MayRunOn(svc.Name)) == 0 && !s.wanted["stop "+svc.Name] && !s.failing[svc.Name] && !s.tampered[svc.Name] && !s.stuck[svc.Name] {
 			if s.idle[svc.Name] == 0 {
 				s.idle[svc.Name] = s.now
 			}

@@ -33,6 +33,7 @@ type Sim struct {
 	reform     bool       // is scheduled
 	openUntil  int64      // until then no ring completes
 	faultsOff  bool       // no more faults are injected
+	predicting bool       // the command that is being played is predicted first
 
 	quorumDevice quorumDevice
 
@@ -114,7 +115,7 @@ func build(set settings, seed uint64) *Sim {
 	s := &Sim{set: set, read: map[string]settings{}, codec: replica.NewCodec(), rng: rand.New(rand.NewPCG(seed, 0)), acknowledgedTPM: map[string]int{}, checks: newChecks()}
 	s.world = s.newWorld()
 	for _, id := range set.nodes {
-		h := &host{Host: s.world.Host(id), s: s, rng: rand.New(rand.NewPCG(seed, uint64(id))), agent: map[string]fake.Outcome{}}
+		h := &host{Host: s.world.Host(id), s: s, rng: rand.New(rand.NewPCG(seed, uint64(id))), agent: map[string]fake.Outcome{}, outages: map[string]outage{}}
 		h.dog = h.rng.IntN(2) == 0
 		if h.rng.IntN(4) == 0 {
 			h.skew = pick(h.rng, skews...)
@@ -156,9 +157,12 @@ func (p *Schedule) Run(trace func(at int64, node cluster.NodeID, what string)) (
 	s.run(end)
 	s.heal()
 	s.run(end + healTime)
+	if s.unsettled() { // a retry must not depend on the restart that follows
+		s.run(s.now + retryBound + 5000)
+	}
 	s.recoverServices()
-	s.run(end + healTime + settleTime)
-	if slices.Contains(p.settings.fencing, "watchdog") || s.fencing() {
+	s.run(s.now + settleTime)
+	if slices.Contains(p.settings.fencing, "watchdog") || s.unsettled() {
 		s.run(s.now + fencingTime)
 	}
 	for range 100 { // what is on its way arrives
@@ -193,6 +197,9 @@ func (s *Sim) heal() {
 		h.MutedUntil, h.stuckUntil, h.hangs, h.group, h.parted = min(h.MutedUntil, s.now), 0, min(h.hangs, s.now), 0, nil
 		clear(h.agent)
 		h.slow = 0
+		for _, need := range fake.NeedNames() {
+			h.setNeed(need, false, nil)
+		}
 		if h.cut { // its administrator boots it
 			h.off()
 		}
@@ -220,12 +227,22 @@ func (s *Sim) recoverServices() {
 	if p := s.inStep(); p != nil {
 		at = p.h
 	}
+	s.lift(at)
+	s.after(5000, at.kill)
+	s.after(7000, at.on)
+	s.after(15_000, func() { // the first requests were refused if there was no quorum yet
+		if p := s.inStep(); p != nil && (p.core.Manager().Locked || len(p.core.Manager().Intent().Drained) > 0) {
+			s.lift(p.h)
+		}
+	})
+}
+
+// lift ends the drains and the lock.
+func (s *Sim) lift(at *host) {
 	for _, h := range s.hosts {
 		s.request(at, cluster.Undrain, "", h.ID, false)
 	}
 	s.request(at, cluster.Unlock, "", 0, false)
-	s.after(5000, at.kill)
-	s.after(7000, at.on)
 }
 
 // sorted returns the keys of a map in order.

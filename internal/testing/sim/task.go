@@ -119,7 +119,7 @@ func (s *Sim) taskPerformed(o *op, end rgmanager.Event) {
 	case rgmanager.Start:
 		s.failing[a.Service] = d.Error != ""
 	case rgmanager.Stop:
-		if d.Error != "" {
+		if d.Error != "" && !d.Unstarted {
 			s.stuck[a.Service] = true
 		}
 	case rgmanager.Find:
@@ -134,7 +134,7 @@ func (s *Sim) taskPerformed(o *op, end rgmanager.Event) {
 // taskEnded notes the end of an operation when it reaches the core.
 func (s *Sim) taskEnded(o *op, end rgmanager.Event) {
 	if a, ok := o.task.Action.(rgmanager.Stop); ok {
-		if d, ok := end.(rgmanager.Done); ok && d.Error != "" {
+		if d, ok := end.(rgmanager.Done); ok && d.Error != "" && !d.Unstarted {
 			s.stopFailed(o.p, a)
 		}
 	}

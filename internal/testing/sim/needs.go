@@ -1,0 +1,175 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/cluster"
+	"fangnetz/internal/conf"
+	"fangnetz/internal/daemon"
+	"fangnetz/internal/fake"
+	"fangnetz/internal/scenario"
+	"fangnetz/internal/vmrecord"
+)
+
+// probeInterval is the time between the health probes of a host, in milliseconds.
+const probeInterval = 10_000
+
+// NewFaults adds late, failing and hanging storage and lost uplinks to the schedule of New, on one
+// node or on all. Most of these schedules set fault_timeout.
+func NewFaults(seed uint64) *Schedule {
+	p, r := New(seed), rand.New(rand.NewPCG(seed, 3<<32))
+	if r.IntN(2) == 0 { // without other faults, fault_timeout can expire
+		p.Commands = slices.DeleteFunc(p.Commands, func(Command) bool { return r.IntN(4) > 0 })
+	}
+	if r.IntN(4) > 0 {
+		p.settings.limits += fmt.Sprintf(` fault_timeout="%d" fault_fencing="%d"`, 1+r.IntN(40), r.IntN(2))
+	}
+	if r.IntN(3) == 0 {
+		p.settings.limits += fmt.Sprintf(` failback_delay="%d"`, 1+r.IntN(40))
+	}
+	g := generator{r: r, set: p.settings}
+	for range 1 + r.IntN(4) {
+		at := pick(r, 0, between(r, 0, 100_000), between(r, 0, 100_000))
+		if r.IntN(8) == 0 {
+			p.add(at, "pause "+g.service()+" watchdog")
+			continue
+		}
+		need, nodes := pick(r, "disk", "io", "io", "storage", "storage", "uplink", "sharing"), []string{g.node()}
+		if r.IntN(3) == 0 {
+			nodes = g.allNodes()
+		}
+		vms := pick(r, g.service(), "vm:a vm:c", "")
+		p.add(at, fmt.Sprintf("break %s %s %s", need, strings.Join(nodes, " "), vms))
+		end := at + between(r, 1000, 120_000)
+		for _, node := range nodes {
+			p.add(end+between(r, 0, pick[int64](r, 0, 30_000)), fmt.Sprintf("repair %s %s %s", need, node, vms))
+		}
+	}
+	return p
+}
+
+func (g generator) allNodes() (names []string) {
+	for _, id := range g.set.nodes {
+		names = append(names, nodeName(id))
+	}
+	return names
+}
+
+// add inserts a command in the order of time.
+func (p *Schedule) add(at int64, line string) {
+	c, err := scenario.Parse(line)
+	if err != nil {
+		panic(err) // a bug of the generator
+	}
+	p.Commands = append(p.Commands, Command{at, c})
+	slices.SortStableFunc(p.Commands, func(a, b Command) int { return int(a.At - b.At) })
+}
+
+// outage is the latest period in which a VM could not have worked on a host.
+type outage struct{ since, until int64 }
+
+const ongoing = 1 << 62
+
+// setNeed breaks or repairs a need of some VMs, or of all if none is named.
+func (h *host) setNeed(need string, broken bool, services []string) {
+	if len(services) == 0 {
+		for _, name := range allVMs {
+			services = append(services, "vm:"+name)
+		}
+	}
+	h.SetNeed(need, broken, services...)
+	for _, name := range services {
+		switch o, out := h.outages[name], h.Broken(name, "io", "storage", "uplink"); {
+		case out && o.until != ongoing:
+			h.outages[name] = outage{h.s.now, ongoing}
+		case !out && o.until == ongoing:
+			h.outages[name] = outage{o.since, h.s.now}
+		}
+	}
+}
+
+// pause has libvirt pause a VM that runs on the host.
+func (h *host) pause(name string, fault cluster.Fault) {
+	r := h.Runs[name]
+	if r == nil || r.Health.Fault != "" || !isVM(name) {
+		return
+	}
+	h.s.trace(h.ID, "machine %s is paused: %s", vmOf(name), fault)
+	r.Health = cluster.Health{OK: true, Fault: fault, Detail: "paused, " + string(fault)}
+	if vm := h.Machine(name); h.proc != nil && h.rng.IntN(4) > 0 {
+		vm.State = "paused"
+		h.proc.changed(vm)
+	}
+}
+
+// monitor probes the host for as long as the process lives. Guests notice I/O errors as often.
+func (p *process) monitor() {
+	if p.dead {
+		return
+	}
+	for _, name := range p.h.Names() {
+		if p.h.Broken(name, "io") {
+			p.h.pause(name, cluster.FaultIO)
+		}
+	}
+	p.AwaitFirst(context.Background())
+	p.h.s.after(probeInterval, p.monitor)
+}
+
+// AwaitFirst implements daemon.Health. It publishes what the probes find now.
+func (p *process) AwaitFirst(context.Context) {
+	if now := p.h.Health(); !p.dead && !now.Equal(p.health) {
+		p.health = now
+		p.input(func() []daemon.Effect { return p.core.SetHealth(p.h.s.time(), now) })
+	}
+}
+
+// Gate implements daemon.Health.
+func (p *process) Gate(ctx context.Context, service string) *cluster.Problem {
+	if !p.h.Broken(service, "storage") {
+		return nil
+	}
+	p.AwaitFirst(ctx)
+	return &cluster.Problem{Severity: cluster.Hung, Text: "the storage does not respond"}
+}
+
+// blockable is a libvirtd that fails the simulation if it is sent to hung storage. Only a node that
+// leaves or has lost its quorum may stop a running VM then, because it has no choice.
+type blockable struct {
+	fake.Hypervisor
+	s       *Sim
+	mayStop bool
+}
+
+func (b blockable) touch(what, name string) {
+	if b.Broken("vm:"+name, "storage") {
+		b.s.fail("I16", "node %d asks libvirtd to %s %s, whose storage hangs", b.ID, what, name)
+	}
+}
+
+func (b blockable) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
+	b.touch("start", svc.Name)
+	return b.Hypervisor.StartFrom(ctx, svc, record)
+}
+
+func (b blockable) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (bool, error) {
+	b.touch("migrate", svc.Name)
+	return b.Hypervisor.Migrate(ctx, svc, node, progress)
+}
+
+func (b blockable) Stop(ctx context.Context, svc conf.Service) error {
+	if !b.mayStop && b.Runs[svc.FullName()] != nil {
+		b.touch("stop", svc.Name)
+	}
+	return b.Hypervisor.Stop(ctx, svc)
+}
+
+// mustStop reports whether a stop has no alternative: the node leaves, or the VM has no owner.
+func (p *process) mustStop(service string) bool {
+	s := p.core.Manager().Services[service]
+	return s == nil || s.Job == nil || s.Job.Kind == "leave" || s.Job.From != p.h.ID
+}

@@ -1,0 +1,114 @@
+package sim
+
+import (
+	"slices"
+
+	"fangnetz/internal/cluster"
+	"fangnetz/internal/conf"
+	"fangnetz/internal/rgmanager"
+)
+
+// retryBound is how long a VM may stay down or paused once nothing prevents it from working: a
+// probe, the longest back-off delay, and a start. It is in milliseconds.
+const retryBound = probeInterval + 30_000 + 10_000
+
+// checkRecovery is I15: after the last fault, a VM that should run does so within retryBound,
+// without a request or a change of members. Until then the status has an incident.
+func (s *Sim) checkRecovery() {
+	p := s.inStep()
+	if !s.faultsOff || p == nil || s.split || !p.core.Manager().TracksHealth() || p.core.Manager().Maintenance.Active() {
+		clear(s.down)
+		return
+	}
+	m := p.core.Manager()
+	st := m.Status(p.h.ID)
+	for _, svc := range st.Services {
+		c := m.Conf().Service(svc.Name)
+		idle := c.VM != nil && svc.Flags&cluster.Frozen == 0 && !s.tampered[svc.Name] && !s.recordLost(m, svc.Name)
+		if !idle || !s.isPaused(svc) && !s.couldRun(m, st, c, svc) {
+			delete(s.down, svc.Name)
+			continue
+		}
+		if s.down[svc.Name] == 0 {
+			s.down[svc.Name] = s.now
+		}
+		switch since := max(s.down[svc.Name], p.viewAt); {
+		case s.now-since > retryBound:
+			s.fail("I15", "%s (%s) has not worked for %d ms in a cluster without faults", svc.Name, svc.State, s.now-since)
+		case s.now-since > brief && svc.Incident == nil && m.Activity(svc.Name) == "":
+			s.fail("I15", "%s (%s) does not work, and the status has no incident", svc.Name, svc.State)
+		}
+	}
+}
+
+func (s *Sim) isPaused(svc cluster.Service) bool {
+	if svc.State != cluster.Started || s.host(svc.Owner).Runs[svc.Name] == nil {
+		return false
+	}
+	return s.host(svc.Owner).Runs[svc.Name].Health.Fault == cluster.FaultIO
+}
+
+// couldRun reports whether a stopped VM should run and has a node, without asking the manager's placement.
+func (s *Sim) couldRun(m *rgmanager.Manager, st cluster.Status, c *conf.Service, svc cluster.Service) bool {
+	unwanted := m.Locked || s.wanted["stop "+svc.Name] || s.set.exclusive()
+	awaitsDependency := slices.ContainsFunc(st.Services, func(o cluster.Service) bool { return o.Name == c.Depend && o.State != cluster.Started })
+	defined := slices.ContainsFunc(s.listed(), func(h *host) bool { return h.Defined[svc.Name] && h.proc != nil })
+	if svc.State != cluster.Stopped || unwanted || awaitsDependency || !defined || len(m.MayRunOn(svc.Name)) > 0 || len(st.Fencing) > 0 {
+		return false
+	}
+	d := domainOf(m.Conf(), c)
+	return slices.ContainsFunc(st.Members, func(n cluster.Member) bool {
+		accepts := n.Manager && !n.Drained && n.Problem == ""
+		return accepts && (d == nil || !d.Restricted || lists(m.Conf(), d, n.ID))
+	})
+}
+
+// unsettled reports whether an operation, a retry or a fencing is still to come.
+func (s *Sim) unsettled() bool {
+	p := s.inStep()
+	return s.fencing() || p != nil && slices.ContainsFunc(p.core.Manager().Status(p.h.ID).Services, func(svc cluster.Service) bool {
+		return svc.Retrying || s.isPaused(svc) || p.core.Manager().Activity(svc.Name) != ""
+	})
+}
+
+// suffered reports whether a VM could not work on a host at some time in the last minute.
+func (h *host) suffered(name string) bool {
+	o, known := h.outages[name]
+	return known && o.until > h.s.now-healthy
+}
+
+// checkRemedy is I16 for a VM that is stopped or fenced because of its host. Another host must
+// have been usable at some time since the fault began.
+func (s *Sim) checkRemedy(h *host, name string) {
+	own := h.outages[name]
+	usable := func(o *host) bool {
+		other := o.outages[name]
+		return o != h && (other.until != ongoing || other.since > own.since)
+	}
+	if own.until == ongoing && !slices.ContainsFunc(s.hosts, usable) {
+		s.fail("I16", "%s is stopped on node %d, although all nodes have had a fault for as long", name, h.ID)
+	}
+}
+
+// checkEviction is I16 for fault_fencing: the VMs that worked have left the victim.
+func (s *Sim) checkEviction(p *process, a rgmanager.Evict) {
+	victim := s.host(a.Victim)
+	if p.core.Manager().Nodes[a.Victim] == nil || p.core.Manager().Nodes[a.Victim].Condemned == nil || s.split {
+		return
+	}
+	s.trace(p.h.ID, "evicts node %d for a fault", a.Victim)
+	for _, name := range victim.Names() {
+		switch {
+		case !isVM(name) || s.tampered[name] || s.stuck[name] || p.core.Conf().Service(name) == nil:
+		case victim.suffered(name):
+			s.checkRemedy(victim, name)
+		default:
+			s.fail("I16", "node %d is evicted while %s works there", a.Victim, name)
+		}
+	}
+}
+
+// delayed reports whether a stopped VM may wait for its storage or for the end of a crash loop delay.
+func (s *Sim) delayed(m *rgmanager.Manager, name string) bool {
+	return m.Services[name].Backoff.Crashes > 1 || slices.ContainsFunc(s.hosts, func(h *host) bool { return h.suffered(name) })
+}
