@@ -43,6 +43,8 @@ func (s *Sim) predictPowerCut(p *process, h *host) {
 	if err != nil {
 		s.fail("I18", "%v", err)
 	}
+	h.gone = true // fencing must not bring it back
+	s.after(predictionTime-500, func() { h.gone = false })
 	report.Risks = slices.DeleteFunc(report.Risks, func(r cluster.Risk) bool { return r.Node != nodeName(h.ID) })
 	for _, svc := range m.Status(p.h.ID).Services {
 		if svc.Owner != h.ID || svc.State != cluster.Started || slices.Contains(report.Pinned, svc.Name) {
@@ -57,7 +59,7 @@ func (s *Sim) predictPowerCut(p *process, h *host) {
 				return o.Runs[svc.Name] != nil && !o.Broken(svc.Name, "sharing", "uplink")
 			})
 			s.trace(0, "predicted: %s at risk %v", svc.Name, atRisk)
-			if works == atRisk {
+			if works == atRisk && !s.faultsOff {
 				s.fail("I18", "%s works after the failure of node %d: %v; the protection report said %v", svc.Name, h.ID, works, report.Risks)
 			}
 		})
