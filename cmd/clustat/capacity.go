@@ -17,13 +17,8 @@ func violationsJSON(st cluster.Status) (list []jsonViolation) {
 	return list
 }
 
-// placementHint has a line for each service that waits for room, and for each violation.
+// placementHint has a line for each violation.
 func placementHint(st cluster.Status) (hint string) {
-	for _, s := range st.Services {
-		if s.AwaitsRoom && s.Incident != nil {
-			hint += s.Incident.Describe(s.Name) + ".\n"
-		}
-	}
 	for _, v := range st.Violations {
 		hint += "Warning: " + v.Describe(st.NodeName(v.Node, "unknown")) + "; try clusvcadm --rebalance.\n"
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
@@ -32,4 +33,22 @@ func fencingHint(st cluster.Status) string {
 	}
 	return "Services stay uninitialized until these nodes join or are fenced: " + strings.Join(nodes, ", ") + ".\n" +
 		"Fencing starts after post_join_delay. If you have verified that a node is powered off, run fence_ack_manual NODE.\n"
+}
+
+// maxIncidentHints keeps a fault that all VMs share from scrolling the table away.
+const maxIncidentHints = 10
+
+// incidentHint has a line for each service that should run and does not work.
+func incidentHint(st cluster.Status, opts options) string {
+	var lines []string
+	for _, s := range st.Services {
+		selected := opts.member == nil && (opts.service == nil || *opts.service == s.Name)
+		if s.Incident != nil && selected {
+			lines = append(lines, strings.TrimSuffix(s.Incident.Describe(s.Name), ".")+".\n")
+		}
+	}
+	if more := len(lines) - maxIncidentHints; more > 1 {
+		lines = append(lines[:maxIncidentHints], fmt.Sprintf("%d more services have incidents; see clustat --json.\n", more))
+	}
+	return strings.Join(lines, "")
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 	"sync"
 
 	"fangnetz/internal/cluster"
@@ -29,7 +28,6 @@ func (c *command) rebalance(ctx context.Context, q options) int {
 		return c.try(ctx, a, st, "Rebalancing...")
 	}
 	fmt.Fprintln(c.stdout, "Rebalancing...")
-	before, _ := c.client.Protection(ctx) // without it, every risk counts as new
 	owners := map[string]cluster.NodeID{}
 	showMoves := func(now cluster.Status) {
 		for _, s := range now.Services {
@@ -55,24 +53,5 @@ func (c *command) rebalance(ctx context.Context, q options) int {
 		showMoves(st)
 	}
 	fmt.Fprintf(c.stdout, "%s: %s\n", c.form.release.Words(answer.Result), cmp.Or(answer.Problem, "nothing was moved"))
-	if after, err := c.client.Protection(ctx); err == nil {
-		for _, risk := range newRisks(before, after) {
-			fmt.Fprintf(c.stderr, "Warning: %s\n", risk)
-		}
-	}
 	return answer.Result.ExitStatus()
-}
-
-// newRisks returns the risks that affect a service that was protected before. Evenly spread
-// memory can leave no node with enough room for a large VM.
-func newRisks(before, after cluster.Protection) (risks []cluster.Risk) {
-	wasProtected := func(service string) bool {
-		return !slices.ContainsFunc(before.Risks, func(r cluster.Risk) bool { return slices.Contains(r.Services, service) })
-	}
-	for _, risk := range after.Risks {
-		if slices.ContainsFunc(risk.Services, wasProtected) {
-			risks = append(risks, risk)
-		}
-	}
-	return risks
 }

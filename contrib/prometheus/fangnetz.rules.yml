@@ -89,6 +89,11 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.service }} should be running but is {{ $labels.kind }}"}
+      - alert: ClusterVMImpaired
+        expr: fangnetz_service_incident{kind="impaired"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.service }} is started but does not work; run clustat for the cause"}
       - alert: ClusterServiceDegraded
         expr: fangnetz_service_incident{kind="degraded"} == 1
         for: 1m

@@ -20,6 +20,7 @@ tests:
       - {series: 'ha_cluster_scrape_success{instance="node1:9664"}', values: '1 0x20'}
       - {series: 'fangnetz_service_incident{service="vm:web", kind="down"}', values: '1x14'}
       - {series: 'fangnetz_service_incident{service="service:db", kind="degraded"}', values: '1x12'}
+      - {series: 'fangnetz_service_incident{service="vm:db", kind="impaired"}', values: '1x12'}
       - {series: 'fangnetz_vm_no_failover_target{service="vm:web"}', values: '0 1x40'}
       - {series: 'fangnetz_services_unprotected{instance="node1:9664"}', values: '0 2x80'}
       - {series: 'fangnetz_maintenance{instance="node1:9664"}', values: '1x130'}
@@ -107,6 +108,12 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, service: "vm:web", kind: down}
             exp_annotations: {summary: "vm:web should be running but is down"}
+      - {eval_time: 0m, alertname: ClusterVMImpaired, exp_alerts: []}
+      - eval_time: 1m
+        alertname: ClusterVMImpaired
+        exp_alerts:
+          - exp_labels: {severity: critical, service: "vm:db", kind: impaired}
+            exp_annotations: {summary: "vm:db is started but does not work; run clustat for the cause"}
       - {eval_time: 0m, alertname: ClusterServiceDegraded, exp_alerts: []}
       - eval_time: 2m
         alertname: ClusterServiceDegraded

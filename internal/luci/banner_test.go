@@ -13,6 +13,7 @@ func TestBannersOfFailures(t *testing.T) {
 	failure := &cluster.ResourceFailure{Resource: "script:a", Operation: "start", Node: 1}
 	for want, s := range map[string]cluster.Service{
 		"service:a is down: no disk.":                                 {State: cluster.Stopped, Incident: &cluster.Incident{Kind: cluster.IncidentDown, Cause: "no disk"}},
+		"service:a is impaired: paused, I/O error.":                   {State: cluster.Started, Incident: &cluster.Incident{Kind: cluster.IncidentImpaired, Cause: "paused, I/O error"}},
 		"service:a is degraded: script:b failed.":                     {State: cluster.Started, Incident: &cluster.Incident{Kind: cluster.IncidentDegraded, Cause: "script:b failed"}},
 		"service:a was recovered: start of script:a failed on node1.": {State: cluster.Started},
 		"": {State: cluster.Disabled},

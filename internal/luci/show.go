@@ -43,7 +43,8 @@ func (p picture) rows(want func(cluster.Service) bool) []row {
 		case cluster.Failed:
 			r.Class = "bad"
 		}
-		if len(s.DuplicateOn) > 1 || s.Incident != nil && s.Incident.Kind == cluster.IncidentDown {
+		outOfService := s.Incident != nil && (s.Incident.Kind == cluster.IncidentDown || s.Incident.Kind == cluster.IncidentImpaired)
+		if len(s.DuplicateOn) > 1 || outOfService {
 			r.Class = "bad"
 		}
 		all = append(all, r)
@@ -137,7 +138,11 @@ func (p picture) advice(s cluster.Service) []string {
 		remedy := map[cluster.IncidentKind]string{
 			cluster.IncidentDown:     "Fix the cause, then enable the service.",
 			cluster.IncidentBlocked:  "Check the Fencing page, and cmand and libvirt on that node.",
+			cluster.IncidentImpaired: "Repair the storage, the network or the guest. A VM that an I/O error has paused is then resumed.",
 			cluster.IncidentDegraded: "Fix the resource, then restart it with Repair (convalesce).",
+		}
+		if s.Retrying {
+			remedy[cluster.IncidentDown] = "Fix the cause. The start is repeated automatically."
 		}
 		if s.AwaitsRoom {
 			remedy[i.Kind] = "Stop or move another service, or add a node."
