@@ -13,7 +13,7 @@ type NeedKind string
 
 // The kinds of needs that decisions tell apart.
 const (
-	NeedMount      NeedKind = "mount"       // a file system, by its mount point
+	NeedMount      NeedKind = "mount"       // a file system, by its mount point; reading alone is a need of its own
 	NeedDevice     NeedKind = "device"      // a block device, or the group that it belongs to
 	NeedServer     NeedKind = "server"      // the servers of a network disk
 	NeedUplink     NeedKind = "uplink"      // the carrier behind a bridge or macvtap interface

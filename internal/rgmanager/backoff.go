@@ -19,6 +19,8 @@ var retryDelays = [...]time.Duration{5 * time.Second, 10 * time.Second, 20 * tim
 const (
 	// stableTime is how long a VM must work before its earlier failures are forgotten.
 	stableTime = 2 * time.Minute
+	// resumeTime is the same after a resume. A resume that does not help fails at the next write.
+	resumeTime = 15 * time.Second
 	// crashLoop is the number of crashes in a row from which the status reports an incident.
 	crashLoop = 3
 )
@@ -26,7 +28,7 @@ const (
 // backoff counts the recent failures of a service.
 type backoff struct {
 	Timer Op `json:",omitzero"`
-	// Attempts counts the retries since the service last ran, or the resumes since it was last stable.
+	// Attempts counts the retries since the service last ran, or the resumes that have not lasted.
 	Attempts int `json:",omitempty"`
 	// Crashes counts the recoveries since the VM was last stable.
 	Crashes int `json:",omitempty"`
@@ -82,7 +84,9 @@ func (m *Manager) awaitsResume(s *service) bool {
 func (m *Manager) backoffPurpose(s *service) (purpose, time.Duration) {
 	working := s.State == cluster.Started && s.Impairment.Fault == ""
 	switch {
-	case working && s.Backoff.Attempts+s.Backoff.Crashes > 0:
+	case working && s.Backoff.Attempts > 0 && s.Job == nil:
+		return resumedTimer, resumeTime
+	case working && s.Backoff.Crashes > 0:
 		return stableTimer, stableTime
 	case working, len(s.AwaitsRoom) > 0 && !s.Backoff.Reported: // see Manager.useFreedRoom
 	case m.awaitsRetry(s) && (s.Backoff.Timer != Op{} || len(m.candidates(s, m.eligible())) > 0):
@@ -116,6 +120,8 @@ func (m *Manager) backoffElapsed(s *service, expired purpose) {
 	switch {
 	case expired == stableTimer:
 		b.reset()
+	case expired == resumedTimer:
+		b.Attempts = 0
 	case expired == resumeTimer:
 		if b.Attempts++; b.Attempts == 1 {
 			m.note(s.Owner, "notice", "Resuming %s, because its storage responds", s.name)
@@ -192,7 +198,7 @@ const (
 	UntilStable
 )
 
-var backoffKinds = map[purpose]BackoffKind{retryTimer: UntilAttempt, resumeTimer: UntilAttempt, stableTimer: UntilStable}
+var backoffKinds = map[purpose]BackoffKind{retryTimer: UntilAttempt, resumeTimer: UntilAttempt, resumedTimer: UntilStable, stableTimer: UntilStable}
 
 // Quiet reports whether an action or an event belongs to an attempt that is repeated without a
 // limit. The daemon leaves those out of its log. No decision depends on it.

@@ -12,7 +12,10 @@ import (
 // first condemned: it accepts nothing, and its other VMs leave as at a shutdown. It is then evicted
 // from the membership, and from there on it is fenced like any lost node.
 
-var whyCondemned = define("condemned", "about to be fenced by fault_fencing")
+var (
+	whyCondemned     = define("condemned", "about to be fenced by fault_fencing")
+	whyNodeCondemned = define("node-condemned", "{0} is about to be fenced by fault_fencing; {1}")
+)
 
 // condemnation is the state of a member that fault_fencing has chosen.
 type condemnation struct {
@@ -32,10 +35,14 @@ func (m *Manager) fencesFor(s *service) bool {
 // condemn begins the evacuation of a node, unless fencing it would do harm.
 func (m *Manager) condemn(id cluster.NodeID, s *service) {
 	n := m.node(id)
-	if n.Condemned != nil || m.fencingObstacle(id) != "" {
+	if n.Condemned != nil {
 		return
 	}
-	n.Condemned = &condemnation{For: s.name}
+	if why := m.fencingObstacle(id); why != "" {
+		m.noteSpared(id, why)
+		return
+	}
+	n.Condemned, n.Spared = &condemnation{For: s.name}, ""
 	n.Policy, n.Until = conf.ShutdownMigrate, m.Now+m.conf.ShutdownTimeout.Milliseconds()
 	m.forgetVacated(id)
 	m.note(0, "warning", "%s cannot run or stop %s; moving its other VMs before it is fenced", m.nodeName(id), s.name)
@@ -49,9 +56,16 @@ func (m *Manager) reprieve(id cluster.NodeID) {
 	}
 }
 
+func (m *Manager) noteSpared(id cluster.NodeID, why string) {
+	if n := m.node(id); n.Spared != why {
+		n.Spared = why
+		m.note(0, "warning", "not fencing %s: %s", m.nodeName(id), why)
+	}
+}
+
 // spare ends a condemnation and lets the VMs return.
 func (m *Manager) spare(id cluster.NodeID, why string) {
-	m.note(0, "warning", "not fencing %s: %s", m.nodeName(id), why)
+	m.noteSpared(id, why)
 	m.reprieve(id)
 	m.later(func() {
 		m.considerThose(m.awaitsRetry)

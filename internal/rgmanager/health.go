@@ -183,7 +183,7 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 		return
 	}
 	before := n.Health
-	n.Health = health{NodeHealth: ev.Health}
+	n.Health, n.Spared = health{NodeHealth: ev.Health}, ""
 	if !m.Quorate || !n.answers() {
 		return
 	}
@@ -211,7 +211,7 @@ func (m *Manager) Health(id cluster.NodeID) cluster.NodeHealth { return m.node(i
 
 // forgetHealth clears what protocol 10 lacks.
 func (st *state) forgetHealth() {
-	newer := []purpose{failbackTimer, evictTimer, retryTimer, resumeTimer, stableTimer, faultTimer, deadTimer}
+	newer := []purpose{failbackTimer, evictTimer, retryTimer, resumeTimer, resumedTimer, stableTimer, faultTimer, deadTimer}
 	for n, w := range st.Timers {
 		if w.Service = ""; slices.Contains(newer, w.Purpose) {
 			delete(st.Timers, n)
@@ -221,7 +221,7 @@ func (st *state) forgetHealth() {
 		if n.Condemned != nil && n.State == ready {
 			n.Policy, n.Until = "", 0
 		}
-		n.Health, n.FenceCheck, n.Failed, n.Condemned = health{}, nil, false, nil
+		n.Health, n.FenceCheck, n.Failed, n.Condemned, n.Spared = health{}, nil, false, nil, ""
 	}
 	for _, s := range st.Services {
 		s.Backoff, s.FaultTimer, s.Impairment = backoff{}, Op{}, impairment{}

@@ -41,9 +41,14 @@ func (m *Manager) impairedCause(s *service) string {
 	}
 	if s.Impairment.Fault != "" {
 		causes = append(causes, s.Impairment.Detail)
+	} else if s.State == cluster.Started && s.Backoff.Attempts > 0 && s.Job == nil {
+		causes = append(causes, "it has just been resumed after an I/O error")
 	}
 	if s.State == cluster.Started && m.suffers(s, s.Owner, harmsRunningVM) {
 		causes = append(causes, "on "+m.nodeName(s.Owner)+", "+m.problems(s, s.Owner, harmsRunningVM))
+	}
+	if m.storageHangs(s) && m.node(s.Owner).Spared != "" {
+		causes = append(causes, "the node is not fenced: "+m.node(s.Owner).Spared)
 	}
 	return strings.Join(causes, "; ")
 }

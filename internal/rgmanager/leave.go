@@ -81,8 +81,12 @@ func (m *Manager) vacate(s *service) {
 		if target, ok := m.bestTarget(s, online, online); ok {
 			m.setHome(s, id)
 			s.Vacated = id
+			why := whyNodeShutdown
+			if n.Condemned != nil {
+				why = whyNodeCondemned
+			}
 			m.begin(s, &job{Kind: migrate, Origin: id, Target: target, Drain: id,
-				Why: m.because(whyNodeShutdown, m.nodeName(id), m.why(s, target, online))})
+				Why: m.because(why, m.nodeName(id), m.why(s, target, online))})
 			return
 		}
 	}

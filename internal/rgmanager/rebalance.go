@@ -87,13 +87,13 @@ func (m *Manager) advanceRebalance() {
 	r.Service = ""
 	switch {
 	case !m.Quorate:
-		m.endRebalance(cluster.NoQuorum)
+		m.endRebalance(cluster.NoQuorum, "")
 	case m.paused():
 		m.endRebalance(cluster.TryAgain, m.maintenancePhase().Notice())
 	case m.Locked:
 		m.endRebalance(cluster.TryAgain, m.because(whyLocked).String())
 	case m.anyNode((*node).victim):
-		m.endRebalance(cluster.FencePending)
+		m.endRebalance(cluster.FencePending, "")
 	default:
 		m.improve(m.safeImprovement())
 	}
@@ -102,7 +102,7 @@ func (m *Manager) advanceRebalance() {
 func (m *Manager) improve(next improvement, skipped []string) {
 	s := next.service
 	if s == nil {
-		m.endRebalance(cluster.Success, skipped...)
+		m.endRebalance(cluster.Success, "", skipped...)
 		return
 	}
 	why := m.because(whyUneven, m.nodeName(s.Owner), m.nodeName(next.target))
@@ -119,10 +119,13 @@ func (j *job) rebalances() bool {
 	return first == whyUneven || first == whySeparate
 }
 
-func (m *Manager) endRebalance(result cluster.Result, lines ...string) {
+func (m *Manager) endRebalance(result cluster.Result, interruption string, skipped ...string) {
 	r := m.Rebalance
 	m.Rebalance = nil
-	lines = append(lines, cluster.Plural(r.Moved, "live migration"))
+	lines := append([]string{cluster.Plural(r.Moved, "live migration")}, skipped...)
+	if interruption != "" {
+		lines = slices.Insert(lines, 0, interruption)
+	}
 	for _, name := range slices.Sorted(maps.Keys(r.Failed)) {
 		result = cmp.Or(result, cluster.Failure)
 		lines = append(lines, fmt.Sprintf("%s did not migrate to %s; see clustat --history %[1]s", name, m.nodeName(r.Failed[name])))

@@ -134,6 +134,8 @@ type node struct {
 	Failed bool `json:",omitempty"`
 	// Condemned is set while fault_fencing empties and evicts it. Only used while ready.
 	Condemned *condemnation `json:",omitempty"`
+	// Spared is why fault_fencing has last left it alone.
+	Spared string `json:",omitempty"`
 	// Size is zero until the node has reported it.
 	Size HostSize `json:",omitzero"`
 	// Clock is what is known of its clock; nil: no stamp of it has come.

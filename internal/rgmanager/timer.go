@@ -47,11 +47,12 @@ const (
 	failbackTimer purpose = "failback" // failback_delay
 	evictTimer    purpose = "evict"    // it must have left the membership, since fault_fencing has evicted it
 
-	retryTimer  purpose = "retry"  // the pause before a stopped service is started again
-	resumeTimer purpose = "resume" // the pause before a paused VM is resumed
-	stableTimer purpose = "stable" // stableTime
-	faultTimer  purpose = "fault"  // fault_timeout
-	deadTimer   purpose = "dead"   // libvirtd has this long to confirm the end of a QEMU process
+	retryTimer   purpose = "retry"   // the pause before a stopped service is started again
+	resumeTimer  purpose = "resume"  // the pause before a paused VM is resumed
+	resumedTimer purpose = "resumed" // resumeTime
+	stableTimer  purpose = "stable"  // stableTime
+	faultTimer   purpose = "fault"   // fault_timeout
+	deadTimer    purpose = "dead"    // libvirtd has this long to confirm the end of a QEMU process
 )
 
 // GraceTime is how long a node's cmand may be gone, its ring going on, before
@@ -141,7 +142,7 @@ func (m *Manager) elapsed(ev Elapsed) {
 		m.endProbation(w.Node)
 	case evictTimer:
 		m.spare(w.Node, "it is still a member after its eviction")
-	case retryTimer, resumeTimer, stableTimer:
+	case retryTimer, resumeTimer, resumedTimer, stableTimer:
 		m.backoffElapsed(m.Services[w.Service], w.Purpose)
 	case faultTimer, deadTimer:
 		m.faultTimedOut(m.Services[w.Service])

@@ -153,8 +153,12 @@ func (w *World) fail(v string, a *args) error {
 	if !ok || r.Owner == 0 {
 		return fmt.Errorf("%s is not running", name)
 	}
-	delete(w.hosts.Host(r.Owner).Runs, name)
-	w.step(rgmanager.Broken{Node: r.Owner, At: w.now, Service: name, Op: r.Op, Reason: why})
+	h := w.hosts.Host(r.Owner)
+	programFailed := v == "fail" && (h.Broken(name, "io", "storage", "uplink") || w.m.Fault(name) != "")
+	if !programFailed {
+		delete(h.Runs, name)
+	}
+	w.step(rgmanager.Broken{Node: r.Owner, At: w.now, Service: name, Op: r.Op, Reason: why, ProgramFailed: programFailed})
 	return nil
 }
 

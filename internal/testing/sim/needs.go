@@ -44,7 +44,10 @@ func NewFaults(seed uint64) *Schedule {
 		}
 		vms := pick(r, g.service(), "vm:a vm:c", "")
 		p.add(at, fmt.Sprintf("break %s %s %s", need, strings.Join(nodes, " "), vms))
-		end := at + between(r, 1000, 120_000)
+		if r.IntN(3) == 0 { // before a probe has noticed
+			p.add(at+between(r, 0, probeInterval), pick(r, "relocate", "restart", "disable")+" "+g.service()+" at "+g.node())
+		}
+		end := at + pick(r, between(r, 1000, 120_000), between(r, 20_000, 45_000))
 		for _, node := range nodes {
 			p.add(end+between(r, 0, pick[int64](r, 0, 30_000)), fmt.Sprintf("repair %s %s %s", need, node, vms))
 		}
