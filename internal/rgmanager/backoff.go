@@ -102,7 +102,12 @@ func (m *Manager) supervise() {
 	if !m.Quorate || !m.has(featureHealth) {
 		return
 	}
+	anyProblems := m.anyProblems()
 	for _, s := range m.order {
+		untroubled := s.State == cluster.Started && s.Impairment.Fault == "" && !anyProblems
+		if untroubled && s.Backoff == (backoff{}) && s.FaultTimer == (Op{}) && !s.Impairment.ProgramFails {
+			continue
+		}
 		p, d := m.backoffPurpose(s)
 		m.keepTimer(s, &s.Backoff.Timer, p, d)
 		p, d = m.faultPurpose(s)

@@ -15,7 +15,7 @@ var whyOwnerUnfit = define("owner-unfit", "fault_timeout expired on {0}: {1}")
 
 // minFaultTimeout exceeds the time by which the probes of two nodes can differ. A shorter timeout
 // could mistake a fault of all nodes for one of the owner.
-const minFaultTimeout = 20 * time.Second
+const minFaultTimeout = 30 * time.Second
 
 // Impaired reports a change in the fault of a started VM.
 type Impaired struct {

@@ -94,6 +94,10 @@ func (m *Manager) fitness(s *service, id cluster.NodeID) fitness {
 	return fit
 }
 
+func (m *Manager) anyProblems() bool {
+	return m.anyNode(func(n *node) bool { return len(n.Health.Problems) > 0 })
+}
+
 // compareFitness orders two nodes for a service, the fitter first.
 func (m *Manager) compareFitness(s *service, a, b cluster.NodeID) int {
 	return cmp.Compare(m.fitness(s, a), m.fitness(s, b))

@@ -53,7 +53,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 			st.Fencing = append(st.Fencing, f)
 		}
 	}
-	online, anyProblems := m.eligible(), m.anyNode(func(n *node) bool { return len(n.Health.Problems) > 0 })
+	online, anyProblems := m.eligible(), m.anyProblems()
 	for _, s := range m.order {
 		svc := cluster.Service{Name: s.name, State: s.State, Flags: s.flags(),
 			Owner: s.Owner, LastOwner: s.LastOwner, Restarts: s.Restarts, LastTransition: m.shown(s.Changed) / 1000,
