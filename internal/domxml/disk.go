@@ -28,21 +28,24 @@ type Disk struct {
 
 // Source says where the data of a disk is.
 type Source struct {
-	File     string `xml:"file,attr"`
-	Dev      string `xml:"dev,attr"`
-	Dir      string `xml:"dir,attr"`
-	Pool     string `xml:"pool,attr"`
-	Volume   string `xml:"volume,attr"`
-	Mode     string `xml:"mode,attr"`
-	Policy   string `xml:"startupPolicy,attr"`
-	Protocol string `xml:"protocol,attr"`
-	Name     string `xml:"name,attr"` // of a network disk; can contain credentials
-	Hosts    []struct {
-		Name string `xml:"name,attr"`
-		Port string `xml:"port,attr"`
-	} `xml:"host"`
-	Data *Disk `xml:"dataStore"` // the external data file of a qcow2 image
+	File     string   `xml:"file,attr"`
+	Dev      string   `xml:"dev,attr"`
+	Dir      string   `xml:"dir,attr"`
+	Pool     string   `xml:"pool,attr"`
+	Volume   string   `xml:"volume,attr"`
+	Mode     string   `xml:"mode,attr"`
+	Policy   string   `xml:"startupPolicy,attr"`
+	Protocol string   `xml:"protocol,attr"`
+	Name     string   `xml:"name,attr"` // of a network disk; can contain credentials
+	Hosts    []Server `xml:"host"`
+	Data     *Disk    `xml:"dataStore"` // the external data file of a qcow2 image
 	credentials
+}
+
+// Server is a host that serves a network disk.
+type Server struct {
+	Name string `xml:"name,attr"`
+	Port string `xml:"port,attr"`
 }
 
 // NVRAM is the UEFI variable store. It has either a File or a Source.

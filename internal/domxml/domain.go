@@ -26,26 +26,19 @@ type Domain struct {
 			Type string `xml:"type,attr"` // rom, pflash
 			Path string `xml:",chardata"`
 		} `xml:"loader"`
-		NVRAM  NVRAM    `xml:"nvram"`
-		Kernel string   `xml:"kernel"`
-		Initrd string   `xml:"initrd"`
-		DTB    string   `xml:"dtb"`
-		Tables []string `xml:"acpi>table"`
+		NVRAM NVRAM `xml:"nvram"`
 	} `xml:"os"`
-	CPU         cpu          `xml:"cpu"`
-	HugePages   *struct{}    `xml:"memoryBacking>hugepages"`
-	Emulator    string       `xml:"devices>emulator"`
-	Disks       []Disk       `xml:"devices>disk"`
-	Filesystems []filesystem `xml:"devices>filesystem"`
-	Interfaces  []Interface  `xml:"devices>interface"`
-	HostDevices []HostDevice `xml:"devices>hostdev"`
-	TPMs        []tpm        `xml:"devices>tpm"`
-	Serials     []charDevice `xml:"devices>serial"`
-	Parallels   []charDevice `xml:"devices>parallel"`
-	Consoles    []charDevice `xml:"devices>console"`
-	Channels    []charDevice `xml:"devices>channel"`
-	Entropy     []string     `xml:"devices>rng>backend"`
-	Graphics    []graphics   `xml:"devices>graphics"`
+	CPU          cpu          `xml:"cpu"`
+	HugePages    *hugePages   `xml:"memoryBacking>hugepages"`
+	MemorySource typed        `xml:"memoryBacking>source"`
+	Emulator     string       `xml:"devices>emulator"`
+	Disks        []Disk       `xml:"devices>disk"`
+	Filesystems  []filesystem `xml:"devices>filesystem"`
+	Interfaces   []Interface  `xml:"devices>interface"`
+	HostDevices  []HostDevice `xml:"devices>hostdev"`
+	TPMs         []tpm        `xml:"devices>tpm"`
+	Graphics     []graphics   `xml:"devices>graphics"`
+	Videos       []typed      `xml:"devices>video>model"`
 }
 
 // Parse reads a definition.
@@ -85,11 +78,23 @@ type cpu struct {
 	Features []struct {
 		Policy string `xml:"policy,attr"`
 	} `xml:"feature"`
+	Cells []struct {
+		ID     string `xml:"id,attr"`
+		Memory string `xml:"memory,attr"`
+		Unit   string `xml:"unit,attr"`
+	} `xml:"numa>cell"`
 	Inner string `xml:",innerxml"`
 }
 
+type hugePages struct {
+	Pages []struct {
+		Size  string `xml:"size,attr"`
+		Unit  string `xml:"unit,attr"`
+		Cells string `xml:"nodeset,attr"` // of the guest; empty: all others
+	} `xml:"page"`
+}
+
 type filesystem struct {
-	Binary located `xml:"binary"`
 	Source struct {
 		Dir string `xml:"dir,attr"`
 	} `xml:"source"`
@@ -115,9 +120,10 @@ type FilterRef struct {
 
 // HostDevice is a <hostdev>.
 type HostDevice struct {
-	Type   string `xml:"type,attr"` // pci, usb, mdev, scsi
+	Type   string `xml:"type,attr"` // pci, usb, mdev, scsi, scsi_host
 	Source struct {
 		Policy  string  `xml:"startupPolicy,attr"`
+		WWPN    string  `xml:"wwpn,attr"`
 		Address Address `xml:"address"`
 		Vendor  usbID   `xml:"vendor"`
 		Product usbID   `xml:"product"`
@@ -136,13 +142,16 @@ type usbID struct {
 	ID string `xml:"id,attr"`
 }
 
-// Address locates a PCI, USB or mediated device on the host.
+// Address locates a PCI, USB, SCSI or mediated device on the host.
 type Address struct {
 	Domain   string `xml:"domain,attr"`
 	Bus      string `xml:"bus,attr"`
 	Slot     string `xml:"slot,attr"`
 	Function string `xml:"function,attr"`
 	Device   string `xml:"device,attr"`
+	Port     string `xml:"port,attr"`
+	Target   string `xml:"target,attr"`
+	Unit     string `xml:"unit,attr"`
 	UUID     string `xml:"uuid,attr"`
 }
 
@@ -151,19 +160,14 @@ type tpm struct {
 		Type       string   `xml:"type,attr"` // emulator, passthrough
 		Version    string   `xml:"version,attr"`
 		Source     *located `xml:"source"` // replaces libvirt's directory for the emulator's state
-		Device     located  `xml:"device"`
 		Encryption struct {
 			Secret string `xml:"secret,attr"`
 		} `xml:"encryption"`
 	} `xml:"backend"`
 }
 
-type charDevice struct {
-	Type   string  `xml:"type,attr"`
-	Source located `xml:"source"`
-}
-
 type graphics struct {
+	Type    string `xml:"type,attr"`
 	Address string `xml:"listen,attr"`
 	Listen  struct {
 		Address string `xml:"address,attr"`

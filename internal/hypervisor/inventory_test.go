@@ -61,6 +61,10 @@ func TestReadiness(t *testing.T) {
 	t.Run("secret on one host", func(t *testing.T) { h.secretOnOneHost(t, here, there) })
 	t.Run("new volume in a shared pool", func(t *testing.T) { h.newVolume(t, here, there) })
 	t.Run("missing objects", func(t *testing.T) { h.missingObjects(t, here) })
+	t.Run("host references", func(t *testing.T) { h.hostReferences(t, here) })
+	t.Run("running VM", func(t *testing.T) { h.runningVM(t, here) })
+	t.Run("probes", func(t *testing.T) { h.probes(t, here) })
+	t.Run("hung mount", func(t *testing.T) { h.hungMount(t, here) })
 	t.Run("same host UUID", func(t *testing.T) { h.sameHostUUID(t, here, there) })
 }
 

@@ -68,11 +68,12 @@ type result struct {
 type vmCheck struct {
 	*round
 	*result
-	svc     conf.Service
-	slot    *atomic.Bool // set while the check holds one of the round's slots
-	domain  domxml.Domain
-	libvirt Libvirt
-	subject string // of the step that runs
+	svc      conf.Service
+	slot     *atomic.Bool // set while the check holds one of the round's slots
+	document *domxml.Document
+	domain   *domxml.Domain // that of document
+	libvirt  Libvirt
+	subject  string // of the step that runs
 	// targetsOnly suppresses problems: a start needs neither an optional disk nor the XML of the running VM.
 	targetsOnly bool
 }
@@ -137,7 +138,7 @@ func (c *vmCheck) run(ctx context.Context) {
 		check   func(context.Context)
 	}{
 		{"processors", c.platform}, {"bridges", c.networks}, {"secrets", c.secrets},
-		{"devices", c.devices}, {"disks", c.storage}, {"libvirt", c.instance}, {"ssh", c.login},
+		{"disks", c.storage}, {"devices", c.devices}, {"devices", c.references}, {"libvirt", c.instance}, {"ssh", c.login},
 	} {
 		c.subject = step.subject
 		step.check(ctx)
@@ -200,15 +201,16 @@ func (c *vmCheck) readDefinition(ctx context.Context) bool {
 		}
 	}
 	if err == nil {
-		c.domain, err = domxml.Parse(text)
+		c.document, err = domxml.Open(text)
 	}
-	switch {
-	case err != nil:
+	if err != nil {
 		c.add(definition, cluster.Blocker, command, "cannot use the definition: %v", err)
-	case c.domain.Name != c.svc.Name:
+		return false
+	}
+	if c.domain = &c.document.Domain; c.domain.Name != c.svc.Name {
 		c.add(definition, cluster.Blocker, command, "the definition is for a VM named %q", c.domain.Name)
 	}
-	return err == nil
+	return true
 }
 
 func need(kind, name string) cluster.Need {

@@ -13,69 +13,66 @@ import (
 	"fangnetz/internal/domxml"
 )
 
-// devices checks host devices, TPMs, character devices and huge pages.
+// devices checks host devices and huge pages.
 func (c *vmCheck) devices(ctx context.Context) {
-	d := &c.domain
-	for _, h := range d.HostDevices {
+	for _, h := range c.domain.HostDevices {
 		c.hostDevice(ctx, h)
 	}
-	for _, n := range d.Interfaces {
+	for _, n := range c.domain.Interfaces {
 		if n.Type == "hostdev" && n.Source.Address.Slot != "" {
 			c.pciDevice(ctx, n.Source.Address, n.Teaming.Type == "transient")
 		}
 	}
-	for _, t := range d.TPMs {
-		c.file(ctx, "TPM device", t.Backend.Device.Path)
-		if t.Backend.Type == "emulator" {
-			c.swtpm(ctx)
-		}
-	}
-	for _, char := range slices.Concat(d.Serials, d.Parallels, d.Consoles, d.Channels) {
-		switch path := char.Source.Path; {
-		case char.Type == "dev":
-			c.file(ctx, "character device", path)
-		case char.Type == "file" && path != "":
-			c.file(ctx, "log directory", filepath.Dir(path))
-		}
-	}
-	for _, source := range d.Entropy {
-		c.file(ctx, "entropy source", strings.TrimSpace(source))
-	}
-	if d.HugePages != nil {
-		counts, _ := filepath.Glob(c.Root + "/sys/kernel/mm/hugepages/*/nr_*hugepages") // reserved and overcommit
-		if !slices.ContainsFunc(counts, func(file string) bool { return number(attribute(file)) > 0 }) {
-			c.add(need("huge pages", ""), cluster.Blocker, "sysctl vm.nr_hugepages=NUMBER", "no huge pages are configured")
-		}
-	}
-}
-
-func (c *vmCheck) swtpm(ctx context.Context) {
-	for _, program := range []string{"swtpm", "swtpm_setup"} {
-		installed := func(dir string) bool { return c.stat(ctx, dir+program) == nil }
-		if !slices.ContainsFunc([]string{"/usr/bin/", "/usr/local/bin/", "/usr/sbin/", "/usr/local/sbin/"}, installed) {
-			c.add(need("program", program), cluster.Blocker, "apt-get install swtpm-tools || dnf install swtpm-tools", "%s, which the emulated TPM needs, is not installed", program)
-			return
-		}
-	}
+	c.hugePages(ctx)
 }
 
 func (c *vmCheck) hostDevice(ctx context.Context, h domxml.HostDevice) {
-	switch s := h.Source; {
-	case s.Policy == "optional":
+	s, a := h.Source, h.Source.Address
+	switch missing := severityOf(s.Policy); {
+	case missing == "":
 	case h.Type == "pci":
-		c.pciDevice(ctx, s.Address, h.Teaming.Type == "transient" || h.Driver.Model != "")
+		c.pciDevice(ctx, a, h.Teaming.Type == "transient" || h.Driver.Model != "")
 	case h.Type == "mdev":
-		c.require(c.stat(ctx, "/sys/bus/mdev/devices/"+strings.ToLower(s.Address.UUID)), need("mediated device", s.Address.UUID), "mdevctl list")
+		c.require(c.stat(ctx, "/sys/bus/mdev/devices/"+strings.ToLower(a.UUID)), need("mediated device", a.UUID), "mdevctl list")
+	case h.Type == "scsi_host":
+		c.require(c.stat(ctx, "/sys/kernel/config/target/vhost/"+s.WWPN), need("vhost SCSI target", s.WWPN), "targetcli ls /vhost")
 	case h.Type == "scsi" && s.Adapter.Name != "":
-		c.require(c.stat(ctx, "/sys/class/scsi_host/"+strings.TrimPrefix(s.Adapter.Name, "scsi_")), need("SCSI adapter", s.Adapter.Name), "virsh nodedev-list scsi_host")
+		id := fmt.Sprintf("%s:%d:%d:%d", strings.TrimPrefix(s.Adapter.Name, "scsi_host"), number(a.Bus), number(a.Target), number(a.Unit))
+		c.require(c.stat(ctx, "/sys/bus/scsi/devices/"+id), need("SCSI device", id), "virsh nodedev-list scsi")
+	case h.Type == "usb" && s.Vendor.ID == "" && a.Device != "":
+		path := fmt.Sprintf("/dev/bus/usb/%03d/%03d", number(a.Bus), number(a.Device))
+		c.requireAs(missing, c.stat(ctx, path), need("USB device", path), "lsusb")
 	case h.Type == "usb" && s.Vendor.ID == "":
-		c.file(ctx, "USB device", fmt.Sprintf("/dev/bus/usb/%03d/%03d", number(s.Address.Bus), number(s.Address.Device)))
+		id := fmt.Sprintf("%d-%s", number(a.Bus), a.Port)
+		c.requireAs(missing, c.stat(ctx, "/sys/bus/usb/devices/"+id), need("USB device", id), "lsusb -t")
 	case h.Type == "usb":
 		id := fmt.Sprintf("%04x:%04x", number(s.Vendor.ID), number(s.Product.ID))
 		dirs, _ := filepath.Glob(c.Root + "/sys/bus/usb/devices/*")
 		if !slices.ContainsFunc(dirs, func(dir string) bool { return attribute(dir+"/idVendor")+":"+attribute(dir+"/idProduct") == id }) {
-			c.add(need("USB device", id), cluster.Blocker, "lsusb", "USB device %s is not connected", id)
+			c.add(need("USB device", id), missing, "lsusb", "USB device %s is not connected", id)
 		}
+	}
+}
+
+// hostDeviceType reports the types that neither hostDevice nor a rule checks.
+func (c *vmCheck) hostDeviceType(ctx context.Context, v domxml.Value) {
+	if !slices.Contains([]string{"pci", "mdev", "scsi_host", "scsi", "usb", "storage", "misc"}, v.Text) {
+		c.notChecked(ctx, v)
+	}
+}
+
+// iscsiDevice checks a <hostdev> that is a LUN of an iSCSI server.
+func (c *vmCheck) iscsiDevice(ctx context.Context, v domxml.Value) {
+	source := domxml.Source{Protocol: "iscsi", Hosts: []domxml.Server{{Name: v.Text, Port: v.Attr(".", "port")}}}
+	c.image(ctx, domxml.Disk{Type: "network", Source: source}, role{"disk", cluster.Blocker})
+}
+
+// nvmeDisk checks a disk that QEMU drives through its PCI address.
+func (c *vmCheck) nvmeDisk(ctx context.Context, v domxml.Value) {
+	at := func(key string) string { return v.Attr("address", key) }
+	c.pciDevice(ctx, domxml.Address{Domain: at("domain"), Bus: at("bus"), Slot: at("slot"), Function: at("function")}, false)
+	if !v.Has("../readonly") {
+		c.unshared("a local NVMe device")
 	}
 }
 

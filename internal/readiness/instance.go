@@ -32,17 +32,31 @@ func (c *vmCheck) hangs() bool {
 	return slices.ContainsFunc(c.problems, func(p Problem) bool { return p.Severity == cluster.Hung })
 }
 
-// running adds what a running VM uses beyond its definition, and the job that would prevent its migration.
-func (c *vmCheck) running(ctx context.Context) {
-	live := *c
-	live.targetsOnly = true
+// liveDocument returns the XML with which the VM runs on this node, or nil. known is false
+// if libvirtd could not be asked.
+func (c *vmCheck) liveDocument(ctx context.Context) (live *domxml.Document, known bool) {
+	if c.hangs() {
+		return nil, false
+	}
+	_, active, err := c.libvirt.Domain(ctx, c.svc.Name)
+	if !active {
+		return nil, err == nil
+	}
 	text, err := c.libvirt.Definition(ctx, c.svc.Name, true)
 	if err == nil {
-		live.domain, err = domxml.Parse(text)
+		live, err = domxml.Open(text)
 	}
-	if err != nil {
+	return live, err == nil
+}
+
+// running adds what a running VM uses beyond its definition, and the job that would prevent its migration.
+func (c *vmCheck) running(ctx context.Context) {
+	document, _ := c.liveDocument(ctx)
+	if document == nil {
 		return // the VM has just stopped
 	}
+	live := *c
+	live.document, live.domain, live.targetsOnly = document, &document.Domain, true
 	live.networks(ctx)
 	live.storage(ctx)
 	if len(c.req.MigrateTo[c.svc.FullName()]) == 0 {

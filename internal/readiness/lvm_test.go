@@ -10,9 +10,9 @@ import (
 
 func TestInactiveSharedVolume(t *testing.T) {
 	root := hostFiles(t)
-	const lvs = "#!/bin/sh\necho dlm:vg:plain:a:b:-wi; echo dlm:vg:origin:a:c:owi; echo sanlock:san:lv:d:e:-wi; exit 5\n"
+	const lvs = "#!/bin/sh\ncase $0 in */pvs) echo vg,plain,/dev/sda; exit;; esac\necho dlm:vg:plain:a:b:-wi; echo dlm:vg:origin:a:c:owi; echo sanlock:san:lv:d:e:-wi; exit 5\n"
 	if err := errors.Join(os.MkdirAll(root+"/sys/kernel/dlm", 0o700), os.MkdirAll(root+"/run/lvm/lvmlockd.socket", 0o700),
-		os.WriteFile(root+"/lvs", []byte(lvs), 0o700)); err != nil {
+		os.WriteFile(root+"/lvs", []byte(lvs), 0o700), os.Symlink("lvs", root+"/pvs")); err != nil {
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", root)

@@ -30,11 +30,39 @@ func (c *vmCheck) networks(ctx context.Context) {
 	for _, g := range c.domain.Graphics {
 		if g.Listen.Network != "" {
 			c.network(ctx, g.Listen.Network)
-		} else if ip, err := netip.ParseAddr(cmp.Or(g.Listen.Address, g.Address)); err == nil {
-			err := cachedError(c, "address", ip, func() error { return bindable(ip) })
-			c.require(err, need("console listen address", ip.String()), "virsh edit "+quote(c.svc.Name))
+		} else {
+			c.listenAddress("console listen address", cmp.Or(g.Listen.Address, g.Address))
 		}
 	}
+}
+
+// interfaceDevice checks the host device of the interface types other than direct.
+func (c *vmCheck) interfaceDevice(ctx context.Context, v domxml.Value) {
+	switch v.Attr("..", "type") {
+	case "vdpa":
+		c.file(ctx, "vDPA device", v.Text)
+	case "user":
+		c.link("interface", v.Text)
+	}
+}
+
+// existingTap requires a tap device that libvirt does not create. It has no carrier until the VM runs.
+func (c *vmCheck) existingTap(_ context.Context, v domxml.Value) {
+	if name := v.Attr(".", "dev"); v.Text == "no" {
+		links, err := cached(c, "interfaces", "", readLinks)
+		if _, ok := links.named(name); !ok {
+			c.require(cmp.Or[error](err, Missing), need("tap device", name), "ip tuntap add "+quote(name)+" mode tap")
+		}
+	}
+}
+
+// listenAddress requires that the node has an address, and returns it. It is zero for a host name.
+func (c *vmCheck) listenAddress(kind, host string) netip.Addr {
+	ip, err := netip.ParseAddr(host)
+	if err == nil {
+		c.require(cachedError(c, "address", ip, func() error { return bindable(ip) }), need(kind, ip.String()), "virsh edit "+quote(c.svc.Name))
+	}
+	return ip
 }
 
 func bindable(ip netip.Addr) error {

@@ -17,6 +17,8 @@ type capabilities struct {
 	} `xml:"vcpu"`
 	Firmware []string   `xml:"os>enum>value"`
 	Models   []cpuModel `xml:"cpu>mode>model"`
+	Graphics []string   `xml:"devices>graphics>enum>value"`
+	Videos   []string   `xml:"devices>video>enum>value"`
 }
 
 type cpuModel struct {
@@ -26,7 +28,7 @@ type cpuModel struct {
 
 // platform checks KVM, the emulator, the machine type, firmware selection and the CPU.
 func (c *vmCheck) platform(ctx context.Context) {
-	d := &c.domain
+	d := c.domain
 	if d.Type == "kvm" && !c.require(c.stat(ctx, "/dev/kvm"), need("KVM device", "/dev/kvm"), "modprobe kvm_intel || modprobe kvm_amd # or enable virtualization in the firmware") {
 		return
 	}
@@ -50,8 +52,21 @@ func (c *vmCheck) platform(ctx context.Context) {
 	if d.OS.Firmware == "efi" && d.OS.Loader.Path == "" && !slices.Contains(caps.Firmware, "efi") {
 		c.add(need("firmware", "efi"), cluster.Blocker, "apt-get install ovmf || dnf install edk2-ovmf", "UEFI firmware is not installed")
 	}
+	for _, g := range d.Graphics {
+		c.supported("graphics type", g.Type, caps.Graphics)
+	}
+	for _, v := range d.Videos {
+		c.supported("video model", v.Type, caps.Videos)
+	}
 	if d.CPU.Model != "" && cmp.Or(d.CPU.Mode, "custom") == "custom" {
 		c.require(c.customCPU(ctx, p, caps.Models), need("CPU model", d.CPU.Model), "virsh domcapabilities | grep usable")
+	}
+}
+
+// supported requires that QEMU offers a type of device. Distributions build or package some separately.
+func (c *vmCheck) supported(kind, name string, offered []string) {
+	if name != "" && name != "none" && len(offered) > 0 && !slices.Contains(offered, name) {
+		c.add(need(kind, name), cluster.Blocker, "virsh domcapabilities", "the installed QEMU does not support the %s %s", kind, name)
 	}
 }
 

@@ -25,14 +25,20 @@ import (
 type fakeLibvirt struct {
 	Libvirt
 	refreshes atomic.Int32
+	live      string // the XML of every VM, if they run
 }
 
 func (*fakeLibvirt) HostUUID(context.Context) (string, error) { return "u", nil }
 
-func (*fakeLibvirt) Domain(context.Context, string) (string, bool, error) { return "", false, nil }
+func (f *fakeLibvirt) Domain(context.Context, string) (string, bool, error) {
+	return "u", f.live != "", nil
+}
+
+func (f *fakeLibvirt) Definition(context.Context, string, bool) (string, error) { return f.live, nil }
 
 func (*fakeLibvirt) Capabilities(context.Context, Platform) (string, error) {
-	return "<domainCapabilities><vcpu max='8'/></domainCapabilities>", nil
+	return `<domainCapabilities><vcpu max='8'/><devices><graphics><enum><value>vnc</value></enum></graphics>
+<video><enum><value>vga</value></enum></video></devices></domainCapabilities>`, nil
 }
 
 func (*fakeLibvirt) Pool(_ context.Context, name string) (Object, error) {
@@ -55,16 +61,21 @@ func (f *fakeLibvirt) VolumePath(_ context.Context, _, _ string, refresh bool) (
 	return "rbd/image", nil
 }
 
-// check examines one VM per body; they are named vm:0, vm:1 and so on.
 func check(t *testing.T, root string, l Libvirt, bodies ...string) map[string]Problems {
+	node, req := fakeNode(root, l, bodies...)
+	return Check(t.Context(), node, req).Problems
+}
+
+// fakeNode has one VM per body; they are named vm:0, vm:1 and so on.
+func fakeNode(root string, l Libvirt, bodies ...string) (Node, Request) {
 	req, definitions := Request{Timeout: time.Minute}, map[string]string{}
 	for i, body := range bodies {
 		name := fmt.Sprint(i)
 		req.VMs = append(req.VMs, conf.Service{Type: "vm", Name: name, VM: &conf.VM{}})
 		definitions[name] = "<domain type='kvm'><name>" + name + "</name>" + body + "</domain>"
 	}
-	return Check(t.Context(), Node{Root: root, Libvirt: func(conf.Service) (Libvirt, error) { return l, nil },
-		Definition: func(svc conf.Service) (string, error) { return definitions[svc.Name], nil }}, req).Problems
+	return Node{Root: root, Libvirt: func(conf.Service) (Libvirt, error) { return l, nil },
+		Definition: func(svc conf.Service) (string, error) { return definitions[svc.Name], nil }}, req
 }
 
 func header(backing string) []byte {
@@ -78,14 +89,18 @@ func header(backing string) []byte {
 
 func hostFiles(t *testing.T) string {
 	root := t.TempDir()
-	for name, text := range map[string]string{"/dev/kvm": "", "/loop": string(header("loop")), "/remote": string(header("nbd://server/x")),
+	writeFiles(t, root, map[string]string{"/dev/kvm": "", "/loop": string(header("loop")), "/remote": string(header("nbd://server/x")),
 		"/sys/bus/pci/devices/0000:1a:00.1/iommu_group": "", "/sys/kernel/mm/hugepages/hugepages-2048kB/nr_hugepages": "0\n",
-		"/sys/bus/usb/devices/1-1/idVendor": "0529\n", "/sys/bus/usb/devices/1-1/idProduct": "0001\n"} {
+		"/sys/bus/usb/devices/1-1/idVendor": "0529\n", "/sys/bus/usb/devices/1-1/idProduct": "0001\n"})
+	return root
+}
+
+func writeFiles(t *testing.T, root string, files map[string]string) {
+	for name, text := range files {
 		if err := errors.Join(os.MkdirAll(filepath.Dir(root+name), 0o700), os.WriteFile(root+name, []byte(text), 0o600)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	return root
 }
 
 func device(format string, args ...any) string {
@@ -119,7 +134,6 @@ func TestRequirements(t *testing.T) {
 		{"<vcpu>9</vcpu>", "[{blocker processors 9 virtual CPUs"},
 		{"<name>other</name>", `[{blocker disks the definition is for a VM named "other"`},
 		{"<unclosed>", "[{blocker disks cannot use the definition"},
-		{"<memoryBacking><hugepages/></memoryBacking>", "[{blocker devices no huge pages"},
 		{device("<tpm><backend type='emulator'/></tpm>"), "[{blocker devices swtpm"},
 		{device(pci, 1), "[{migration devices PCI device 0000:1a:00.1 is passed through"},
 		{device(pci, 2), "[{blocker devices PCI device 0000:1a:00.2 does not exist"},

@@ -17,23 +17,16 @@ import (
 	"fangnetz/internal/storage"
 )
 
-// storage checks the disks with their backing chains, and the files that the VM boots
-// from. A UEFI variable store in a file is not required, because cmand supplies it at the start.
+// storage checks the disks with their backing chains. A UEFI variable store in a file is not
+// required, because cmand supplies it at the start.
 func (c *vmCheck) storage(ctx context.Context) {
-	boot := c.domain.OS
-	c.file(ctx, "firmware", boot.Loader.Path)
-	c.file(ctx, "kernel", boot.Kernel)
-	c.file(ctx, "initrd", boot.Initrd)
-	c.file(ctx, "device tree", boot.DTB)
-	for _, table := range boot.Tables {
-		c.file(ctx, "ACPI table", table)
-	}
-	if boot.NVRAM.Source.File == "" {
-		c.disk(ctx, boot.NVRAM.Disk, role{"UEFI variable store", cluster.Blocker})
+	if nvram := c.domain.OS.NVRAM; nvram.Source.File == "" {
+		c.disk(ctx, nvram.Disk, role{"UEFI variable store", cluster.Blocker})
+	} else {
+		c.directory(ctx, "UEFI variable", nvram.Source.File)
 	}
 	for _, f := range c.domain.Filesystems {
 		c.disk(ctx, domxml.Disk{Source: domxml.Source{Dir: f.Source.Dir}, ReadOnly: true}, role{"shared directory", cluster.Blocker})
-		c.file(ctx, "program", f.Binary.Path)
 	}
 	for _, d := range c.domain.Disks {
 		r := role{"disk", severityOf(d.Source.Policy)}
@@ -125,14 +118,21 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.L
 	if l.Unshareable != nil {
 		c.add(n, cluster.MigrationBlocker, "lvs", "%v", l.Unshareable)
 	}
-	if l.Local != "" && d.Durable() && !slices.Contains(c.req.Pinned, c.svc.FullName()) {
-		c.add(need("shared storage for", l.Local), cluster.Unshared, "virsh domblklist "+quote(c.svc.Name),
-			"a writable disk is on %s; after a failover the VM would find a different disk or none", l.Local)
+	if l.Local != "" && d.Durable() {
+		c.unshared(l.Local)
 	}
 	if servers := storage.Servers(d); len(servers) > 1 && !c.targetsOnly {
 		c.onStorage(ctx, func() { c.spareServers(ctx, servers) })
 	}
 	return l
+}
+
+// unshared reports a writable disk on storage that only this node has.
+func (c *vmCheck) unshared(storage string) {
+	if !slices.Contains(c.req.Pinned, c.svc.FullName()) {
+		c.add(need("shared storage for", storage), cluster.Unshared, "virsh domblklist "+quote(c.svc.Name),
+			"a writable disk is on %s; after a failover the VM would find a different disk or none", storage)
+	}
 }
 
 // spareServers warns of the unreachable servers of a disk that has others.

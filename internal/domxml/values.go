@@ -1,0 +1,55 @@
+package domxml
+
+import (
+	"strings"
+
+	"github.com/beevik/etree"
+)
+
+// Value is an attribute or the text of an element, anywhere in a definition.
+type Value struct {
+	// Place is the path below <domain>, such as devices/serial/log@file or os/kernel.
+	Place   string
+	Text    string
+	element *etree.Element
+}
+
+// Attr returns an attribute of the value's element, or of an element at a path from there, such as "..".
+func (v Value) Attr(path, key string) string {
+	if e := v.element.FindElement(path); e != nil {
+		return e.SelectAttrValue(key, "")
+	}
+	return ""
+}
+
+// Has reports whether there is an element at a path from the value's element.
+func (v Value) Has(path string) bool { return v.element.FindElement(path) != nil }
+
+// Values returns all values that are not empty, in document order. Elements of other namespaces,
+// such as qemu:commandline, are returned separately and by their place only.
+func (d *Document) Values() (values []Value, foreign []string) {
+	var walk func(parent *etree.Element, prefix string)
+	walk = func(parent *etree.Element, prefix string) {
+		for _, e := range parent.ChildElements() {
+			place := prefix + e.FullTag()
+			if place == "metadata" { // libvirt does not interpret it
+				continue
+			}
+			if e.Space != "" || strings.HasPrefix(e.SelectAttrValue("xmlns", ""), "http://libvirt.org/schemas/domain/") {
+				foreign = append(foreign, place)
+				continue
+			}
+			if text := strings.TrimSpace(e.Text()); text != "" {
+				values = append(values, Value{place, text, e})
+			}
+			for _, a := range e.Attr {
+				if a.Value != "" {
+					values = append(values, Value{place + "@" + a.Key, a.Value, e})
+				}
+			}
+			walk(e, place+"/")
+		}
+	}
+	walk(d.root, "")
+	return values, foreign
+}
