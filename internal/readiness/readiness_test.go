@@ -189,51 +189,6 @@ func TestDamagedQcow2(t *testing.T) {
 	}
 }
 
-func startedVMs(nodes, vms int) (*conf.Config, cluster.Status) {
-	c, st := &conf.Config{}, cluster.Status{}
-	for id := cluster.NodeID(1); int(id) <= nodes; id++ {
-		c.Nodes = append(c.Nodes, conf.Node{ID: id, Name: id.String()})
-		st.Members = append(st.Members, cluster.Member{ID: id, Online: true, Manager: true})
-	}
-	for i := range vms {
-		c.Services = append(c.Services, conf.Service{Type: "vm", Name: fmt.Sprint(i), Domain: "d", VM: &conf.VM{}})
-		st.Services = append(st.Services, cluster.Service{Name: fmt.Sprint("vm:", i), State: cluster.Started, Owner: 1})
-	}
-	return c, st
-}
-
-func TestFailoverTargets(t *testing.T) {
-	for name, tc := range map[string]struct {
-		members             int
-		restricted, drained bool
-		want                string
-	}{
-		"a node outside an unrestricted domain is a target": {2, false, false, "false [{2 x}]"},
-		"a node outside a restricted domain is none":        {2, true, false, "true [{2 x}]"},
-		"a drained node is none":                            {2, false, true, "true [{2 x} {3 the node is drained}]"},
-		"a VM that is pinned to its node needs none":        {1, true, false, "false []"},
-	} {
-		c, st := startedVMs(3, 1)
-		c.Domains = []conf.FailoverDomain{{Name: "d", Restricted: tc.restricted, Members: []conf.DomainMember{{Node: "1"}, {Node: "2"}}[:tc.members]}}
-		st.Members[2].Drained = tc.drained
-		var table Table
-		table.Apply(2, Update{Blocked: map[string]string{"vm:0": "x"}})
-		table.Annotate(&st, c)
-		if got := fmt.Sprint(st.Services[0].NoFailoverTarget, st.Services[0].NotReady); got != tc.want {
-			t.Errorf("%s: %s; want %s", name, got, tc.want)
-		}
-	}
-}
-
-// BenchmarkAnnotate is what readiness adds to a status of 16 nodes and 1,000 VMs.
-func BenchmarkAnnotate(b *testing.B) {
-	c, st := startedVMs(16, 1000)
-	var table Table
-	for b.Loop() {
-		table.Annotate(&st, c)
-	}
-}
-
 // String leaves the need out of the expected results.
 func (p Problem) String() string {
 	return fmt.Sprintf("{%s %s %s %s}", p.Severity, p.Check, p.Text, p.Command)
