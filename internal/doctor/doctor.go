@@ -85,7 +85,7 @@ func checks() []check {
 	return []check{
 		{"quorum", quorum}, {"releases", releases}, {"cluster.conf", configuration}, {"modes", modes}, {"ring key", ringKey},
 		{"names", names}, {"links", redundancy}, {"mtu", packets}, {"firewall", firewall}, {"ssh", logins},
-		{"fence agents", agents}, {"power button", powerButton}, {"watchdog", watchdog}, {"services", services}, {"resources", resources}, {"disk space", space},
+		{"fence agents", agents}, {"fence methods", fenceMethods}, {"power button", powerButton}, {"watchdog", watchdog}, {"services", services}, {"resources", resources}, {"disk space", space},
 		{"libvirt", libvirt}, {"locks", locks}, {"autostart", autostart}, {"processors", processors}, {"disks", disks}, {"denials", denials},
 		{"iscsi", iscsi}, {"multipath", multipath}, {"lvm", volumeGroups}, {"dlm", lockManager}, {"gfs2", gfs2}, {"uplinks", uplinks},
 		{"readiness", vmReadiness}, // last, because its findings can fill the list

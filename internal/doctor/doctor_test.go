@@ -3,6 +3,7 @@ package doctor
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -86,7 +87,7 @@ func TestFaults(t *testing.T) {
 
 		"an agent is missing": {func(f *fixture) {
 			f.host.Metadata = func(string) (*fence.Metadata, error) { return nil, fence.ErrNotInstalled }
-		}, "warning fence agents is not installed"},
+		}, `warning fence agents "fence_ipmilan"` + "\nwarning fence agents is not installed"},
 		"an unknown attribute": {func(f *fixture) { replace(&f.conf, `ip="10.0.0.101"`, `ip="10.0.0.101" foo="1"`) }, "warning fence agents ignores unknown attribute foo"},
 		"a power button":       {func(f *fixture) { f.files["/etc/systemd/logind.conf.d/x.conf"] = "[Login]\nHandlePowerKey=suspend\n" }, "advice power button a fence device that presses"},
 		"no watchdog":          {func(f *fixture) { delete(f.files, "/dev/watchdog") }, "advice watchdog there is no watchdog device"},
@@ -132,6 +133,12 @@ func TestFaults(t *testing.T) {
 		"a disk is this node's alone": {func(f *fixture) {
 			f.problems = readiness.Problems{{Severity: cluster.Unshared, Check: "disks", Text: "local", Command: "virsh"}}
 		}, "warning disks vm:vm1: local"},
+		"a BMC is the only method": {func(f *fixture) { replace(&f.conf, `<device name="pdu"`, `<device name="bmc1"`) }, "advice fence methods needs its BMC"},
+		"a soft NFSv3 mount": {func(f *fixture) {
+			in(f.files, "/proc/self/mountinfo", "nfs4 nfs:/srv rw", "nfs nfs:/srv rw,vers=3,soft")
+		},
+			"warning nfs /srv/nfs is a soft\nwarning nfs /srv/nfs uses NFSv3"},
+		"local NFS locks": {func(f *fixture) { in(f.files, "/proc/self/mountinfo", "nfs:/srv rw", "nfs:/srv rw,local_lock=all") }, "warning nfs keeps its NFS locks"},
 		"a read-only system disk": {func(f *fixture) {
 			f.files["/proc/self/mountinfo"] += "24 22 8:2 / /var/lib/cmand rw - ext4 /dev/sda2 ro\n"
 		}, "error disk space the file system of /var/lib/cmand is read-only"},
@@ -267,5 +274,18 @@ func TestOmittedFindingsAreCounted(t *testing.T) {
 	}}}, checkTime)
 	if len(e.Findings) != maxFindings || !found(e.Findings, "error many the last") || !found(e.Findings, "warning many 607 more findings are not shown") {
 		t.Errorf("%d findings, which end with %+v", len(e.Findings), e.Findings[len(e.Findings)-1])
+	}
+}
+
+func TestSharedProblemIsOneFinding(t *testing.T) {
+	f, problems := healthy(t), map[string]readiness.Problems{}
+	for i := range 806 {
+		f.conf = strings.Replace(f.conf, "</rm>", fmt.Sprintf(`<vm name="x%d"/></rm>`, i), 1)
+		problems[fmt.Sprint("vm:x", i)] = readiness.Problems{{Severity: cluster.Hung, Check: "disks", Text: "it hangs", Command: fmt.Sprint(i)}}
+	}
+	f.host.Readiness = func(context.Context, readiness.Request) readiness.Report { return readiness.Report{Problems: problems} }
+	all := Examine(t.Context(), f.write()).Findings
+	if len(all) != 1 || !found(all, "error disks vm:x4 and 801 other VMs cannot run on this node: it hangs") {
+		t.Errorf("found %+v", all)
 	}
 }

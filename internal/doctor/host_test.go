@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
 	"fangnetz/internal/fence"
 	"fangnetz/internal/readiness"
@@ -22,12 +23,13 @@ const healthyConf = `<?xml version="1.0"?>
   <cman expected_votes="1" two_node="1"/>
   <totem token="3000"/>
   <clusternodes>
-    <clusternode name="host1-cluster" nodeid="1"><fence><method name="1"><device name="bmc1" delay="5"/></method></fence></clusternode>
+    <clusternode name="host1-cluster" nodeid="1"><fence><method name="1"><device name="bmc1" delay="5"/></method><method name="2"><device name="pdu" plug="1"/></method></fence></clusternode>
     <clusternode name="host2-cluster" nodeid="2"><fence><method name="1"><device name="bmc2"/></method></fence></clusternode>
   </clusternodes>
   <fencedevices>
     <fencedevice name="bmc1" agent="fence_ipmilan" ip="10.0.0.101" username="fence" password="hush-hush"/>
     <fencedevice name="bmc2" agent="fence_ipmilan" ip="10.0.0.102" username="fence" password="hush-hush"/>
+    <fencedevice name="pdu" agent="fence_apc" ip="10.0.0.103" username="fence" password="hush-hush"/>
   </fencedevices>
   <rm><vm name="vm1"/></rm>
 </cluster>
@@ -91,7 +93,8 @@ func healthy(t *testing.T) *fixture {
 			return f.files["/var/lib/cmand/definitions/"+svc.Name+".xml"], nil
 		},
 		Readiness: func(context.Context, readiness.Request) readiness.Report {
-			return readiness.Report{HostUUID: "u1", Problems: map[string]readiness.Problems{"vm:vm1": f.problems}}
+			return readiness.Report{HostUUID: "u1", Problems: map[string]readiness.Problems{"vm:vm1": f.problems},
+				Uses: map[string][]readiness.Target{"vm:vm1": {{Need: cluster.Need{Kind: cluster.NeedMount, Name: "/srv/nfs"}}}}}
 		},
 		LockManager:   func(string) (string, error) { return "lockd", nil },
 		LibvirtGuests: func(string) (bool, string) { return false, "" },

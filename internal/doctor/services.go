@@ -65,19 +65,30 @@ var powerKey = regexp.MustCompile(`(?m)^\s*HandlePowerKey\s*=\s*(\S+)`)
 // management controller. Some of those press the power button.
 var controllers = []string{"fence_ipmilan", "fence_idrac", "fence_drac", "fence_ilo", "fence_imm", "fence_rsa", "fence_rsb", "fence_redfish", "fence_amt"}
 
+// usesController reports whether a fence method depends on the node's management controller.
+func (h *host) usesController(m conf.FenceMethod) bool {
+	return slices.ContainsFunc(h.Conf.FenceDevices, func(fd conf.FenceDevice) bool {
+		used := slices.ContainsFunc(m.Devices, func(d conf.Device) bool { return d.Name == fd.Name })
+		return used && slices.ContainsFunc(controllers, func(name string) bool { return strings.HasPrefix(filepath.Base(fd.Agent), name) })
+	})
+}
+
+// fenceMethods looks for a method that works when the node has no power.
+func fenceMethods(_ context.Context, h *host, say *notes) error {
+	independent := slices.ContainsFunc(h.Node.Fence, func(m conf.FenceMethod) bool { return len(m.Devices) > 0 && !h.usesController(m) })
+	if len(h.Conf.Nodes) > 1 && !independent && slices.ContainsFunc(h.Node.Fence, h.usesController) {
+		say.advise("editor "+h.File+" # add a second <method>, such as a PDU",
+			"every fence method of this node needs its BMC, which loses power with the node; after a power failure its services wait for fence_ack_manual")
+	}
+	return nil
+}
+
 // powerButton looks whether this node would take a fencing for a wish to shut down.
 func powerButton(_ context.Context, h *host, say *notes) error {
 	if !h.exists("/run/systemd/system") {
 		return nil
 	}
-	pressed := false
-	for _, m := range h.Node.Fence {
-		for _, d := range m.Devices {
-			pressed = pressed || slices.ContainsFunc(h.Conf.FenceDevices, func(fd conf.FenceDevice) bool {
-				return fd.Name == d.Name && slices.ContainsFunc(controllers, func(name string) bool { return strings.HasPrefix(filepath.Base(fd.Agent), name) })
-			})
-		}
-	}
+	pressed := slices.ContainsFunc(h.Node.Fence, h.usesController)
 	does := "poweroff"
 	for _, file := range append([]string{"/etc/systemd/logind.conf"}, h.glob("/etc/systemd/logind.conf.d/*.conf")...) {
 		if all := powerKey.FindAllStringSubmatch(h.read(file), -1); len(all) > 0 {

@@ -44,6 +44,7 @@ func vmReadiness(ctx context.Context, h *host, say *notes) error {
 	if report.HostUUID != "" {
 		say.fact("host uuid", report.HostUUID, "libvirt")
 	}
+	nfs(h, say, report.Uses)
 	var problems []readiness.Problem
 	services := map[readiness.Problem][]string{} // by problem, without what differs between VMs
 	for _, svc := range vms {
