@@ -64,6 +64,7 @@ func TestReadiness(t *testing.T) {
 	t.Run("host references", func(t *testing.T) { h.hostReferences(t, here) })
 	t.Run("running VM", func(t *testing.T) { h.runningVM(t, here) })
 	t.Run("probes", func(t *testing.T) { h.probes(t, here) })
+	t.Run("block device", func(t *testing.T) { h.blockDevice(t, here) })
 	t.Run("hung mount", func(t *testing.T) { h.hungMount(t, here) })
 	t.Run("same host UUID", func(t *testing.T) { h.sameHostUUID(t, here, there) })
 }

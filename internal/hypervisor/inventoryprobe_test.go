@@ -41,6 +41,13 @@ func (h *hosts) hostReferences(t *testing.T, here *Host) {
 	} {
 		wantPrediction(t, here, definition, want)
 	}
+	sh(t, "truncate -s 1M %s/installed", h.dir)
+	for _, options := range []string{"debian11", "win10 --boot uefi --tpm default --graphics vnc --sound default --redirdev usb,type=pty"} {
+		definition := sh(t, "virt-install --connect '%s' --print-xml --import -n vm1 --memory 2048 --disk %s/installed --network user --osinfo %s 2>/dev/null", here.uri, h.dir, options)
+		if got := readinessOf(t, here, definition).Problems; len(got) > 0 {
+			t.Errorf("virt-install --osinfo %s: %+v", options, got)
+		}
+	}
 }
 
 // runningVM checks a VM that holds a port, has a hot-plugged disk, and runs jobs.
@@ -56,7 +63,7 @@ func (h *hosts) runningVM(t *testing.T, here *Host) {
 	}
 	defer h.virsh(t, here, "'destroy vm1; undefine vm1'")
 	h.virsh(t, here, "attach-disk vm1 "+h.dir+"/extra/disk vdb")
-	write(t, h.dir+"/backup.xml", "<domainbackup mode='pull'><server transport='unix' socket='"+h.dir+"/nbd'/></domainbackup>")
+	write(t, h.dir+"/backup.xml", "<domainbackup mode='pull'><server name='127.0.0.1' port='10809'/></domainbackup>")
 	node := nodeWith(here, map[string]string{"vm1": definition})
 	node.Login = func(context.Context, conf.Service, string) error { return nil }
 	req := readiness.Request{VMs: []conf.Service{vm("vm1")}, Pinned: []string{"vm:vm1"}, MigrateTo: map[string][]string{"vm:vm1": {"target"}}, Timeout: time.Minute}
@@ -125,6 +132,21 @@ ip link add near up type veth peer name far; ip link set far up; ip link add bru
 		sh(t, "cd %s\n%s", h.dir, step.command)
 		wantProbe(t, node, step.target, step.want)
 	}
+}
+
+// blockDevice checks a disk that is named through a symbolic link to a device.
+func (h *hosts) blockDevice(t *testing.T, here *Host) {
+	device := strings.TrimSpace(sh(t, `cd %s; truncate -s 1M loop; device=$(losetup -f --show loop); ln -s $device device; echo $device`, h.dir))
+	defer sh(t, "losetup -d %s", device)
+	r := readinessOf(t, here, minimalVM("", "", "<disk type='block'><source dev='"+h.dir+"/device'/></disk>"))
+	uses := r.Uses["vm:vm1"]
+	if len(r.Problems) > 0 || len(uses) != 1 || uses[0].Need != (cluster.Need{Kind: cluster.NeedDevice, Name: device}) {
+		t.Fatalf("%+v; want only the target %s", r, device)
+	}
+	wantProbe(t, nodeWith(here, nil), uses[0], "")
+	sh(t, "mv %s %[1]s.gone", device)
+	defer sh(t, "mv %s.gone %[1]s", device)
+	wantProbe(t, nodeWith(here, nil), uses[0], "failing device "+device+" has disappeared")
 }
 
 // hungMount checks VMs on a FUSE mount that never answers, through a symbolic link and a pool, and one VM elsewhere.

@@ -97,21 +97,22 @@ func classify(t Target, err error) error {
 	return err
 }
 
-// readUncached reads the first block of a file or device. It follows no symbolic link,
-// which could lead to other storage.
-func readUncached(path string) (int, error) {
-	open := func(flags int) (int, error) {
-		flags |= unix.O_RDONLY | unix.O_CLOEXEC | unix.O_NOFOLLOW
-		fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: uint64(flags), Resolve: unix.RESOLVE_NO_SYMLINKS})
-		if err == unix.ENOSYS || err == unix.EPERM { // an old kernel, or a seccomp filter
-			return unix.Open(path, flags, 0)
-		}
-		return fd, err
+// open opens a file for reading. It follows no symbolic link, which could lead to other storage.
+func open(path string, flags int) (int, error) {
+	flags |= unix.O_RDONLY | unix.O_CLOEXEC | unix.O_NOFOLLOW
+	fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: uint64(flags), Resolve: unix.RESOLVE_NO_SYMLINKS})
+	if err == unix.ENOSYS || err == unix.EPERM { // an old kernel, or a seccomp filter
+		return unix.Open(path, flags, 0)
 	}
+	return fd, err
+}
+
+// readUncached reads the first block of a file or device.
+func readUncached(path string) (int, error) {
 	const block = 4096
-	fd, err := open(unix.O_DIRECT)
+	fd, err := open(path, unix.O_DIRECT)
 	if err == unix.EINVAL {
-		if fd, err = open(0); err == nil {
+		if fd, err = open(path, 0); err == nil {
 			_ = unix.Fadvise(fd, 0, block, unix.FADV_DONTNEED)
 		}
 	}

@@ -1,9 +1,12 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"io"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -77,18 +80,44 @@ func (fileDriver) probe(ctx context.Context, root string, t Target) error {
 	case m.Type == "gfs2" || m.Type == "ocfs2":
 		return probeClustered(ctx, root, t, m)
 	}
-	// The sample may have been deleted or replaced, and root may have no access to it.
-	n, err := readUncached(root + t.Path)
+	err = readSample(root + t.Path)
 	if outage, failed := classify(t, err).(*Outage); failed && err != unix.ESTALE {
 		return outage
 	}
-	if err == nil && n > 0 {
-		return nil
+	if err != nil { // there is nothing to read, or root has no access
+		err = unix.Statfs(root+point, &unix.Statfs_t{})
 	}
-	if err = unix.Statfs(root+point, &unix.Statfs_t{}); errors.Is(err, fs.ErrPermission) {
+	if errors.Is(err, fs.ErrPermission) {
 		return nil
 	}
 	return classify(t, err)
+}
+
+// readSample reads a file. One that is damaged, empty or deleted says nothing about its file
+// system, so a neighbour is read instead.
+func readSample(path string) error {
+	n, err := readUncached(path)
+	if err == nil && n > 0 {
+		return nil
+	}
+	if fd, failure := open(filepath.Dir(path), unix.O_DIRECTORY); failure == nil {
+		dir := os.NewFile(uintptr(fd), filepath.Dir(path))
+		defer dir.Close()
+		entries, _ := dir.ReadDir(4)
+		for _, e := range entries {
+			if !e.Type().IsRegular() || e.Name() == filepath.Base(path) {
+				continue
+			}
+			n, failure := readUncached(filepath.Join(dir.Name(), e.Name()))
+			if failure == nil && n > 0 {
+				return nil
+			}
+			if failure == unix.EIO {
+				err = failure
+			}
+		}
+	}
+	return cmp.Or(err, io.EOF)
 }
 
 // IsReadOnly reports whether a mount refuses writes. ext4 has its own options for that after an error.
