@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -103,7 +106,38 @@ func (e *ReleaseError) Error() string {
 	if e.There == 0 {
 		return "the cluster runs release 0.1, which does not support rolling upgrades and may fence this node: upgrade all nodes at once"
 	}
-	return fmt.Sprintf("incompatible cluster protocol version (the cluster uses %d, this node %d); upgrade all nodes at the same time, or roll back this node", e.There, e.Here)
+	return fmt.Sprintf("incompatible cluster protocol version (the cluster uses %d, this node %d); %s", e.There, e.Here, upgradeAdvice(min(e.Here, e.There)))
+}
+
+// protocolOfRelease02 is the newest version that release 0.2 speaks.
+const protocolOfRelease02 = 9
+
+// upgradeAdvice is the remedy for releases that cannot share a cluster. older is the newest
+// version that the older release speaks.
+func upgradeAdvice(older int) string {
+	if older == protocolOfRelease02 {
+		return "a rolling upgrade from release 0.2 goes through 0.3: upgrade all nodes to 0.3 first, or upgrade all nodes at the same time"
+	}
+	return "upgrade one release at a time, or upgrade all nodes at the same time"
+}
+
+// oldestRelease returns the newest version that the member with the oldest release speaks.
+func (v *viewChange) oldestRelease() int {
+	oldest := math.MaxInt
+	for _, h := range v.hellos {
+		oldest = min(oldest, h.versions().Newest)
+	}
+	return oldest
+}
+
+// warnExcluded logs why members were left out. An older release cannot know the remedy itself.
+func (r *Replica) warnExcluded(v *viewChange, party compatibleSet) {
+	for _, id := range slices.Sorted(maps.Keys(v.hellos)) {
+		if spoken := v.hellos[id].versions(); !party.members.Has(id) {
+			r.warn("node %d cannot join: it supports protocol version %s, and the cluster uses %d; %s",
+				id, spoken, party.version, upgradeAdvice(min(spoken.Newest, party.version)))
+		}
+	}
 }
 
 // compatibleSet is a set of members that can speak one version of the protocol.

@@ -164,7 +164,7 @@ func (r *Replica) endViewChange() {
 	change := r.change
 	party := change.compatible(r.view.Members)
 	if change.mustWait(party, r.codec) {
-		r.warn("cannot form a cluster: the nodes run incompatible releases, and no release has quorum; install the same release on all nodes")
+		r.warn("cannot form a cluster: the nodes run incompatible releases, and no release has quorum; %s", upgradeAdvice(change.oldestRelease()))
 		return
 	}
 	r.change = nil
@@ -172,6 +172,7 @@ func (r *Replica) endViewChange() {
 		r.out.Fatal = &ReleaseError{Here: here.versions().Newest, There: party.version}
 		return
 	}
+	r.warnExcluded(change, party)
 	maps.DeleteFunc(change.hellos, func(id cluster.NodeID, _ hello) bool { return !party.members.Has(id) })
 	r.setProtocol(change.hellos)
 	r.latest = change.greatest(hello.Latest)

@@ -31,6 +31,14 @@ make -s -o build install DESTDIR=%{buildroot} DEFAULTS=/etc/sysconfig PAM=passwo
 	INITD=/etc/rc.d/init.d ZSH=/usr/share/zsh/site-functions LOGS='[fqr]*.log'
 
 %pre
+# Release 0.2 shares no protocol version with this one. A restart would take the node out of its cluster.
+if [ -z "$FANGNETZ_UPGRADE_ALL" ] && cmand --version 2>/dev/null | grep -q 'version 0\.2\.' &&
+	[ "$(timeout 10 cman_tool nodes -F id 2>/dev/null | wc -l)" -gt 1 ]; then
+	echo "fangnetz: this node runs release 0.2, and a rolling upgrade from 0.2 goes through 0.3: upgrade all nodes to 0.3 first" >&2
+	echo "fangnetz: to upgrade all nodes at once instead, set FANGNETZ_UPGRADE_ALL=1 and follow docs/upgrade.md" >&2
+	exit 1
+fi
+
 # Release 0.2 ignores <quorumd>. Counting its votes on only some nodes could cost quorum.
 if cmand --version 2>/dev/null | grep -q 'version 0\.2\.' && ccs -f /etc/cluster/cluster.conf --lsquorum 2>/dev/null | grep -q '^Quorumd'; then
 	echo "fangnetz: remove <quorumd> from cluster.conf and run ccs_tool update before this upgrade; add it again when all nodes are upgraded" >&2
