@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -81,6 +82,7 @@ type Corosync struct {
 	resolve    resolver
 	reloadLock chan struct{} // held while corosync reads a configuration
 	changed    chan struct{} // for retryReloads: something has changed
+	newView    chan struct{} // for saveRingIDs
 
 	sendLock  chan struct{} // held while a message is being sent
 	queryLock chan struct{} // held while corosync is being asked
@@ -125,6 +127,7 @@ func startCorosync(ctx context.Context, o Options, alone bool) (*Corosync, error
 	if pid != 0 && !proc.HasArgument(pid, o.conf()) {
 		return nil, &AlreadyRunningError{pid}
 	}
+	o.LogFile = o.logFile(pid != 0)
 	c := &Corosync{
 		opts:         o,
 		queue:        newQueue[cluster.Delivery](),
@@ -135,12 +138,16 @@ func startCorosync(ctx context.Context, o Options, alone bool) (*Corosync, error
 		queryLock:    make(chan struct{}, 1),
 		reloadLock:   make(chan struct{}, 1),
 		changed:      make(chan struct{}, 1),
+		newView:      make(chan struct{}, 1),
 		resolve:      lookup,
 		wanted:       o.Ring,
 		applied:      o.Ring,
 		known:        KnownAddresses(o.RunDir, o.StateDir),
 	}
 	c.at = c.known
+	if err := os.MkdirAll(o.memoryStateDir(), 0o755); err != nil { // testConfig needs it too
+		return nil, fmt.Errorf("cannot create a directory for corosync: %v", err)
+	}
 	if pid == 0 {
 		if err := c.prepare(ctx, alone); err != nil {
 			return nil, err

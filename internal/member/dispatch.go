@@ -16,7 +16,7 @@ import (
 func (c *Corosync) join(ctx context.Context) error {
 	c.seq = &sequencer{
 		local:     process{c.lib.local, uint32(os.Getpid())},
-		out:       func(d cluster.Delivery) { c.queue.put(d) },
+		out:       c.deliver,
 		multicast: func(v quorumState) { c.quorumStates.put(localVerdict{quorumState: v}) },
 		announce:  c.announce,
 		sent:      c.sent,
@@ -31,6 +31,16 @@ func (c *Corosync) join(ctx context.Context) error {
 		return fmt.Errorf("cannot join the corosync process group: %w", err)
 	}
 	return nil
+}
+
+func (c *Corosync) deliver(d cluster.Delivery) {
+	c.queue.put(d)
+	if d.View != nil {
+		select {
+		case c.newView <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // serve starts the goroutines of the channel. They end when it is lost, or
@@ -63,6 +73,7 @@ func (c *Corosync) serve() error {
 	c.wg.Go(func() { c.quorumStates.run(ctx.Done()) })
 	c.wg.Go(func() { c.retryReloads(ctx) })
 	go c.watchSilence(ctx) // not awaited: it blocks while corosync hangs
+	go c.saveRingIDs(ctx)  // not awaited either
 	c.wg.Go(func() { c.multicastVerdicts(ctx) })
 	return nil
 }

@@ -103,5 +103,6 @@ func (c *Corosync) conf(s RingConfig, at Addresses, logging string) ([]byte, err
 		return nil, err
 	}
 	s.MTU, _ = s.linkMTU(at) // locate reports the conflict
-	return s.corosyncConf(at, hostname, c.opts.key(), logging)
+	conf, err := s.corosyncConf(at, hostname, c.opts.key(), logging)
+	return append(conf, c.opts.systemSection()...), err
 }

@@ -45,7 +45,7 @@ func hostMain() error {
 	if err := syscall.Mount("proc", "/proc", "proc", 0, ""); err != nil {
 		return err
 	}
-	for _, dir := range []string{"/dev/shm", "/run", "/var/lib"} { // Start must create /var/lib/corosync
+	for _, dir := range []string{"/dev/shm", "/run", "/var/lib"} {
 		if err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "mode=0755"); err != nil {
 			return fmt.Errorf("%s: %w", dir, err)
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"fangnetz/internal/proc"
 	"fangnetz/internal/timing"
@@ -15,9 +16,23 @@ import (
 // compiled into it.
 const lockFile = "/var/run/corosync.pid"
 
-// stateDir must exist before corosync starts. Some packages leave its creation to
-// corosync.service, which cmand does not use.
-const stateDir = "/var/lib/corosync"
+// systemSection is the part of corosync.conf that describes the process. corosync reads it only
+// when it starts, and accepts a changed one on a reload.
+func (o Options) systemSection() string {
+	return fmt.Sprintf("system {\n\tstate_dir: %s\n}\n", o.memoryStateDir())
+}
+
+// logFile returns where corosync logs: a running one stays with its file, whose disk may hang.
+func (o Options) logFile(running bool) string {
+	if !running {
+		return o.process().UsableLog()
+	}
+	conf, _ := os.ReadFile(o.conf()) // a missing file is written again
+	if inMemory := o.process().MemoryLog(); strings.Contains(string(conf), logTo(inMemory)) {
+		return inMemory
+	}
+	return o.LogFile
+}
 
 func (o Options) process() proc.Daemon {
 	return proc.Daemon{Name: "corosync", LockFile: lockFile, LogFile: o.LogFile}
@@ -37,8 +52,8 @@ func Running(runDir string) bool {
 
 // spawn starts a corosync that outlives cmand.
 func spawn(o Options) (*proc.Child, error) {
-	if err := os.MkdirAll(stateDir, 0o755); err != nil {
-		return nil, fmt.Errorf("cannot create the state directory of corosync: %v", err)
+	if err := o.copyRingID(diskStateDir, o.memoryStateDir()); err != nil {
+		return nil, fmt.Errorf("cannot restore corosync's membership number: %v", err)
 	}
 	return o.process().Start([]string{o.Corosync, "-f", "-c", o.conf()}, resolverBounds())
 }

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"syscall"
 	"time"
@@ -67,9 +68,26 @@ func (d Daemon) Lock() error {
 	return nil
 }
 
+// MemoryLog is where the daemon logs if the disk of LogFile has failed.
+func (d Daemon) MemoryLog() string { return filepath.Join("/run/cluster", filepath.Base(d.LogFile)) }
+
+// UsableLog returns LogFile, or MemoryLog if its disk is read-only, full or broken.
+func (d Daemon) UsableLog() string {
+	f, err := os.OpenFile(d.LogFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err == nil {
+		f.Close()
+	}
+	diskFailed := errors.Is(err, unix.EROFS) || errors.Is(err, unix.ENOSPC) || errors.Is(err, unix.EIO)
+	if diskFailed && os.MkdirAll(filepath.Dir(d.MemoryLog()), 0o755) == nil {
+		return d.MemoryLog()
+	}
+	return d.LogFile
+}
+
 // Start runs argv, which must stay in the foreground, in a session of its own, so that signals
 // to the caller's process group do not reach it. Its environment is PATH and env.
 func (d Daemon) Start(argv []string, env ...string) (*Child, error) {
+	d.LogFile = d.UsableLog()
 	out, err := os.OpenFile(d.LogFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, fmt.Errorf("cannot open %s's log: %v", d.Name, err)
