@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 
 	"fangnetz/internal/proc"
@@ -16,10 +17,22 @@ import (
 // compiled into it.
 const lockFile = "/var/run/corosync.pid"
 
+// fewCPUs is the largest host on which corosync can use nearly all CPUs. In a storm of join
+// messages, its main thread and knet's sending and receiving threads are all busy.
+const fewCPUs = 4
+
+// RealTime reports whether corosync gets real-time priority on this host. Otherwise it gets the
+// highest normal priority, so that it cannot starve the processes that supervise it.
+func RealTime() bool { return runtime.NumCPU() > fewCPUs }
+
 // systemSection is the part of corosync.conf that describes the process. corosync reads it only
 // when it starts, and accepts a changed one on a reload.
 func (o Options) systemSection() string {
-	return fmt.Sprintf("system {\n\tstate_dir: %s\n}\n", o.memoryStateDir())
+	scheduling := "\tsched_rr: no\n\tpriority: max\n"
+	if RealTime() {
+		scheduling = ""
+	}
+	return fmt.Sprintf("system {\n\tstate_dir: %s\n%s}\n", o.memoryStateDir(), scheduling)
 }
 
 // logFile returns where corosync logs: a running one stays with its file, whose disk may hang.

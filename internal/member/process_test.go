@@ -62,3 +62,18 @@ func TestReadOnlyDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestPriorityOnFewCPUs(t *testing.T) {
+	if RealTime() {
+		t.Skip("this machine has enough CPUs for a real-time corosync")
+	}
+	t.Parallel()
+	h := newNetwork(t, 1).hosts[0]
+	h.start(settings(2)).view(1)
+	threads := h.run("ps", "-C", "corosync", "-L", "-o", "cls=,ni=")
+	for line := range strings.Lines(threads) {
+		if got := strings.Join(strings.Fields(line), " "); got != "TS -20" {
+			t.Errorf("a thread has class and nice value %q; want TS -20", got)
+		}
+	}
+}

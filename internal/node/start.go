@@ -152,6 +152,7 @@ func (b *beginning) join(ctx context.Context, idle func() bool) (channel, error)
 	if err := checkCorosyncBuild(ctx, b.runDir, b.conf); err != nil {
 		return nil, err
 	}
+	go keepPriority(ctx, b.log)
 	set := ringConfig(b.paths, b.conf, b.me)
 	set.ExpectedByHand = b.expected.read()
 	return startRing(ctx, b.paths, b.conf, member.Options{

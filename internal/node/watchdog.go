@@ -176,7 +176,7 @@ func watchdogCommand(stderr io.Writer) *cli.Command {
 			sink := openLog(stderr)
 			defer sink.flush(flushTime)
 			log := sink.logger()
-			err := errors.Join(watchdog.Harden(), os.WriteFile("/proc/self/comm", []byte("cmand-watchdog"), 0))
+			err := errors.Join(watchdog.Harden(), raiseWatchdogPriority(), os.WriteFile("/proc/self/comm", []byte("cmand-watchdog"), 0))
 			if err != nil {
 				log.Warn("cannot fully protect the watchdog process; memory or CPU pressure could delay self-fencing", "err", err)
 			}

@@ -7,13 +7,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 
 	"golang.org/x/sys/unix"
 
@@ -99,12 +97,5 @@ func setScheduler(policy string, priority int) error {
 	case "other":
 		attr = unix.SchedAttr{Policy: unix.SCHED_NORMAL, Nice: int32(priority)}
 	}
-	threads, err := os.ReadDir("/proc/self/task")
-	for _, thread := range threads {
-		id, _ := strconv.Atoi(thread.Name())
-		if err := unix.SchedSetAttr(id, &attr, 0); err != nil && !errors.Is(err, unix.ESRCH) {
-			return err
-		}
-	}
-	return err
+	return proc.SetScheduler(attr)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -38,6 +39,7 @@ func oneWayLink(t *testing.T, token time.Duration, from, to string) {
 	}
 	r.token, r.timeout = token, 60
 	r.form(t, r.Hosts...)
+	checkPriorities(t, r.host1)
 	sender, receiver, limit := r.Host(from), r.Host(to), 2*time.Minute+10*token
 	must := func(err error) {
 		t.Helper()
@@ -96,6 +98,22 @@ func oneWayLink(t *testing.T, token time.Duration, from, to string) {
 	}
 	if slices.ContainsFunc(r.PowerEvents(booted), func(e PowerEvent) bool { return strings.HasPrefix(e.Asked, "set") }) {
 		t.Errorf("a node was fenced after the reboot: %+v", r.PowerEvents(booted))
+	}
+}
+
+// checkPriorities verifies that a busy corosync cannot starve the processes that supervise it.
+// cmand's children must not inherit its priority.
+func checkPriorities(t *testing.T, h *Host) {
+	t.Helper()
+	want := map[string]string{"cmand-watchdog": "SCHED_RR"}
+	if runtime.NumCPU() <= 4 {
+		want["corosync"], want["cmand"] = "SCHED_OTHER nice -20", "SCHED_OTHER|SCHED_RESET_ON_FORK nice -20"
+	}
+	for name, policy := range want {
+		got := run(t, h, "sh", "-c", `pid=$(pgrep -x `+name+`); echo $(chrt -p $pid | sed -n 's/.*policy: //p') nice $(ps -o ni= -p $pid)`)
+		if !strings.HasPrefix(got, policy) {
+			t.Errorf("%s runs with %s; want %s", name, strings.TrimSpace(got), policy)
+		}
 	}
 }
 

@@ -125,11 +125,6 @@ func (h *Host) setCut(ctx context.Context, l Link, cut bool, state string) error
 // others on the cluster link, while they still hear it; until [Host.Hear] or
 // its next boot.
 func (h *Host) Deafen(ctx context.Context, percent int, others ...*Host) error {
-	// A one-way link can make corosync flood its peers with join messages. At real-time priority,
-	// hosts that share a few cores would then starve cmand and every other test.
-	for _, host := range h.lab.Hosts {
-		_, _ = host.Run(ctx, "sh", "-c", "chrt --all-tasks --other --pid 0 $(pidof corosync)") // it may not be running
-	}
 	rules := "table inet deaf {\n chain input {\n  type filter hook input priority 0\n"
 	share := ""
 	if percent < 100 {
