@@ -26,7 +26,10 @@ func NewFaults(seed uint64) *Schedule {
 		p.Commands = slices.DeleteFunc(p.Commands, func(Command) bool { return r.IntN(4) > 0 })
 	}
 	if r.IntN(4) > 0 {
-		p.settings.limits += fmt.Sprintf(` fault_timeout="%d" fault_fencing="%d"`, 1+r.IntN(40), r.IntN(2))
+		p.settings.limits += fmt.Sprintf(` fault_timeout="%d" fault_fencing="%d"`, 1+r.IntN(40), min(1, r.IntN(4)))
+		if len(p.settings.fencing) == 0 {
+			p.settings.fencing = []string{"power"}
+		}
 	}
 	if r.IntN(3) == 0 {
 		p.settings.limits += fmt.Sprintf(` failback_delay="%d"`, 1+r.IntN(40))
@@ -42,12 +45,17 @@ func NewFaults(seed uint64) *Schedule {
 		if r.IntN(3) == 0 {
 			nodes = g.allNodes()
 		}
+		if r.IntN(2) == 0 { // so that the node has healthy VMs too
+			for _, svc := range p.settings.services {
+				p.add(max(8000, at-12_000), fmt.Sprintf("migrate vm:%s on %s at %[2]s", svc.name, nodes[0]))
+			}
+		}
 		vms := pick(r, g.service(), "vm:a vm:c", "")
 		p.add(at, fmt.Sprintf("break %s %s %s", need, strings.Join(nodes, " "), vms))
 		if r.IntN(3) == 0 { // before a probe has noticed
 			p.add(at+between(r, 0, probeInterval), pick(r, "relocate", "restart", "disable")+" "+g.service()+" at "+g.node())
 		}
-		end := at + pick(r, between(r, 1000, 120_000), between(r, 20_000, 45_000))
+		end := at + pick(r, between(r, 1000, 120_000), between(r, 30_000, 55_000))
 		for _, node := range nodes {
 			p.add(end+between(r, 0, pick[int64](r, 0, 30_000)), fmt.Sprintf("repair %s %s %s", need, node, vms))
 		}
