@@ -47,10 +47,13 @@ func TestHungStorageNeverReachesLibvirtd(t *testing.T) {
 		t.Fatal(err)
 	}
 	hangStorage(t, h, "/srv/a.img")
-	if err := h.Stop(t.Context(), svc); err == nil || !strings.Contains(err.Error(), cause) {
+	if err := act(t.Context(), h.all()[0], 0, "web", suspend); err != nil { // so that it cannot shut down
+		t.Fatal(err)
+	}
+	if err := h.Stop(t.Context(), svc); !errors.Is(err, cluster.ErrUnstarted) || !strings.Contains(err.Error(), cause) {
 		t.Errorf("Stop = %v; want %q", err, cause)
 	}
-	wantState(t, h, "web", "running")
+	wantState(t, h, "web", "paused")
 	if err := h.Destroy(t.Context(), "web"); err != nil { // a node without quorum has no choice
 		t.Error(err)
 	}

@@ -24,7 +24,7 @@ const stopTimeout = 120 * time.Second // the vm agent's
 // executing, is destroyed, unless no_kill is set (rgmanager, "Virtual
 // machines: actions"). With snapshot set its state is saved instead; when that
 // fails it is shut down all the same. A libvirtd that does not answer is asked
-// again within these times. A VM whose storage hangs for that long is left alone (see probePaths).
+// again within these times. A VM whose storage hangs is not destroyed (see probePaths).
 //
 // After an error the machine must be taken for running.
 func (h *Host) Stop(ctx context.Context, svc conf.Service) error {
@@ -45,17 +45,6 @@ func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
 	timeout := orDefault(svc.VM.StopTimeout, stopTimeout)
 	began := time.Now()
 	m, err := h.state(ctx, c, svc.Name, timeout)
-	var paths []string
-	if m.Running {
-		live, _ := onDomain(ctx, c, c.limits.ask, svc.Name, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(0) })
-		// libvirt restores the owner only of images that the VM has written to.
-		written := slices.DeleteFunc(imagesOf(live, nil), func(d domxml.Disk) bool { return bool(d.ReadOnly) })
-		paths, _ = h.pathsOf(ctx, c, written, false)
-		if err := h.awaitStorage(ctx, paths, timeout); err != nil {
-			return err
-		}
-		began = time.Now()
-	}
 	if err == nil && m.Running && svc.VM.Snapshot != "" && savable(m.State) {
 		serr := h.save(ctx, c, svc, timeout)
 		if serr == nil {
@@ -85,8 +74,8 @@ func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
 	if svc.VM.NoKill {
 		return fmt.Errorf("%w; the VM was not destroyed because no_kill is set", err)
 	}
-	if hung := h.awaitStorage(ctx, paths, 0); hung != nil {
-		return fmt.Errorf("%w; %w", err, hung)
+	if hung := h.probeWritten(ctx, c, svc.Name); hung != nil {
+		return stopRefused{fmt.Errorf("%w; the VM was not destroyed, because libvirtd would block: %w", err, hung)}
 	}
 	kill := h.limits.destroy
 	if isUnanswered(err) { // it has had all its time to answer
@@ -101,19 +90,19 @@ func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
 	return nil
 }
 
-// awaitStorage waits for up to limit, or one probe, until the paths of a running VM answer.
-func (h *Host) awaitStorage(ctx context.Context, paths []string, limit time.Duration) error {
-	for deadline := time.Now().Add(limit); ; {
-		_, err := h.probePaths(ctx, paths)
-		if err == nil {
-			return nil
-		}
-		if ctx.Err() != nil || time.Now().After(deadline) {
-			return fmt.Errorf("%w; the VM was left running, because libvirtd would hang with it", err)
-		}
-		time.Sleep(h.limits.again)
-	}
+// probeWritten fails if storage hangs on which libvirt would restore the owner of an image.
+func (h *Host) probeWritten(ctx context.Context, c *conn, name string) error {
+	live, _ := query(ctx, c, name, withDomain(name, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(0) }))
+	written := slices.DeleteFunc(imagesOf(live, nil), func(d domxml.Disk) bool { return bool(d.ReadOnly) })
+	paths, _ := h.pathsOf(ctx, c, written, false)
+	_, err := h.probePaths(ctx, paths)
+	return err
 }
+
+// stopRefused is the error of a stop that has left the VM running on purpose.
+type stopRefused struct{ error }
+
+func (stopRefused) Is(target error) bool { return target == cluster.ErrUnstarted }
 
 // OnPowerOff sets a function that Stop calls after it had to destroy a VM; cause is why
 // the graceful shutdown failed. It must be set before the first Stop.
