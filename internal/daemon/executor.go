@@ -69,7 +69,10 @@ func (x *Executor) Execute(ctx context.Context, t *Task) rgmanager.Event {
 				return rgmanager.Done{Error: err.Error(), Unstarted: true}
 			}
 		}
-		return ended(x.stop(ctx, svc, a.Hard), a.Service, "stop")
+		err := x.stop(ctx, svc, a.Hard)
+		ev := ended(err, a.Service, "stop")
+		ev.Unstarted = a.Guarded && errors.Is(err, cluster.ErrUnstarted)
+		return ev
 	case rgmanager.Resume:
 		x.resume(ctx, a, t)
 	case rgmanager.Migrate:
