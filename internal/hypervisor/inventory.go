@@ -39,6 +39,22 @@ func inquire[T any](ctx context.Context, i inventory, f func(*link) (T, error)) 
 	return v, err
 }
 
+// inquiries admits one question per domain. It outlives a Host, because every check opens its own.
+var inquiries gate
+
+// inquireDomain is onDomain for a periodic question. While libvirtd holds a domain locked on
+// storage that hangs, each further lookup would occupy one of its workers.
+func inquireDomain[T any](ctx context.Context, i inventory, vm string, f func(*libvirt.Domain) (T, error)) (T, error) {
+	return do(ctx, i.c, 0, func(ctx context.Context, l *link) (none T, _ error) {
+		leave, err := inquiries.enter(ctx, i.c.uri+" "+vm, i.c.limits.ask)
+		if err != nil {
+			return none, err
+		}
+		defer leave()
+		return withDomain(vm, f)(ctx, l)
+	})
+}
+
 // unavailable turns a lost or refused connection into readiness.Unmet.
 func unavailable(ctx context.Context, err error) error {
 	if isUnanswered(err) && ctx.Err() == nil {
@@ -69,7 +85,7 @@ func (i inventory) Definition(ctx context.Context, vm string, live bool) (string
 	if live {
 		flags = 0
 	}
-	return onDomain(ctx, i.c, 0, vm, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(flags) })
+	return inquireDomain(ctx, i, vm, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(flags) })
 }
 
 func (i inventory) Domain(ctx context.Context, vm string) (uuid string, active bool, err error) {
@@ -77,7 +93,7 @@ func (i inventory) Domain(ctx context.Context, vm string) (uuid string, active b
 		uuid   string
 		active bool
 	}
-	found, err := onDomain(ctx, i.c, 0, vm, func(d *libvirt.Domain) (id identity, err error) {
+	found, err := inquireDomain(ctx, i, vm, func(d *libvirt.Domain) (id identity, err error) {
 		if id.uuid, err = d.GetUUIDString(); err == nil {
 			id.active, err = d.IsActive()
 		}

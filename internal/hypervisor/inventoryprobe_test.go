@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"libvirt.org/go/libvirt"
+
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
 	"fangnetz/internal/readiness"
@@ -188,4 +190,21 @@ func (h *hosts) hungMount(t *testing.T, here *Host) {
 		h.virsh(t, here, "pool-info hung") // a refresh would still hold the pool's lock
 		fuse.Close()
 	}
+}
+
+func TestOneInquiryPerDomain(t *testing.T) {
+	h := driver(t)
+	if err := h.Start(t.Context(), vm("web"), definition); err != nil {
+		t.Fatal(err)
+	}
+	i, entered, release := inventory{h.at("web")[0]}, make(chan struct{}), make(chan struct{})
+	go inquireDomain(t.Context(), i, "web", func(*libvirt.Domain) (int, error) { close(entered); <-release; return 0, nil })
+	<-entered
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if _, _, err := i.Domain(ctx, "web"); err == nil {
+		t.Error("a second question was sent while the first hung")
+	}
+	close(release)
+	eventually(t, "an answer", func() error { _, _, err := i.Domain(t.Context(), "web"); return err })
 }
