@@ -6,14 +6,20 @@ import "slices"
 type Need struct {
 	Kind NeedKind
 	Name string `json:",omitempty"`
+	// ReadOnly marks the mount of a VM that has no writable disk there, but perhaps an ISO image,
+	// a backing file or a shared directory. A read-only mount meets such a need.
+	ReadOnly bool `json:",omitempty"`
 }
+
+// Object returns the need without ReadOnly, so that it identifies only what is needed.
+func (n Need) Object() Need { return Need{Kind: n.Kind, Name: n.Name} }
 
 // NeedKind classifies a Need. Package readiness has further kinds, which no decision tells apart.
 type NeedKind string
 
 // The kinds of needs that decisions tell apart.
 const (
-	NeedMount      NeedKind = "mount"       // a file system, by its mount point; reading alone is a need of its own
+	NeedMount      NeedKind = "mount"       // a file system, by its mount point
 	NeedDevice     NeedKind = "device"      // a block device, or the group that it belongs to
 	NeedServer     NeedKind = "server"      // the servers of a network disk
 	NeedUplink     NeedKind = "uplink"      // the carrier behind a bridge or macvtap interface

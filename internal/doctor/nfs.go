@@ -10,10 +10,10 @@ import (
 
 // nfs checks the options of the NFS mounts that VMs write to (nfs(5)).
 func nfs(h *host, say *notes, uses map[string][]readiness.Target) {
-	written := map[string]bool{} // the need of a VM that only reads has another name
+	written := map[string]bool{}
 	for _, targets := range uses {
 		for _, t := range targets {
-			if t.Need.Kind == cluster.NeedMount {
+			if t.Need.Kind == cluster.NeedMount && !t.Need.ReadOnly {
 				written[t.Need.Name] = true
 			}
 		}

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"fangnetz/internal/cluster"
@@ -42,6 +43,7 @@ func (m *Monitor) merge() cluster.NodeHealth {
 	}
 	slices.SortFunc(report.Problems, func(a, b cluster.Problem) int {
 		return cmp.Or(cmp.Compare(a.Need.Kind, b.Need.Kind), cmp.Compare(a.Need.Name, b.Need.Name),
+			cmp.Compare(strconv.FormatBool(a.Need.ReadOnly), strconv.FormatBool(b.Need.ReadOnly)),
 			cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Text, b.Text), slices.Compare(a.Services, b.Services))
 	})
 	return report

@@ -119,7 +119,7 @@ func (c *vmCheck) runInTime(ctx context.Context) {
 	defer c.mu.Unlock()
 	// A VM that writes to a mount does not also need the probe for VMs that only read from it.
 	covered := func(n cluster.Need) bool {
-		return slices.ContainsFunc(c.uses, func(t Target) bool { return t.Need != n && t.Includes(n) })
+		return n.ReadOnly && slices.ContainsFunc(c.uses, func(t Target) bool { return t.Need == n.Object() })
 	}
 	if all := slices.DeleteFunc(slices.Concat(c.problems, late), func(p Problem) bool { return covered(p.Need) }); len(all) > 0 {
 		c.report.Problems[c.svc.FullName()] = all

@@ -43,7 +43,7 @@ func TestTargetsAndUnsharedDisks(t *testing.T) {
 	}
 	uses := expect("at first", "[3:unshared]").Uses
 	nfs := cluster.Need{Kind: cluster.NeedMount, Name: "/nfs"}
-	if len(uses["vm:0"]) != 1 || uses["vm:0"][0].Need != nfs || uses["vm:1"][0].Need != nfs {
+	if len(uses["vm:0"]) != 1 || uses["vm:0"][0].Need != nfs || uses["vm:1"][0].Need != nfs || !uses["vm:2"][0].Need.ReadOnly {
 		t.Fatalf("the VMs use %v; want only %v", uses, nfs)
 	}
 	req.Hung = []cluster.Need{nfs}

@@ -36,7 +36,7 @@ type Target struct {
 func (t Target) String() string {
 	switch name := t.Need.Name; t.Need.Kind {
 	case cluster.NeedMount:
-		return "file system " + mountPoint(t.Need)
+		return "file system " + name
 	case cluster.NeedServer:
 		return "storage server " + name
 	case cluster.NeedLibvirt:

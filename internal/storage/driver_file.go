@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -23,24 +22,9 @@ type fileDriver struct{}
 
 func (fileDriver) name() string { return "file" }
 
-// forReading ends the name of the need of a VM that only reads from a mount. Such a VM is
-// not affected if the mount is read-only.
-const forReading = " (reading)"
-
-func mountPoint(n cluster.Need) string { return strings.TrimSuffix(n.Name, forReading) }
-
 // mountTarget returns the target for a mount, with a file on it that the probe may read.
 func mountTarget(m mounts.Mount, sample string, writable bool) Target {
-	t := Target{cluster.Need{Kind: cluster.NeedMount, Name: m.Point}, "file", sample}
-	if !writable {
-		t.Need.Name += forReading
-	}
-	return t
-}
-
-// Includes reports whether the target's probe finds every fault of a need.
-func (t Target) Includes(n cluster.Need) bool {
-	return t.Need == n || t.Need == cluster.Need{Kind: n.Kind, Name: mountPoint(n)}
+	return Target{cluster.Need{Kind: cluster.NeedMount, Name: m.Point, ReadOnly: !writable}, "file", sample}
 }
 
 // localFileSystems are the types that only one host can have mounted.
@@ -70,12 +54,12 @@ func (fileDriver) probe(ctx context.Context, root string, t Target) error {
 	if err != nil {
 		return err
 	}
-	point := mountPoint(t.Need)
+	point := t.Need.Name
 	m := table.Of(point)
 	switch {
 	case m.Point != point:
 		return &Outage{t, cluster.Blocker, "is not mounted"}
-	case point == t.Need.Name && IsReadOnly(m):
+	case !t.Need.ReadOnly && IsReadOnly(m):
 		return &Outage{t, cluster.Failing, "is read-only"}
 	case m.Type == "gfs2" || m.Type == "ocfs2":
 		return probeClustered(ctx, root, t, m)

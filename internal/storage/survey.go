@@ -85,8 +85,8 @@ type gate struct {
 // guard runs an access to a target, unless the target hangs. The access is abandoned after
 // limit, because a system call on hung storage cannot be interrupted.
 func guard[T any](ctx context.Context, s *Survey, t Target, limit time.Duration, access func() (T, error)) (none T, _ error) {
-	object := cluster.Need{Kind: t.Need.Kind, Name: mountPoint(t.Need)}
-	if slices.ContainsFunc(s.Hung, func(n cluster.Need) bool { return n.Kind == object.Kind && mountPoint(n) == object.Name }) {
+	object := t.Need.Object()
+	if slices.ContainsFunc(s.Hung, func(n cluster.Need) bool { return n.Object() == object }) {
 		return none, Hang(t)
 	}
 	stored, _ := s.gates.LoadOrStore(object, &gate{make(chan struct{}, 1), make(chan struct{})})
