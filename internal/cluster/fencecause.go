@@ -1,6 +1,10 @@
 package cluster
 
-import "strings"
+import (
+	"slices"
+	"strings"
+	"unicode"
+)
 
 // FenceCause picks the cause out of a fence agent's output: its first logged error, or else its
 // last line, which in a Python traceback is the exception.
@@ -10,4 +14,23 @@ func FenceCause(output string) string {
 	}
 	output = strings.TrimSpace(output)
 	return output[strings.LastIndexByte(output, '\n')+1:]
+}
+
+// DeviceFailure names a fence device and the cause in its agent's output.
+func DeviceFailure(device, output string) string {
+	cause := []rune(strings.TrimPrefix(FenceCause(output), "Failed: "))
+	if len(cause) > 1 && unicode.IsLower(cause[1]) { // an acronym keeps its case
+		cause[0] = unicode.ToLower(cause[0])
+	}
+	return device + ": " + string(cause)
+}
+
+// Cause describes the latest failure in one line, or is empty if nothing has failed.
+func (f Fencing) Cause() string {
+	for _, a := range slices.Backward(f.Tried) {
+		if a.Error != "" {
+			return DeviceFailure(a.Device, a.Error)
+		}
+	}
+	return FenceCause(f.LastError)
 }

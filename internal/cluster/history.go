@@ -15,6 +15,8 @@ type Entry struct {
 	To     NodeID `json:"to,omitempty"` // fence: the victim
 	Result Result `json:"result"`
 	Reason string `json:"reason,omitempty"` // why it was done, and what went wrong
+	// NodeName is the name that To had, in an entry about a node. It outlasts the node's removal.
+	NodeName string `json:"node_name,omitempty"`
 	// Failure is what has failed meanwhile of a service, the latest; nil: nothing.
 	Failure *ResourceFailure `json:"failure,omitempty"`
 }

@@ -37,6 +37,9 @@ func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
 	case rgmanager.History:
 		e.Entry.Reason = d.conf().Secrets.Redact(e.Entry.Reason) // a node of an earlier release may have told it
 		d.log.Info("history", "what", strings.TrimPrefix(e.String(), "history: "))
+		if n := d.conf().NodeByID(e.Entry.To); n != nil && e.Entry.Service == "" {
+			e.Entry.NodeName = n.Name
+		}
 		d.history.add(e.Entry)
 	case rgmanager.Note:
 		d.note(ctx, e)

@@ -60,7 +60,7 @@ func banners(p picture, now time.Time) []banner {
 		if st.Manager.Maintenance == cluster.InMaintenance {
 			text += " It will be fenced if it is still missing when maintenance mode ends."
 		} else if f.LastError != "" {
-			text += fmt.Sprintf(" %s: %s.", attempts(f.Attempts), strings.TrimSuffix(fenceFailure(f), "."))
+			text += fmt.Sprintf(" %s: %s.", attempts(f.Attempts), strings.TrimSuffix(f.Cause(), "."))
 		}
 		add("/fencing", "%s", text)
 	}
@@ -110,16 +110,6 @@ func banners(p picture, now time.Time) []banner {
 		note("", "The cluster is locked. No service is started or recovered, but fencing remains active.")
 	}
 	return append(bad, notices...)
-}
-
-// fenceFailure names the device that failed last and the cause, without the agent's other output.
-func fenceFailure(f cluster.Fencing) string {
-	for _, a := range slices.Backward(f.Tried) {
-		if a.Error != "" {
-			return a.Device + ": " + cluster.FenceCause(a.Error)
-		}
-	}
-	return cluster.FenceCause(f.LastError)
 }
 
 // redundancyBanners warns of what stops no service yet.

@@ -80,7 +80,7 @@ func (q *request) configuration() error {
 	versions, _ := q.site.feed.cmand.ConfigHistory(ctx) // without it there is nothing to go back to
 	past, _ := q.past("")
 	for _, v := range slices.Backward(versions) {
-		page.Past = append(page.Past, pushed{v, author(past, v.Since)})
+		page.Past = append(page.Past, pushed{v, author(past, v.Version)})
 	}
 	return q.show("configuration", "Configuration", false, p, page)
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"fangnetz/internal/cluster"
@@ -209,10 +210,12 @@ func (q *request) discard() error {
 	return nil
 }
 
-// author is who brought a version, as the history has it; empty: it does not say.
-func author(past []cluster.Entry, since int64) string {
-	for _, e := range past {
-		if e.What == "update" && e.Ended/1000 >= since-5 && e.Ended/1000 <= since+5 {
+// author is who activated a version, as the history has it; empty: it does not say.
+func author(past []cluster.Entry, version int) string {
+	for _, e := range slices.Backward(past) {
+		var from, to int
+		activated := e.What == "update" && (e.Result == cluster.Success || e.Result == cluster.Warning)
+		if _, err := fmt.Sscanf(e.Reason, "version %d to %d", &from, &to); err == nil && activated && to == version {
 			return e.By
 		}
 	}

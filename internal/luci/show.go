@@ -1,7 +1,6 @@
 package luci
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -87,34 +86,13 @@ func (q *request) service() error {
 		Advice   []string // when it needs a person
 		Place    string   // in the configuration
 	}{r, q.parts(r), offered(s), view{}.Verdicts(q.site.feed.suits(q.Context())[s.Name]),
-		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, why(own), p.advice(s), serviceAt(s.Name)})
+		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, p.why(own), p.advice(s), serviceAt(s.Name)})
 }
 
 // serviceAt is a service's place in the configuration.
 func serviceAt(full string) string {
 	tag, name, _ := strings.Cut(full, ":")
 	return "rm/" + tag + "=" + url.PathEscape(name)
-}
-
-// why is what the latest entry of a service's history says; empty: it says nothing.
-func why(past []cluster.Entry) string {
-	if len(past) == 0 {
-		return ""
-	}
-	e := past[len(past)-1]
-	for _, e = range slices.Backward(past) {
-		if !slices.Contains([]string{"freeze", "unfreeze", "degraded", "convalesce"}, e.What) { // these do not explain the placement
-			break
-		}
-	}
-	words := e.What + " by " + cmp.Or(e.By, "cmand")
-	if e.Result != cluster.Success {
-		return words + " failed: " + cmp.Or(e.Reason, e.Result.String())
-	}
-	if e.Reason != "" {
-		words += "; " + e.Reason
-	}
-	return words
 }
 
 // waitsFor is the node that has to be fenced before a service starts elsewhere; empty:
@@ -264,9 +242,9 @@ func (p picture) Heard() time.Time { return p.heard }
 func (p picture) Way(e cluster.Entry) string {
 	switch {
 	case e.What == "fence" && e.From != 0:
-		return p.NodeName(e.To) + ", from " + p.NodeName(e.From)
+		return p.target(e) + ", from " + p.NodeName(e.From)
 	case e.Service == "" && e.To != 0: // of a node
-		return p.NodeName(e.To)
+		return p.target(e)
 	case e.From != 0 && e.To != 0 && e.From != e.To:
 		return "from " + p.NodeName(e.From) + " to " + p.NodeName(e.To)
 	case e.From != 0 || e.To != 0:

@@ -54,6 +54,9 @@ func (p picture) stays(past []cluster.Entry, from, now int64) (all []stay, wrong
 			open[e.Service] = &stay{Service: e.Service, Node: e.From, From: from}
 		}
 		seen[e.Service] = true
+		if keepsPlacement(e) {
+			continue
+		}
 		gone := e.Began
 		if strings.HasPrefix(e.Service, "vm:") && slices.Contains([]string{"migrate", "drain", "undrain", "failback"}, e.What) {
 			gone = e.Ended // it ran all the time
