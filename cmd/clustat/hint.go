@@ -19,20 +19,30 @@ func historyName(st cluster.Status, name string) *string {
 	return fullName(name)
 }
 
-// fencingHint explains why the services of a quorate cluster are uninitialized, or returns "".
+// fencingHint explains why the services of a quorate cluster wait for fencing, or returns "".
 func fencingHint(st cluster.Status) string {
+	const override = "If you have verified that a node is powered off, run fence_ack_manual NODE.\n"
 	var nodes []string
-	for _, m := range st.Members {
-		if slices.ContainsFunc(st.Fencing, func(f cluster.Fencing) bool { return f.Node == m.ID }) {
-			nodes = append(nodes, m.Name)
+	failures := ""
+	for _, f := range st.Fencing {
+		name := st.NodeName(f.Node, "node "+f.Node.String())
+		nodes = append(nodes, name)
+		if cause := f.Cause(); cause != "" {
+			failures += fmt.Sprintf("%s is not fenced, so its services cannot fail over: %s.\n", name, strings.TrimSuffix(cause, "."))
 		}
 	}
-	waiting := slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.State == cluster.Uninitialized })
-	if !st.Quorate || !waiting || len(nodes) == 0 {
-		return ""
+	waiting := ""
+	if len(nodes) > 0 && slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.State == cluster.Uninitialized }) {
+		waiting = "Services stay uninitialized until these nodes join or are fenced: " + strings.Join(nodes, ", ") + ".\n"
 	}
-	return "Services stay uninitialized until these nodes join or are fenced: " + strings.Join(nodes, ", ") + ".\n" +
-		"Fencing starts after post_join_delay. If you have verified that a node is powered off, run fence_ack_manual NODE.\n"
+	switch {
+	case !st.Quorate:
+	case failures != "":
+		return waiting + failures + override
+	case waiting != "":
+		return waiting + "Fencing starts after post_join_delay. " + override
+	}
+	return ""
 }
 
 // maxIncidentHints keeps a fault that all VMs share from scrolling the table away.
