@@ -162,8 +162,10 @@ func (c *command) install(ctx context.Context, nodes []string, text string, stop
 // deliver gives the file, and the key of the member source, to nodes that are not members.
 // An unreachable node gets the file when it rejoins.
 func (c *command) deliver(ctx context.Context, source string, nodes, members []string, text string) {
+	configured := nodesOf(text)
 	for _, name := range nodes {
-		if slices.Contains(members, name) {
+		aliasOfMember := name == source && !slices.Contains(configured, name) // such as localhost
+		if aliasOfMember || slices.Contains(members, name) {
 			continue
 		}
 		h, err := c.reach(ctx, name)
