@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
 	"fangnetz/internal/fence"
 	"fangnetz/internal/resource"
@@ -64,7 +65,7 @@ const resolveTime = 2 * time.Second
 // findings reports what c needs and the host lacks. now is the active configuration, or nil.
 func (h *Host) findings(ctx context.Context, p Proposal, c, now *conf.Config) conf.Faults {
 	doc := p.Next
-	faults := append(h.fencing(ctx, p, c, now), h.undefined(ctx, doc, c, now)...)
+	faults := append(h.fencing(ctx, p, c, now), h.undefined(ctx, p, c, now)...)
 	faults = append(faults, h.names(ctx, doc, c, now)...)
 	if _, err := h.Group(c.AdminGroup); err != nil && c.AdminGroup != "" {
 		faults = append(faults, doc.FaultAt(conf.Warning, "cman", "admin_group", c.AdminGroup,
@@ -97,16 +98,21 @@ func (h *Host) findings(ctx context.Context, p Proposal, c, now *conf.Config) co
 // libvirtTime bounds all questions to libvirt together.
 const libvirtTime = 2 * time.Second
 
-// undefined warns of added VMs that libvirt does not know, which usually means a mistyped name.
-func (h *Host) undefined(ctx context.Context, doc *conf.Document, c, now *conf.Config) (faults conf.Faults) {
+// undefined warns of added VMs that no node's libvirt knows, which usually means a mistyped name.
+func (h *Host) undefined(ctx context.Context, p Proposal, c, now *conf.Config) (faults conf.Faults) {
 	if h.Defined == nil || now == nil {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, libvirtTime)
 	defer cancel()
+	domains, complete := unmanagedDomains(p.Status)
+	message := "%s is not defined in libvirt on any node; check the name (see virsh list --all)"
+	if !complete {
+		message = "%s is not defined in libvirt on this node or on any node that has reported; it can start only if another node defines it (see virsh list --all)"
+	}
 	for _, s := range c.Services {
 		needsDefinition := s.VM != nil && s.VM.XMLFile == "" && s.VM.Path == ""
-		if !needsDefinition || now.Service(s.FullName()) != nil {
+		if !needsDefinition || now.Service(s.FullName()) != nil || domains[s.Name] {
 			continue
 		}
 		found, err := h.Defined(ctx, s.Name)
@@ -114,11 +120,28 @@ func (h *Host) undefined(ctx context.Context, doc *conf.Document, c, now *conf.C
 			break // no answer does not mean undefined
 		}
 		if !found {
-			faults = append(faults, doc.FaultAt(conf.Warning, "vm", "name", s.Name,
-				fmt.Sprintf("%s is not defined in libvirt on this node; it can start only if another node defines it (see virsh list --all)", s.FullName())))
+			faults = append(faults, p.Next.FaultAt(conf.Warning, "vm", "name", s.Name, fmt.Sprintf(message, s.FullName())))
 		}
 	}
 	return faults
+}
+
+// unmanagedDomains returns the domains outside cluster.conf, and whether every node has reported its own.
+func unmanagedDomains(st *cluster.Status) (names map[string]bool, complete bool) {
+	if st == nil {
+		return nil, false
+	}
+	names, complete = map[string]bool{}, true
+	for _, m := range st.Members {
+		if m.Capacity == nil {
+			complete = complete && m.QuorumDevice
+			continue
+		}
+		for _, g := range m.Capacity.Unmanaged {
+			names[g.Name] = true
+		}
+	}
+	return names, complete
 }
 
 // fencing is what the fence agents of this host have to say about their
