@@ -69,6 +69,7 @@ func (h *hosts) runningVM(t *testing.T, here *Host) {
 	node := nodeWith(here, map[string]string{"vm1": definition})
 	node.Login = func(context.Context, conf.Service, string) error { return nil }
 	req := readiness.Request{VMs: []conf.Service{vm("vm1")}, Pinned: []string{"vm:vm1"}, MigrateTo: map[string][]string{"vm:vm1": {"target"}}, Timeout: time.Minute}
+	req.VMs[0].VM.MigrateOptions = "--unsafe" // libvirt cannot see that the directory is shared
 	for _, step := range [][2]string{
 		{"version", ""},
 		{"backup-begin vm1 " + h.dir + "/backup.xml", "a backup is running; wait for it, or end it with 'virsh domjobabort vm1'"},

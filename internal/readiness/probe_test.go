@@ -1,6 +1,7 @@
 package readiness
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -9,6 +10,7 @@ import (
 	"testing"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/conf"
 )
 
 const mountTable = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 0:5 / /nfs rw - nfs4 nas:/vms %s\n"
@@ -46,6 +48,10 @@ func TestTargetsAndUnsharedDisks(t *testing.T) {
 	if len(uses["vm:0"]) != 1 || uses["vm:0"][0].Need != nfs || uses["vm:1"][0].Need != nfs || !uses["vm:2"][0].Need.ReadOnly {
 		t.Fatalf("the VMs use %v; want only %v", uses, nfs)
 	}
+	req.MigrateTo, node.Login = map[string][]string{"vm:1": {"peer"}, "vm:3": {"peer"}}, func(context.Context, conf.Service, string) error { return nil }
+	expect("before a migration", "[3:unshared 3:migration]")
+	req.VMs[3].VM.MigrateOptions = "--unsafe"
+	expect("before an unsafe migration", "[3:unshared]")
 	req.Hung = []cluster.Need{nfs}
 	if r := expect("with a hung mount", "[0:hung 1:hung 2:hung 3:unshared]"); r.Problems["vm:0"][0] != r.Problems["vm:1"][0] || !slices.Equal(r.Uses["vm:1"], uses["vm:1"]) {
 		t.Errorf("the VMs on one hung mount have %v and use %v", r.Problems, r.Uses)

@@ -120,6 +120,7 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.L
 	}
 	if l.Local != "" && d.Durable() {
 		c.unshared(l.Local)
+		c.unsafeMigration(d, l)
 	}
 	if servers := storage.Servers(d); len(servers) > 1 && !c.targetsOnly {
 		c.onStorage(ctx, func() { c.spareServers(ctx, servers) })
@@ -132,6 +133,16 @@ func (c *vmCheck) unshared(storage string) {
 	if !slices.Contains(c.req.Pinned, c.svc.FullName()) {
 		c.add(need("shared storage for", storage), cluster.Unshared, "virsh domblklist "+quote(c.svc.Name),
 			"a writable disk is on %s; after a failover the VM would find a different disk or none", storage)
+	}
+}
+
+// unsafeMigration predicts libvirt's refusal to migrate a VM with an image on a local file system.
+func (c *vmCheck) unsafeMigration(d domxml.Disk, l storage.Location) {
+	allowed := bool(d.Shareable) || slices.Contains(strings.Fields(c.svc.VM.MigrateOptions), "--unsafe")
+	isImage := len(l.Targets) > 0 && l.Targets[0].Need.Kind == cluster.NeedMount
+	if !allowed && isImage && len(c.req.MigrateTo[c.svc.FullName()]) > 0 {
+		c.add(need("shared storage for", l.Local), cluster.MigrationBlocker, "virsh domblklist "+quote(c.svc.Name),
+			"libvirt refuses to migrate a VM with a writable disk on %s; move the disk to shared storage", l.Local)
 	}
 }
 
