@@ -1,8 +1,6 @@
 package doctor
 
 import (
-	"os"
-	"path/filepath"
 	"testing"
 
 	"fangnetz/internal/cluster"
@@ -36,39 +34,5 @@ func TestCompare(t *testing.T) {
 	got := Compare(nil, cluster.Status{Members: []cluster.Member{{Name: "n1", ClockOffset: &ahead}}})
 	if len(got) != 1 || got[0].Node != "n1" || !found(got, "warning clocks by -1m1.5s") {
 		t.Errorf("a clock: %+v", got)
-	}
-}
-
-func TestBlockID(t *testing.T) {
-	root := t.TempDir()
-	write := func(name, text string) {
-		path := filepath.Join(root, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(text+"\n"), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	write("sys/devices/x/block/sda/device/wwid", "naa.6001")
-	write("sys/devices/x/block/sda/sda2/partition", "2")
-	write("sys/devices/virtual/block/dm-1/dm/uuid", "LVM-abc")
-	write("sys/devices/virtual/block/dm-2/dm/uuid", "mpath-36001")
-	write("sys/devices/x/block/vda/size", "1")
-	if err := os.MkdirAll(filepath.Join(root, "sys/dev/block"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	h := &host{Host: Host{Root: root}}
-	for minor, tc := range map[uint32][2]string{0: {"x/block/sda", "36001"}, 2: {"x/block/sda/sda2", "36001 partition 2"},
-		3: {"virtual/block/dm-1", "LVM-abc"}, 4: {"virtual/block/dm-2", "36001"}, 5: {"x/block/vda", ""}} {
-		if err := os.Symlink("../../devices/"+tc[0], filepath.Join(root, "sys/dev/block", "8:"+string(rune('0'+minor)))); err != nil {
-			t.Fatal(err)
-		}
-		if got := h.blockID(8, minor); got != tc[1] {
-			t.Errorf("blockID of %s = %q; want %q", tc[0], got, tc[1])
-		}
-	}
-	if got := h.blockID(9, 9); got != "" {
-		t.Errorf("blockID of nothing = %q", got)
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"fangnetz/internal/conf"
 	"fangnetz/internal/fence"
 	"fangnetz/internal/readiness"
+	"fangnetz/internal/storage"
 )
 
 const (
@@ -95,8 +96,9 @@ func checks() []check {
 // host is a Host with what several checks ask for, asked once.
 type host struct {
 	Host
-	vms   func() []vm
-	links func() (interfaces, error)
+	survey storage.Survey
+	vms    func() []vm
+	links  func() (interfaces, error)
 }
 
 // Examine runs all checks. It ends in checkTime and little more.
@@ -107,7 +109,7 @@ func Examine(ctx context.Context, h Host) cluster.Examination {
 func examine(ctx context.Context, given Host, all []check, limit time.Duration) cluster.Examination {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
 	defer cancel()
-	h := &host{Host: given}
+	h := &host{Host: given, survey: storage.Survey{Root: strings.TrimSuffix(given.Root, "/"), Limit: 5 * time.Second}}
 	h.vms = sync.OnceValue(func() []vm { return readMachines(ctx, given) })
 	h.links = sync.OnceValues(func() (interfaces, error) { return readInterfaces(ctx, given) })
 	e := cluster.Examination{Node: given.Node.Name, Findings: []cluster.Finding{}, Facts: map[string]map[string]string{}}

@@ -41,7 +41,7 @@ func volumeGroups(ctx context.Context, h *host, say *notes) error {
 			}
 			say.fault(fix, "volume group %s is shared (%s), but lvmlockd is not running, so this node cannot activate its volumes", g.Group, g.LockType)
 		case !shared && g.SystemID == "": // which other nodes see it? Hosts made from one image have groups of one UUID on disks of their own
-			if id := h.identify(g.Device); id != "" && !strings.Contains(id, "QEMU") {
+			if id := h.survey.DeviceID(ctx, g.Device); id != "" && !strings.Contains(id, "QEMU") {
 				say.fact("volume group", g.GroupUUID+" on "+id, g.Group)
 			}
 		}

@@ -110,8 +110,7 @@ const (
 
 // space looks whether there is room for what cmand, corosync and libvirt write.
 func space(ctx context.Context, h *host, say *notes) error {
-	node := readiness.Node{Root: strings.TrimSuffix(h.Root, "/")}
-	if p := readiness.Probe(ctx, node, readiness.SystemDisk(filepath.Dir(h.File), h.StateDir, h.RunDir)); p != nil {
+	if p := readiness.Probe(ctx, readiness.Node{Root: h.survey.Root}, readiness.SystemDisk(filepath.Dir(h.File), h.StateDir, h.RunDir)); p != nil {
 		say.problem(*p, nil)
 	}
 	var errs error

@@ -34,6 +34,18 @@ func readMachines(ctx context.Context, h Host) []vm {
 	return all
 }
 
+// disks notes which block devices the VMs write to, so that the nodes can compare them.
+func disks(ctx context.Context, h *host, say *notes) error {
+	for _, m := range h.vms() {
+		for _, d := range m.domain.Disks {
+			if id := h.survey.DeviceID(ctx, d.Path()); id != "" && d.Writable() {
+				say.fact("disk", d.Path(), id)
+			}
+		}
+	}
+	return nil
+}
+
 // vmReadiness turns the result of the readiness check into findings.
 func vmReadiness(ctx context.Context, h *host, say *notes) error {
 	vms := readiness.VMsOf(h.Conf, h.Node.ID)

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,11 +24,10 @@ type blockDriver struct{}
 func (blockDriver) name() string { return "block" }
 
 func (blockDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Location, bool) {
-	file := s.lookUp(ctx, d.Path())
-	if file.err != nil || file.mode != unix.S_IFBLK {
+	device, ok := s.device(ctx, d.Path())
+	if !ok {
 		return Location{}, false
 	}
-	device := deviceNumbered(s.Root, fmt.Sprintf("%d:%d", unix.Major(file.device), unix.Minor(file.device)))
 	l := Location{Readable: true, Targets: device.targets(s.Root)}
 	if device.isLocal(deviceNumbered(s.Root, s.mountOf("/").Number)) {
 		l.Local = "the local disk /dev/" + device.disks()[0].name()
@@ -41,6 +41,22 @@ func (blockDriver) probe(_ context.Context, root string, t Target) error {
 		return &Outage{t, cluster.Failing, "has disappeared"}
 	}
 	return classify(t, err)
+}
+
+// device returns the block device at a path, and whether there is one.
+func (s *Survey) device(ctx context.Context, path string) (blockDevice, bool) {
+	file := s.lookUp(ctx, path)
+	if file.err != nil || file.mode != unix.S_IFBLK {
+		return "", false
+	}
+	return deviceNumbered(s.Root, fmt.Sprintf("%d:%d", unix.Major(file.device), unix.Minor(file.device))), true
+}
+
+// DeviceID identifies the block device at a path in the same way on all nodes. It is empty for
+// other files, and for a device without a UUID or WWID.
+func (s *Survey) DeviceID(ctx context.Context, path string) string {
+	d, _ := s.device(ctx, path)
+	return d.id()
 }
 
 // blockDevice is the directory of a device in sysfs. It is empty if there is none.
@@ -64,6 +80,24 @@ func (d blockDevice) name() string { return filepath.Base(string(d)) }
 func (d blockDevice) attribute(name string) string {
 	text, _ := os.ReadFile(string(d) + "/" + name)
 	return strings.TrimSpace(string(text))
+}
+
+// wwidPrefixes rewrite an identifier as multipath does.
+var wwidPrefixes = map[string]string{"naa.": "3", "eui.": "2", "mpath-": ""}
+
+func (d blockDevice) id() string {
+	if number := d.attribute("partition"); number != "" {
+		if whole := blockDevice(filepath.Dir(string(d))).id(); whole != "" {
+			return whole + " partition " + number
+		}
+	}
+	id := cmp.Or(d.attribute("dm/uuid"), d.attribute("wwid"), d.attribute("device/wwid"))
+	for prefix, replacement := range wwidPrefixes {
+		if rest, ok := strings.CutPrefix(id, prefix); ok {
+			return replacement + rest
+		}
+	}
+	return id
 }
 
 func (d blockDevice) slaves() (below []blockDevice) {

@@ -88,3 +88,36 @@ func TestSymbolicLinkLoop(t *testing.T) {
 		t.Errorf("%+v", l)
 	}
 }
+
+func TestBlockID(t *testing.T) {
+	root := t.TempDir()
+	write := func(name, text string) {
+		path := filepath.Join(root, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(path, []byte(text+"\n"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	write("sys/devices/x/block/sda/device/wwid", "naa.6001")
+	write("sys/devices/x/block/sda/sda2/partition", "2")
+	write("sys/devices/virtual/block/dm-1/dm/uuid", "LVM-abc")
+	write("sys/devices/virtual/block/dm-2/dm/uuid", "mpath-36001")
+	write("sys/devices/x/block/vda/size", "1")
+	if err := os.MkdirAll(filepath.Join(root, "sys/dev/block"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	for minor, tc := range map[uint32][2]string{0: {"x/block/sda", "36001"}, 2: {"x/block/sda/sda2", "36001 partition 2"},
+		3: {"virtual/block/dm-1", "LVM-abc"}, 4: {"virtual/block/dm-2", "36001"}, 5: {"x/block/vda", ""}} {
+		if err := os.Symlink("../../devices/"+tc[0], filepath.Join(root, "sys/dev/block", "8:"+string(rune('0'+minor)))); err != nil {
+			t.Fatal(err)
+		}
+		if got := deviceNumbered(root, fmt.Sprint("8:", minor)).id(); got != tc[1] {
+			t.Errorf("the ID of %s = %q; want %q", tc[0], got, tc[1])
+		}
+	}
+	if got := deviceNumbered(root, "9:9").id(); got != "" {
+		t.Errorf("the ID of nothing = %q", got)
+	}
+}
