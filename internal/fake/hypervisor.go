@@ -215,7 +215,7 @@ func (h *Host) Start(name, with string) error {
 	case with != "" && with != definition(name):
 		return fmt.Errorf("the definition belongs to another VM: %s", with)
 	}
-	if err := h.unmet(name, "disk", "io", "storage"); err != nil {
+	if err := h.unmet(name, "disk", "io", "iso", "storage"); err != nil {
 		return err
 	}
 	return h.How("start", name).Do(func() {

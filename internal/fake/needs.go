@@ -14,6 +14,7 @@ var needs = map[string]cluster.Problem{
 	"disk":    {Need: cluster.Need{Kind: "file", Name: "disk"}, Severity: cluster.Blocker, Text: "the disk does not exist"},
 	"sharing": {Need: cluster.Need{Kind: "file", Name: "local"}, Severity: cluster.Unshared, Text: "the disk is on a local file system"},
 	"io":      {Need: cluster.Need{Kind: cluster.NeedMount, Name: "failing"}, Severity: cluster.Failing, Text: "the storage returns I/O errors"},
+	"iso":     {Need: cluster.Need{Kind: cluster.NeedMount, Name: "iso", ReadOnly: true}, Severity: cluster.Failing, Text: "the ISO share returns I/O errors"},
 	"storage": {Need: cluster.Need{Kind: cluster.NeedMount, Name: "hanging"}, Severity: cluster.Hung, Text: "the storage does not respond"},
 	"uplink":  {Need: cluster.Need{Kind: cluster.NeedUplink, Name: "br0"}, Severity: cluster.Failing, Text: "the uplink has no carrier"},
 }
@@ -62,5 +63,5 @@ func (h *Host) unmet(service string, required ...string) error {
 
 // Refusal returns why this host does not accept the migration of a VM; nil if it does.
 func (h *Host) Refusal(service string) error {
-	return h.unmet(service, "disk", "io", "storage", "uplink")
+	return h.unmet(service, "disk", "io", "iso", "storage", "uplink")
 }

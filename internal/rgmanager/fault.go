@@ -68,6 +68,14 @@ func (m *Manager) ownerFault(s *service) bool {
 	return m.suffers(s, s.Owner, isStorageFault) || m.suffers(s, s.Owner, isLostUplink)
 }
 
+// lostDisks reports whether failed storage keeps a VM from working on a node. A guest that still
+// runs and has lost only a mount that it reads, such as that of an ISO image, can be live-migrated.
+func (m *Manager) lostDisks(s *service, id cluster.NodeID) bool {
+	return m.suffers(s, id, func(p *cluster.Problem) bool {
+		return isStorageFault(p) && (!p.Need.ReadOnly || s.Impairment.pausedByStorage())
+	})
+}
+
 // excusesProgram reports whether a fault of the host explains a failed status_program. A restart
 // would then lose the guest for nothing, so the failure only acts as a fault_timeout.
 func (m *Manager) excusesProgram(s *service) bool {
@@ -100,11 +108,11 @@ func (m *Manager) remedy(s *service) (remedy, cluster.NodeID) {
 		r = fenceOwner
 	case s.Impairment.Fault == cluster.FaultDead && m.ready().Has(on) && m.hostProblem(on) == "":
 		return restartGuest, on
-	case m.suffers(s, on, isStorageFault):
+	case m.lostDisks(s, on):
 		r = restartElsewhere
 	case s.Impairment.Fault == cluster.FaultWatchdog && m.ready().Has(on):
 		return restartGuest, on
-	case m.suffers(s, on, isLostUplink):
+	case m.ownerFault(s):
 		if r = moveAway; s.migratory() {
 			limit = unshared // libvirt refuses to migrate a VM whose disk the target cannot use
 		}
