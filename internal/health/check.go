@@ -161,9 +161,7 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 		}
 	}
 	m.mu.Unlock()
-	inTime, cancel := context.WithTimeout(ctx, req.Timeout+2*checkGrace)
-	defer cancel()
-	report, err := m.o.Prober.Check(inTime, req)
+	report, err := m.o.Prober.Check(ctx, req)
 	if req.Live != "" {
 		return report, err
 	}

@@ -64,11 +64,8 @@ func TestChildEndsWithItsInput(t *testing.T) {
 // Their probes of /images hang. If frozen is set, they answer nothing.
 func unkillableChild(t *testing.T, frozen bool) (*Child, *atomic.Int32) {
 	var processes atomic.Int32
-	c := &Child{log: slog.New(slog.DiscardHandler), start: func(_ context.Context, stdout io.Writer, started func(io.Writer)) error {
+	c := &Child{log: slog.New(slog.DiscardHandler), run: func(_ context.Context, requests io.Reader, stdout io.Writer) error {
 		processes.Add(1)
-		requests, stdin := io.Pipe()
-		defer stdin.Close()
-		started(stdin)
 		l := &Local{ProbeTarget: func(_ context.Context, target readiness.Target) *readiness.Problem {
 			if target.Need == images {
 				<-t.Context().Done()

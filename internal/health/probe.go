@@ -102,8 +102,6 @@ func (m *Monitor) probe(ctx context.Context, n *need, timeout time.Duration) (fo
 	m.mu.Lock()
 	target := n.target
 	m.mu.Unlock()
-	ctx, cancel := context.WithTimeout(ctx, timeout+checkGrace)
-	defer cancel()
 	result, err := m.o.Prober.Probe(ctx, target, timeout)
 	switch severity := severityOf(result.Problem); {
 	case err != nil || severity == cluster.Unknown:

@@ -2,7 +2,6 @@ package health
 
 import (
 	"context"
-	"errors"
 	"sync"
 	"time"
 
@@ -25,9 +24,6 @@ type Result struct {
 	Outstanding time.Duration      `json:",omitempty"` // how long the probe has hung; 0: it has returned
 }
 
-// checkGrace is the time beyond its timeout in which a check must return.
-const checkGrace = 2 * time.Second
-
 // Local is the Prober that works in this process, and leaves calls that hang behind.
 type Local struct {
 	CheckVMs    func(context.Context, readiness.Request) readiness.Report
@@ -47,16 +43,7 @@ type flight struct {
 
 // Check implements Prober.
 func (l *Local) Check(ctx context.Context, req readiness.Request) (readiness.Report, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, req.Timeout+checkGrace, errors.New("the readiness check timed out"))
-	defer cancel()
-	done := make(chan readiness.Report, 1)
-	go func() { done <- l.CheckVMs(context.WithoutCancel(ctx), req) }()
-	select {
-	case report := <-done:
-		return report, nil
-	case <-ctx.Done():
-		return readiness.Report{}, context.Cause(ctx)
-	}
+	return l.CheckVMs(ctx, req), nil
 }
 
 // Probe implements Prober.
