@@ -31,11 +31,15 @@ func TestGenkey(t *testing.T) {
 		force bool
 		want  result
 	}{
-		{"all have it", nil, keyMaker{answer: wire.GenkeyAnswer{File: file, Nodes: []string{"a", "b"}}}, false,
-			result{stdout: "A new corosync key is stored on a, b.\nTo activate it, stop cmand on all nodes, then start it on each.\n"}},
-		{"one is away", []string{"--force"}, keyMaker{answer: wire.GenkeyAnswer{File: file, Nodes: []string{"a", "b"}, Away: []string{"c"}}}, true,
-			result{stdout: "A new corosync key is stored on a, b.\nTo activate it, stop cmand on all nodes, then start it on each.\n",
-				stderr: "c is offline: copy /etc/cluster/authkey-new to it before you restart the cluster\n"}},
+		{"all have it", nil, keyMaker{answer: wire.GenkeyAnswer{File: file, Nodes: []string{"a", "b"}, Active: true}}, false,
+			result{stdout: "A new corosync key is active on a, b.\n"}},
+		{"one is away", []string{"--force"}, keyMaker{answer: wire.GenkeyAnswer{File: file, Nodes: []string{"a", "b"}, Away: []string{"c"}, Active: true}}, true,
+			result{stdout: "A new corosync key is active on a, b.\n",
+				stderr: "c is offline and needs the key to join. When it is up, run: scp -p /etc/cluster/authkey c:/etc/cluster/authkey\n"}},
+		{"postponed", []string{"--force"}, keyMaker{answer: wire.GenkeyAnswer{File: file, Nodes: []string{"a", "b"}, Away: []string{"c"}, Postponed: "b runs an older release"}}, true,
+			result{stdout: "A new corosync key is stored on a, b.\nIt is not active yet: b runs an older release.\n" +
+				"Run this command again later, or activate the key with ccs --stopall and ccs --startall,\nwhich stop and start all services.\n",
+				stderr: "c is offline and needs the key to join. When it is up, run: scp -p /etc/cluster/authkey-new c:/etc/cluster/authkey-new\n"}},
 		{"refused", nil, keyMaker{err: &wire.Refusal{Code: wire.Busy, Message: "b is no member"}}, false,
 			result{stderr: "cmand refused the request: b is no member\n", exit: 1}},
 	} {

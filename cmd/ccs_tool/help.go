@@ -66,7 +66,7 @@ var toolHelp = getopt.Help{
 		{"update FILE", "activate a configuration on all members"},
 		{"history", "list previously active configurations"},
 		{"rollback VERSION", "activate an earlier configuration again"},
-		{"genkey", "generate and distribute a corosync authentication key"},
+		{"genkey", "change the corosync authentication key online"},
 		{"query [-n] XPATH", "print a value from the active configuration"},
 		{"create NAME", "create a skeleton cluster.conf"},
 		{"addnodeids", "assign an ID to each node that has none"},

@@ -218,8 +218,8 @@ List the configurations that were active on this node, oldest first.
 const genkeyUsage = `Usage: ccs_tool genkey [options]
  -f --force         Allow offline nodes; you must copy the key to them
 ` + helpUsage + `
-Generate a random corosync key and store it on all members. To activate it, stop
-cmand on all nodes, then start it on each.
+Generate a random corosync key and activate it on all members. Services keep
+running. The cluster is in maintenance mode for the duration of the change.
 `
 
 const rollbackUsage = `Usage: ccs_tool rollback [options] <version>

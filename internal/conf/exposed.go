@@ -26,7 +26,7 @@ func (c *Config) Exposure(found, waits bool) string {
 	case c.KeyFile != "" || found:
 		return ""
 	case waits:
-		return "the new corosync key is not active until all nodes have been stopped, and the current key is derived from the cluster name: " + exposed
+		return "the new corosync key is not active until all nodes have been stopped, and the current key is derived from the cluster name: " + exposed + "; run ccs_tool genkey to change the key online"
 	}
 	return "the corosync key is derived from the cluster name: " + exposed + "; run ccs_tool genkey to create a random key"
 }

@@ -226,7 +226,7 @@ func New(o Options, config string) *Daemon {
 		link: l, o: o, since: time.Now(), leave: make(chan bool, 1), resized: make(chan struct{}, 1), entered: joinTimes{},
 		cancels: map[*Task]context.CancelCauseFunc{}, watchers: map[chan struct{}]bool{}, migrations: map[string]wire.Migration{},
 	}
-	d.keyRotation = keyRotation{link: l, keyring: o.Keyring}
+	d.keyRotation = keyRotation{link: l, keyring: o.Keyring, act: d.Act, status: d.Status}
 	d.voting = voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}}
 	d.fenceCommands = fenceCommands{link: l, runner: o.FenceRunner}
 	d.configHistory = configHistory{link: l, o: &o}

@@ -20,8 +20,8 @@ import (
 )
 
 // Keyring is the key of the ring on this node. A new one is stored by all
-// members or by none, and waits: the ring takes it up when it is formed again,
-// after all nodes have been stopped.
+// members or by none. It then waits for the online switch (keyswitch.go), or
+// else until all nodes have been stopped.
 type Keyring interface {
 	// File is the file that holds the key from one start to the next.
 	File() string
@@ -30,6 +30,12 @@ type Keyring interface {
 	Store(key []byte) error
 	// Drop forgets the key that waits; without one it does nothing.
 	Drop() error
+	// Stage copies the waiting key, which must have this sum, next to corosync's key file.
+	Stage(sum string) error
+	// Load renames the staged key to corosync's key file, unless that has this sum already.
+	Load(sum string) error
+	// Reload has corosync read its key file on all nodes that it can reach.
+	Reload(ctx context.Context) error
 	// Keep makes the key that waits that of the file, if the ring uses it by now.
 	Keep() (kept bool, err error)
 	// Sums tell the key in the file and the one that waits, by their SHA-256 as
@@ -49,6 +55,13 @@ const (
 	keyOffer = "offer" // a public key for the new key to travel under: that of the ring may be known
 	keyStore = "store"
 	keyDrop  = "drop"
+
+	// The online switch. Release 0.3 ignores these steps.
+	keyStage   = "stage"
+	keyLoad    = "load"
+	keyConfirm = "confirm"
+	keyKeep    = "keep"
+	keyEnd     = "end"
 )
 
 type (
@@ -58,12 +71,14 @@ type (
 		Do      string
 		Members cluster.NodeIDs           `json:",omitempty"` // offer: the nodes that are to have it
 		Sealed  map[cluster.NodeID][]byte `json:",omitempty"` // store: the key, for each member
-		Sum     string                    `json:",omitempty"` // drop: of the key
+		Sum     string                    `json:",omitempty"` // from drop on: of the key
+		Online  bool                      `json:",omitempty"` // offer: an end step will follow
 	}
 	// keyDone answers a step.
 	keyDone struct {
 		ID, Do  string
 		Public  []byte `json:",omitempty"` // offer
+		Online  bool   `json:",omitempty"` // the member can switch online
 		Problem string `json:",omitempty"` // why it was not done
 	}
 	// keyLeft asks about a key that waits here: cmand was restarted, and does
@@ -80,16 +95,20 @@ type (
 // keyRotation distributes a new corosync key. Only the loop may use its state.
 type keyRotation struct {
 	*link
-	keyring Keyring  // nil: there is none
-	pending *newKey  // on its way; nil: none
-	wait    *keyWait // what this node waits for, as the leader
-	leading bool     // this node makes a new key
-	known   bool     // another member has told what became of the key that waits here
+	keyring Keyring // nil: there is none
+	act     func(context.Context, wire.Action) (wire.Answer, error)
+	status  func(context.Context) (cluster.Status, error)
+	change  *keyChange // nil: none
+	pending *newKey    // on its way; nil: none
+	wait    *keyWait   // what this node waits for, as the leader
+	leading bool       // this node makes a new key
+	known   bool       // another member has told what became of the key that waits here
 }
 
 // keyWait is a step that the leader waits for. The loop's.
 type keyWait struct {
 	id, do  string
+	members cluster.NodeIDs
 	answers chan keyAnswer // has room for all
 }
 
@@ -109,7 +128,7 @@ func keySum(key []byte) string {
 
 var errOnItsWay = errors.New("another key change is in progress")
 
-// Genkey has all members store a new key for the ring.
+// Genkey has all members store a new corosync key, and activates it if that is safe.
 func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAnswer, error) {
 	var c *conf.Config
 	var v cluster.View
@@ -156,22 +175,42 @@ func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAns
 		case <-ctx.Done():
 		}
 	}()
-	if err := r.lead(ctx, rand.Text(), v.Members); err != nil {
-		r.log.Error("cannot distribute the new corosync key", "err", err)
+	postponed, err := r.lead(ctx, v.Members)
+	switch {
+	case err != nil:
+		r.log.Error("cannot change the corosync key", "err", err)
 		return wire.GenkeyAnswer{}, err
+	case postponed != "":
+		r.log.Warn("new corosync key stored; stop all nodes to activate it", "file", a.File, "reason", postponed)
+	default:
+		r.log.Warn("the new corosync key is active", "file", a.File)
 	}
-	r.log.Warn("new corosync key stored; stop all nodes to activate it", "file", a.File)
+	a.Active, a.Postponed = postponed == "", postponed
 	return a, nil
 }
 
-// lead takes a new key through its steps. With an error, no member has it, or
-// will find out that it was given up.
-func (r *keyRotation) lead(ctx context.Context, id string, members cluster.NodeIDs) error {
+// lead changes the key. postponed says why the key is only stored.
+func (r *keyRotation) lead(ctx context.Context, members cluster.NodeIDs) (postponed string, err error) {
 	key := make([]byte, keySize)
 	rand.Read(key) // never fails
+	id := rand.Text()
+	defer r.step(ctx, cluster.NodeIDs{r.local}, keyStep{ID: id, Do: keyEnd}) // its delivery here orders it before the next offer
+	offers, err := r.distribute(ctx, id, key, members)
+	if err != nil {
+		return "", err
+	}
+	if i := slices.IndexFunc(offers, func(o keyAnswer) bool { return !o.Online }); i >= 0 {
+		return r.nameOf(ctx, offers[i].node) + " runs an older release", nil
+	}
+	return r.switchKey(ctx, keyStep{ID: id, Sum: keySum(key)}, members)
+}
+
+// distribute has all members store a key, and returns their answers to the offer. After an
+// error no member has the key, or each finds out that it was aborted.
+func (r *keyRotation) distribute(ctx context.Context, id string, key []byte, members cluster.NodeIDs) ([]keyAnswer, error) {
 	kem, kdf, aead := keySuite()
 	sealed := map[cluster.NodeID][]byte{}
-	offers, err := r.step(ctx, members, keyStep{ID: id, Do: keyOffer, Members: members})
+	offers, err := r.step(ctx, members, keyStep{ID: id, Do: keyOffer, Members: members, Online: true})
 	for _, o := range offers {
 		public, perr := kem.NewPublicKey(o.Public)
 		if perr == nil {
@@ -186,9 +225,9 @@ func (r *keyRotation) lead(ctx context.Context, id string, members cluster.NodeI
 	}
 	if err != nil {
 		r.broadcastAside(ctx, aside{KeyStep: &keyStep{ID: id, Do: keyDrop, Sum: keySum(key)}})
-		return fmt.Errorf("nothing was changed: %w", err)
+		return nil, fmt.Errorf("nothing was changed: %w", err)
 	}
-	return nil
+	return offers, nil
 }
 
 func (r *keyRotation) nameOf(ctx context.Context, id cluster.NodeID) string {
@@ -200,7 +239,7 @@ func (r *keyRotation) nameOf(ctx context.Context, id cluster.NodeID) string {
 // step has all members do something, and collects their answers. The error is
 // the first problem; a node that has gone or does not answer in time is one.
 func (r *keyRotation) step(ctx context.Context, members cluster.NodeIDs, s keyStep) (answers []keyAnswer, err error) {
-	w := &keyWait{s.ID, s.Do, make(chan keyAnswer, 4*len(members))}
+	w := &keyWait{s.ID, s.Do, members, make(chan keyAnswer, 4*len(members))}
 	if !r.query(ctx, func() { r.wait = w }) {
 		return nil, errStopping
 	}
@@ -213,10 +252,10 @@ func (r *keyRotation) step(ctx context.Context, members cluster.NodeIDs, s keySt
 	for len(answers) < len(members) {
 		select {
 		case a := <-w.answers:
-			if a.Problem != "" && err == nil {
+			if a.Problem != "" && err == nil && members.Has(a.node) {
 				err = fmt.Errorf("%s: %s", r.nameOf(ctx, a.node), a.Problem)
 			}
-			if !answered(a.node) {
+			if members.Has(a.node) && !answered(a.node) {
 				answers = append(answers, a)
 			}
 		case <-late.C:

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"sync"
 	"testing"
@@ -23,12 +24,15 @@ type keyrings struct {
 	node map[cluster.NodeID]*keys
 	// meet is called before each Store, and may fail, wait or kill; nil: nothing happens.
 	meet func(id cluster.NodeID) error
+	// reload is called by Reload. If it is nil, Stage fails, and a key is only stored.
+	reload func(id cluster.NodeID) error
 }
 
 // keys are one node's: what its ring uses, what it keeps, and what waits.
 type keys struct {
 	used, kept, waits string
-	err               error // why they cannot be read
+	staged, loaded    string // corosync's files
+	err               error  // why they cannot be read
 }
 
 // keyring is one node's as the daemon sees it.
@@ -57,6 +61,18 @@ func (k keyring) Drop() error {
 	k.on(func(n *keys) { n.waits = "" })
 	return nil
 }
+func (k keyring) Stage(string) error {
+	if k.r.reload == nil {
+		return errors.New("/run is full")
+	}
+	k.on(func(n *keys) { n.staged = n.waits })
+	return nil
+}
+func (k keyring) Load(string) error {
+	k.on(func(n *keys) { n.loaded = n.staged })
+	return nil
+}
+func (k keyring) Reload(context.Context) error { return k.r.reload(k.id) }
 func (k keyring) Keep() (kept bool, err error) {
 	k.on(func(n *keys) {
 		if kept = n.waits != "" && n.waits == n.used; kept {
@@ -122,7 +138,7 @@ func (r *keyrings) restart() {
 func TestGenkey(t *testing.T) {
 	keyed(t, func(t *testing.T, c *daemontest.Cluster, r *keyrings) {
 		a, err := c.Node(2).Genkey(t.Context(), wire.Genkey{})
-		if err != nil || fmt.Sprint(a) != "{/etc/cluster/authkey [node1 node2 node3] []}" {
+		if err != nil || regexp.MustCompile(`node\d:`).ReplaceAllString(fmt.Sprint(a), "node1:") != "{/etc/cluster/authkey [node1 node2 node3] [] false node1: /run is full}" {
 			t.Errorf("Genkey = %v, %v", a, err)
 		}
 		first := r.waiting(1, 2, 3)

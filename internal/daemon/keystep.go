@@ -68,7 +68,7 @@ func (r *keyRotation) answered(a keyAnswer) {
 // takeStep does what the leader of a new key asks for. The loop's alone.
 func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keyStep) {
 	done := func(public []byte, err error) {
-		a := keyDone{ID: s.ID, Do: s.Do, Public: public}
+		a := keyDone{ID: s.ID, Do: s.Do, Public: public, Online: true}
 		if err != nil {
 			a.Problem = err.Error()
 		}
@@ -77,7 +77,8 @@ func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keySt
 	k := r.pending
 	switch {
 	case s.Do == keyOffer && s.Members.Has(r.local):
-		if k != nil && !k.stale() {
+		switching := r.change != nil && time.Since(r.change.since) < keyHeld
+		if switching || k != nil && !k.stale() {
 			r.wg.Go(func() { done(nil, errOnItsWay) })
 			return
 		}
@@ -88,6 +89,9 @@ func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keySt
 			return
 		}
 		r.pending, r.known = &newKey{id: s.ID, from: from, members: s.Members, private: private, since: time.Now()}, true
+		if s.Online {
+			r.change = &keyChange{id: s.ID, from: from, since: time.Now()}
+		}
 		r.wg.Go(func() { done(private.PublicKey().Bytes(), nil) })
 	case s.Do == keyStore && k != nil && k.id == s.ID:
 		k.steps.run(&r.wg, func() {
@@ -103,6 +107,8 @@ func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keySt
 		k.steps.run(&r.wg, func() { r.dropKey(s.Sum) })
 	case s.Do == keyDrop:
 		r.wg.Go(func() { r.dropKey(s.Sum) })
+	default:
+		r.takeSwitchStep(ctx, from, s, done)
 	}
 }
 
@@ -126,18 +132,17 @@ func (r *keyRotation) dropKey(sum string) {
 // given up when its leader has gone before all members had it. All members decide that
 // alike, as the answers are ordered. The loop's alone.
 func (r *keyRotation) keyViewed(v cluster.View) {
-	k := r.pending
-	if k == nil {
-		return
+	if c := r.change; c != nil && c.confirmed == nil && !v.Members.Has(c.from) {
+		r.change = nil
 	}
-	if w := r.wait; w != nil && k.id == w.id {
-		for _, id := range k.members {
+	if w := r.wait; w != nil {
+		for _, id := range w.members {
 			if !v.Members.Has(id) {
 				r.answered(keyAnswer{id, keyDone{ID: w.id, Do: w.do, Problem: "the node left the cluster"}})
 			}
 		}
 	}
-	if !v.Members.Has(k.from) {
+	if k := r.pending; k != nil && !v.Members.Has(k.from) {
 		r.pending = nil
 		k.steps.run(&r.wg, func() {
 			_, waiting, _ := r.keyring.Sums() // dropKey asks again, and says what is wrong

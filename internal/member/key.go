@@ -1,6 +1,7 @@
 package member
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/netip"
@@ -8,6 +9,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"fangnetz/internal/disk"
 )
 
 // KeyError says that nodes of the list are heard, and that what they send cannot be
@@ -23,8 +26,25 @@ func (e *KeyError) Error() string {
 	return fmt.Sprintf("%s uses a different corosync authentication key", e.Address)
 }
 
-// Key is what the ring's key was made of that corosync was started with.
+// Key returns the content of corosync's key file.
 func (c *Corosync) Key() ([]byte, error) { return os.ReadFile(c.opts.key()) }
+
+func (o Options) stagedKey() string { return o.key() + "-staged" }
+
+// StageKey prepares a key, so that LoadKey needs no free space.
+func (c *Corosync) StageKey(key []byte) error { return disk.Replace(c.opts.stagedKey(), key, 0o600) }
+
+// LoadKey replaces corosync's key file with the staged key. The next reload activates it,
+// whichever node causes that reload. The path must not change: corosync ignores a new keyfile.
+func (c *Corosync) LoadKey() error { return os.Rename(c.opts.stagedKey(), c.opts.key()) }
+
+// ReloadKey has every corosync of the membership read its files again.
+func (c *Corosync) ReloadKey(ctx context.Context) error {
+	if err := cfgtool(ctx, "-R"); err != nil {
+		return fmt.Errorf("cannot reload corosync: %w", err)
+	}
+	return c.restoreExpected(ctx, c.ringConfig())
+}
 
 // undecipherable is what knet says, as an error, of a packet that was not made
 // with its key.

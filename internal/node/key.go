@@ -30,8 +30,8 @@ func keyFile(p paths, c *conf.Config) string {
 	return filepath.Join(filepath.Dir(p.config), "authkey")
 }
 
-// pendingKey is where a new key waits until all nodes have been stopped and the
-// ring is formed again.
+// pendingKey is where a new key waits for the online switch, or until all nodes
+// have been stopped.
 func pendingKey(file string) string { return file + conf.PendingKeySuffix }
 
 // inUse is what package member is to read the key from; empty: it makes one
@@ -74,14 +74,22 @@ func startRing(ctx context.Context, p paths, c *conf.Config, o member.Options, l
 	return nil, configError{err}
 }
 
+// keyedRing is the part of member.Corosync that holds the key.
+type keyedRing interface {
+	Key() ([]byte, error)
+	StageKey(key []byte) error
+	LoadKey() error
+	ReloadKey(ctx context.Context) error
+}
+
 // ringKey is the key of the ring as the daemon wants it.
 type ringKey struct {
-	used func() ([]byte, error) // that the ring was started with
+	ring keyedRing
 	file atomic.Pointer[string] // of the configuration in force
 }
 
-func newRingKey(used func() ([]byte, error), file string) *ringKey {
-	k := &ringKey{used: used}
+func newRingKey(ring keyedRing, file string) *ringKey {
+	k := &ringKey{ring: ring}
 	k.file.Store(&file)
 	return k
 }
@@ -109,6 +117,26 @@ func (k *ringKey) Drop() error {
 	return nil
 }
 
+func (k *ringKey) Stage(sum string) error {
+	key, err := os.ReadFile(pendingKey(k.File()))
+	if err != nil {
+		return err
+	}
+	if keySum(key) != sum {
+		return fmt.Errorf("%s was replaced during the key change", pendingKey(k.File()))
+	}
+	return k.ring.StageKey(key)
+}
+
+func (k *ringKey) Load(sum string) error {
+	if used, err := k.ring.Key(); err == nil && keySum(used) == sum {
+		return nil
+	}
+	return k.ring.LoadKey()
+}
+
+func (k *ringKey) Reload(ctx context.Context) error { return k.ring.ReloadKey(ctx) }
+
 func (k *ringKey) Keep() (bool, error) {
 	file := k.File()
 	key, err := os.ReadFile(pendingKey(file))
@@ -118,7 +146,7 @@ func (k *ringKey) Keep() (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	if used, err := k.used(); err != nil || !bytes.Equal(used, key) {
+	if used, err := k.ring.Key(); err != nil || !bytes.Equal(used, key) {
 		return false, err
 	}
 	if err := os.Chmod(file, keyMode); err != nil && !errors.Is(err, fs.ErrNotExist) { // WriteFile keeps its mode
@@ -136,7 +164,7 @@ func (k *ringKey) source(p paths, c *conf.Config) string {
 	if k != nil {
 		waits := pendingKey(keyFile(p, c))
 		key, err := os.ReadFile(waits)
-		if used, uerr := k.used(); err == nil && uerr == nil && bytes.Equal(used, key) {
+		if used, uerr := k.ring.Key(); err == nil && uerr == nil && bytes.Equal(used, key) {
 			return waits
 		}
 	}
@@ -158,6 +186,10 @@ func sum(file string) (string, error) {
 	case err != nil:
 		return "", err
 	}
+	return keySum(key), nil
+}
+
+func keySum(key []byte) string {
 	hash := sha256.Sum256(key)
-	return hex.EncodeToString(hash[:]), nil
+	return hex.EncodeToString(hash[:])
 }

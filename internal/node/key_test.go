@@ -10,6 +10,28 @@ import (
 	"fangnetz/internal/conf"
 )
 
+type fakeKeyedRing struct {
+	keyedRing
+	key            func() ([]byte, error)
+	staged, loaded []byte
+}
+
+func (r *fakeKeyedRing) Key() ([]byte, error)      { return r.key() }
+func (r *fakeKeyedRing) StageKey(key []byte) error { r.staged = key; return nil }
+func (r *fakeKeyedRing) LoadKey() error            { r.loaded, r.staged = r.staged, nil; return nil }
+
+func TestOnlyTheAnnouncedKeyIsLoaded(t *testing.T) {
+	ring := &fakeKeyedRing{}
+	ring.key = func() ([]byte, error) { return ring.loaded, nil }
+	k, sum := newRingKey(ring, filepath.Join(t.TempDir(), "authkey")), keySum([]byte("new"))
+	if err := k.Store([]byte("other")); err != nil || k.Stage(sum) == nil {
+		t.Errorf("another key is staged; Store = %v", err)
+	}
+	if err := errors.Join(k.Store([]byte("new")), k.Stage(sum), k.Load(sum), k.Load(sum)); err != nil || string(ring.loaded) != "new" {
+		t.Errorf("after a repeated Load, corosync has %q: %v", ring.loaded, err)
+	}
+}
+
 func TestRingKey(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "authkey")
 	content := func(name string) string {
@@ -18,7 +40,7 @@ func TestRingKey(t *testing.T) {
 	}
 	used := []byte("name")
 	var broken error
-	k := newRingKey(func() ([]byte, error) { return used, broken }, file)
+	k := newRingKey(&fakeKeyedRing{key: func() ([]byte, error) { return used, broken }}, file)
 	state := func(what string, err error, kept, waits string) {
 		t.Helper()
 		if err != nil {
@@ -115,7 +137,7 @@ func TestWhereARunningRingHasItsKey(t *testing.T) {
 		t.Fatal(err)
 	}
 	for used, want := range map[string]string{"new": pendingKey(file), "old": ""} {
-		k := newRingKey(func() ([]byte, error) { return []byte(used), nil }, file)
+		k := newRingKey(&fakeKeyedRing{key: func() ([]byte, error) { return []byte(used), nil }}, file)
 		if got := k.source(p, c); got != want {
 			t.Errorf("the ring uses the %s key, from %q; want %q", used, got, want)
 		}

@@ -165,7 +165,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	p, me := b.paths, b.me
 	var key *ringKey
 	if ring, ok := n.channel.(*member.Corosync); ok {
-		key = newRingKey(ring.Key, keyFile(p, b.conf))
+		key = newRingKey(ring, keyFile(p, b.conf))
 	}
 	running := func(c *conf.Config) member.RingConfig { // of the ring, as long as it runs
 		set := ringConfig(p, c, me)

@@ -1,14 +1,16 @@
 package lab
 
 import (
+	"flag"
 	"regexp"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
 
 const authkey = "/etc/cluster/authkey"
+
+var keyChanges = flag.Int("key-changes", 1, "how often TestGenkey changes the key of three nodes")
 
 // keys returns what the hosts have as key of the ring, which must be the same,
 // and for root alone.
@@ -39,8 +41,8 @@ func (s *story) keys(t *testing.T, hosts ...*Host) string {
 
 var incarnation = regexp.MustCompile(`Cluster Generation: (\d+)`)
 
-// TestGenkey makes a key for a ring that uses the old one until all
-// hosts have been stopped, and admits a host that is given the file.
+// TestGenkey changes the key under a running guest, and admits a host that missed the change
+// once it has the file. It also activates a key that was only stored, as by release 0.3.
 func TestGenkey(t *testing.T) {
 	s := &story{Lab: start(t, 3, programs(t)...), machines: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
@@ -96,69 +98,37 @@ func TestGenkey(t *testing.T) {
 	}
 	check(nameIsKey + ": ")
 
-	ring := incarnation.FindString(run(t, s.host1, "cman_tool", "status"))
-	run(t, s.host1, "ccs_tool", "genkey")
-	var key string
-	for _, h := range s.Hosts {
-		if mode := strings.TrimSpace(run(t, h, "stat", "-c", "%a %U %s", authkey+"-new")); mode != "400 root 256" {
-			t.Errorf("%s's key is %s; want 400 root 256", h.Name, mode)
+	must(t, s.host1.Define(t.Context(), Guest{Name: "vm1", Unit: 1}))
+	enable(t, s.host1, "vm1")
+	eventually(t, 60*time.Second, "vm1 counts", counts(t, s.host1, "vm1"))
+	watch := s.Watch("vm1")
+	key := ""
+	change := func(hosts []*Host, args ...string) {
+		t.Helper()
+		ring := incarnation.FindString(run(t, s.host1, "cman_tool", "status"))
+		started := time.Now()
+		if said := run(t, s.host2, append([]string{"ccs_tool", "genkey"}, args...)...); !strings.Contains(said, "key is active on") {
+			t.Fatalf("genkey says %q", said)
 		}
-		text, err := h.ReadFile(authkey + "-new")
-		if err != nil || key != "" && text != key {
-			t.Errorf("%s has another key than host1: %v", h.Name, err)
+		t.Logf("changed in %v; %s, then %s", time.Since(started), ring, incarnation.FindString(run(t, s.host1, "cman_tool", "status")))
+		old := key
+		if key = s.keys(t, hosts...); key == old {
+			t.Error("the key is unchanged")
 		}
-		key = text
 	}
-	check("not active until all nodes have been stopped")
-
-	// Nothing that happens to one host alone changes the key.
+	for range *keyChanges {
+		change(s.Hosts)
+	}
+	check("")
 	s.push(t, s.Hosts, "ccs_tool", "update", confFile)
-	s.host2.Signal(syscall.SIGKILL, Named("cmand"))
-	if err := s.host2.Start(t.Context(), "cmand"); err != nil {
-		t.Fatal(err)
-	}
-	time.Sleep(5 * time.Second) // longer than the token and what follows
-	awaitNodes(t, s.Hosts, all, votes)
-	if after := incarnation.FindString(run(t, s.host1, "cman_tool", "status")); after != ring || ring == "" {
-		t.Errorf("the ring was %q and is %q", ring, after)
-	}
+
+	// A host that missed a change is not let in, and says why. This shows that corosync has switched.
 	stop(host3)
 	awaitNodes(t, s.Hosts[:2], "host1 host2 (host3)", "votes 2 of 3, quorum 2, Quorate")
 	if out := try(t, s.host2, "ccs_tool", "genkey"); out.Exit == 0 || !strings.Contains(out.Stderr, host3.ClusterName()+" is not a member") {
 		t.Errorf("genkey without host3: %+v", out)
 	}
-	if err := host3.Start(t.Context(), "cmand"); err != nil {
-		t.Fatal(err)
-	}
-	awaitNodes(t, s.Hosts, all, votes)
-	if !strings.Contains(log(host3), "using the old corosync key") {
-		t.Errorf("host3's log does not say that it goes on with the old key:\n%s", log(host3))
-	}
-
-	// All are stopped.
-	stop(s.Hosts...)
-	boot()
-	awaitNodes(t, s.Hosts, all, votes)
-	s.push(t, s.Hosts, "ccs_tool", "update", confFile) // whether it is kept already or not
-	eventually(t, 60*time.Second, "the key is kept", func() string {
-		for _, h := range s.Hosts {
-			if out := try(t, h, "test", "-e", authkey, "-a", "!", "-e", authkey+"-new"); out.Exit != 0 {
-				return h.Name + " does not keep it"
-			}
-		}
-		return ""
-	})
-	if s.keys(t, s.Hosts...) != key {
-		t.Error("it is another key")
-	}
-	check("")
-
-	// A host without the file is not let in, and says why.
-	stop(host3)
-	awaitNodes(t, s.Hosts[:2], "host1 host2 (host3)", "votes 2 of 3, quorum 2, Quorate")
-	if err := host3.Remove(authkey); err != nil {
-		t.Fatal(err)
-	}
+	change(s.Hosts[:2], "--force")
 	if err := host3.Start(t.Context(), "cmand"); err != nil {
 		t.Log(err) // it may say so at once
 	}
@@ -182,5 +152,37 @@ func TestGenkey(t *testing.T) {
 	})
 	awaitNodes(t, s.Hosts, all, votes)
 	s.keys(t, s.Hosts...)
+	seen, err := watch.Stop()
+	must(t, err)
+	checkOneRun(t, seen)
+	run(t, s.host1, "clusvcadm", "-d", "vm:vm1")
+
+	key = strings.Repeat("0123456789abcdef", 16)
+	for _, h := range s.Hosts {
+		must(t, h.WriteFile(authkey+"-new", key, 0o400))
+	}
+	stop(host3)
+	must(t, host3.Start(t.Context(), "cmand"))
+	awaitNodes(t, s.Hosts, all, votes)
+	if !strings.Contains(log(host3), "using the old corosync key") {
+		t.Errorf("host3's log does not say that it goes on with the old key:\n%s", log(host3))
+	}
+
+	// All are stopped.
+	stop(s.Hosts...)
+	boot()
+	awaitNodes(t, s.Hosts, all, votes)
+	s.push(t, s.Hosts, "ccs_tool", "update", confFile) // whether it is kept already or not
+	eventually(t, 60*time.Second, "the key is kept", func() string {
+		for _, h := range s.Hosts {
+			if out := try(t, h, "test", "-e", authkey, "-a", "!", "-e", authkey+"-new"); out.Exit != 0 {
+				return h.Name + " does not keep it"
+			}
+		}
+		return ""
+	})
+	if s.keys(t, s.Hosts...) != key {
+		t.Error("it is another key")
+	}
 	s.notFenced(t, began)
 }
