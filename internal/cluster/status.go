@@ -45,6 +45,8 @@ type Manager struct {
 	Locked         bool   `json:"locked,omitempty"` // clusvcadm -l: nothing is started
 	// Maintenance is set by clusvcadm --maintenance.
 	Maintenance Maintenance `json:"maintenance,omitempty"`
+	// Stopping: nodes are leaving, and the others would have no quorum without them.
+	Stopping bool `json:"stopping,omitempty"`
 }
 
 // NodeName returns a member's name, or unknown.
@@ -71,6 +73,8 @@ type Member struct {
 	Drained      bool   `json:"drained,omitempty"`      // clusvcadm --drain: nothing is started there
 	ClockOffset  *int64 `json:"clock_offset,omitempty"` // its clock less most members' clocks, ms; nil: not known
 	Problem      string `json:"problem,omitempty"`      // why it is given nothing though its cmand is up, such as a failed unfencing
+	// NeededForQuorum: the other members would stop their services if this one left.
+	NeededForQuorum bool `json:"needed_for_quorum,omitempty"`
 	// Storage is nil if the node uses no shared storage or its cmand is down.
 	Storage *Storage `json:"storage,omitempty"`
 	// Capacity is nil until the node has reported its size, and while its cmand is down.

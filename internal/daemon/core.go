@@ -42,6 +42,9 @@ type Core struct {
 	leaveBy  time.Time // the latest end; zero: not leaving
 	left     int       // services that were here when that was set
 	released bool      // the manager has confirmed the departure
+	overdue  bool      // this node is empty, and has waited long enough for the others
+
+	deviceLostAt time.Time // since then the quorum device has not voted; zero: it votes, or there is none
 
 	stoppingStorage bool // released, and waiting for shared storage to stop
 
@@ -288,10 +291,7 @@ func (c *Core) Tick(now time.Time) []Effect {
 		c.look("")
 	}
 	if due(&c.leaveBy) {
-		if c.replica.Manager() == nil { // nothing was begun here
-			c.finish(ErrLeft)
-		}
-		c.finish(ErrOverdue)
+		c.leaveTimedOut()
 	}
 	if due(&c.heartbeatAt) {
 		if !c.hears(now) { // another member fences them by now: an agent that ends later would hit a node that was let in again
@@ -303,6 +303,7 @@ func (c *Core) Tick(now time.Time) []Effect {
 		c.syncIntent()
 		c.syncStorage()
 		c.syncHealth()
+		c.syncDevice()
 		c.confirmStops()
 		c.heartbeatAt = now.Add(replica.HeartbeatInterval)
 	}

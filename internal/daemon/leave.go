@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"syscall"
 	"time"
@@ -32,23 +33,29 @@ const (
 )
 
 // patience sets until when a daemon that is leaving waits. The deadline starts again
-// whenever a service has left this node, or has arrived that was on its way; it is the
-// longest stop time-out of those that remain. What depends on one of them may have to go
-// first, on any node.
+// whenever a planned stop makes progress on any node, because this one may have to wait for
+// dependants or keep its vote. It is the longest stop time-out of the services that remain.
 func (c *Core) patience() {
-	if !c.leaving || c.ended || c.stoppingStorage && c.storageReport().DLM {
+	if !c.leaving || c.ended || c.overdue || c.stoppingStorage && c.storageReport().DLM {
 		return
 	}
-	left := c.occupants()
+	m, left := c.replica.Manager(), c.occupants()
+	if m != nil {
+		left += m.StopSteps()
+	}
 	if !c.leaveBy.IsZero() && left == c.left {
 		return
 	}
 	wait := leaveTime
 	if left > 0 {
+		if m.OnlyVotes(c.local) {
+			wait += storageShutdownTimeout
+		}
+		awaited := func(id cluster.NodeID) bool { return id == c.local || m.Empties(id) }
 		for _, svc := range c.Conf().Services {
 			if svc.VM != nil {
 				wait = max(wait, leaveTime+cmp.Or(svc.VM.StopTimeout, stopTime))
-			} else if m := c.replica.Manager(); m != nil && m.MayRunOn(svc.FullName()).Has(c.local) {
+			} else if slices.ContainsFunc(m.MayRunOn(svc.FullName()), awaited) {
 				wait = max(wait, leaveTime+agentsTime)
 			}
 		}
@@ -59,10 +66,45 @@ func (c *Core) patience() {
 	c.left, c.leaveBy = left, c.now.Add(wait)
 }
 
+// leaveTimedOut ends a daemon whose deadline has passed. One that only waits for other nodes
+// still leaves gracefully, so that their fault does not get it fenced.
+func (c *Core) leaveTimedOut() {
+	switch m := c.replica.Manager(); {
+	case m == nil: // nothing was begun here
+		c.finish(ErrLeft)
+	case m.OnlyVotes(c.local) && !c.overdue:
+		c.log(slog.LevelError, "the other nodes have not stopped their services and storage in time; leaving although they need this node's vote")
+		c.overdue, c.leaveBy = true, c.now.Add(leaveTime)
+		c.depart()
+	default:
+		c.finish(ErrOverdue)
+	}
+}
+
+// LeaveAll is Leave for all members at once, so that no service moves between them.
+func (c *Core) LeaveAll(now time.Time) []Effect {
+	if c.replica.Manager() == nil {
+		return c.Leave(now, c.host)
+	}
+	c.begin(now)
+	c.multicast(rgmanager.Leaving{Node: c.local, At: c.stamp(), All: true})
+	return append(c.end(), c.Leave(now, c.host)...)
+}
+
+// followLeaveAll notes that another member has told this one to leave.
+func (c *Core) followLeaveAll(events []rgmanager.Event) {
+	for _, ev := range events {
+		if l, ok := ev.(rgmanager.Leaving); ok && l.All && !c.leaving && c.replica.Manager().Leaves(c.local) {
+			c.leaving = true
+			c.log(slog.LevelInfo, "Shutting down", "by", c.Conf().NodeName(l.Node))
+		}
+	}
+}
+
 // depart ends a daemon that the manager has released, when no stop is under way any more
 // and the others have its state.
 func (c *Core) depart() {
-	if !c.released {
+	if !c.released && !c.overdue {
 		return
 	}
 	for _, tasks := range c.work {
@@ -73,7 +115,7 @@ func (c *Core) depart() {
 	if c.replica.Alone() {
 		return // the others would have to begin anew
 	}
-	if m := c.replica.Manager(); m == nil || !m.Quorate || m.Released(c.local) { // else a new quorum wants it stopped in good order
+	if m := c.replica.Manager(); m == nil || !m.Quorate || m.Released(c.local) || c.overdue && m.OnlyVotes(c.local) { // else a new quorum wants it stopped in good order
 		if !c.awaitStorageStop() {
 			c.finish(ErrLeft)
 		}
@@ -109,7 +151,7 @@ func (d *Daemon) LeaveCluster(ctx context.Context, l wire.Leaving) error {
 	votes := 0
 	if !d.query(ctx, func() {
 		for _, s := range d.status().Services {
-			if s.Owner == d.local && busy(s.State) {
+			if (s.Owner == d.local || l.All && s.Owner != 0) && busy(s.State) {
 				running = append(running, s.Name)
 			}
 		}
@@ -123,7 +165,11 @@ func (d *Daemon) LeaveCluster(ctx context.Context, l wire.Leaving) error {
 		d.log.Info("refusing to leave the cluster: services are running on this node", "services", fmt.Sprint(running))
 		return &wire.Refusal{Code: wire.Busy, Message: wire.SystemError(syscall.EBUSY)}
 	}
-	d.log.Info("leaving the cluster on request", "remove", l.Remove, "by", socket.Caller(ctx))
+	d.log.Info("leaving the cluster on request", "remove", l.Remove, "all", l.All, "by", socket.Caller(ctx))
+	if l.All {
+		d.runOnLoop(ctx, func() []Effect { return d.core.LeaveAll(time.Now()) })
+		return nil
+	}
 	if l.Remove && votes > 0 {
 		if t, ok := d.tally(ctx); ok {
 			if now, ok := t.Nodes[d.local]; ok {

@@ -76,6 +76,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	}
 	c.requestDiskEpoch()
 	c.syncIntent()
+	c.followLeaveAll(out.Events)
 	c.depart()
 	c.patience()
 }

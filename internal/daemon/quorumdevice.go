@@ -46,6 +46,7 @@ func (d *Daemon) setDevice(device *cluster.QuorumDevice) {
 		d.history.add(*e)
 	}
 	d.device = device
+	d.core.SetDevice(time.Now(), device)
 	d.changed()
 }
 

@@ -85,6 +85,7 @@ func (c *Core) storageDemand(now time.Time) storage.Demand {
 	if m == nil || !c.InStep() || !c.hears(now) {
 		return demand
 	}
+	demand.Leave = demand.Leave || m.StopsStorage(c.local)
 	demand.Wait, demand.Announced = m.StorageWait(c.local), m.Storage(c.local).DLM
 	for _, id := range c.replica.Members() {
 		demand.Lockspaces = append(demand.Lockspaces, m.Storage(id).Lockspaces...)

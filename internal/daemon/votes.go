@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/socket"
 	"fangnetz/internal/wire"
 )
@@ -174,4 +175,24 @@ func (q *voting) KillNode(ctx context.Context, name string) error {
 	}
 	q.log.Warn("evicting a node on request", "node", node.Name, "by", socket.Caller(ctx))
 	return q.change(ctx, "cannot evict the node", func(ctx context.Context) error { return q.quorum.Kill(ctx, node.ID) })
+}
+
+// deviceLossDelay hides the pause in which a quorum device decides on a new membership.
+const deviceLossDelay = 5 * time.Second
+
+// SetDevice takes the status of the quorum device; nil: there is none.
+func (c *Core) SetDevice(now time.Time, device *cluster.QuorumDevice) {
+	if device == nil || device.Voting {
+		c.deviceLostAt = time.Time{}
+	} else if c.deviceLostAt.IsZero() {
+		c.deviceLostAt = now
+	}
+}
+
+// syncDevice tells the members whether they can count on the device's vote for this node.
+func (c *Core) syncDevice() {
+	ev := rgmanager.DeviceChanged{Node: c.local, Lost: !c.deviceLostAt.IsZero() && c.now.Sub(c.deviceLostAt) >= deviceLossDelay}
+	if m := c.replica.Manager(); m != nil && m.AwaitsDevice(ev) {
+		c.multicast(ev)
+	}
 }

@@ -134,7 +134,7 @@ func presses() []press {
 		{link("/node", "name", node2), `button[value=undrain]`, confirm, "", "undrain 2", "operate"},
 		{"/", `button[value=lock]`, confirm, "", "lock 0", "operate"},
 		{"/fencing", `form[action="/rehearse"] button`, "", "", "rehearse", "operate"},
-		{link("/node", "name", node1), `form[action="/leave"] button`, "", node1, "leave {false false}", "configure"},
+		{link("/node", "name", node1), `form[action="/leave"] button`, "", node1, "leave {false false false}", "configure"},
 		{link("/node", "name", node3), `form[action="/fence"] button`, "", node3, "fence " + node3, "configure"},
 		{"/fencing", `form[action="/ack"] button`, "", node2, "ack " + node2, "configure"},
 	}

@@ -79,7 +79,7 @@ func TestRolesAndButtons(t *testing.T) {
 		{link("/node", "name", victim), `value="undrain"`, "/act", []string{"verb", "undrain", "node", victim}, "undrain 2", "operate"},
 		{"/", `value="lock"`, "/act", []string{"verb", "lock"}, "lock 0", "operate"},
 		{"/fencing", `action="/rehearse"`, "/rehearse", nil, "rehearse", "operate"},
-		{link("/node", "name", node), `action="/leave"`, "/leave", []string{"node", node, "typed", node}, "leave {false false}", "configure"},
+		{link("/node", "name", node), `action="/leave"`, "/leave", []string{"node", node, "typed", node}, "leave {false false false}", "configure"},
 		{link("/node", "name", name("node3")), `action="/fence"`, "/fence", []string{"node", name("node3"), "typed", name("node3")}, "fence " + name("node3"), "configure"},
 		{"/fencing", `action="/ack"`, "/ack", []string{"node", victim, "typed", victim}, "ack " + victim, "configure"},
 	}

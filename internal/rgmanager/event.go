@@ -43,6 +43,8 @@ type (
 		Members []Member
 		// Left says how cmands have ended since the view before.
 		Left []cluster.Departure
+		// CorosyncStays: the corosync of a cmand that has left keeps running, as in scenarios.
+		CorosyncStays bool `json:",omitempty"`
 		// Quorate is the ring's verdict. The manager may want more (lacksOwnQuorum).
 		Quorate bool
 		// LastOp is the greatest Op.N that a member has heard of, also from a state that
@@ -217,7 +219,8 @@ type (
 	Leaving struct {
 		Node cluster.NodeID
 		At   Time
-		Host bool `json:",omitempty"` // its host is shut down or rebooted
+		Host bool `json:",omitempty"`            // its host is shut down or rebooted
+		All  bool `json:",omitempty" since:"11"` // all members are to leave
 	}
 
 	// Elapsed ends a Wait.
@@ -359,6 +362,9 @@ func (e Partial) String() string {
 func (e Proposed) String() string     { return fmt.Sprintf("proposed configuration from %d", e.From) }
 func (e Acknowledged) String() string { return fmt.Sprintf("acknowledged %d", e.Node) }
 func (e Leaving) String() string {
+	if e.All {
+		return fmt.Sprintf("leaving %d, with all members", e.Node)
+	}
 	if e.Host {
 		return fmt.Sprintf("leaving %d, its host is shut down", e.Node)
 	}
@@ -394,7 +400,7 @@ var eventTypes = []Event{
 	Request{}, Done{}, Found{}, Fenced{}, Unfenced{}, Expected{}, Probed{}, Broken{},
 	Sighted{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Proposed{}, Acknowledged{},
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
-	HealthChanged{}, FenceChecked{}, Impaired{},
+	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{},
 }
 
 // DecodeEvent undoes EncodeEvent. A kind that this release does not know is

@@ -61,6 +61,8 @@ func (m *Manager) unavailable(id cluster.NodeID) code {
 		return whyOffline
 	case n.leaves():
 		return whyLeaving
+	case m.Stopping:
+		return whyClusterStopping
 	case n.Condemned != nil:
 		return whyCondemned
 	case n.Drained:

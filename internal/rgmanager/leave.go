@@ -11,6 +11,19 @@ import (
 // leaving stops what a node runs, so that others can start it, and then lets
 // the node go.
 func (m *Manager) leaving(ev Leaving) {
+	if !m.node(ev.Node).takesPart() {
+		return
+	}
+	if ev.All && m.has(featurePlannedStop) {
+		for _, id := range m.nodeIDs() {
+			m.beginLeave(Leaving{Node: id})
+		}
+	}
+	m.beginLeave(ev)
+	m.depart()
+}
+
+func (m *Manager) beginLeave(ev Leaving) {
 	n := m.node(ev.Node)
 	if !n.takesPart() || n.leaves() {
 		return
@@ -27,7 +40,6 @@ func (m *Manager) leaving(ev Leaving) {
 	for _, id := range m.nodesWhere((*node).takesPart) {
 		m.note(id, "notice", "Member %d shutting down", ev.Node)
 	}
-	m.depart()
 }
 
 // forgetVacated lets the VMs migrate again that an earlier shutdown of a node has tried to migrate.
@@ -39,26 +51,36 @@ func (m *Manager) forgetVacated(id cluster.NodeID) {
 	}
 }
 
-// depart stops what runs on each node that is leaving, and releases those where
-// nothing does.
+// depart stops what runs on each node that is being emptied, and releases the leaving nodes
+// that nothing needs any more.
 func (m *Manager) depart() {
+	m.followStop()
 	for _, id := range m.nodeIDs() {
 		n := m.node(id)
-		if n.State != leaving {
+		stranded := n.State == ready && m.Empties(id)
+		if n.State != leaving && !stranded {
 			continue
 		}
 		if m.Quorate {
-			for _, s := range m.placementOrder() {
-				if s.Job == nil && s.Owner == id && !s.Frozen {
-					m.vacate(s)
-				}
-			}
+			m.vacateNode(id, stranded)
 		}
-		if !m.Quorate || n.answers() && !m.busy(id) {
+		if !stranded && (!m.Quorate || n.answers() && !m.busy(id) && !m.votesNeeded()) {
 			m.move(id, released)
 			m.do(Depart{On: id})
 		} else if len(m.unresolved(id)) > 0 && !m.timerRuns(departTimer, id) {
 			m.startTimer(3*time.Second, departTimer, id)
+		}
+	}
+}
+
+func (m *Manager) vacateNode(id cluster.NodeID, stranded bool) {
+	for _, s := range m.placementOrder() {
+		switch {
+		case s.Job != nil:
+		case s.Owner == id && (!s.Frozen || stranded):
+			m.vacate(s)
+		case stranded && s.State == cluster.Disabled && s.MayRun.Has(id) && s.PendingMigration == nil:
+			m.begin(s, &job{Kind: disable, Origin: id, Relocating: true, Why: m.because(whyClusterStopping)})
 		}
 	}
 }
@@ -90,7 +112,14 @@ func (m *Manager) vacate(s *service) {
 			return
 		}
 	}
-	m.begin(s, &job{Kind: leave, Origin: id})
+	if m.stopsLater(s, id) {
+		return
+	}
+	j := &job{Kind: leave, Origin: id}
+	if m.Stopping && !n.leaves() {
+		j.Why = m.because(whyClusterStopping)
+	}
+	m.begin(s, j)
 }
 
 // evacuationOver has what has not begun to migrate from a node that is shutting
@@ -136,7 +165,7 @@ func (m *Manager) thaw(s *service, id cluster.NodeID) {
 
 // departAgain looks for what may run on a node that is leaving.
 func (m *Manager) departAgain(id cluster.NodeID) {
-	if n := m.node(id); !n.leaves() || !n.answers() || !m.Quorate {
+	if n := m.node(id); !n.leaves() && !m.Empties(id) || !n.answers() || !m.Quorate {
 		return
 	}
 	for _, s := range m.unresolved(id) {
@@ -154,7 +183,7 @@ func (m *Manager) departAgain(id cluster.NodeID) {
 // unresolved returns the services that keep a node from leaving, though nothing
 // is being done with them: whether they run there is not known.
 func (m *Manager) unresolved(id cluster.NodeID) []*service {
-	return filter(m.order, func(s *service) bool { return s.Job == nil && s.Owner != id && s.MayRun.Has(id) && !unmanaged(s) })
+	return filter(m.order, func(s *service) bool { return s.Job == nil && s.Owner != id && m.mustStop(s, id) })
 }
 
 // unmanaged reports whether a service is left alone wherever it may run, also
@@ -166,5 +195,5 @@ func unmanaged(s *service) bool {
 
 // busy reports whether a managed service may run on the node.
 func (m *Manager) busy(id cluster.NodeID) bool {
-	return slices.ContainsFunc(m.order, func(s *service) bool { return s.MayRun.Has(id) && !unmanaged(s) })
+	return slices.ContainsFunc(m.order, func(s *service) bool { return m.mustStop(s, id) })
 }

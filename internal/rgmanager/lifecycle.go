@@ -74,7 +74,7 @@ var lifecycleTimers = map[purpose][]Lifecycle{
 	ringTimer:     {fenceClaimed},
 	outliveTimer:  {fencePending, fencing, fenceClaimed, awaitAck},
 	evacuateTimer: {leaving, released},
-	departTimer:   {leaving},
+	departTimer:   {ready, leaving},
 	doubtTimer:    {ready},
 	failbackTimer: {ready},
 	evictTimer:    {ready},
@@ -148,7 +148,7 @@ func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
 		n.Policy, n.Until = "", 0
 	}
 	if !n.takesPart() {
-		n.Health = health{}
+		n.Health, n.DeviceLost = health{}, false
 	}
 }
 

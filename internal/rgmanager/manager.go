@@ -198,6 +198,8 @@ func (m *Manager) apply(ev Event) {
 		m.dlmFenceRequested(ev)
 	case Leaving:
 		m.leaving(ev)
+	case DeviceChanged:
+		m.deviceChanged(ev)
 	case IntentStored:
 		m.intentStored(ev)
 	case DiskEpoch:
@@ -255,7 +257,7 @@ func (m *Manager) nodeIDs() []cluster.NodeID {
 
 // ready returns the nodes that may be given work, sorted.
 func (m *Manager) ready() cluster.NodeIDs {
-	return slices.DeleteFunc(m.answering(), func(id cluster.NodeID) bool { return m.node(id).leaves() || m.keptOut(id) })
+	return slices.DeleteFunc(m.answering(), func(id cluster.NodeID) bool { return m.Stopping || m.node(id).leaves() || m.keptOut(id) })
 }
 
 // answering returns the nodes that can be asked what they run, sorted: also

@@ -103,6 +103,8 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 			clean := n.State == released || reasons[id] == cluster.LeftCleanly
 			idle := n.answers() && !m.busy(id) || len(m.mayRunOn(id)) == 0 && !m.paused()
 			if !up && clean && idle && !n.evicted() {
+				planned := m.has(featurePlannedStop) && n.leaves()
+				n.Departed, n.Lingers = planned && !ev.CorosyncStays, planned && ev.CorosyncStays
 				m.move(id, down)
 			} else {
 				m.move(id, unknown)
@@ -111,6 +113,9 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 		if up && !n.takesPart() {
 			joined = append(joined, id)
 			m.join(id, member)
+		}
+		if up || !n.Online {
+			n.Departed, n.Lingers = false, false
 		}
 	}
 	return left, joined
@@ -277,6 +282,7 @@ func (m *Manager) forgetQuorum(stop bool) {
 		m.abandon(s, cluster.NoQuorum)
 		for _, id := range s.MayRun {
 			if stop && id != ending && m.node(id).takesPart() {
+				m.recordDestroyed(s, id)
 				m.do(Stop{Op: m.nextOp(), On: id, Service: s.name, Hard: true})
 			}
 		}

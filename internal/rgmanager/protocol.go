@@ -15,6 +15,8 @@ type feature int
 const (
 	// featureHealth: nodes report their problems, which affect placement and recovery.
 	featureHealth feature = 11
+	// featurePlannedStop: leaving nodes keep their votes while others need them, and stop services in order.
+	featurePlannedStop feature = 11
 )
 
 // has reports whether all members support a feature.
@@ -26,6 +28,9 @@ func (m *Manager) speak(protocol int) {
 	case protocol == 0 || protocol == m.protocol:
 		return
 	case protocol < m.protocol:
+		if m.Stopping {
+			m.later(m.evaluate)
+		}
 		m.forget(protocol)
 	default:
 		m.note(0, "notice", "all members are upgraded; the cluster now uses protocol version %d", protocol)
@@ -38,5 +43,8 @@ func (m *Manager) speak(protocol int) {
 func (st *state) forget(protocol int) {
 	if protocol < int(featureHealth) {
 		st.forgetHealth()
+	}
+	if protocol < int(featurePlannedStop) {
+		st.forgetPlannedStop()
 	}
 }

@@ -38,6 +38,8 @@ func (m *Manager) request(r Request) {
 		m.switchMaintenance(r)
 	case m.Quorate && m.paused() && !r.allowedInMaintenance():
 		m.refuse(&r, cluster.TryAgain, 0, m.maintenancePhase().Notice())
+	case m.Stopping && !r.allowedInMaintenance():
+		m.refuse(&r, cluster.TryAgain, 0, m.because(whyClusterStopping).String())
 	case (r.Verb == cluster.Lock || r.Verb == cluster.Unlock) && r.Service == "":
 		m.lock(r)
 	case (r.Verb == cluster.Drain || r.Verb == cluster.Undrain) && r.Service == "":

@@ -42,6 +42,8 @@ type state struct {
 	Stale staleCheck `json:",omitzero"`
 	// Locked: nothing is started (clusvcadm -l).
 	Locked bool
+	// Stopping: the nodes that stay would have no quorum, see clusterstop.go.
+	Stopping bool `json:",omitempty"`
 	// Maintenance is the state of maintenance mode, and Switch the pending request to change it.
 	Maintenance Maintenance        `json:",omitzero"`
 	Switch      *maintenanceSwitch `json:",omitempty"`
@@ -89,6 +91,12 @@ type node struct {
 	State Lifecycle
 	// Online: it is in the ring, whether or not its cmand takes part.
 	Online bool
+	// Departed: its cmand has left gracefully, and its corosync is about to end.
+	Departed bool `json:",omitempty"`
+	// Lingers: its cmand has left gracefully, and its corosync keeps voting (View.CorosyncStays).
+	Lingers bool `json:",omitempty"`
+	// DeviceLost: the quorum device does not vote for it.
+	DeviceLost bool `json:",omitempty"`
 	// SaidOff: it is down because it was said to be off, by a fence device, an
 	// administrator or clean_start.
 	SaidOff bool `json:",omitempty"`

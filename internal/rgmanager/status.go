@@ -19,7 +19,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		Services:       make([]cluster.Service, 0, len(m.order)),
 		ConfigReadable: true,
 		Violations:     m.violations(),
-		Manager:        cluster.Manager{Running: true, Locked: m.Locked, Maintenance: m.maintenancePhase()},
+		Manager:        cluster.Manager{Running: true, Locked: m.Locked, Maintenance: m.maintenancePhase(), Stopping: m.Stopping},
 	}
 	if !m.Quorate {
 		st.Manager.ServiceRefusal, st.Manager.MemberRefusal = cluster.NoQuorum, cluster.NoQuorum
@@ -28,7 +28,8 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		n := m.node(id)
 		st.Members = append(st.Members, cluster.Member{Name: name, ID: id, Configured: configured,
 			Known: configured || n.Online || n.takesPart(), Online: n.Online, Local: id == local, Manager: n.takesPart() && !n.leaves() && !m.keptOut(id),
-			Drained: n.Drained, Problem: cmp.Or(n.Problem.String(), m.hostProblem(id)), ClockOffset: m.offset(n), Capacity: m.capacity(id)})
+			Drained: n.Drained, Problem: cmp.Or(n.Problem.String(), m.hostProblem(id)), ClockOffset: m.offset(n), Capacity: m.capacity(id),
+			NeededForQuorum: m.stopsCluster(id)})
 		m.showStorage(&st.Members[len(st.Members)-1])
 	}
 	for _, n := range m.conf.Nodes {

@@ -126,7 +126,7 @@ func (s *Supervisor) leave(ctx context.Context, shutdown bool) {
 			return
 		}
 	}
-	s.progress = progress{Format: progressFormat}
+	s.progress, s.leaveSince = progress{Format: progressFormat}, time.Time{}
 	s.publish(cluster.StorageStopped, "the node is leaving the cluster")
 }
 

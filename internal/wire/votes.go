@@ -24,6 +24,7 @@ type VoteBackend interface {
 type Leaving struct {
 	Remove bool `json:"remove,omitempty"` // the others expect this node's votes no more
 	Force  bool `json:"force,omitempty"`  // also while services run here
+	All    bool `json:"all,omitempty"`    // all members leave at once
 }
 
 // VotesRequest is what cman_tool expected and cman_tool votes send.

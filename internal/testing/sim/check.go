@@ -37,6 +37,7 @@ type checks struct {
 	asks      map[*fake.Run]*asks
 
 	maintenance maintenance
+	planned     plannedStops
 
 	rules
 	causes
@@ -55,7 +56,8 @@ type mark struct{ applied uint64 }
 func newChecks() checks {
 	return checks{exits: map[member]cluster.Reason{}, inForce: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
 		lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, tampered: map[string]bool{}, stuck: map[string]bool{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
-		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*fake.Run]*asks{}, rules: newRules(), causes: newCauses()}
+		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*fake.Run]*asks{}, rules: newRules(), causes: newCauses(),
+		planned: plannedStops{lingers: map[string]int64{}}}
 }
 
 func (s *Sim) fail(invariant, format string, args ...any) {

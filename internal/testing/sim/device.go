@@ -90,6 +90,7 @@ func (s *Sim) recount() {
 		if h.corosync {
 			_ = h.StoreEpoch(context.Background(), h.disk.record.Latest()) // as every heartbeat does
 		}
+		s.reportDevice(h)
 		h.recount()
 	}
 }

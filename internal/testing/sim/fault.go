@@ -40,6 +40,10 @@ func (s *Sim) do(c scenario.Command) {
 	case "vote":
 		s.quorumDevice.mode, s.quorumDevice.delay = o.words[0], int64(o.number)
 		s.recount()
+	case "planned":
+		s.planned.promised = true
+	case "lingers":
+		s.planned.lingers[o.svc] = int64(o.number)
 	case "deaf":
 		s.deafen(s.now + int64(o.number)*1000)
 	case "heal":
@@ -201,6 +205,11 @@ func (o order) change(s *Sim, h *host) {
 		if p := h.proc; p != nil {
 			h.shutdown = o.verb == "shutdown"
 			p.input(func() []daemon.Effect { return p.core.Leave(s.time(), h.shutdown) })
+		}
+	case "stopall":
+		s.left = true
+		if p := h.proc; p != nil {
+			p.input(func() []daemon.Effect { return p.core.LeaveAll(s.time()) })
 		}
 	case "fence_node":
 		s.fenceNode(o.at, h)

@@ -107,6 +107,7 @@ func (h *host) guard(boot int) {
 		for _, name := range h.Names() {
 			if isVM(name) { // a service cannot be killed
 				s.trace(h.ID, "kills %s: the watchdog is not fed", vmOf(name))
+				s.checkDestroyed(h, name, "the watchdog is not fed")
 				h.vanish(name, "crashed")
 			}
 		}
@@ -139,6 +140,9 @@ func (h *host) off() {
 		return
 	}
 	h.s.trace(h.ID, "loses power")
+	for _, name := range h.Names() {
+		h.s.checkDestroyed(h, name, "its node loses power")
+	}
 	h.powered, h.shutdown, h.stuckUntil, h.hangs = false, false, 0, 0
 	h.disarmed = false
 	h.registered, h.unfenced, h.deceived, h.cut, h.cutBy, h.lied, h.apart = false, false, false, false, nil, nil, false

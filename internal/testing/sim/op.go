@@ -51,7 +51,10 @@ func (p *process) begin(t *daemon.Task) {
 		d = between(h.rng, 10, 200)
 		if !a.Hard {
 			s.taskBegun(p, a.Service, "stop")
-			d = between(h.rng, 100, 4000)
+			s.checkStopOrder(p, a)
+			d = between(h.rng, 100, 4000) + s.planned.lingers[a.Service]
+		} else {
+			s.checkDestroyed(h, a.Service, "its node is told to")
 		}
 	case rgmanager.Migrate:
 		s.taskBegun(p, a.Service, "migrate")

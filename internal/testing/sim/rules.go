@@ -205,7 +205,7 @@ func (s *Sim) outlived() {
 // their last start did not fail, and nobody wanted them to stop.
 func (s *Sim) rested() {
 	p := s.inStep()
-	if p == nil || p.core.Manager().Maintenance.Active() || s.split || s.set.exclusive() || s.openUntil > s.now || p.stalledUntil > s.now-brief {
+	if p == nil || p.core.Manager().Maintenance.Active() || p.core.Manager().Stopping || s.split || s.set.exclusive() || s.openUntil > s.now || p.stalledUntil > s.now-brief {
 		clear(s.idle)
 		return
 	}

@@ -103,7 +103,7 @@ func (s *Sim) taskBegun(p *process, service, what string) {
 	if s.split {
 		return
 	}
-	if f, ok := s.frozen[service]; ok && p.core.Applied() > f.applied {
+	if f, ok := s.frozen[service]; ok && p.core.Applied() > f.applied && !(what == "stop" && p.core.Manager().Stopping) {
 		s.fail("I11", "node %d is to %s %s, which is frozen", p.h.ID, what, service)
 	}
 	if d, ok := s.disabled[service]; ok && what != "stop" && p.core.Applied() > d.applied {

@@ -1,0 +1,91 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+
+	"fangnetz/internal/cluster"
+	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/scenario"
+)
+
+// NewPlanned makes up a schedule without faults, in which random sets of nodes stop at random
+// times, and some return. Its guests take up to 100 s to shut down.
+func NewPlanned(seed uint64) *Schedule {
+	r := rand.New(rand.NewPCG(seed, 40))
+	p := pick(r, New, New, NewServices)(seed)
+	p.Commands = nil
+	add := func(at int64, verb string, args ...string) {
+		p.Commands = append(p.Commands, Command{at, scenario.Command{Verb: verb, Args: args}})
+	}
+	set := &p.settings
+	g := generator{r: r, set: *set}
+	add(0, "planned")
+	if r.IntN(4) == 0 {
+		set.device, set.twoNode, set.weighted, set.expected = pick(r, quorumDevices...), false, false, 0
+		if r.IntN(2) == 0 {
+			add(40_000, "vote", "lost")
+		}
+	}
+	for _, svc := range set.services {
+		add(0, "lingers", "vm:"+svc.name, strconv.FormatInt(pick[int64](r, 0, 5000, 50_000, 100_000), 10))
+	}
+	at := int64(60_000)
+	for range 1 + r.IntN(3) {
+		if r.IntN(3) == 0 {
+			add(at-between(r, 0, 5000), pick(r, "migrate", "relocate", "restart"), g.service(), "on", g.node(), "at", g.node())
+		}
+		gap := pick[int64](r, 0, 50, 5000, 60_000)
+		for _, i := range r.Perm(len(set.nodes))[:1+r.IntN(len(set.nodes))] {
+			at += between(r, 0, gap)
+			node := nodeName(set.nodes[i])
+			add(at, pick(r, "leave", "leave", "shutdown", "shutdown", "shutdown", "shutdown", "stopall"), node)
+			if r.IntN(4) == 0 {
+				add(at+between(r, 1000, 60_000), "up", node)
+			}
+		}
+		at += 450_000 // three slow guests, one after the other
+		for _, id := range set.nodes {
+			add(at, "up", nodeName(id))
+		}
+		at += between(r, 20_000, 60_000)
+	}
+	slices.SortStableFunc(p.Commands, func(a, b Command) int { return int(a.At - b.At) })
+	return p
+}
+
+// plannedStops is the state of I17: a planned stop destroys no guest.
+type plannedStops struct {
+	promised bool             // the command `planned` says that the schedule has no faults
+	lingers  map[string]int64 // by service: the time that a graceful stop takes
+}
+
+// checkDestroyed fails if something that runs is ended without a graceful stop.
+func (s *Sim) checkDestroyed(h *host, service, how string) {
+	if s.planned.promised && h.Runs[service] != nil {
+		s.fail("I17", "%s is destroyed on node %d: %s", service, h.ID, how)
+	}
+}
+
+// checkStopOrder fails if a leaving node stops a service before what needs it there.
+func (s *Sim) checkStopOrder(p *process, a rgmanager.Stop) {
+	m, h := p.core.Manager(), p.h
+	svc := m.Services[a.Service]
+	if !s.planned.promised || h.Runs[a.Service] == nil || svc == nil || svc.Job == nil || svc.Job.Kind != "leave" {
+		return
+	}
+	independent := !isVM(a.Service) && m.Conf().Service(a.Service).Depend == ""
+	for _, name := range h.Names() {
+		if m.Conf().Service(name).Depend == a.Service || independent && isVM(name) {
+			s.fail("I17", "node %d stops %s while it runs %s", h.ID, a.Service, name)
+		}
+	}
+}
+
+// reportDevice tells a cmand whether it can reach the quorum device.
+func (s *Sim) reportDevice(h *host) {
+	if p := h.proc; p != nil {
+		p.core.SetDevice(s.time(), &cluster.QuorumDevice{Voting: s.quorumDevice.mode != "lost"})
+	}
+}
