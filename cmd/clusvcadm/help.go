@@ -27,6 +27,7 @@ var help = getopt.Help{
 		{"-S", "show whether services are locked"},
 		{"-m NODE, -n NODE", "the target node for -e, -r and -M"},
 		{"-F", "with -e: let the failover domain choose the node"},
+		{"--force", "with --maintenance on: proceed although DLM lockspaces exist"},
 		{"--dry-run", "show what the action would do, and change nothing"},
 		{"-q", "print only usage and connection errors"},
 		{"-v", "print the version"},

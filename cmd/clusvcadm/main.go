@@ -28,7 +28,7 @@ import (
 var version = "unknown" // set by the linker
 
 // long are the options that the original did not have.
-var long = []string{"dry-run", "drain:", "undrain:", "maintenance:", "rebalance", "sync:", "abort:"}
+var long = []string{"dry-run", "force", "drain:", "undrain:", "maintenance:", "rebalance", "sync:", "abort:"}
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
@@ -56,6 +56,7 @@ type options struct {
 	target   *string
 	byDomain bool
 	dryRun   bool
+	force    bool
 }
 
 // whole reports whether it is about a node, not a service.
@@ -89,6 +90,8 @@ func (c *command) run(ctx context.Context, args []string) int {
 			}
 		case "drain", "undrain":
 			q.verb, q.service, node = cluster.Verb(opt.Long), "", &opt.Arg
+		case "force":
+			q.force = true
 		case "rebalance":
 			q.verb = cluster.Rebalance
 		case "sync", "abort":
@@ -121,9 +124,18 @@ func (c *command) run(ctx context.Context, args []string) int {
 			return 1
 		}
 	}
-	switch {
-	case q.verb == "":
+	if q.verb == "" {
 		return c.usage(program)
+	}
+	return c.dispatch(ctx, q, node)
+}
+
+// dispatch carries out the verb. node is the argument of --drain and --undrain.
+func (c *command) dispatch(ctx context.Context, q options, node *string) int {
+	switch {
+	case q.force && q.verb != cluster.MaintenanceOn:
+		fmt.Fprintln(c.stderr, "Cannot use '--force' without '--maintenance on'")
+		return 1
 	case q.verb == syncVerb:
 		return c.sync(ctx, q)
 	case q.verb == abortVerb:

@@ -21,7 +21,7 @@ func (c *command) maintenance(ctx context.Context, q options) int {
 	if q.verb == cluster.MaintenanceOff {
 		words = "Turning maintenance mode off..."
 	}
-	a := wire.Action{Verb: q.verb, DryRun: q.dryRun}
+	a := wire.Action{Verb: q.verb, DryRun: q.dryRun, Force: q.force}
 	if q.dryRun {
 		return c.try(ctx, a, cluster.Status{}, words)
 	}

@@ -30,7 +30,7 @@ _clusvcadm() {
 		-*M | --abort | --sync) _clusvcadm_services | grep ^vm: ;;
 		-*[mn]) _clusvcadm_members ;;
 		-*[cdeRrsUZ]) _clusvcadm_services ;;
-		*) printf '%s\n' -c -d -e -F -h -l -M -m -n -q -R -r -S -s -U -u -v -Z --abort --drain --dry-run --maintenance --rebalance --sync --undrain ;;
+		*) printf '%s\n' -c -d -e -F -h -l -M -m -n -q -R -r -S -s -U -u -v -Z --abort --drain --dry-run --force --maintenance --rebalance --sync --undrain ;;
 		esac
 	)
 }

@@ -1,7 +1,10 @@
 package daemon
 
 import (
+	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 
 	"fangnetz/internal/rgmanager"
 )
@@ -28,4 +31,24 @@ func (c *Core) followMaintenance() {
 	c.self.Disarmed = disarm
 	c.log(slog.LevelWarn, "maintenance mode changed", "watchdog", string(mode))
 	c.persist(Persist{On: c.local, Watchdog: mode})
+}
+
+// maintenanceRefusal says why maintenance mode would not protect the cluster; empty if it would.
+// It changes no replicated decision, so it also holds during a rolling upgrade.
+func (c *Core) maintenanceRefusal() string {
+	m := c.replica.Manager()
+	if m == nil || !m.Quorate || m.Maintenance.On {
+		return ""
+	}
+	var lockspaces []string
+	for _, id := range c.replica.Members() {
+		lockspaces = append(lockspaces, m.Storage(id).Lockspaces...)
+	}
+	if len(lockspaces) == 0 {
+		return ""
+	}
+	slices.Sort(lockspaces)
+	return fmt.Sprintf("DLM lockspaces exist (%s). DLM cannot rejoin after a network outage, so a node would be fenced when the mode ends.\n"+
+		"Keep a second cluster link (<altname>) up during the work, or stop the cluster with ccs --stopall.\n"+
+		"If the network stays up, use clusvcadm --maintenance on --force.", strings.Join(slices.Compact(lockspaces), ", "))
 }

@@ -74,6 +74,11 @@ func (l *link) request(ctx context.Context, event func(id string) rgmanager.Even
 
 // Act carries out what clusvcadm asks for.
 func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
+	if refusal := ""; a.Verb == cluster.MaintenanceOn && !a.Force {
+		if d.query(ctx, func() { refusal = d.core.maintenanceRefusal() }); refusal != "" {
+			return wire.Answer{Result: cluster.InvalidOperation, Problem: refusal}, nil
+		}
+	}
 	if a.DryRun {
 		return d.dryRun(ctx, a)
 	}

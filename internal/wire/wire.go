@@ -104,6 +104,7 @@ type Action struct {
 	Target   cluster.NodeID `json:"target,omitempty"`    // 0: none given
 	ByDomain bool           `json:"by_domain,omitempty"` // clusvcadm -e -F
 	DryRun   bool           `json:"dry_run,omitempty"`   // say what would happen, do nothing
+	Force    bool           `json:"force,omitempty"`     // maintenance-on: also while DLM lockspaces exist
 }
 
 // Answer is the end of an Action.
