@@ -2,6 +2,7 @@ package rgmanager
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"fangnetz/internal/cluster"
@@ -172,11 +173,22 @@ func (m *Manager) answerDrains() {
 		if len(failed) > 0 {
 			result = cluster.Failure
 		}
-		why := strings.Join(append(failed, later...), "\n")
+		why := strings.Join(slices.Concat(failed, later, m.unmanagedGuests(id)), "\n")
 		m.node(id).Drain = nil
 		m.do(Reply{On: d.Request.From, ID: d.Request.ID, Result: result, Problem: why})
 		m.record(cluster.Entry{Began: d.Began, What: string(d.Request.Verb), By: d.Request.By, To: id, Result: result, Reason: why})
 	}
+}
+
+// unmanagedGuests warns of the guests that a drain cannot move, because cluster.conf does not list them.
+func (m *Manager) unmanagedGuests(id cluster.NodeID) (warnings []string) {
+	n := m.node(id)
+	for _, g := range n.Size.Unmanaged {
+		if m.has(featurePlannedStop) && n.Drained && n.takesPart() && g.Running {
+			warnings = append(warnings, g.Name+": this unmanaged guest keeps running on "+m.nodeName(id)+", and a reboot would stop it")
+		}
+	}
+	return warnings
 }
 
 // remains says what keeps a drain or undrain from having succeeded, now that
