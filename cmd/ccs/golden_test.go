@@ -306,5 +306,7 @@ func refusedWith(words string) error {
 	return errors.New(words)
 }
 
+func (h *fakeHost) leaveAll(context.Context) error { return errDown }
+
 func (h *fakeHost) start(context.Context, bool) error { return refusedWith(h.g.hosts[h.name].Start) }
 func (h *fakeHost) stop(context.Context, bool) error  { return refusedWith(h.g.hosts[h.name].Stop) }

@@ -44,6 +44,8 @@ type host interface {
 	// start starts its cmand, and has it start at boot; stop is the reverse.
 	start(ctx context.Context, enable bool) error
 	stop(ctx context.Context, disable bool) error
+	// leaveAll tells all members to leave at once, and does not wait for them.
+	leaveAll(ctx context.Context) error
 }
 
 // errDown says that no cmand runs on a host.
@@ -68,7 +70,7 @@ type shellHost struct {
 // Bounds of what a host is asked.
 const (
 	fileTime  = 30 * time.Second
-	powerTime = 10 * time.Minute // services are stopped, or quorum is waited for
+	powerTime = time.Hour // services are stopped one after the other; cmand has its own deadlines
 )
 
 func (m *shellHost) lock(ctx context.Context) (func(), error) { return m.hold(ctx, m.conf) }
@@ -201,6 +203,12 @@ func (m *shellHost) stop(ctx context.Context, disable bool) error {
 		script += " && systemctl --quiet disable cmand.service"
 	}
 	return m.power(ctx, script)
+}
+
+func (m *shellHost) leaveAll(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, fileTime)
+	defer cancel()
+	return m.client.LeaveCluster(ctx, wire.Leaving{Force: true, All: true})
 }
 
 func (m *shellHost) power(ctx context.Context, script string) error {

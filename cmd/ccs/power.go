@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/beevik/etree"
+	"golang.org/x/term"
 
 	"fangnetz/internal/cluster"
 )
@@ -37,9 +39,42 @@ func (c *command) notStarted(name string, err error) error {
 func (c *command) stop(ctx context.Context, _ string) error {
 	h, err := c.reach(ctx, c.hostName())
 	if err == nil {
+		c.announceStop(ctx, h)
 		err = c.notStopped(c.hostName(), h.stop(ctx, c.lasting()))
 	}
 	return err
+}
+
+// announceStop says on a terminal which services stop with a node.
+func (c *command) announceStop(ctx context.Context, h host) {
+	if !c.onTerminal() {
+		return
+	}
+	if st, _, err := h.status(ctx); err == nil && st.LeaveNotice(st.Local) != "" {
+		fmt.Fprintln(c.stderr, st.LeaveNotice(st.Local))
+	}
+}
+
+func (c *command) onTerminal() bool {
+	f, ok := c.stderr.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+// announceStopAll says on a terminal which services stop with the cluster.
+func (c *command) announceStopAll(ctx context.Context, h host) {
+	if !c.onTerminal() {
+		return
+	}
+	st, _, _ := h.status(ctx) // without cmand there is nothing to announce
+	var names []string
+	for _, s := range st.Services {
+		if s.Owner != 0 && s.Flags&cluster.Frozen == 0 {
+			names = append(names, s.Name)
+		}
+	}
+	if len(names) > 0 {
+		fmt.Fprintf(c.stderr, "These services will be stopped until the cluster starts again: %s\n", strings.Join(names, ", "))
+	}
 }
 
 // notStopped is notStarted of a stop; why goes to stderr.
@@ -55,8 +90,15 @@ func (c *command) startall(ctx context.Context, _ string) error {
 	return c.all(ctx, "Started", func(h host) error { return h.start(ctx, c.lasting()) }, c.notStarted)
 }
 
+// stopall first tells all members to leave in one step. Otherwise a service could move to a node
+// that systemd stops a moment later.
 func (c *command) stopall(ctx context.Context, _ string) error {
-	return c.all(ctx, "Stopped", func(h host) error { return h.stop(ctx, c.lasting()) }, c.notStopped)
+	var announce sync.Once
+	return c.all(ctx, "Stopped", func(h host) error {
+		announce.Do(func() { c.announceStopAll(ctx, h) })
+		_ = h.leaveAll(ctx) // cmand may be down, and the stop is safe without it
+		return h.stop(ctx, c.lasting())
+	}, c.notStopped)
 }
 
 // allNodes lists the configuration's nodes. The schema does not apply, because cmand also

@@ -25,6 +25,7 @@ type document struct {
 		Refusal string `json:"refusal"` // empty: none
 
 		Maintenance cluster.Maintenance `json:"maintenance,omitempty"`
+		Stopping    bool                `json:"stopping,omitempty"`
 	} `json:"manager"`
 	Members  []jsonMember  `json:"members"`  // null: no list to be had
 	Services []jsonService `json:"services"` // null: no states to be had
@@ -169,7 +170,7 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 	d.Cluster.Name, d.Cluster.ID = st.Cluster.Name, st.Cluster.ID
 	d.Cluster.Generation, d.Cluster.ConfigVersion = st.Cluster.Generation, st.Cluster.ConfigVersion
 	d.Manager.Running, d.Manager.Locked = st.Manager.Running, st.Manager.Locked
-	d.Manager.Maintenance = st.Manager.Maintenance
+	d.Manager.Maintenance, d.Manager.Stopping = st.Manager.Maintenance, st.Manager.Stopping
 	if st.Manager.ServiceRefusal != cluster.Success {
 		d.Manager.Refusal = st.Manager.ServiceRefusal.String()
 	}

@@ -61,6 +61,9 @@ func alarms(st cluster.Status, opts options) []string {
 	if notice := st.Manager.Maintenance.Notice(); notice != "" {
 		alarms = append(alarms, notice)
 	}
+	if st.Manager.Stopping {
+		alarms = append(alarms, cluster.StoppingNotice)
+	}
 	if st.Manager.ServiceRefusal == cluster.TryAgain && st.Age > 0 {
 		alarms = append(alarms, fmt.Sprintf("this node has received no cluster messages for %d s; this status may be out of date; check corosync and the cluster network", st.Age/1000))
 	}

@@ -14,6 +14,8 @@ var help = getopt.Help{
 		{"wait", "wait until this node is a member"},
 		{"join", "start cmand and join the cluster"},
 		{"leave [remove] [force]", "leave the cluster and stop cmand; remove lowers the expected votes; force relocates services that are still running here"},
+		{"leave all [force]", "stop all services in order, and then cmand on all nodes"},
+		{"leave dry-run", "print which services would stop if this node left"},
 		{"expected", "set the expected votes; first verify that the missing nodes are powered off, or you risk split brain"},
 		{"votes", "set the votes of a node"},
 		{"kill", "evict a node, which is then fenced"},

@@ -3,8 +3,14 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
+	"os"
+	"slices"
 	"time"
 
+	"golang.org/x/term"
+
+	"fangnetz/internal/cluster"
 	"fangnetz/internal/wire"
 )
 
@@ -15,13 +21,19 @@ import (
 // too: a refusal is not told (cman, "leave, kill, expected, votes, wait, version,
 // debug"), and asked for again.
 func (c *command) leave(ctx context.Context, q options) int {
+	if q.dryRun {
+		return c.previewLeave(ctx)
+	}
+	if f, ok := c.stderr.(*os.File); ok && term.IsTerminal(int(f.Fd())) && !q.all {
+		c.warnOfLeave(ctx, q)
+	}
 	if q.has('w') {
 		var cancel context.CancelFunc
 		ctx, cancel = q.limit(ctx)
 		defer cancel()
 	}
 	for asked := false; ; asked = true {
-		err := c.client.LeaveCluster(ctx, wire.Leaving{Remove: q.remove, Force: q.force})
+		err := c.client.LeaveCluster(ctx, wire.Leaving{Remove: q.remove, Force: q.force, All: q.all})
 		switch {
 		case err == nil || asked && absent(err):
 			return c.left(ctx, q)
@@ -35,6 +47,27 @@ func (c *command) leave(ctx context.Context, q options) int {
 			return status
 		}
 		return c.die("Error leaving cluster: %s", wire.SystemError(err))
+	}
+}
+
+// previewLeave prints which services a leave would stop.
+func (c *command) previewLeave(ctx context.Context) int {
+	st, err := c.client.Status(ctx)
+	if err != nil {
+		return c.noAnswer()
+	}
+	if notice := st.LeaveNotice(st.Local); notice != "" {
+		fmt.Fprintln(c.stdout, notice)
+	}
+	return 0
+}
+
+// warnOfLeave prints the same beforehand, unless the leave is about to be refused.
+func (c *command) warnOfLeave(ctx context.Context, q options) {
+	st, err := c.client.Status(ctx)
+	busy := slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.Owner == st.Local })
+	if notice := st.LeaveNotice(st.Local); err == nil && notice != "" && (q.force || !busy) {
+		fmt.Fprintln(c.stderr, notice)
 	}
 }
 

@@ -59,6 +59,8 @@ type options struct {
 	names     []string        // -n
 	remove    bool            // leave: the others expect this node's votes no more
 	force     bool            // leave: whatever runs here
+	all       bool            // leave: all members at once
+	dryRun    bool            // leave: only say which services would stop
 }
 
 func (q options) has(letter byte) bool {
@@ -110,6 +112,10 @@ func (c *command) run(ctx context.Context, args []string) int {
 			q.remove = true
 		case word == "force":
 			q.force = true
+		case word == "all":
+			q.all = true
+		case word == "dry-run":
+			q.dryRun = true
 		default:
 			return c.die("unknown option %s", word)
 		}
@@ -120,6 +126,10 @@ func (c *command) run(ctx context.Context, args []string) int {
 		return 0
 	case q.operation == "":
 		return c.die("no operation specified")
+	case (q.all || q.dryRun) && q.operation != "leave":
+		return c.die("all and dry-run are options of leave")
+	case q.all && (q.remove || q.dryRun):
+		return c.die("all cannot be combined with remove or dry-run")
 	}
 	return c.act(ctx, q)
 }

@@ -14,7 +14,7 @@ _cman_tool() {
 			version) offers=' -r -d' ;;
 			wait) offers=' -q -t' ;;
 			join) offers=' -w -q -t -Dwarn -Dnone' ;;
-			leave) offers=' remove force -w -t' ;;
+			leave) offers=' remove force all dry-run -w -t' ;;
 			expected) offers=' -e' ;;
 			votes) offers=' -v -n' ;;
 			kill) offers=' -n' ;;

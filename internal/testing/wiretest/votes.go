@@ -51,6 +51,9 @@ func (f *fake) LeaveCluster(_ context.Context, l wire.Leaving) error {
 	if l.Force {
 		asked += " force"
 	}
+	if l.All {
+		asked += " all"
+	}
 	err := f.refuse(asked)
 	if err == nil && f.Leaves {
 		time.AfterFunc(300*time.Millisecond, f.stop)

@@ -1,0 +1,35 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+)
+
+// StoppingNotice explains Manager.Stopping.
+const StoppingNotice = "the cluster is stopping its services, because the nodes that stay would have no quorum"
+
+// LeaveNotice says which services stop if cmand is stopped on a node. It is empty if none does.
+func (st Status) LeaveNotice(id NodeID) string {
+	needed, alone := false, true
+	for _, m := range st.Members {
+		needed = needed || m.ID == id && m.NeededForQuorum
+		alone = alone && (m.ID == id || !m.Manager)
+	}
+	var names []string
+	for _, s := range st.Services {
+		local := s.Owner == id && s.Flags&Frozen == 0
+		if remote := s.Owner != id && s.Owner != 0; local || remote && needed {
+			names = append(names, s.Name)
+		}
+	}
+	list, node := strings.Join(names, ", "), st.NodeName(id, "this node")
+	switch {
+	case len(names) == 0:
+		return ""
+	case needed:
+		return fmt.Sprintf("Without %s the cluster has no quorum. These services will be stopped until enough nodes return: %s", node, list)
+	case alone || st.Manager.Locked || st.Manager.Maintenance != "":
+		return fmt.Sprintf("These services will be stopped on %s, and no other node will start them now: %s", node, list)
+	}
+	return fmt.Sprintf("These services will be stopped on %s, and restarted on another node where possible: %s", node, list)
+}

@@ -1,0 +1,25 @@
+package cluster
+
+import "testing"
+
+func TestLeaveNotice(t *testing.T) {
+	services := []Service{{Name: "vm:a", Owner: 1}, {Name: "vm:b", Owner: 2}, {Name: "vm:frozen", Owner: 1, Flags: Frozen}, {Name: "vm:off"}}
+	for _, c := range []struct {
+		id            NodeID
+		needed, peers bool
+		want          string
+	}{
+		{3, false, true, ""},
+		{1, false, true, "These services will be stopped on n1, and restarted on another node where possible: vm:a"},
+		{1, false, false, "These services will be stopped on n1, and no other node will start them now: vm:a"},
+		{2, true, true, "Without n2 the cluster has no quorum. These services will be stopped until enough nodes return: vm:a, vm:b, vm:frozen"},
+	} {
+		st := Status{Services: services}
+		for id := NodeID(1); id <= 3; id++ {
+			st.Members = append(st.Members, Member{ID: id, Name: "n" + id.String(), Manager: c.peers || id == c.id, NeededForQuorum: c.needed})
+		}
+		if got := st.LeaveNotice(c.id); got != c.want {
+			t.Errorf("LeaveNotice(%d) = %q; want %q", c.id, got, c.want)
+		}
+	}
+}
