@@ -83,10 +83,20 @@ vm-test-storage: images packages
 systemd-test: images packages
 	$(VMTEST) -containers internal/testing/lab/vmtest/systemd.md
 
+# shutdown-test: power three containers with systemd off and on, with a guest that needs 50 s to shut down.
+.PHONY: shutdown-test
+shutdown-test: images packages
+	$(VMTEST) -containers -hosts 3 internal/testing/lab/vmtest/shutdown.md
+
 # storage-test: test DLM, shared LVM and GFS2 under faults, on emulated hosts with their own kernels.
 .PHONY: storage-test
 storage-test: deps build
 	go test -run '^TestStorage(VMs|Resources|Faults|FenceSCSI)$$' -v -timeout 0 ./internal/testing/lab -storage
+
+# fault-test: late, failing, full and hung storage, lost uplinks and crash loops, on three nodes.
+.PHONY: fault-test
+fault-test: deps build
+	go test -run '^TestFaultMatrix' -v -timeout 0 ./internal/testing/lab -faults
 
 # stalls: hang each component that cmand depends on, one at a time, for STALL.
 STALL ?= 60s

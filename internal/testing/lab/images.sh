@@ -1,7 +1,7 @@
 #!/bin/bash
 # Usage: images.sh bookworm|trixie
 #
-# Builds the disks of `make vm-test` and `make systemd-test` in /var/cache/fangnetz/RELEASE: two
+# Builds the disks of `make vm-test` and `make systemd-test` in /var/cache/fangnetz/RELEASE: three
 # stock Debian hosts with libvirt, QEMU, corosync and fence agents, and a VM for them to run.
 # Needs root. Existing images are reused; remove the directory to get newer packages.
 set -euo pipefail
@@ -41,7 +41,7 @@ cp "$tree"/boot/initrd.img-*[0-9a-z] "$cache/initrd"
 echo '/dev/vda / ext4 errors=remount-ro 0 1' >"$tree/etc/fstab"
 echo GenerateName=yes >"$tree/etc/iscsi/initiatorname.iscsi"
 
-for n in 1 2; do
+for n in 1 2 3; do
 	echo "host$n" >"$tree/etc/hostname"
 	printf '127.0.0.1\tlocalhost\n127.0.1.1\thost%d.example.com\thost%d\n' $n $n >"$tree/etc/hosts"
 	cat >"$tree/etc/network/interfaces" <<-END

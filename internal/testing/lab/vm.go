@@ -15,15 +15,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ImageDir is the folder that images.sh fills: host1.img and host2.img, their
+// ImageDir is the folder that images.sh fills: host1.img to host3.img, their
 // kernel, the key that both let in as root, and vm1.qcow2, a machine's disk.
 func ImageDir(release string) string { return filepath.Join(cacheDir, release) }
 
-// NewDebian is [New] with two hosts that are a Debian release as packaged, with systemd:
+// NewDebian is [New] with up to three hosts that are a Debian release as packaged, with systemd:
 // virtual machines, or containers, which have no AppArmor and boot in seconds. Of a
 // Host's methods those that read and write its files, and [Host.Start], are for the
 // other kind.
-func NewDebian(ctx context.Context, release string, containers bool) (*Lab, error) {
+func NewDebian(ctx context.Context, release string, hosts int, containers bool) (*Lab, error) {
 	const slowdown = 3
 	clock, err := newSlowClock(slowdown)
 	if err != nil {
@@ -31,7 +31,7 @@ func NewDebian(ctx context.Context, release string, containers bool) (*Lab, erro
 	}
 	return assemble(ctx, func(l *Lab) error {
 		l.clock = clock
-		for n := 1; n <= 2; n++ {
+		for n := 1; n <= hosts; n++ {
 			h := newHost(l, n)
 			h.image = filepath.Join(ImageDir(release), h.Name+".img")
 			l.Hosts = append(l.Hosts, h)
@@ -61,6 +61,8 @@ const machineSSH = `Host host1
 	HostName %[1]s11
 Host host2
 	HostName %[1]s12
+Host host3
+	HostName %[1]s13
 Host *
 	User root
 	IdentityFile %[2]s/key

@@ -1,4 +1,4 @@
-// Command vmtest follows documents literally on two stock Debian hosts: what
+// Command vmtest follows documents literally on stock Debian hosts: what
 // stands behind a prompt is typed, and what the document shows below it must be
 // printed. `make vm-test` runs it, as root, for docs/install.md and what comes
 // after.
@@ -16,6 +16,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,6 +30,7 @@ func main() {
 	flag.BoolVar(&r.update, "update", false, "write what was printed into the documents where it differs")
 	flag.BoolVar(&r.keep, "keep", false, "after a failure, keep the hosts and repeat the command when the document changes")
 	flag.StringVar(&r.debian, "debian", "bookworm", "Debian `release` of the hosts")
+	flag.IntVar(&r.hosts, "hosts", 2, "`number` of hosts, at most 3")
 	containers := flag.Bool("containers", false, "hosts are containers: much faster where virtual machines are emulated, and without AppArmor")
 	dist := flag.String("dist", "dist", "`folder` of the package")
 	lab.Main(func(ctx context.Context) error {
@@ -45,13 +47,14 @@ type reader struct {
 	lab    *lab.Lab
 	dir    string // where "you" are: the package and a machine's disk
 	debian string
+	hosts  int
 	keep   bool
 	update bool          // the documents follow what is printed
 	limit  time.Duration // for a boot or a command
 }
 
 func (r *reader) follow(ctx context.Context, dist string, containers bool, documents []string) (err error) {
-	if r.lab, err = lab.NewDebian(ctx, r.debian, containers); err != nil {
+	if r.lab, err = lab.NewDebian(ctx, r.debian, r.hosts, containers); err != nil {
 		return err
 	}
 	defer func() { err = r.lab.End(err) }()
@@ -59,6 +62,19 @@ func (r *reader) follow(ctx context.Context, dist string, containers bool, docum
 	if err := r.lay(dist); err != nil {
 		return err
 	}
+	if err := r.powerOn(ctx); err != nil {
+		return err
+	}
+	for _, name := range documents {
+		if err := r.document(ctx, name, 0); err != nil {
+			return fmt.Errorf("%s:%w", name, err)
+		}
+	}
+	return nil
+}
+
+// powerOn boots all hosts, and waits until they are up.
+func (r *reader) powerOn(ctx context.Context) error {
 	began := time.Now()
 	if err := r.lab.PowerOn(ctx); err != nil {
 		return err
@@ -70,13 +86,25 @@ func (r *reader) follow(ctx context.Context, dist string, containers bool, docum
 			return err
 		}
 	}
-	fmt.Fprintf(r.out, "-- both hosts are up after %s\n", time.Since(began).Round(time.Second))
-	for _, name := range documents {
-		if err := r.document(ctx, name, 0); err != nil {
-			return fmt.Errorf("%s:%w", name, err)
-		}
-	}
+	fmt.Fprintf(r.out, "-- all hosts are up after %s\n", time.Since(began).Round(time.Second))
 	return nil
+}
+
+// power operates the switch: `off HOST`, `on`, or `wait` until all hosts have turned themselves off.
+func (r *reader) power(ctx context.Context, command string) error {
+	if name, ok := strings.CutPrefix(command, "off "); ok {
+		return r.lab.Host(name).PowerOff()
+	}
+	switch command {
+	case "on":
+		return r.powerOn(ctx)
+	case "wait":
+		for slices.ContainsFunc(r.lab.Hosts, (*lab.Host).On) && ctx.Err() == nil {
+			time.Sleep(200 * time.Millisecond)
+		}
+		return ctx.Err()
+	}
+	return errors.New("the switch knows off, on and wait")
 }
 
 // lay puts the package and the machine's disk where "you" are.
@@ -174,7 +202,7 @@ func (r *reader) do(ctx context.Context, s transcript.Step) ([]string, error) {
 }
 
 // typed runs the step where it belongs, and returns what was printed there; of
-// both hosts, on host1.
+// several hosts, on host1 or the first one that failed.
 func (r *reader) typed(ctx context.Context, s transcript.Step) (string, error) {
 	switch s.Where {
 	case "you":
@@ -185,22 +213,16 @@ func (r *reader) typed(ctx context.Context, s transcript.Step) (string, error) {
 		}
 		return string(out), err
 	case "power":
-		name, ok := strings.CutPrefix(s.Command, "off ")
-		if !ok {
-			return "", errors.New("the switch knows off alone")
-		}
-		return "", r.lab.Host(name).PowerOff()
-	case "both":
+		return "", r.power(ctx, s.Command)
+	case "both", "all":
 		outs, errs := make([]string, len(r.lab.Hosts)), make([]error, len(r.lab.Hosts))
 		var wg sync.WaitGroup
 		for i, h := range r.lab.Hosts {
 			wg.Go(func() { outs[i], errs[i] = on(ctx, h, s.Command) })
 		}
 		wg.Wait()
-		if errs[0] == nil && errs[1] != nil {
-			return outs[1], errs[1]
-		}
-		return outs[0], errs[0]
+		shown := max(0, slices.IndexFunc(errs, func(err error) bool { return err != nil }))
+		return outs[shown], errs[shown]
 	}
 	return on(ctx, r.lab.Host(s.Where), s.Command)
 }
