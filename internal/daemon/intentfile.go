@@ -20,6 +20,8 @@ type SavedIntent struct {
 	Format  int
 	Cluster string // the cluster's name
 	Host    string // the boot ID when the file was written
+	// Restored is set by ccs --restorecluster. The intent then applies as if the host had not booted since.
+	Restored bool `json:",omitempty"`
 	rgmanager.Intent
 }
 
@@ -41,6 +43,9 @@ func readIntent(o Options, c *conf.Config) (saved SavedIntent) {
 		err = fmt.Errorf("format %d is not supported", saved.Format)
 	case saved.Cluster != c.Name:
 		err = fmt.Errorf("the file belongs to cluster %q", saved.Cluster)
+	case saved.Restored:
+		saved.Host = o.Self.Host
+		return saved
 	default:
 		return saved
 	}
