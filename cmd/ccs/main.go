@@ -21,6 +21,7 @@ import (
 	"fangnetz/internal/fence"
 	"fangnetz/internal/getopt"
 	"fangnetz/internal/resource"
+	"fangnetz/internal/wire"
 )
 
 //go:embed usage.txt
@@ -30,7 +31,7 @@ func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
 	home, _ := os.UserHomeDir() // without one, -b has nowhere to write to
-	c := &command{stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.Folder}
+	c := &command{stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.Folder, runDir: filepath.Dir(wire.Socket)}
 	c.host = c.connect
 	if filepath.Base(args[0]) == syncHelp.Name {
 		return getopt.Run(&syncHelp, args, stdout, stderr, func(ctx context.Context, args []string) int { return c.runSync(ctx, args[1:]) })
@@ -50,6 +51,7 @@ type command struct {
 	warned         bool
 	fence          *fence.Fencer
 	agents         string // folder of the resource agents
+	runDir         string // cmand's, on every node
 }
 
 // refusal ends the command with words on stdout, and that exit status.

@@ -96,6 +96,11 @@ var actions = []action{
 	{"exprm", true, changes(removeElement)},
 	{"getschema", false, (*command).getschema},
 	{"sync", false, (*command).sync},
+	// These are not in RHCS. Their names make no abbreviation of another option ambiguous.
+	{"releasevm", true, (*command).releaseVM},
+	{"retirenode", true, (*command).retireNode},
+	{"savecluster", true, (*command).saveCluster},
+	{"restorecluster", true, (*command).restoreCluster},
 }
 
 // operands are how many an action takes, at least and at most, when it answers any

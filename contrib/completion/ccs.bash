@@ -12,11 +12,11 @@ _ccs() {
 		esac
 	done
 	case $previous in
-	-f | --file) offers= ;;
-	-h | --host | --rmnode | --addalt | --rmalt | --lsfenceinst) offers=$(_ccs_names lsnodes) ;;
+	-f | --file | --savecluster | --restorecluster) offers= ;;
+	-h | --host | --rmnode | --retirenode | --addalt | --rmalt | --lsfenceinst) offers=$(_ccs_names lsnodes) ;;
 	--rmfencedev | --addfenceinst | --rmfenceinst | --addunfenceinst | --rmunfenceinst) offers=$(_ccs_names lsfencedev) ;;
 	--rmfailoverdomain | --addfailoverdomainnode | --rmfailoverdomainnode) offers=$(_ccs_names listdomains) ;;
-	--rmservice | --addsubservice | --rmsubservice | --rmvm)
+	--rmservice | --addsubservice | --rmsubservice | --rmvm | --releasevm)
 		offers=$(timeout 5 ccs "${where[@]}" --lsservices 2>/dev/null | sed -n 's/^\(service\|    vm\): name=\([^,]*\).*/\2/p') ;;
 	*)
 		offers='-h -f -i -b -d -p --getconf --setconf --checkconf --status --stop --start --startall --stopall --lsnodes --lsservices --listdomains
@@ -28,7 +28,7 @@ _ccs() {
 			--addheuristic --rmheuristic --lsmisc --settotem --setuidgid --rmuidgid --setrm --setcman --setdlm --setfencedaemon
 			--setlogging --addlogging --rmlogging --setmulticast --setaltmulticast --exp --exprm --getschema --sync --help
 			--host --usealt --file --ignore --password --activate --backup --debug --nodeid --votes --noenable --nodisable
-			--nounfence'
+			--nounfence --releasevm --retirenode --savecluster --restorecluster'
 		[[ $current == -* ]] || offers=$(_ccs_names lsnodes) ;;
 	esac
 	COMPREPLY=()

@@ -83,6 +83,9 @@ func (c Change) Consequence(after *Config, st cluster.Status) string {
 		case now.Flags&cluster.Frozen != 0:
 			return "left running on " + owner + " and no longer managed, because it is frozen"
 		}
+		if name, isVM := strings.CutPrefix(c.Service, "vm:"); isVM {
+			return "WILL BE STOPPED on " + owner + "; to keep it running, use ccs --releasevm " + name
+		}
 		return "WILL BE STOPPED on " + owner
 	case Immediate:
 		return "applies immediately" + goesOn

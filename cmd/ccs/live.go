@@ -1,0 +1,98 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"fangnetz/internal/cluster"
+	"fangnetz/internal/conf"
+	"fangnetz/internal/setup"
+	"fangnetz/internal/wire"
+)
+
+// live is a running, quorate cluster as one member saw it when the command began.
+type live struct {
+	*shellHost
+	text   []byte // the active cluster.conf
+	config *conf.Config
+	state  cluster.Status
+	votes  cluster.VoteTable
+}
+
+// shellOn reaches a host for commands that need its files or all of cmand's requests.
+func (c *command) shellOn(ctx context.Context, name string) (*shellHost, error) {
+	h, err := c.reach(ctx, name)
+	if m, ok := h.(*shellHost); ok && err == nil {
+		return m, nil
+	}
+	return nil, fmt.Errorf("cannot reach %s over SSH", name) // reach has printed the cause
+}
+
+// openLive asks the host that the options name.
+func (c *command) openLive(ctx context.Context) (*live, error) {
+	if c.q.has("file") {
+		return nil, errors.New("the command works on the running cluster and does not accept -f")
+	}
+	m, err := c.shellOn(ctx, c.hostName())
+	if err != nil {
+		return nil, err
+	}
+	l := &live{shellHost: m}
+	if l.state, l.votes, err = m.status(ctx); err != nil {
+		return nil, fmt.Errorf("%s: %w", c.hostName(), err)
+	}
+	if !l.state.Quorate {
+		return nil, fmt.Errorf("%s has no quorum", c.hostName())
+	}
+	active, err := m.client.Config(ctx, 0)
+	if err != nil {
+		return nil, m.unanswered(err)
+	}
+	l.text = active.Text
+	l.config, err = setup.Load(l.text)
+	return l, err
+}
+
+// act fails unless cmand reports success.
+func (l *live) act(ctx context.Context, a wire.Action) error {
+	answer, err := l.client.Act(ctx, a)
+	if err != nil {
+		return l.unanswered(err)
+	}
+	if answer.Result != cluster.Success {
+		return errors.New(cmp.Or(answer.Problem, answer.Result.String()))
+	}
+	return nil
+}
+
+// precheck finds the errors in a configuration before the steps that prepare its activation.
+// It returns the warnings about the file.
+func (l *live) precheck(ctx context.Context, next []byte) (warnings []string, err error) {
+	answer, err := l.client.Check(ctx, next)
+	if err != nil {
+		return nil, l.unanswered(err)
+	}
+	var problems []string
+	for i, f := range append(answer.Findings, answer.Effects...) {
+		switch {
+		case f.Severity == conf.Warning.String() && i < len(answer.Findings):
+			warnings = append(warnings, f.Message)
+		case f.Severity == conf.Error.String():
+			problems = append(problems, f.Message)
+		}
+	}
+	if len(problems) > 0 {
+		return nil, fmt.Errorf("the resulting cluster.conf would be refused: %s", strings.Join(problems, "; "))
+	}
+	return warnings, nil
+}
+
+// script runs a shell script with a timeout.
+func (m *shellHost) script(ctx context.Context, text, stdin string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, fileTime)
+	defer cancel()
+	return m.shell(ctx, text, stdin)
+}

@@ -1,0 +1,182 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"fangnetz/internal/cluster"
+	"fangnetz/internal/conf"
+	"fangnetz/internal/setup"
+	"fangnetz/internal/ssh"
+	"fangnetz/internal/wire"
+)
+
+// departureTime is how long the members may take to notice that a stopped node has left.
+const departureTime = 30 * time.Second
+
+// retireNode removes a node from the running cluster. Each step is skipped if it has been done,
+// so the command can be repeated after an interruption.
+func (c *command) retireNode(ctx context.Context, name string) error {
+	l, err := c.openLive(ctx)
+	if err == nil && l.config.NodeByName(name) != nil {
+		err = c.removeNode(ctx, l, *l.config.NodeByName(name))
+		if err == nil {
+			if err := c.eraseNode(ctx, l, name); err != nil {
+				c.warn("%s still has the cluster's key and secrets: %v; repeat this command when the node is up, or erase its disk", name, err)
+				if l.config.TwoNode {
+					c.warn("keep %s off the network until then: with two_node it could form a cluster alone and fence this one", name)
+				}
+			}
+		}
+	} else if err == nil {
+		if err = c.eraseNode(ctx, l, name); err != nil {
+			err = fmt.Errorf("it is not in cluster.conf, and nothing was erased: %w", err)
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("cannot remove node %s: %w", name, err)
+	}
+	c.say("Now revoke the SSH key and storage access of %s, and run ccs_tool genkey.", name)
+	return nil
+}
+
+func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) error {
+	if node.ID == l.state.Local {
+		return errors.New("run the command on another node, or name one with -h")
+	}
+	next, err := setup.WithoutNode(l.text, node.Name)
+	if err != nil {
+		return err
+	}
+	warnings, err := l.precheck(ctx, next)
+	if err != nil {
+		return err
+	}
+	if m := memberOf(l.state, node.ID); m.Online {
+		if err := c.evacuate(ctx, l, m); err != nil {
+			return err
+		}
+	}
+	if slices.ContainsFunc(l.state.Fencing, func(f cluster.Fencing) bool { return f.Node == node.ID }) {
+		return fmt.Errorf("it has not been fenced and may still run services; if you have verified that it is powered off, run fence_ack_manual %s", node.Name)
+	}
+	if _, err := l.push(ctx, string(next)); err != nil {
+		return err
+	}
+	c.say("Removed %s from cluster.conf.", node.Name)
+	for _, text := range warnings {
+		c.warn("%s", text)
+	}
+	return nil
+}
+
+func memberOf(st cluster.Status, id cluster.NodeID) cluster.Member {
+	if i := slices.IndexFunc(st.Members, func(m cluster.Member) bool { return m.ID == id }); i >= 0 {
+		return st.Members[i]
+	}
+	return cluster.Member{}
+}
+
+// spareVotes refuses to stop a node whose votes the others need.
+func spareVotes(votes cluster.VoteTable, id cluster.NodeID) error {
+	left := votes.Total
+	for _, v := range votes.Nodes {
+		if v.ID == id && v.Online {
+			left -= v.Votes
+		}
+	}
+	if left < votes.Quorum {
+		return fmt.Errorf("without it, the online nodes have %d of the %d votes required; start or remove the offline nodes first", left, votes.Quorum)
+	}
+	return nil
+}
+
+// evacuate drains and stops a member, and waits until the others have seen it leave.
+func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member) error {
+	if err := spareVotes(l.votes, m.ID); err != nil {
+		return err
+	}
+	h, err := c.shellOn(ctx, m.Name)
+	if err != nil {
+		return err
+	}
+	if err := l.act(ctx, wire.Action{Verb: cluster.Drain, Target: m.ID, DryRun: true}); err != nil {
+		return fmt.Errorf("cannot drain it: %w", err)
+	}
+	if err := l.act(ctx, wire.Action{Verb: cluster.Drain, Target: m.ID}); err != nil {
+		return fmt.Errorf("cannot drain it: %w; repeat this command, or run clusvcadm --undrain %s", err, m.Name)
+	}
+	c.say("Drained %s.", m.Name)
+	if l.state, l.votes, err = l.status(ctx); err == nil { // a drain can take long
+		err = spareVotes(l.votes, m.ID)
+	}
+	if err != nil {
+		return err
+	}
+	if capacity := memberOf(l.state, m.ID).Capacity; capacity != nil {
+		for _, g := range capacity.Unmanaged {
+			if g.Running {
+				c.warn("the unmanaged guest %s keeps running on %s", g.Name, m.Name)
+			}
+		}
+	}
+	if err := h.stop(ctx, true); err != nil {
+		return fmt.Errorf("cannot stop cmand: %w", err)
+	}
+	for deadline := time.Now().Add(departureTime); memberOf(l.state, m.ID).Online; time.Sleep(200 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			return fmt.Errorf("it is still online %v after cmand was stopped", departureTime)
+		}
+		if l.state, l.votes, err = l.status(ctx); err != nil {
+			return err
+		}
+	}
+	c.say("Stopped %s.", m.Name)
+	return nil
+}
+
+// eraseScript removes the state in $s, the keys, and cluster.conf $f with its copies. $f goes last,
+// because it identifies the node to a repeated command.
+const eraseScript = `set -e; [ ! -d "$s" ] || find "$s/" -mindepth 1 -xdev -name lost+found -prune -o -type f -exec rm -f {} +
+[ ! -d "$s" ] || find "$s/" -mindepth 1 -xdev -type d -empty ! -name lost+found -delete
+rm -f "$k" "$k` + conf.PendingKeySuffix + `" "$r"/authkey* "$r/corosync.conf" "$f"?*; rm -f "$f"`
+
+// eraseNode deletes the cluster's files from a former node. It refuses any other host.
+func (c *command) eraseNode(ctx context.Context, l *live, name string) error {
+	h, err := c.shellOn(ctx, name)
+	if err != nil {
+		return err
+	}
+	text, err := h.read(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot read its cluster.conf: %w", err)
+	}
+	theirs, err := setup.Load([]byte(text))
+	switch {
+	case err != nil:
+		return err
+	case theirs.Name != l.config.Name || theirs.NodeByName(name) == nil || theirs.Version > l.config.Version:
+		return fmt.Errorf("its cluster.conf does not show it as a former node of cluster %q", l.config.Name)
+	case mayRun(ctx, h):
+		return errors.New("cmand is running there; stop it with ccs -h " + name + " --stop")
+	}
+	key := filepath.Join(filepath.Dir(h.conf), "authkey")
+	if filepath.Dir(theirs.KeyFile) == filepath.Dir(h.conf) {
+		key = theirs.KeyFile
+	} else if theirs.KeyFile != "" { // it may be on shared storage
+		c.warn("the key file %s on %s is not erased", theirs.KeyFile, name)
+	}
+	if err := h.stop(ctx, true); err != nil { // a node that was dead still starts cmand at boot
+		return fmt.Errorf("cannot disable cmand: %w", err)
+	}
+	names := fmt.Sprintf("s=%s; k=%s; r=%s; f=%s; ", ssh.Quote(h.stateDir), ssh.Quote(key), ssh.Quote(c.runDir), ssh.Quote(h.conf))
+	if _, err := h.script(ctx, names+eraseScript, ""); err != nil {
+		return err
+	}
+	c.say("Erased the configuration, keys and state on %s.", name)
+	return nil
+}
