@@ -114,6 +114,11 @@ migration-faults: deps build
 timeouts: deps build
 	go test -run '^(TestDeaf|TestHungCorosync)$$' -v -timeout 0 ./internal/testing/lab -timeouts
 
+# rebuild-test: rebuild a cluster from one backup, then remove nodes and release a VM.
+.PHONY: rebuild-test
+rebuild-test: deps build
+	go test -run '^TestRebuild$$' -v ./internal/testing/lab -rebuild
+
 # quorum-test: a quorum disk through splits, heuristics, frozen nodes, and lost or hung storage.
 .PHONY: quorum-test
 quorum-test: deps build

@@ -123,19 +123,26 @@ func (g *statefulGuest) write(t *testing.T, h *Host, when string) {
 	g.awaitWrite(t, h, when)
 }
 
-func TestSameVM(t *testing.T) {
-	c := newVMCluster(t)
-	host1, host2 := c.host1, c.host2
-	c.vms = `<vm name="win" autostart="0" migrate_options="--unsafe"/>` // libvirt takes the shared directory for a local one
-	c.form(t)
-	run(t, host1, "qemu-img", "create", "-f", "qcow2", SharedDir+"/win.qcow2", "4M")
-	run(t, host1, "virt-install", "--name", "win", "--memory", "192", "--osinfo", "linux2020", "--virt-type", "qemu", "--machine", "pc", "--cpu", "qemu64", "--vcpus", "1",
+// installStatefulGuest creates the VM "win" on h and waits for its first boot.
+func installStatefulGuest(t *testing.T, h *Host) *statefulGuest {
+	t.Helper()
+	run(t, h, "qemu-img", "create", "-f", "qcow2", SharedDir+"/win.qcow2", "4M")
+	run(t, h, "virt-install", "--name", "win", "--memory", "192", "--osinfo", "linux2020", "--virt-type", "qemu", "--machine", "pc", "--cpu", "qemu64", "--vcpus", "1",
 		"--import", "--disk", SharedDir+"/win.qcow2", "--network", "none", "--graphics", "none", "--channel", "none", "--rng", "none", "--controller", "usb,model=none",
 		"--tpm", "emulator,model=tpm-tis,backend.version=2.0,active_pcr_banks.sha256=on", "--serial", "file,path="+consoleFile("win"), "--xml", "./devices/serial/source/@append=on",
 		"--boot", "uefi,kernel="+guestDir+"/vmlinuz,initrd="+guestDir+`/initrd,kernel_args="console=ttyS0 quiet no_timer_check mitigations=off cryptomgr.notests"`,
 		"--noautoconsole")
 	guest := &statefulGuest{name: "win", seen: map[*Host]int{}}
-	guest.awaitWrite(t, host1, "after virt-install")
+	guest.awaitWrite(t, h, "after virt-install")
+	return guest
+}
+
+func TestSameVM(t *testing.T) {
+	c := newVMCluster(t)
+	host1, host2 := c.host1, c.host2
+	c.vms = `<vm name="win" autostart="0" migrate_options="--unsafe"/>` // libvirt takes the shared directory for a local one
+	c.form(t)
+	guest := installStatefulGuest(t, host1)
 	enable(t, host1, "win")
 	wantMetadata := func(h *Host) {
 		t.Helper()
