@@ -57,7 +57,7 @@ var Verbs = []VerbInfo{
 	{Drain, NodeScope, "--drain", false, "Moves all services off the node and keeps new ones from starting on it."},
 	{Undrain, NodeScope, "--undrain", false, "Returns the node to service. Services that prefer it move back."},
 	{Rebalance, ClusterScope, "--rebalance", false, "Live-migrates VMs to even out memory and to resolve anti-affinity violations."},
-	{Lock, ClusterScope, "-l", false, "Prevents service starts, for example before a cluster shutdown. Fencing remains active."},
+	{Lock, ClusterScope, "-l", false, "Prevents service starts, including failover. Running services keep running. Fencing remains active."},
 	{Unlock, ClusterScope, "-u", false, "Allows services to start and recover again."},
 	{MaintenanceOn, ClusterScope, "--maintenance on", false, "Suspends fencing and recovery for work on the network. Services keep running, even without quorum."},
 	{MaintenanceOff, ClusterScope, "--maintenance off", false, "Probes all nodes, fences missing ones and resumes recovery."},
