@@ -114,7 +114,7 @@ func (h Hypervisor) Resume(_ context.Context, name string) error {
 func (h Hypervisor) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (here bool, err error) {
 	if h.w.Takes != nil {
 		h.w.pass()
-		progress(cluster.Progress{Total: 8 << 30, Processed: 5 << 30, Remaining: 3 << 30, Rate: 870 << 20})
+		progress(cluster.Progress{Total: 24 << 30, Processed: 15 << 30, Remaining: 9 << 30, Rate: 870 << 20})
 		if h.stalls("migrate", svc.FullName()) {
 			<-ctx.Done()
 		}
