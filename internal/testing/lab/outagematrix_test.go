@@ -188,10 +188,13 @@ func (l *outageLab) leavesAlone(t *testing.T, w writer, command ...string) {
 	}
 }
 
-// rejoin waits for the boot that follows the fencing of a host, and starts its cmand.
-func (l *outageLab) rejoin(t *testing.T, h *Host) time.Time {
+// awaitBoot waits for the boot that follows the fencing of a host.
+func (l *outageLab) awaitBoot(t *testing.T, h *Host) {
 	allSucceed(t, h.PowerOn(t.Context()))
 	l.equip(t, h)
+}
+
+func (l *outageLab) join(t *testing.T, h *Host) time.Time {
 	allSucceed(t, h.Start(t.Context(), "cmand"))
 	l.awaitMembers(t, vmDeadline, l.Hosts...)
 	return time.Now()
@@ -212,12 +215,15 @@ func TestFaultMatrixFailover(t *testing.T) {
 	l.form(t, fmt.Sprintf(`failback_delay="%.0f"`, failbackDelay.Seconds()))
 	l.enable(t, l.guests...)
 
-	release2, release3 := locked.holdLock(t, l.host2), locked.holdLock(t, host3)
 	absent.share.set(t, storageAbsent, l.host2)
 	setUplink(t, uplink, "down", l.host2)
 	time.Sleep(15 * time.Second) // an uplink has no probe before a start
 	hung.share.set(t, storageHung, l.host2)
 	waiting[0].share.set(t, storageHung, l.Hosts...)
+	leaseEnd := time.Now().Add(90 * time.Second) // the default of NFSv4
+	holdLock := func(t *testing.T, h *Host) { time.AfterFunc(time.Until(leaseEnd), locked.holdLock(t, h)) }
+	holdLock(t, l.host2)
+	holdLock(t, host3)
 	allSucceed(t, l.host1.PowerOff())
 	cut := time.Now()
 	goesToHost3 := func(w writer) func(*testing.T) {
@@ -241,15 +247,14 @@ func TestFaultMatrixFailover(t *testing.T) {
 		},
 		"image lock of the dead node": func(t *testing.T) {
 			l.awaitIncident(t, locked, `Failed to get "write" lock`)
-			time.Sleep(time.Until(cut.Add(90 * time.Second))) // the default lease of NFSv4
-			release2()
-			release3()
-			released := time.Now()
-			measured(t, "release to next write", released, locked.restarted(t, 35*time.Second, released, nil))
+			locked.staysSilent(t, cut, leaseEnd.Sub(cut)-time.Second)
+			measured(t, "end of the lease to next write", leaseEnd, locked.restarted(t, 36*time.Second, cut, nil))
 		},
 		"failback_delay": func(t *testing.T) {
 			returns.restarted(t, time.Minute, cut, l.host2)
-			joined := l.rejoin(t, l.host1)
+			l.awaitBoot(t, l.host1)
+			holdLock(t, l.host1)
+			joined := l.join(t, l.host1)
 			back := returns.awaitWrite(t, failbackDelay+time.Minute, cut, l.host1).at
 			if measured(t, "join to failback", joined, back); back.Sub(joined) < failbackDelay-5*time.Second {
 				t.Error("the VM has failed back too early")
@@ -323,7 +328,8 @@ func TestFaultMatrixFencing(t *testing.T) {
 		measured(t, "fault to migration of the healthy VM", failed, good.continues(t, failed, l.host2))
 		l.onlyFenced(t, l.host1, failed)
 		hung.share.set(t, storageOK, l.host1)
-		l.rejoin(t, l.host1)
+		l.awaitBoot(t, l.host1)
+		l.join(t, l.host1)
 	})
 	t.Run("virsh destroy blocks libvirtd", func(t *testing.T) {
 		failed := hung.share.set(t, storageHung, l.host2)
