@@ -48,4 +48,6 @@ type RecordRole struct {
 	Editable  bool          // an edit on any node takes effect
 	Quiet     bool          // no operation on the VM is in progress
 	Disabled  bool          // the service is disabled
+	// HolderAbsent is set for a disabled VM whose newest generation is from no member.
+	HolderAbsent bool
 }

@@ -84,7 +84,8 @@ func (m *meter) vmSize(ctx context.Context, k vmrecord.Keeper, svc conf.Service,
 	size, _ := within(ctx, func(ctx context.Context) (cluster.Size, error) {
 		m.readers.Add(1)
 		defer m.readers.Add(-1)
-		text, _ := k.Host.DefinitionFile(context.WithoutCancel(ctx), svc) // the readiness check reports errors
+		file, _ := k.Host.DefinitionFile(context.WithoutCancel(ctx), svc) // the readiness check reports errors
+		text := file.Text
 		if text == "" && local.Memory == 0 {
 			text = k.Definition(&svc)
 		}

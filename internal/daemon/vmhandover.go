@@ -61,7 +61,7 @@ func (c *Core) answerAfterRefresh(t *Task, a rgmanager.Find, found rgmanager.Fou
 	for i, q := range a.Services {
 		seen := &found.Services[i]
 		role, _ := c.recordRole(q.Service)
-		mayHaveState := role.Holder || role.Version.IsZero() || seen.Definition.XML != ""
+		mayHaveState := role.Holder || role.Version.IsZero() || seen.Definition.XML != "" || c.records.watched[q.Service] != nil
 		if t.isVM(q.Service) && seen.Error == "" && !seen.Running && mayHaveState {
 			names = append(names, q.Service)
 		}
@@ -70,12 +70,17 @@ func (c *Core) answerAfterRefresh(t *Task, a rgmanager.Find, found rgmanager.Fou
 	c.afterRefresh(names, func(failed map[string]error) {
 		for i, q := range a.Services {
 			role, _ := c.recordRole(q.Service)
-			if err := failed[q.Service]; err != nil && role.Holder && !errors.Is(err, vmrecord.ErrUnrecordable) {
+			if err := failed[q.Service]; err != nil && role.Holder && !conclusive(err) {
 				found.Services[i].Error = err.Error()
 			}
 		}
 		c.endTask(t, found)
 	})
+}
+
+// conclusive reports whether a refresh has recorded all that can be recorded.
+func conclusive(err error) bool {
+	return err == nil || errors.Is(err, vmrecord.ErrUnrecordable) || errors.Is(err, vmrecord.ErrIncomplete)
 }
 
 // refreshed proposes the change that a refresh has found.
@@ -93,14 +98,17 @@ func (c *Core) refreshed(t *Task, a RefreshRecord, result Refreshed) {
 		if status := c.replica.Manager().RecordStatus(a.Service); status != nil {
 			reported = status.Problem
 		}
-		conclusive := result.Err == nil || errors.Is(result.Err, vmrecord.ErrUnrecordable)
-		if change.Hash != "" || a.Role.Holder && conclusive && failure != reported {
-			change.Node, change.Service, change.Problem = c.local, a.Service, failure
+		problem := failure
+		if errors.Is(result.Err, vmrecord.ErrIncomplete) { // a problem would forbid the failover
+			problem = ""
+		}
+		if change.Hash != "" || a.Role.Holder && conclusive(result.Err) && problem != reported {
+			change.Node, change.Service, change.Problem = c.local, a.Service, problem
 			vm.proposed = c.multicast(change)
 		}
 	}
 	settled := !vm.dirty && !vm.proposed && failure == ""
-	mayHaveState := result.Exists || a.Role.Holder || a.Role.Version.Holder == c.local
+	mayHaveState := result.Watch || a.Role.Holder || a.Role.Version.Holder == c.local
 	if settled && !mayHaveState && a.Role.Quiet {
 		delete(c.records.watched, a.Service)
 	}

@@ -135,7 +135,9 @@ func (c *Core) recordRole(name string) (cluster.RecordRole, bool) {
 	if c.replica.Manager() == nil {
 		return cluster.RecordRole{}, false
 	}
-	return c.replica.Manager().RecordRole(name, c.local)
+	role, ok := c.replica.Manager().RecordRole(name, c.local)
+	role.HolderAbsent = ok && role.Disabled && !c.replica.Members().Has(role.Version.Holder)
+	return role, ok
 }
 
 // roleChanged ignores further generations from the same holder.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -128,6 +129,37 @@ func TestStaleRecordIsNotStarted(t *testing.T) {
 			t.Fatalf("restore = %+v, %v", got, err)
 		}
 		act(t, c, 2, wire.Action{Verb: cluster.Enable, Service: "vm:a"}, cluster.Success)
+	})
+}
+
+// deadDisk is a hypervisor whose TPM files can fail to be read.
+type deadDisk struct {
+	daemon.Hypervisor
+	dead *atomic.Bool
+}
+
+func (h deadDisk) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Record) (vmrecord.Local, error) {
+	local, err := h.Hypervisor.ReadState(ctx, svc, base)
+	if h.dead.Load() {
+		local.TPM, local.Unreadable = &vmrecord.State{}, syscall.EIO
+	}
+	return local, err
+}
+
+func TestFailoverOnLastReadableState(t *testing.T) {
+	var dead atomic.Bool
+	bubbleWith(t, 3, 2, func(id cluster.NodeID, o *daemon.Options) {
+		if id == 1 {
+			o.Hypervisor = deadDisk{o.Hypervisor, &dead}
+		}
+	}, func(t *testing.T, c *daemontest.Cluster) {
+		written := writeTPM(c, 1)
+		syncRecord(t, c, cluster.Success, "")
+		dead.Store(true)
+		syncRecord(t, c, cluster.Failure, "input/output error; the record has the last readable")
+		c.PowerOff(1)
+		c.Pass(time.Minute)
+		wantTPM(t, c, 2, written)
 	})
 }
 

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -36,7 +37,7 @@ func (a RefreshRecord) String() string { return "refresh record of " + a.Service
 type Refreshed struct {
 	rgmanager.Event                         // nil: the result is local
 	Change          rgmanager.RecordChanged // its Hash is empty if nothing has changed
-	Exists          bool                    // libvirt knows the domain
+	Watch           bool                    // a change of the role needs another refresh
 	Err             error
 }
 
@@ -62,15 +63,14 @@ func (x *Executor) keeper(c *conf.Config) vmrecord.Keeper {
 func (x *Executor) refreshRecord(ctx context.Context, a RefreshRecord, t *Task) rgmanager.Event {
 	ctx, cancel := context.WithTimeoutCause(ctx, refreshTime, fmt.Errorf("libvirt or the disk did not respond within %v", refreshTime))
 	defer cancel()
-	result, err := within(ctx, func(ctx context.Context) (Refreshed, error) {
-		change, exists, err := x.keeper(t.Conf).Refresh(ctx, *t.Conf.Service(a.Service), a.Role)
-		if err != nil || change == nil {
-			return Refreshed{Exists: exists}, err
+	result, err := within(ctx, func(ctx context.Context) (r Refreshed, err error) {
+		var change *vmrecord.Change
+		if change, r.Watch, r.Err = x.keeper(t.Conf).Refresh(ctx, *t.Conf.Service(a.Service), a.Role); change != nil {
+			r.Change, err = x.proposal(*change, t.recipients)
 		}
-		proposal, err := x.proposal(*change, t.recipients)
-		return Refreshed{Exists: exists, Change: proposal}, err
+		return r, err
 	})
-	result.Err = err
+	result.Err = cmp.Or(err, result.Err)
 	return result
 }
 
@@ -167,6 +167,7 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 		if err := inTime(ctx, filesTime, func(context.Context) error { return x.keeper(c).StartFailed(svc, record) }); err != nil {
 			x.Warn("the failed start may leave a definition in libvirt", "service", a.Service, "err", err)
 		}
+		return record.ExplainStart(a.Service, err)
 	}
 	return err
 }

@@ -48,6 +48,8 @@ var comparisons = []comparison{
 		differs: "%[1]s uses CPU mode host-passthrough, but the nodes have different CPUs (%[2]s); live migration may crash the guest"},
 	{subject: "disk", severity: cluster.FoundError, command: "ls -l %[1]s", hidden: true,
 		differs: "%[1]s is not the same disk on all nodes (%[2]s); a VM would use the wrong disk after a failover or migration"},
+	{subject: "definition", severity: cluster.FoundWarning, command: "scp NODE:%[1]s %[1]s # from the node that runs the VM", hidden: true,
+		differs: "%[1]s differs between the nodes (%[2]s); the VM keeps its disks, but takes its other settings from the file of the node that starts it"},
 	{subject: "host uuid", severity: cluster.FoundError, command: readiness.HostUUIDCommand,
 		shared: "%[2]s have the same host UUID %[1]s, so libvirt refuses live migration between them; give each node its own host_uuid"},
 	{subject: "iscsi", severity: cluster.FoundWarning, command: "iscsiadm -m discovery -t sendtargets -p SERVER; iscsiadm -m node -T %[1]s --login",

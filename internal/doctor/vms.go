@@ -72,12 +72,17 @@ func vmReadiness(ctx context.Context, h *host, say *notes) error {
 		say.problem(p, services[readiness.Problem{Severity: p.Severity, Text: p.Text}])
 	}
 	for _, svc := range vms {
+		if h.XMLFile != nil {
+			if path, text := h.XMLFile(svc); text != "" {
+				say.fact("definition", path, digest([]byte(text)))
+			}
+		}
 		if h.DiskDifferences == nil {
 			continue
 		}
 		for _, difference := range h.DiskDifferences(svc) {
 			say.add("disks", cluster.FoundWarning, "virsh domblklist "+svc.Name,
-				svc.FullName()+": "+difference+"; the cluster keeps using this disk, but update the definition or XML file if the change is permanent")
+				svc.FullName()+": "+difference+"; the cluster keeps the disks that the VM last ran on, but update the definition or XML file if the change is permanent")
 		}
 	}
 	return nil

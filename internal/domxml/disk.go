@@ -51,7 +51,8 @@ type Server struct {
 // NVRAM is the UEFI variable store. It has either a File or a Source.
 type NVRAM struct {
 	Disk
-	File string `xml:",chardata"`
+	File     string `xml:",chardata"`
+	Template string `xml:"template,attr"` // the initial content
 }
 
 // Present is true if an element exists.

@@ -63,6 +63,21 @@ func (d *Document) AttachDisk(element string) error {
 	})
 }
 
+// DetachDisk removes Disks[i].
+func (d *Document) DetachDisk(i int) {
+	disk := d.disk(i)
+	disk.Parent().RemoveChild(disk)
+	d.Disks = slices.Delete(slices.Clone(d.Disks), i, i+1)
+}
+
+// MACs returns the addresses of the network interfaces, in lower case.
+func (d *Document) MACs() (addresses []string) {
+	for _, mac := range d.root.FindElements("devices/interface/mac[@address]") {
+		addresses = append(addresses, strings.ToLower(mac.SelectAttrValue("address", "")))
+	}
+	return addresses
+}
+
 // ReplaceImage points Disks[i] to the image of a <disk> element. The guest sees the same device.
 func (d *Document) ReplaceImage(i int, element string) error {
 	return d.editWith(element, func(from *etree.Element) {

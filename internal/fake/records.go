@@ -49,7 +49,9 @@ func (h Hypervisor) InstallState(_ context.Context, svc conf.Service, r vmrecord
 }
 
 // DefinitionFile implements vmrecord.Host. Fake VMs are persistent.
-func (h Hypervisor) DefinitionFile(context.Context, conf.Service) (string, error) { return "", nil }
+func (h Hypervisor) DefinitionFile(context.Context, conf.Service) (vmrecord.XMLFile, error) {
+	return vmrecord.XMLFile{}, nil
+}
 
 // CompleteArrival implements vmrecord.Host. Fake VMs have no snapshots.
 func (h Hypervisor) CompleteArrival(context.Context, conf.Service, vmrecord.Record) error { return nil }

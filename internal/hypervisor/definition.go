@@ -7,6 +7,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 
@@ -24,7 +25,39 @@ type source struct {
 	uuid      string // empty: libvirt knows, or makes one up
 	transient bool   // from a file: it is created, not defined
 	file      string // that file
+	modified  int64  // the time of that file, in milliseconds since the epoch
 	record    vmrecord.Record
+}
+
+// fromFile returns the source in a file; it has no XML if the file does not exist.
+func fromFile(file string) (s source, err error) {
+	s.file = file
+	s.xml, err = readXML(file)
+	if info, err := os.Stat(file); err == nil {
+		s.modified = info.ModTime().UnixMilli()
+	}
+	return s, err
+}
+
+func (s source) xmlFile() vmrecord.XMLFile {
+	return vmrecord.XMLFile{Path: s.file, Text: s.xml, Modified: s.modified}
+}
+
+// namesLibvirtFile reports whether cluster.conf names the file in which libvirt keeps the
+// definition of a VM, under any path. Undefining the domain would delete that file.
+func namesLibvirtFile(svc conf.Service) bool {
+	own, err := os.Stat(filepath.Join(definitionDir, svc.Name+".xml"))
+	if err != nil {
+		return !errors.Is(err, os.ErrNotExist) && svc.VM.XMLFile+svc.VM.Path != "" // a shared directory may be failing
+	}
+	files := []string{svc.VM.XMLFile}
+	for _, dir := range filepath.SplitList(svc.VM.Path) {
+		files = append(files, filepath.Join(dir, svc.Name), filepath.Join(dir, svc.Name+".xml"))
+	}
+	return slices.ContainsFunc(files, func(file string) bool {
+		info, err := os.Stat(file)
+		return err == nil && os.SameFile(info, own)
+	})
 }
 
 // sourceOf returns what svc is started from: the first that exists of the
@@ -67,8 +100,7 @@ func (h *Host) fileSource(ctx context.Context, svc conf.Service) (source, error)
 // findSource is readDefinition that also returns the name of the file.
 func findSource(svc conf.Service) (source, error) {
 	if svc.VM.XMLFile != "" {
-		text, err := readXML(svc.VM.XMLFile)
-		return source{xml: text, file: svc.VM.XMLFile}, err
+		return fromFile(svc.VM.XMLFile)
 	}
 	if svc.VM.Path == "/etc/xen" {
 		return source{}, nil
@@ -81,8 +113,8 @@ func findSource(svc conf.Service) (source, error) {
 			if st, err := os.Stat(file); err == nil && st.IsDir() {
 				continue // of its images, perhaps
 			}
-			if text, err := readXML(file); text != "" || err != nil {
-				return source{xml: text, file: file}, err
+			if s, err := fromFile(file); s.xml != "" || err != nil {
+				return s, err
 			}
 		}
 	}

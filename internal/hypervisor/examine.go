@@ -7,6 +7,7 @@ import (
 
 	"fangnetz/internal/conf"
 	"fangnetz/internal/ssh"
+	"fangnetz/internal/vmrecord"
 )
 
 // What `cmand doctor` asks about a host, beside what a running one notices.
@@ -20,9 +21,11 @@ func LockManager(etc string) (string, error) {
 // link.
 func LibvirtGuests(etc string) (on bool, where string) { return libvirtGuests(etc) }
 
-// FileDefinition returns the text of the file that svc is created from; empty when
-// it is not created from any.
-func FileDefinition(svc conf.Service) (string, error) { return readDefinition(svc) }
+// FileDefinition returns the file that svc is created from. Its text is empty if there is none.
+func FileDefinition(svc conf.Service) (vmrecord.XMLFile, error) {
+	s, err := findSource(svc)
+	return s.xmlFile(), err
+}
 
 // CheckPeer goes the way that a migration of each machine to node would go, up to
 // libvirtd there.

@@ -74,7 +74,12 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if job, _ := blockingJob(ctx, here, svc.Name); job != "" { // libvirt would refuse only after 30 s
 		return StillHere, errors.New(job)
 	}
-	flags, params, err := migration(svc.VM, m.Definition != "")
+	moveDefinition := m.Definition != ""
+	if moveDefinition && svc.VM.XMLFile+svc.VM.Path != "" {
+		own, hung := onStorage(ctx, h, svc.FullName()+" definition", func() (bool, error) { return namesLibvirtFile(svc), nil })
+		moveDefinition = !own && hung == nil
+	}
+	flags, params, err := migration(svc.VM, moveDefinition)
 	if err != nil {
 		return StillHere, err
 	}

@@ -71,11 +71,15 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 			return local, nil
 		}
 		h.files.track(svc.Name, nvram, tpm) // before reading, so that no change is missed
-		if local.NVRAM, err = readStateFiles(nvram); err == nil {
-			local.TPM, err = readStateFiles(tpm)
-		}
-		if err != nil {
-			return local, fmt.Errorf("%w: %w", vmrecord.ErrUnrecordable, err)
+		for _, s := range []struct {
+			path string
+			to   **vmrecord.State
+		}{{nvram, &local.NVRAM}, {tpm, &local.TPM}} {
+			if *s.to, err = readStateFiles(s.path); errors.Is(err, vmrecord.ErrUnrecordable) {
+				return local, err
+			} else if err != nil {
+				*s.to, local.Unreadable = &vmrecord.State{Path: s.path}, err
+			}
 		}
 		return local, nil
 	})
@@ -171,9 +175,9 @@ func nameOfUUID(l *link, uuid string) string {
 }
 
 // DefinitionFile implements vmrecord.Host.
-func (h *Host) DefinitionFile(ctx context.Context, svc conf.Service) (string, error) {
+func (h *Host) DefinitionFile(ctx context.Context, svc conf.Service) (vmrecord.XMLFile, error) {
 	s, err := h.fileSource(ctx, svc)
-	return s.xml, err
+	return s.xmlFile(), err
 }
 
 // InstallState implements vmrecord.Host.
@@ -219,21 +223,36 @@ func (h *Host) RemoveState(ctx context.Context, svc conf.Service, states []*vmre
 	const flags = libvirt.DOMAIN_UNDEFINE_SNAPSHOTS_METADATA | libvirt.DOMAIN_UNDEFINE_CHECKPOINTS_METADATA |
 		libvirt.DOMAIN_UNDEFINE_MANAGED_SAVE | libvirt.DOMAIN_UNDEFINE_KEEP_NVRAM | libvirt.DOMAIN_UNDEFINE_KEEP_TPM
 	return h.changeState(ctx, svc, func(ctx context.Context, l *link) error {
+		keep := namesLibvirtFile(svc)
 		err := domainCall(svc.Name, func(d *libvirt.Domain) error {
 			if active, err := d.IsActive(); err != nil || active {
 				return err
+			}
+			if keep {
+				return forgetState(d)
 			}
 			return d.UndefineFlags(flags)
 		})(ctx, l)
 		if err != nil {
 			return err
 		}
-		if _, err := withDomain(svc.Name, read)(ctx, l); !isNoDomain(err) {
+		m, err := withDomain(svc.Name, read)(ctx, l)
+		if kept := keep && err == nil && !m.Running; !kept && !isNoDomain(err) {
 			return cmp.Or(err, fmt.Errorf("VM %q is in use on this node", svc.Name))
 		}
+		err = h.writePending(svc.Name, "", vmrecord.Metadata{})
 		for _, s := range states {
 			err = errors.Join(err, removeStateFiles(s))
 		}
-		return errors.Join(err, h.writePending(svc.Name, "", vmrecord.Metadata{}))
+		return err
 	})
+}
+
+// forgetState removes from a stopped domain what undefining it would remove, except the definition.
+func forgetState(d *libvirt.Domain) error {
+	present, err := readMetadata(d)
+	if err != nil {
+		return err
+	}
+	return errors.Join(deleteMetadata(d, present), d.ManagedSaveRemove(0))
 }

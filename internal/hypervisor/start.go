@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -120,7 +121,7 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	}
 	h.recordStop(svc.Name, "") // the next end has a reason of its own
 	definition := cmp.Or(from.xml, m.Definition)
-	images := imagesOf(definition, record.Disks)
+	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(record.File.Detached, d.Image()) })
 	inactive, err := h.prepareHost(ctx, own, svc, definition, images)
 	if err != nil {
 		return false, err

@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"fangnetz/internal/domxml"
-	"fangnetz/internal/vmrecord"
 )
 
 // startXML returns the XML from which a domain must be created to be the VM in its record. It
@@ -19,13 +18,13 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	changed, err := vmrecord.ApplyDisks(domain, from.record.Disks, l.canonicalImage)
+	changed, err := from.record.Apply(domain, l.canonicalImage)
 	if err != nil {
 		return "", fmt.Errorf("%w; correct the disk in %s, or, if the overlay was merged or is to be discarded, "+
 			"run 'cmand record restore --forget-disks vm:%s current'", err, from.origin(name), name)
 	}
-	for _, d := range changed {
-		h.noteOnce(name, d.Difference()+"; starting the VM on the disk that it last ran on")
+	for _, difference := range changed {
+		h.noteOnce(name, difference+"; starting the VM on the disks that it last ran on")
 	}
 	if !from.transient {
 		if len(changed) == 0 {

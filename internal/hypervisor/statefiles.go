@@ -135,7 +135,7 @@ func readAndSync(path string) (data []byte, modified int64, err error) {
 		return nil, 0, err
 	}
 	if info.Size() > vmrecord.MaxFile {
-		return nil, 0, fmt.Errorf("%s has %d bytes and the limit is %d; move it to shared storage", path, info.Size(), vmrecord.MaxFile)
+		return nil, 0, fmt.Errorf("%w: %s has %d bytes and the limit is %d; move it to shared storage", vmrecord.ErrUnrecordable, path, info.Size(), vmrecord.MaxFile)
 	}
 	data, err = io.ReadAll(io.LimitReader(f, vmrecord.MaxFile))
 	return data, info.ModTime().UnixMilli(), errors.Join(err, f.Sync())

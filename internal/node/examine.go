@@ -81,6 +81,10 @@ func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Ho
 		LockManager: hypervisor.LockManager, LibvirtGuests: hypervisor.LibvirtGuests,
 		Definition: func(svc conf.Service) (string, error) { return startDefinition(p, svc) },
 		Readiness:  func(ctx context.Context, req readiness.Request) readiness.Report { return checkReadiness(ctx, p, req) },
+		XMLFile: func(svc conf.Service) (path, text string) {
+			file, _ := hypervisor.FileDefinition(svc) // the readiness check reports the error
+			return file.Path, file.Text
+		},
 		DiskDifferences: func(svc conf.Service) []string {
 			_, differences, _ := nextStart(p, svc) // the readiness check reports the error
 			return differences

@@ -110,7 +110,7 @@ func recordContent(r vmrecord.Record) string {
 
 // storedRecord reads this node's record of a VM without the daemon. A definition that was stored
 // under protocol 9 is newer than the record.
-func storedRecord(p paths, svc conf.Service) (vmrecord.Record, error) {
+func storedRecord(p paths, svc conf.Service) (vmrecord.Copy, error) {
 	stored, err := vmrecord.Read(vmrecord.InStateDir(p.stateDir, disk.Disk{}), svc.FullName(), vmrecord.Current)
 	if legacy, _ := os.ReadFile(filepath.Join(p.stateDir, "definitions", filepath.Base(svc.Name)+".xml")); len(legacy) > 0 {
 		stored.Definition = string(legacy)
@@ -118,25 +118,26 @@ func storedRecord(p paths, svc conf.Service) (vmrecord.Record, error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
-	return stored.Record, err
+	return stored, err
 }
 
 // nextStart returns the XML from which the cluster would start a VM on this node, if any, and how
 // its disks differ from the VM's definition.
 func nextStart(p paths, svc conf.Service) (text string, differences []string, err error) {
 	file, fileErr := hypervisor.FileDefinition(svc)
-	record, err := storedRecord(p, svc)
-	if text, err = cmp.Or(file, record.Definition), cmp.Or(fileErr, err); err != nil || len(record.Disks) == 0 {
+	stored, err := storedRecord(p, svc)
+	if text, err = cmp.Or(file.Text, stored.Definition), cmp.Or(fileErr, err); err != nil || len(stored.Disks) == 0 {
 		return text, nil, err
 	}
 	domain, err := domxml.Open(text)
 	if err != nil {
 		return "", nil, err
 	}
-	unresolved := func(path string) string { return path } // following links could hang on storage that has not been probed
-	changed, err := vmrecord.ApplyDisks(domain, record.Disks, unresolved)
-	for _, d := range changed {
-		differences = append(differences, d.Difference())
+	record, err := stored.ForFile(file, 0) // as after a failover
+	if err != nil || record.File.Other {
+		return text, nil, err
 	}
+	unresolved := func(path string) string { return path } // following links could hang on storage that has not been probed
+	differences, err = record.Apply(domain, unresolved)
 	return domain.String(), differences, err
 }

@@ -112,7 +112,7 @@ func (s *Store) archive(service, kind string, write func(id string) error) (id s
 // localCopy encodes what was found in libvirt and returns the ID under which it is already
 // archived, if any.
 func (s *Store) localCopy(service string, found Local) (e Encoded, id string, err error) {
-	found.Disks = nil // they come from the cluster's record
+	found.Disks, found.File = nil, FileState{} // they come from the cluster's record
 	if e.Payload, err = found.Encode(); err != nil {
 		return e, "", err
 	}

@@ -2,6 +2,7 @@ package vmrecord
 
 import (
 	"context"
+	"fmt"
 	"slices"
 
 	"fangnetz/internal/cluster"
@@ -19,13 +20,20 @@ type Change struct {
 }
 
 // Refresh compares this node's libvirt with the record and does what the role of the node
-// allows. It returns the change to propose, or nil, and whether libvirt knows the domain.
-func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.RecordRole) (change *Change, exists bool, err error) {
+// allows. It returns the change to propose, or nil, and whether a later role can give this
+// node something to do. A change can come with ErrIncomplete.
+func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.RecordRole) (change *Change, watch bool, err error) {
 	base := k.newest(&svc)
-	if base.Version.IsZero() && role.SoleOwner {
-		base.Record, _, _ = k.inherited(ctx, svc, base.Version) // a start reports the error
+	stored := base.Record
+	limited, cancel := context.WithTimeout(ctx, fileTime)
+	base.Record, _ = k.forFile(limited, svc, base) // a start reports these errors
+	cancel()
+	if (base.Version.IsZero() || base.File.Other) && role.SoleOwner {
+		if r, former, _ := k.inherited(ctx, svc, base.Version); former != "" {
+			base.Record = r
+		}
 	}
-	local, err := k.Host.ReadState(ctx, svc, base.Record)
+	local, err := k.read(ctx, svc, base.Record)
 	switch {
 	case err != nil, local.InTransition:
 		return nil, true, err
@@ -35,10 +43,15 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 		// The cluster has yet to locate the VM, or this node has nothing to compare with.
 	case role.Editable && k.edited(svc, local, base):
 		change, err = k.captureEdit(svc, local, base)
+	case role.Disabled && role.Editable && role.HolderAbsent && stored.hasTemporaryDisks():
+		var payload []byte
+		if payload, err = stored.withoutTemporaryDisks().Encode(); err == nil {
+			change = &Change{Payload: payload, Modified: base.Version.Modified + 1, Edit: true, Partial: true}
+		}
 	case role.Quiet && !base.Version.IsZero() && base.Version.Holder != k.Store.local:
 		err = k.removeLeftovers(ctx, svc, local, base.Record)
 	}
-	return change, local.Exists, err
+	return change, local.Exists || stored.hasTemporaryDisks(), err
 }
 
 // capture records the state on the node that runs the VM, or ran it last.
@@ -48,7 +61,7 @@ func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.Reco
 	if arrived && local.Exists && domxml.SameUUID(local.UUID, base.UUID) && incomplete {
 		err := k.Host.CompleteArrival(ctx, svc, base.Record)
 		if err == nil {
-			local, err = k.Host.ReadState(ctx, svc, base.Record)
+			local, err = k.read(ctx, svc, base.Record)
 		}
 		if err != nil || local.InTransition {
 			return nil, err
@@ -56,10 +69,21 @@ func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.Reco
 	}
 	r := local.Record
 	if domxml.SameUUID(r.UUID, base.UUID) {
-		r.NVRAM, r.TPM = orRecorded(r.NVRAM, base.NVRAM), orRecorded(r.TPM, base.TPM)
+		r.NVRAM, r.TPM = orRecorded(r.NVRAM, base.variablesFor(r.Definition)), orRecorded(r.TPM, base.TPM)
+	}
+	outdatedBase := base.Version.Compare(role.Version) < 0
+	var unreadable error
+	if r.Unreadable = local.Unreadable != nil; r.Unreadable {
+		switch neverRead := r.NVRAM != nil && !r.NVRAM.Exists() || r.TPM != nil && !r.TPM.Exists(); {
+		case outdatedBase: // the store may be on the same disk
+			return nil, local.Unreadable
+		case neverRead:
+			return nil, fmt.Errorf("%w: %w", ErrUnrecordable, local.Unreadable)
+		}
+		unreadable = fmt.Errorf("%w; %w", local.Unreadable, ErrIncomplete)
 	}
 	if role.Disabled && !local.Running {
-		r.Disks = slices.DeleteFunc(slices.Clone(r.Disks), func(d Disk) bool { return d.Hotplugged })
+		r = r.withoutTemporaryDisks()
 	}
 	payload, err := r.Encode()
 	if err != nil {
@@ -67,11 +91,17 @@ func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.Reco
 	}
 	firstRun := local.Running && role.Version.Term == 0
 	unchanged := Hash(payload) == role.Version.Hash && base.Version == role.Version
-	outdatedBase := base.Version.Compare(role.Version) < 0
 	if unchanged && !arrived && !firstRun || outdatedBase && !local.Exists {
-		return nil, nil
+		return nil, unreadable
 	}
-	return &Change{Payload: payload, Modified: max(local.Modified, role.Version.Modified), Running: local.Running}, nil
+	return &Change{Payload: payload, Modified: max(local.Modified, role.Version.Modified), Running: local.Running}, unreadable
+}
+
+func (r Record) hasTemporaryDisks() bool { return slices.ContainsFunc(r.Disks, Disk.temporary) }
+
+func (r Record) withoutTemporaryDisks() Record {
+	r.Disks = slices.DeleteFunc(slices.Clone(r.Disks), Disk.temporary)
+	return r
 }
 
 // edited reports whether an administrator has defined the VM here since the record was made.
@@ -92,6 +122,9 @@ func (k Keeper) edited(svc conf.Service, local Local, base Copy) bool {
 // captureEdit records the local definition together with the newest known state. It also makes
 // the first record of a stopped VM.
 func (k Keeper) captureEdit(svc conf.Service, local Local, base Copy) (*Change, error) {
+	if local.Unreadable != nil {
+		return nil, local.Unreadable
+	}
 	r, partial := local.Record, false
 	if definition, modified := k.Legacy(&svc); definition != "" && modified >= local.Modified {
 		partial, r.Definition = definition != r.Definition, definition
@@ -100,7 +133,7 @@ func (k Keeper) captureEdit(svc conf.Service, local Local, base Copy) (*Change, 
 		return nil, nil
 	}
 	if domxml.SameUUID(r.UUID, base.UUID) {
-		r.NVRAM, r.TPM, r.Disks = newerState(r.NVRAM, base.NVRAM), newerState(r.TPM, base.TPM), base.Disks
+		r.NVRAM, r.TPM, r.Disks = newerState(r.NVRAM, base.variablesFor(r.Definition)), newerState(r.TPM, base.TPM), base.Disks
 		if r.Empty() && !base.Empty() {
 			partial, r.Metadata = true, base.Metadata
 		}

@@ -17,9 +17,14 @@ type Disk struct {
 	Outdated string `json:",omitempty"`
 	// Hotplugged is set for a disk that was attached without changing the definition.
 	Hotplugged bool `json:",omitempty"`
-	// XML is the <disk> element. A record has it only for the two cases above.
+	// Defined is set if a Hotplugged disk is missing only from this node's file.
+	Defined bool `json:",omitempty"`
+	// XML is the <disk> element. Release 0.3 stored it only if the disk was Outdated or Hotplugged.
 	XML string `json:",omitempty"`
 }
+
+// temporary reports whether the disk is in no definition. Disabling the VM detaches it.
+func (d Disk) temporary() bool { return d.Hotplugged && !d.Defined }
 
 // Resolver maps the name of an image to a canonical one, so that a symbolic link or a pool
 // volume (domxml.VolumePrefix) compares equal to its file.
@@ -38,7 +43,7 @@ func RunningDisks(live, configured *domxml.Document, previous []Disk) []Disk {
 		if !e.Durable() {
 			continue
 		}
-		d := Disk{Target: e.Target.Dev, Source: e.Image()}
+		d := Disk{Target: e.Target.Dev, Source: e.Image(), XML: live.DiskXML(i)}
 		for _, b := range e.Chain()[1:] {
 			d.Backing = append(d.Backing, b.Image())
 		}
@@ -48,13 +53,10 @@ func RunningDisks(live, configured *domxml.Document, previous []Disk) []Disk {
 		}
 		switch image, defined := named[d.Target]; {
 		case !defined:
-			d.Hotplugged = before.Target == "" || before.Hotplugged
+			d.Hotplugged, d.Defined = before.Target == "" || before.Hotplugged, before.Defined
 		case image == d.Source:
 		case image == before.Source, image == before.Outdated, slices.Contains(d.Backing, image):
 			d.Outdated = image
-		}
-		if d.Hotplugged || d.Outdated != "" {
-			d.XML = live.DiskXML(i)
 		}
 		disks = append(disks, d)
 	}
@@ -64,12 +66,41 @@ func RunningDisks(live, configured *domxml.Document, previous []Disk) []Disk {
 // Difference describes how the disk differs from the definition; it is empty if it does not.
 func (d Disk) Difference() string {
 	switch {
+	case d.Defined:
+		return fmt.Sprintf("disk %s (%s) is missing from this node's definition", d.Target, d.Source)
 	case d.Hotplugged:
 		return fmt.Sprintf("disk %s (%s) was hot-plugged and is not in the definition", d.Target, d.Source)
 	case d.Outdated != "":
 		return fmt.Sprintf("disk %s uses %s, but the definition names %s", d.Target, d.Source, d.Outdated)
 	}
 	return ""
+}
+
+// endangered returns the disks to whose backing files a definition would write. They are all that
+// concerns another VM: ApplyDisks refuses the definition, and cannot attach them.
+func endangered(disks []Disk, definition string) (found []Disk) {
+	domain, _ := domxml.Parse(definition) // an invalid definition writes nothing
+	for _, d := range disks {
+		if slices.ContainsFunc(domain.Disks, func(e domxml.Disk) bool { return e.Durable() && slices.Contains(d.Backing, e.Image()) }) {
+			found = append(found, Disk{Target: d.Target, Source: d.Source, Backing: d.Backing})
+		}
+	}
+	return found
+}
+
+// Apply is ApplyDisks for a whole record: it also removes the disks that the VM has left.
+func (r Record) Apply(domain *domxml.Document, resolve Resolver) (differences []string, err error) {
+	for _, image := range r.File.Detached {
+		if i := slices.IndexFunc(domain.Disks, func(e domxml.Disk) bool { return e.Durable() && e.Image() == image }); i >= 0 {
+			differences = append(differences, fmt.Sprintf("disk %s (%s) was detached, but is still in this node's definition", domain.Disks[i].Target.Dev, image))
+			domain.DetachDisk(i)
+		}
+	}
+	changed, err := ApplyDisks(domain, r.Disks, resolve)
+	for _, d := range changed {
+		differences = append(differences, d.Difference())
+	}
+	return differences, err
 }
 
 // ApplyDisks changes a definition so that the VM starts on the disks it last ran on, and

@@ -33,6 +33,10 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 		c.Record = inherited
 	case c.Version.IsZero():
 		return Record{Definition: definition}, nil
+	default:
+		if c.Record, err = k.forFile(ctx, svc, c); err != nil {
+			return Record{}, err
+		}
 	}
 	r := c.Record
 	local, err := k.Host.ReadState(ctx, svc, r)
@@ -41,6 +45,13 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 	}
 	if err != nil || local.Running {
 		return r, err
+	}
+	if r.File.Other {
+		file, err := k.Host.DefinitionFile(ctx, svc)
+		if err != nil {
+			return Record{}, err
+		}
+		return Record{Disks: endangered(local.Disks, file.Text)}, k.prepareOther(ctx, svc, local, r)
 	}
 	if newest.IsZero() && former == "" {
 		r.Definition, r.NVRAM, r.TPM, r.Metadata = definition, newerState(local.NVRAM, r.NVRAM), newerState(local.TPM, r.TPM), local.Metadata
@@ -58,7 +69,56 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 	} else if id != "" {
 		k.Warn("replacing this node's copy of the VM with the cluster's record; 'cmand record restore' can bring the copy back", "service", name, "copy", id)
 	}
+	if !r.NVRAM.Exists() && k.variablesOfOther(svc, local, r.UUID) {
+		if err := k.Host.RemoveState(ctx, svc, []*State{local.NVRAM}); err != nil {
+			return r, err
+		}
+	}
+	if r.Unreadable {
+		k.Warn("starting the VM with the last UEFI variables and TPM state that its former node could read; later changes are lost", "service", name)
+	}
 	return r, k.Host.InstallState(ctx, svc, r)
+}
+
+// prepareOther prepares the start from a file that describes another VM than the record r. The
+// first generation of the new VM turns r into a copy.
+func (k Keeper) prepareOther(ctx context.Context, svc conf.Service, local Local, r Record) error {
+	k.Warn("the XML file describes another VM than the record, so the VM starts without the recorded disks, UEFI variables, TPM and snapshots; "+
+		"if it is the same VM, put the recorded UUID into the file and run 'cmand record restore'", "service", svc.FullName(), "uuid", r.UUID)
+	if local.Exists && !domxml.SameUUID(local.UUID, r.UUID) {
+		return nil
+	}
+	if _, _, err := k.preserve(svc, local, r.withoutIdentity()); err != nil {
+		return err
+	}
+	var states []*State
+	if local.NVRAM.Exists() && k.Store.otherName(svc.FullName(), fingerprint{UUID: r.UUID}, cluster.RecordVersion{}) == "" {
+		states = append(states, local.NVRAM) // its default path depends only on the name
+	}
+	return k.Host.RemoveState(ctx, svc, states)
+}
+
+// variablesOfOther reports whether the local UEFI variables are those of an earlier VM with this
+// name, which is archived and does not live on under another name.
+func (k Keeper) variablesOfOther(svc conf.Service, local Local, uuid string) bool {
+	if !local.NVRAM.Exists() {
+		return false
+	}
+	copies, _ := Copies(k.Store.files, svc.FullName()) // an unreadable copy only leaves the file in place
+	return slices.ContainsFunc(copies, func(c Copy) bool {
+		renamed := k.Store.otherName(svc.FullName(), fingerprint{UUID: c.UUID}, cluster.RecordVersion{}) != ""
+		return !c.Version.IsZero() && !domxml.SameUUID(c.UUID, uuid) && !renamed && local.NVRAM.SameContent(c.NVRAM)
+	})
+}
+
+// ExplainStart adds the remedy to the error of a start that included a temporary disk.
+func (r Record) ExplainStart(service string, err error) error {
+	i := slices.IndexFunc(r.Disks, Disk.temporary)
+	if i < 0 {
+		return err
+	}
+	return fmt.Errorf("%w; %s; to start without it, run 'clusvcadm -d %s' or 'cmand record restore --forget-disks %[3]s current', and enable the VM",
+		err, r.Disks[i].Difference(), service)
 }
 
 // StartFailed notes that the definition which a failed start may have left is not an administrator's.
@@ -126,7 +186,7 @@ func (k Keeper) removeLeftovers(ctx context.Context, svc conf.Service, local Loc
 		return nil
 	}
 	id, isNew, err := k.preserve(svc, local, newest)
-	if isNew && local.Definition != newest.Definition {
+	if fromFile := newest.File.Named != nil; isNew && !fromFile && local.Definition != newest.Definition {
 		k.Warn("ignoring this node's definition of the VM, which differs from the cluster's record; edit a VM on the node that runs it", "service", svc.FullName(), "copy", id)
 	}
 	return err
@@ -137,6 +197,8 @@ func (k Keeper) removeLeftovers(ctx context.Context, svc conf.Service, local Loc
 func (k Keeper) removeConflicts(ctx context.Context, svc conf.Service, local Local, newest Record) (Local, error) {
 	former := svc
 	if former.Name = local.OtherName; former.Name != "" && k.Conf.Service(former.FullName()) == nil && k.Definition(&former) != "" {
+		vm := *svc.VM
+		vm.Path, former.VM = "", &vm // cluster.conf no longer names the file that has the former name
 		renamed, err := k.Host.ReadState(ctx, former, Record{})
 		if err == nil && renamed.Exists && !renamed.Running {
 			local.OtherName, err = "", k.remove(ctx, former, renamed, newest)

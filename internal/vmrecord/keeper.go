@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/domxml"
 )
 
 // Host is this node's libvirt (package hypervisor).
@@ -17,12 +18,13 @@ type Host interface {
 	// InstallState writes the state files of a stopped VM. Its snapshots and checkpoints
 	// replace the existing ones as soon as the domain exists.
 	InstallState(ctx context.Context, svc conf.Service, r Record) error
-	// DefinitionFile returns the content of the VM's xmlfile or file in path, if any.
-	DefinitionFile(ctx context.Context, svc conf.Service) (string, error)
+	// DefinitionFile returns the VM's xmlfile or file in path, if any.
+	DefinitionFile(ctx context.Context, svc conf.Service) (XMLFile, error)
 	// CompleteArrival adds what a manual migration leaves behind: the checkpoints and snapshots
 	// of r, and its persistent definition.
 	CompleteArrival(ctx context.Context, svc conf.Service, r Record) error
-	// RemoveState undefines a stopped domain and deletes the given state files.
+	// RemoveState undefines a stopped domain and deletes the given state files. A domain stays
+	// defined if libvirt keeps it in the file that cluster.conf names.
 	RemoveState(ctx context.Context, svc conf.Service, states []*State) error
 }
 
@@ -38,6 +40,8 @@ type Local struct {
 	Modified int64
 	// OtherName is another domain that has the UUID of the base record.
 	OtherName string
+	// Unreadable is why the UEFI variables or the TPM cannot be read. They then appear to be missing.
+	Unreadable error
 }
 
 // Keeper moves state between this node's libvirt and its store.
@@ -68,6 +72,18 @@ func (k Keeper) newest(svc *conf.Service) Copy {
 	return c
 }
 
+// read returns the state of a VM on this node. A domain that only has the name of the recorded VM
+// inherits nothing from base.
+func (k Keeper) read(ctx context.Context, svc conf.Service, base Record) (Local, error) {
+	local, err := k.Host.ReadState(ctx, svc, base)
+	if err == nil && local.Exists && !local.InTransition && !base.describes(local.UUID) {
+		base.Disks, base.File = endangered(base.Disks, local.Definition), FileState{Node: base.File.Node, UUID: base.File.UUID, Named: base.File.Named}
+		local, err = k.Host.ReadState(ctx, svc, base)
+	}
+	local.followFile(base)
+	return local, err
+}
+
 // containedIn reports whether replacing the local state with r loses nothing.
 func (l Local) containedIn(r Record) bool {
 	state := func(local, recorded *State) bool {
@@ -86,20 +102,33 @@ func (s *State) SameContent(other *State) bool {
 	return s.Exists() && other.Exists() && maps.EqualFunc(s.Files, other.Files, bytes.Equal)
 }
 
+// variablesFor returns the recorded UEFI variables, unless a definition creates its store from
+// another template.
+func (r Record) variablesFor(definition string) *State {
+	if definition == r.Definition {
+		return r.NVRAM
+	}
+	before, _ := domxml.Parse(r.Definition) // an invalid definition has no template
+	now, _ := domxml.Parse(definition)
+	if a, b := before.OS.NVRAM.Template, now.OS.NVRAM.Template; a != "" && b != "" && a != b {
+		return nil
+	}
+	return r.NVRAM
+}
+
 // orRecorded returns the recorded state if the VM has the device and its files are missing.
-// libvirt deletes them after a migration, and a power failure can leave them empty.
+// libvirt deletes them after a migration, and a power failure can leave them empty. Another path is
+// another store, which libvirt creates.
 func orRecorded(local, recorded *State) *State {
-	if local != nil && !local.Exists() && recorded.Exists() {
-		moved := *recorded
-		moved.Path = local.Path
-		return &moved
+	if local != nil && !local.Exists() && recorded.Exists() && local.Path == recorded.Path {
+		return recorded
 	}
 	return local
 }
 
 // newerState is orRecorded for a node that is not known to have run the VM last.
 func newerState(local, recorded *State) *State {
-	if local.Exists() && recorded.Exists() && local.Modified < recorded.Modified {
+	if local.Exists() && recorded.Exists() && local.Path == recorded.Path && local.Modified < recorded.Modified {
 		local = &State{Path: local.Path}
 	}
 	return orRecorded(local, recorded)

@@ -14,16 +14,21 @@ import (
 type stubHost struct {
 	Host
 	local     Local
+	file      XMLFile
+	stopped   bool // the disks come from the base record
 	undefined bool
 	deleted   []*State
 }
 
-func (h *stubHost) ReadState(context.Context, conf.Service, Record) (Local, error) {
+func (h *stubHost) ReadState(_ context.Context, _ conf.Service, base Record) (Local, error) {
+	if h.stopped {
+		h.local.Disks = base.Disks
+	}
 	return h.local, nil
 }
 func (h *stubHost) InstallState(context.Context, conf.Service, Record) error { return nil }
 
-func (h *stubHost) DefinitionFile(context.Context, conf.Service) (string, error) { return "", nil }
+func (h *stubHost) DefinitionFile(context.Context, conf.Service) (XMLFile, error) { return h.file, nil }
 
 func (h *stubHost) RemoveState(_ context.Context, _ conf.Service, states []*State) error {
 	h.undefined, h.deleted = true, states

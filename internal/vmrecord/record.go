@@ -30,6 +30,10 @@ const (
 // libvirt that did not answer.
 var ErrUnrecordable = errors.New("cannot record the state of the VM")
 
+// ErrIncomplete marks a change that has the last readable UEFI variables and TPM instead of the
+// present ones. Unlike after ErrUnrecordable, other nodes can start the VM.
+var ErrIncomplete = errors.New("the record has the last readable UEFI variables and TPM state")
+
 // Record is the state of one VM. The zero value is an empty record.
 type Record struct {
 	UUID string
@@ -38,9 +42,13 @@ type Record struct {
 	Transient  bool `json:",omitempty"`
 	// Disks are the writable disks that the VM last ran on.
 	Disks []Disk `json:",omitempty"`
+	// File is zero unless cluster.conf creates the VM from a file.
+	File FileState `json:",omitzero"`
 	// NVRAM and TPM are nil if the VM has no such device, or if its state is on a shared file system.
 	NVRAM *State `json:",omitempty"`
 	TPM   *State `json:",omitempty"`
+	// Unreadable is set if the holder could not read NVRAM or TPM, which may have changed since.
+	Unreadable bool `json:",omitempty"`
 	Metadata
 }
 

@@ -53,10 +53,10 @@ func (s *Store) otherName(service string, f fingerprint, own cluster.RecordVersi
 // libvirt knows nothing about such a VM while it is stopped, so `virsh domrename` cannot carry its state over.
 func (k Keeper) inherited(ctx context.Context, svc conf.Service, own cluster.RecordVersion) (r Record, former string, err error) {
 	file, err := k.Host.DefinitionFile(ctx, svc)
-	if file == "" || err != nil {
+	if file.Text == "" || err != nil {
 		return r, "", err
 	}
-	domain, err := domxml.Open(file)
+	domain, err := domxml.Open(file.Text)
 	if err != nil {
 		return r, "", err
 	}
@@ -68,12 +68,16 @@ func (k Keeper) inherited(ctx context.Context, svc conf.Service, own cluster.Rec
 	if err != nil {
 		return r, "", err
 	}
-	c.Definition = file
+	c.Definition = file.Text
 	local, err := k.Host.ReadState(ctx, svc, c.Record)
-	if local.NVRAM != nil { // its default path contains the name
-		c.NVRAM = orRecorded(&State{Path: local.NVRAM.Path}, c.NVRAM)
+	if err != nil {
+		return r, "", err
 	}
-	return c.Record, former, err
+	if local.NVRAM != nil && c.NVRAM != nil { // its default path contains the name
+		c.NVRAM.Path = local.NVRAM.Path
+	}
+	r, err = c.ForFile(file, k.Store.local)
+	return r, former, err
 }
 
 // checkNotRenamed refuses to revive a VM under its old name, which would run it twice.

@@ -15,8 +15,9 @@ func (k Keeper) Restore(svc *conf.Service, id string, forgetDisks bool) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	if c.Disks = nil; !forgetDisks {
-		c.Disks = k.newest(svc).Disks
+	if c.Disks, c.File = nil, (FileState{}); !forgetDisks {
+		newest := k.newest(svc)
+		c.Disks, c.File = newest.Disks, newest.File
 	}
 	if id != Current {
 		if err := checkRestorable(svc.Name, c.Record); err != nil {

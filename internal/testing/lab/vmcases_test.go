@@ -45,7 +45,9 @@ func TestVMChanges(t *testing.T) {
 	c.addVM(t, "edit", "", "")
 	c.addVM(t, "file", `path="`+SharedDir+`"`, `<tpm model='tpm-tis'><backend type='emulator' version='2.0'/></tpm>`)
 	c.addVM(t, "legacy", "", "")
-	inShared(t, c.host1, "for vm in snap commit edit; do virsh define $vm.xml; done")
+	c.addVM(t, "own", `path="/etc/libvirt/qemu"`, "")
+	inShared(t, c.host1, "for vm in snap commit edit own; do virsh define $vm.xml; done; virsh dumpxml own >own.xml")
+	inShared(t, c.host2, "virsh define own.xml")
 	inShared(t, c.host2, "install -D legacy.xml /var/lib/cmand/definitions/legacy.xml")
 	c.form(t)
 	for _, step := range []struct {
@@ -57,10 +59,13 @@ func TestVMChanges(t *testing.T) {
 		{"a renamed or recreated VM can return to a node", c.renameAndRecreate},
 		{"a manual migration moves the record", c.manualMigration},
 		{"disk changes survive a power failure", c.disksAfterPowerFailure},
+		{"libvirt's own file stays, and does not bring back old disks", c.ownFile},
 		{"the support archive has both nodes and no secrets", c.supportArchive},
 		{"a VM from a file keeps its state under a new name", c.renameFile},
 		{"a start on a backing file is refused", c.backingFile},
+		{"a new VM inherits nothing from the VM whose name it takes", c.reuseName},
 		{"the newest definition wins after a cold start", c.coldStart},
+		{"disabling drops a hot-plugged disk without its node", c.localDisk},
 	} {
 		if !t.Run(step.name, step.run) {
 			return
@@ -129,13 +134,16 @@ func (c *vmCluster) manualMigration(t *testing.T) {
 }
 
 func (c *vmCluster) disksAfterPowerFailure(t *testing.T) {
-	vms := []string{"snap", "commit", "file"}
+	vms := []string{"snap", "commit", "file", "own"}
 	for _, vm := range vms {
 		enable(t, c.host1, vm)
 	}
 	inShared(t, c.host1, `overlay snap; overlay commit; overlay file; clusvcadm -R vm:commit; clusvcadm -R vm:file
 virsh blockcommit commit hda --active --pivot --wait; rm commit.overlay
 truncate -s 1M data.raw live.raw; virsh attach-disk snap $PWD/data.raw vdb --persistent; virsh attach-disk file $PWD/live.raw vdb`)
+	inShared(t, c.host1, `virsh blockcopy own hda $PWD/own.copy --format qcow2 --transient-job --pivot --wait
+truncate -s 1M own.raw; virsh attach-disk own $PWD/own.raw vdb --persistent`)
+	awaitRecord(t, c.host2, "own", "own.copy.*own.raw")
 	awaitRecord(t, c.host2, "snap", "snap.overlay.*data.raw")
 	awaitRecord(t, c.host2, "commit", "commit.qcow2")
 	awaitRecord(t, c.host2, "file", "tpm.*file.overlay.*live.raw")
@@ -150,7 +158,23 @@ truncate -s 1M data.raw live.raw; virsh attach-disk snap $PWD/data.raw vdb --per
 	wantOutput(t, c.host2, "grep -c 'Starting vTPM manufacturing' /var/log/swtpm/libvirt/qemu/file-swtpm.log", "0\n")
 	must(t, c.host1.PowerOn(t.Context()))
 	c.awaitMembers(t, vmDeadline, c.Hosts...)
-	wantOutput(t, c.host2, "cmand doctor", "file.overlay, but the definition names")
+	wantOutput(t, c.host2, "cmand doctor", "file.overlay, but the definition names", ownXML+" differs between the nodes")
+}
+
+const ownXML = "/etc/libvirt/qemu/own.xml"
+
+// ownFile continues after the failover to host2, whose file still names the first image.
+func (c *vmCluster) ownFile(t *testing.T) {
+	const disks = "virsh domblklist own"
+	wantOutput(t, c.host2, disks, "own.copy", "own.raw")
+	run(t, c.host2, "clusvcadm", "-d", "vm:own")
+	enable(t, c.host2, "own")
+	wantOutput(t, c.host2, disks, "own.copy", "own.raw")
+	run(t, c.host2, "clusvcadm", "-M", "vm:own", "-m", c.host1.ClusterName())
+	inShared(t, c.host1, "clusvcadm --sync own; clusvcadm -R vm:own")
+	wantOutput(t, c.host1, disks+"; clusvcadm -d vm:own", "own.copy", "own.raw")
+	wantOutput(t, c.host1, "cat "+ownXML, "own.copy")
+	wantOutput(t, c.host2, "cat "+ownXML, "own.qcow2")
 }
 
 func (c *vmCluster) renameFile(t *testing.T) {
@@ -169,6 +193,23 @@ sed "s,snap.qcow2,link.qcow2,; s,</name>,&<uuid>$(virsh -q domuuid snap)</uuid>,
 	wantOutput(t, c.host2, "clusvcadm -e vm:snap; clustat --history -s vm:snap", "...Failure", "link.qcow2, which is a backing file of "+SharedDir+"/snap.overlay")
 	inShared(t, c.host2, "clusvcadm -d vm:snap; cmand record restore --forget-disks vm:snap current")
 	enable(t, c.host1, "snap")
+}
+
+func (c *vmCluster) reuseName(t *testing.T) {
+	inShared(t, c.host1, `clusvcadm -d vm:moved; qemu-img create -f qcow2 other.qcow2 4M; sed -i s/file.qcow2/other.qcow2/ moved.xml`)
+	enable(t, c.host2, "moved")
+	inShared(t, c.host2, `clusvcadm --sync moved
+test "$(virsh -q domblklist moved | xargs; virsh -q checkpoint-list moved)" = "hda $PWD/other.qcow2"`)
+	wantOutput(t, c.host2, "cmand record list moved; clusvcadm -d vm:moved", "file.overlay")
+}
+
+// localDisk leaves host1 powered off.
+func (c *vmCluster) localDisk(t *testing.T) {
+	inShared(t, c.host1, "truncate -s 1M /var/tmp/local.raw; virsh attach-disk commit /var/tmp/local.raw vdb; clusvcadm --sync commit")
+	must(t, c.host1.PowerOff())
+	awaitScript(t, c.host2, `clustat --history -s vm:commit | grep "local.raw.*clusvcadm -d vm:commit"`)
+	run(t, c.host2, "clusvcadm", "-d", "vm:commit")
+	enable(t, c.host2, "commit")
 }
 
 func (c *vmCluster) coldStart(t *testing.T) {
