@@ -215,6 +215,11 @@ func (v *validation) judge(ctx context.Context, text []byte) error {
 		return &notValid{status: invalid}
 	}
 	faults, _ := validate.Remote.Check(ctx, validate.Proposal{Next: doc})
+	if !faults.Pushable() {
+		if active, err := v.c.inForce(ctx); err == nil { // without a running cluster, every fault is new
+			faults, _ = validate.Remote.Check(ctx, validate.Proposal{Next: doc, Active: active})
+		}
+	}
 	faults.Sort()
 	for _, f := range faults {
 		if f.Severity <= conf.Unpushable || v.verbose {

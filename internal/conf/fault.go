@@ -92,6 +92,23 @@ func (fs Faults) Blocking() Faults {
 	return all
 }
 
+// Since turns each blocking fault that the active configuration also has into a warning: an old
+// mistake must not block an unrelated update. A further occurrence of the same mistake is new.
+func (fs Faults) Since(active Faults) Faults {
+	old := map[string]int{}
+	for _, f := range active.Blocking() {
+		old[f.Message]++
+	}
+	fs = slices.Clone(fs)
+	for i, f := range fs {
+		if f.Severity <= Unpushable && old[f.Message] > 0 {
+			old[f.Message]--
+			fs[i].Severity = Warning
+		}
+	}
+	return fs
+}
+
 // Pushable reports whether nothing is in the way of pushing the file.
 func (fs Faults) Pushable() bool { return len(fs.Blocking()) == 0 }
 

@@ -86,7 +86,7 @@ func (r *reader) totem(e *etree.Element, c *Config) {
 }
 
 // secAuth reads secauth. RHCS took an unknown word for on, and release 0.2.0 takes it for
-// off. Nodes that disagree cannot communicate, so it stays off and updates are refused.
+// off. Nodes that disagree cannot communicate, so it stays off, and an update cannot introduce it.
 func (r *reader) secAuth(e *etree.Element, t *Totem) {
 	v, given := attr(e, "secauth")
 	if !given {

@@ -43,7 +43,7 @@ func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying boo
 	}
 	config, _ := active.Config()
 	if d.o.Validate == nil {
-		return verdict{next.Check(), next.Beside(active, nil, nil), config}, nil
+		return verdict{next.Check().Since(active.Check()), next.Beside(active, nil, nil), config}, nil
 	}
 	st, err := d.Status(ctx)
 	if err != nil {

@@ -34,6 +34,9 @@ func configuration(_ context.Context, h *host, say *notes) error {
 		return err
 	}
 	c, faults := doc.Config()
+	if active, err := conf.Parse(h.File, h.ActiveText); err == nil {
+		faults = faults.Since(active.Check())
+	}
 	for _, f := range append(faults, doc.Advice()...) {
 		say.say(severity(f.Severity), "ccs_tool check "+h.File, f.Place()+": "+f.Message)
 	}

@@ -61,6 +61,8 @@ type Host struct {
 	// Definition is libvirt's XML of a machine as it would be started; empty:
 	// libvirt is to know.
 	Definition func(svc conf.Service) (string, error)
+	// ActiveText is the last cluster.conf that was active on this node, if any.
+	ActiveText []byte
 	// XMLFile returns the file from which this node creates a VM, if any. It may be nil.
 	XMLFile func(svc conf.Service) (path, text string)
 	// DiskDifferences describes the disks that a VM last ran on and that its definition lacks. It may be nil.

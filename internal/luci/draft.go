@@ -144,7 +144,7 @@ func (p picture) review(d draft, types resource.Agents) (review, error) {
 	if len(r.Changes) == 0 {
 		r.Changes = []consequence{{Change: conf.Change{Subject: "text", Text: "formatting changed only"}}}
 	}
-	r.Errors = append(next.Check(), next.Beside(before, nil, nil)...).Blocking()
+	r.Errors = append(next.Check().Since(before.Check()), next.Beside(before, nil, nil)...).Blocking()
 	return r, nil
 }
 

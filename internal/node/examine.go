@@ -9,6 +9,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/daemon"
 	"fangnetz/internal/doctor"
 	"fangnetz/internal/fence"
 	"fangnetz/internal/hypervisor"
@@ -66,7 +67,7 @@ func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Ho
 		home = u.HomeDir
 	}
 	return doctor.Host{
-		Root: "/", Conf: c, Node: me, File: p.config, Release: version,
+		Root: "/", Conf: c, Node: me, File: p.config, Release: version, ActiveText: daemon.LastConfig(p.stateDir),
 		RunDir: p.runDir, StateDir: p.stateDir, KeyFile: keyFile(p, c), Home: home,
 		Run: doctor.Command, Space: doctor.Measure, Status: wire.New(p.socket).Status,
 		Lookup: func(ctx context.Context, name string) ([]netip.Addr, error) {

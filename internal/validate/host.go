@@ -65,7 +65,11 @@ const resolveTime = 2 * time.Second
 // findings reports what c needs and the host lacks. now is the active configuration, or nil.
 func (h *Host) findings(ctx context.Context, p Proposal, c, now *conf.Config) conf.Faults {
 	doc := p.Next
-	faults := append(h.fencing(ctx, p, c, now), h.undefined(ctx, p, c, now)...)
+	faults := h.fencing(ctx, p, c, now)
+	if now != nil && !faults.Pushable() {
+		faults = faults.Since(h.fencing(ctx, Proposal{Next: p.Active}, now, now))
+	}
+	faults = append(faults, h.undefined(ctx, p, c, now)...)
 	faults = append(faults, h.names(ctx, doc, c, now)...)
 	if _, err := h.Group(c.AdminGroup); err != nil && c.AdminGroup != "" {
 		faults = append(faults, doc.FaultAt(conf.Warning, "cman", "admin_group", c.AdminGroup,

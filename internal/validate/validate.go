@@ -35,7 +35,9 @@ func (h *Host) Check(ctx context.Context, p Proposal) (findings, effects conf.Fa
 	secrets := []*conf.Secrets{config.Secrets}
 	var active *conf.Config
 	if p.Active != nil {
-		active, _ = p.Active.Config()
+		var old conf.Faults
+		active, old = p.Active.Config()
+		findings = findings.Since(old)
 		secrets = append(secrets, active.Secrets)
 	}
 	directory := resource.Folder

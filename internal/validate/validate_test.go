@@ -1,6 +1,7 @@
 package validate
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -40,6 +41,41 @@ func TestInvalidValues(t *testing.T) {
 		if c, faults := next.Config(); faults.Errors() != nil || c.Runnable() != nil {
 			t.Errorf("cmand would not start with %s: %v, %v", resource, faults, c.Runnable())
 		}
+	}
+}
+
+// A stricter release must not block updates of a file that an earlier one accepted.
+func TestActiveFaultIsAWarning(t *testing.T) {
+	const scsi = `<fence><method name="1"><device name="s" key="1"/></method></fence><unfence><device name="s" key="1" action="on"/></unfence>`
+	file := func(version, node, body string) *conf.Document {
+		doc, err := conf.Parse("c", []byte(`<cluster name="a" config_version="`+version+`"><clusternodes><clusternode name="n1" nodeid="1">`+node+
+			`</clusternode><clusternode name="n2" nodeid="2">`+node+`</clusternode></clusternodes>`+body+`</cluster>`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return doc
+	}
+	h := ThisHost(t.TempDir())
+	h.Defined, h.Fence.Path = nil, t.TempDir()
+	h.Resolve = func(_ context.Context, name string) ([]string, error) { return []string{"192.0.2." + name[1:]}, nil }
+	for _, tt := range []struct{ node, body, fault string }{
+		{"", `<dlm enable_fencing="0"/>`, "enable_fencing"},
+		{"", `<totem secauth="disabled"/>`, "secauth"},
+		{"", `<rm><service name="a&#9;b"/></rm>`, "control character"},
+		{scsi, `<fencedevices><fencedevice name="s" agent="fence_scsi"/></fencedevices>`, "same SCSI key"},
+	} {
+		next := file("2", tt.node, tt.body)
+		if findings, _ := h.Check(t.Context(), Proposal{Next: next, Active: file("1", "", "")}); !strings.Contains(findings.Blocking().Error(), tt.fault) {
+			t.Errorf("%s can be introduced: %v", tt.fault, findings)
+		}
+		findings, effects := h.Check(t.Context(), Proposal{Next: next, Active: file("1", tt.node, tt.body)})
+		if !findings.Pushable() || !effects.Pushable() || !strings.Contains(findings.Error(), tt.fault) {
+			t.Errorf("%s, already active: %v %v; want a warning", tt.fault, findings, effects)
+		}
+	}
+	next := file("2", "", `<rm><service name="a&#9;b"/><service name="c&#9;d"/></rm>`)
+	if findings, _ := h.Check(t.Context(), Proposal{Next: next, Active: file("1", "", `<rm><service name="a&#9;b"/></rm>`)}); len(findings.Blocking()) != 1 {
+		t.Errorf("an old and a new fault: %v; want one error", findings)
 	}
 }
 
