@@ -96,9 +96,9 @@ func (x *Executor) storeRecords(a rgmanager.StoreRecords) rgmanager.RecordsRepor
 	}
 	for _, name := range received {
 		version, err := x.Records.Flush(name)
-		if err != nil {
+		if x.Records.BeginsFailing(name, err) {
 			x.Warn("cannot store the VM record; retrying at the next status check", "service", name, "err", err)
-		} else if !version.IsZero() {
+		} else if err == nil && !version.IsZero() {
 			report.Stored[name] = version
 			x.RecordStored(name)
 		}

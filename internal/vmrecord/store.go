@@ -23,6 +23,7 @@ const (
 // usable at once, so a slow or full disk does not delay a start. It is safe for concurrent use.
 type Store struct {
 	renames sync.Map // pairs of former and current name that have been logged
+	failing sync.Map // services whose last Flush has failed
 
 	files Files
 	local cluster.NodeID
@@ -133,6 +134,16 @@ func (s *Store) Flush(service string) (cluster.RecordVersion, error) {
 		delete(s.unsaved, service)
 	}
 	return next.Version, nil
+}
+
+// BeginsFailing takes the result of a Flush, and reports whether it is the first failure in a row.
+func (s *Store) BeginsFailing(service string, err error) bool {
+	if err == nil {
+		s.failing.Delete(service)
+		return false
+	}
+	_, repeated := s.failing.LoadOrStore(service, true)
+	return !repeated
 }
 
 // Load returns the newest generation; it is zero if there is none. The store forgets a

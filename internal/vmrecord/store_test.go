@@ -127,3 +127,14 @@ func TestOnlyRecipientsCanOpen(t *testing.T) {
 		}
 	}
 }
+
+func TestFailingWritesAreReportedOnce(t *testing.T) {
+	s := newStore(t)
+	var got []bool
+	for _, err := range []error{os.ErrPermission, os.ErrClosed, nil, os.ErrPermission} {
+		got = append(got, s.BeginsFailing(service, err))
+	}
+	if fmt.Sprint(got) != "[true false false true]" {
+		t.Errorf("BeginsFailing: %v; want true for the first and the last", got)
+	}
+}
