@@ -34,7 +34,7 @@ func NewPlanned(seed uint64) *Schedule {
 	at := int64(60_000)
 	for range 1 + r.IntN(3) {
 		if r.IntN(3) == 0 {
-			add(at-between(r, 0, 5000), pick(r, "migrate", "relocate", "restart"), g.service(), "on", g.node(), "at", g.node())
+			add(at-between(r, 0, 5000), pick(r, "migrate", "migrate", "relocate", "restart", "disable", "drain"), g.service(), "on", g.node(), "at", g.node())
 		}
 		gap := pick[int64](r, 0, 50, 5000, 60_000)
 		for _, i := range r.Perm(len(set.nodes))[:1+r.IntN(len(set.nodes))] {
@@ -61,6 +61,14 @@ type plannedStops struct {
 	lingers  map[string]int64 // by service: the time that a graceful stop takes
 }
 
+// slowness is how long a stop may take longer than usual, including its wait for a slot.
+func (p plannedStops) slowness() (ms int64) {
+	for _, d := range p.lingers {
+		ms += d
+	}
+	return ms
+}
+
 // checkDestroyed fails if something that runs is ended without a graceful stop.
 func (s *Sim) checkDestroyed(h *host, service, how string) {
 	if s.planned.promised && h.Runs[service] != nil {
@@ -81,6 +89,23 @@ func (s *Sim) checkStopOrder(p *process, a rgmanager.Stop) {
 			s.fail("I17", "node %d stops %s while it runs %s", h.ID, a.Service, name)
 		}
 	}
+}
+
+// leaveSlowly ends a cmand whose corosync keeps voting for a few more seconds.
+func (p *process) leaveSlowly() {
+	h, boot := p.h, p.h.Boots
+	h.disk.record.Clean = true
+	p.die(cluster.LeftCleanly)
+	h.s.after(between(h.rng, 0, pick[int64](h.rng, 50, 4000)), func() {
+		switch {
+		case h.proc != nil || h.Boots != boot:
+			h.shutdown = false
+		case h.shutdown:
+			h.off()
+		default:
+			h.leaveRing()
+		}
+	})
 }
 
 // reportDevice tells a cmand whether it can reach the quorum device.

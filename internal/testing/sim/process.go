@@ -299,6 +299,10 @@ func (p *process) carryOut(effects []daemon.Effect) {
 func (p *process) end(err error) {
 	h, s := p.h, p.h.s
 	s.trace(h.ID, "cmand ends: %v", err)
+	if s.planned.promised && errors.Is(err, daemon.ErrLeft) {
+		p.leaveSlowly()
+		return
+	}
 	if h.shutdown {
 		defer h.off()
 	}

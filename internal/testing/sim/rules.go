@@ -195,7 +195,7 @@ func (s *Sim) outlived() {
 			delete(s.bereft, name)
 		case s.bereft[name] == 0:
 			s.bereft[name] = s.now
-		case without && s.now-s.bereft[name] > brief, s.now-s.bereft[name] > 100_000:
+		case without && s.now-s.bereft[name] > brief, s.now-s.bereft[name] > 100_000+s.planned.slowness():
 			s.fail("rule", "%s (%s) outlives %s (%s), which it depends on, by %d ms", name, svc.State, c.Depend, other.State, s.now-s.bereft[name])
 		}
 	}
