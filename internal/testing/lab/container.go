@@ -71,3 +71,16 @@ func (h *Host) startContainer(ctx context.Context) error {
 	h.began(cmd, func() { _ = run(containerDown).Run() })
 	return nil
 }
+
+// AwaitHalt waits until a running host has shut itself down, and then cuts its power.
+func (h *Host) AwaitHalt(ctx context.Context) error {
+	h.mu.Lock()
+	dead := h.dead
+	h.mu.Unlock()
+	select {
+	case <-dead:
+		return h.PowerOff()
+	case <-ctx.Done():
+		return fmt.Errorf("%s has not shut down: %w", h.Name, context.Cause(ctx))
+	}
+}

@@ -99,10 +99,12 @@ func (r *reader) power(ctx context.Context, command string) error {
 	case "on":
 		return r.powerOn(ctx)
 	case "wait":
-		for slices.ContainsFunc(r.lab.Hosts, (*lab.Host).On) && ctx.Err() == nil {
-			time.Sleep(200 * time.Millisecond)
+		for _, h := range r.lab.Hosts {
+			if err := h.AwaitHalt(ctx); err != nil {
+				return err
+			}
 		}
-		return ctx.Err()
+		return nil
 	}
 	return errors.New("the switch knows off, on and wait")
 }
