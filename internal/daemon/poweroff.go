@@ -22,3 +22,8 @@ func (d *Daemon) recordPowerOff(node cluster.NodeID, p powerOff) {
 	d.history.add(cluster.Entry{Began: at, Ended: at, Service: p.Service, What: "destroy", From: node,
 		Result: cluster.Success, Reason: "forced power-off: " + d.conf().Secrets.Redact(p.Reason)})
 }
+
+// CheckStorage returns an error if the forced power-off of a VM would block libvirtd.
+func (d *Daemon) CheckStorage(ctx context.Context, service string) error {
+	return d.executor.gate(ctx, service)
+}

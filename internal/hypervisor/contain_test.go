@@ -8,7 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"libvirt.org/go/libvirt"
 
@@ -20,41 +19,17 @@ func withDevices(devices string) string {
 	return strings.Replace(definition, "</domain>", "<devices>"+devices+"</devices></domain>", 1)
 }
 
-// hangStorage makes a path look like one whose last access has not returned.
-func hangStorage(t *testing.T, h *Host, path string) (answer func()) {
-	t.Helper()
-	h.limits.storage = 50 * time.Millisecond
-	leave, err := h.fileCalls.enter(t.Context(), path, time.Minute)
-	if err != nil {
+func TestRefusedPowerOff(t *testing.T) {
+	h := driver(t)
+	h.BeforePowerOff(func(context.Context, string) error { return cluster.ErrUnstarted })
+	if err := act(t.Context(), h.all()[0], 0, "test", suspend); err != nil { // so that it cannot shut down
 		t.Fatal(err)
 	}
-	return leave
-}
-
-func TestHungStorageNeverReachesLibvirtd(t *testing.T) {
-	h, svc := driver(t), vm("web")
-	svc.VM.StopTimeout = 100 * time.Millisecond
-	text := withDevices("<disk type='file'><source file='/srv/a.img'/><target dev='vda'/></disk>")
-	const cause = "/srv/a.img: the storage that holds the VM's files is not responding"
-	answer := hangStorage(t, h, "/srv/a.img")
-	if err := h.Start(t.Context(), svc, text); !errors.Is(err, cluster.ErrUnstarted) || !strings.Contains(err.Error(), cause) {
-		t.Errorf("Start = %v; want %q", err, cause)
+	if err := h.Stop(t.Context(), vm("test")); !errors.Is(err, cluster.ErrUnstarted) {
+		t.Errorf("Stop = %v; want the refusal", err)
 	}
-	wantState(t, h, "web", "")
-	answer()
-	h.limits.storage = time.Minute
-	if err := h.Start(t.Context(), svc, text); err != nil {
-		t.Fatal(err)
-	}
-	hangStorage(t, h, "/srv/a.img")
-	if err := act(t.Context(), h.all()[0], 0, "web", suspend); err != nil { // so that it cannot shut down
-		t.Fatal(err)
-	}
-	if err := h.Stop(t.Context(), svc); !errors.Is(err, cluster.ErrUnstarted) || !strings.Contains(err.Error(), cause) {
-		t.Errorf("Stop = %v; want %q", err, cause)
-	}
-	wantState(t, h, "web", "paused")
-	if err := h.Destroy(t.Context(), "web"); err != nil { // a node without quorum has no choice
+	wantState(t, h, "test", "paused")
+	if err := h.Destroy(t.Context(), "test"); err != nil { // a node without quorum has no choice
 		t.Error(err)
 	}
 }

@@ -57,8 +57,9 @@ type Host struct {
 	diskErrors sync.Map // cluster.Health by name, of VMs that an I/O error has paused
 	refused    sync.Map // machine whose autostart could not be switched off: when
 
-	poweredOff  func(ctx context.Context, service string, cause error) // see OnPowerOff; may be nil
-	checkTarget TargetCheck                                            // may be nil
+	checkPowerOff func(ctx context.Context, service string) error        // may be nil
+	poweredOff    func(ctx context.Context, service string, cause error) // see OnPowerOff; may be nil
+	checkTarget   TargetCheck                                            // may be nil
 
 	mu      sync.Mutex
 	managed map[string]bool // by the configuration

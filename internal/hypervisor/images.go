@@ -2,15 +2,8 @@ package hypervisor
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
-	"sync"
-
-	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/domxml"
 	"fangnetz/internal/readiness"
@@ -66,49 +59,4 @@ func onStorage[T any](ctx context.Context, h *Host, key string, f func() (T, err
 		return v, errStorageHangs(err)
 	}
 	return withDeadline(ctx, func() (T, error) { defer leave(); return f() })
-}
-
-// probePaths returns the paths that do not exist. It fails only if storage does not answer.
-//
-// libvirtd must not start or stop a VM on such storage. It would wait for the storage while it
-// holds the lock of its security driver, which every other start, stop and migration needs.
-func (h *Host) probePaths(ctx context.Context, paths []string) (missing []string, err error) {
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for _, path := range slices.Compact(slices.Sorted(slices.Values(paths))) {
-		if !filepath.IsAbs(path) {
-			continue
-		}
-		wg.Go(func() {
-			absent, hung := onStorage(ctx, h, path, func() (bool, error) {
-				_, err := os.Stat(path)
-				unix.Statfs(path, new(unix.Statfs_t)) // NFS does not answer this from its cache
-				return errors.Is(err, fs.ErrNotExist), nil
-			})
-			mu.Lock()
-			defer mu.Unlock()
-			if hung != nil && err == nil {
-				err = fmt.Errorf("%s: %w", path, hung)
-			} else if absent {
-				missing = append(missing, path)
-			}
-		})
-	}
-	wg.Wait()
-	return missing, err
-}
-
-// pathsOf returns the local paths of images. It looks volumes up, and starts their pools if start is set.
-func (h *Host) pathsOf(ctx context.Context, c *conn, images []domxml.Disk, start bool) (paths []string, err error) {
-	for _, image := range images {
-		path := image.Path()
-		if s := image.Source; s.Pool != "" {
-			var failure error
-			if path, failure = h.findVolume(ctx, c, s.Pool, s.Volume, start); err == nil || isUnanswered(failure) {
-				err = failure
-			}
-		}
-		paths = append(paths, path)
-	}
-	return paths, err
 }

@@ -149,7 +149,7 @@ func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Se
 	if err != nil {
 		return nil // the migration itself reports what is wrong
 	}
-	h.pathsOf(ctx, there, imagesOf(live, nil), false)
+	findVolumes(ctx, there, imagesOf(live, nil))
 	if h.checkTarget == nil {
 		return nil
 	}

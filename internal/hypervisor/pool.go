@@ -1,7 +1,6 @@
 package hypervisor
 
 import (
-	"cmp"
 	"context"
 	"encoding/xml"
 	"fmt"
@@ -15,41 +14,49 @@ import (
 	"fangnetz/internal/storage"
 )
 
-// findVolume returns the path of a volume. libvirtd lists a pool when the pool starts, so it
-// misses volumes that another node has created since.
-func (h *Host) findVolume(ctx context.Context, c *conn, pool, volume string, start bool) (string, error) {
-	return queryWithin(ctx, c, 3*c.limits.ask, "/pool/"+pool, func(_ context.Context, l *link) (string, error) {
-		if start {
-			if err := h.startPool(l, pool); err != nil {
-				return "", err
-			}
+// findVolumes makes the volumes among images known to libvirtd. libvirtd lists a pool when the
+// pool starts, so it misses volumes that another node has created since. The start or migration
+// that follows reports a missing volume.
+func findVolumes(ctx context.Context, c *conn, images []domxml.Disk) {
+	for _, image := range images {
+		if s := image.Source; s.Pool != "" {
+			onPool(ctx, c, s.Pool, func(l *link) error { _, err := volumePath(l, s.Pool, s.Volume, true); return err })
 		}
-		path, _ := volumePath(l, pool, volume, true) // libvirt reports a missing volume, unless a hook supplies it
-		return path, nil
-	})
+	}
 }
 
-// startPoolsOf starts the autostart pools that should contain missing paths, such as an NFS
-// export that libvirtd could not mount at boot.
-func (h *Host) startPoolsOf(ctx context.Context, c *conn, missing []string) error {
-	if len(missing) == 0 {
+// onPool runs one call at a time on a pool, whose storage may hang.
+func onPool(ctx context.Context, c *conn, name string, f func(*link) error) error {
+	_, err := queryWithin(ctx, c, 3*c.limits.ask, "/pool/"+name, func(_ context.Context, l *link) (struct{}, error) { return struct{}{}, f(l) })
+	return err
+}
+
+// startPools starts the autostart pools of images that libvirtd could not start at boot, such as an
+// NFS export. It leaves logical pools alone on a node with shared groups: starting one would take
+// the locks of all volumes in its group.
+func (h *Host) startPools(ctx context.Context, c *conn, images []domxml.Disk) (err error) {
+	if len(images) == 0 {
 		return nil
 	}
-	names, err := query(ctx, c, "/pools", func(_ context.Context, l *link) (names []string, err error) {
-		pools, err := l.ListAllStoragePools(libvirt.CONNECT_LIST_STORAGE_POOLS_INACTIVE | libvirt.CONNECT_LIST_STORAGE_POOLS_AUTOSTART)
-		for i := range pools {
-			p := readPool(&pools[i])
-			inPool := func(path string) bool { return strings.HasPrefix(path, filepath.Clean(p.Path)+"/") }
-			if slices.ContainsFunc(missing, inPool) {
-				names = append(names, p.Name)
-			}
-			pools[i].Free()
+	inactive, _ := query(ctx, c, "/pools", inactivePools) // the start reports a pool that stays inactive
+	for _, p := range inactive {
+		uses := func(d domxml.Disk) bool {
+			return d.Source.Pool == p.Name || strings.HasPrefix(d.Path(), filepath.Clean(p.Path)+"/")
 		}
-		return names, ignore(err, libvirt.ERR_NO_SUPPORT)
-	})
-	for _, name := range names {
-		_, failure := queryWithin(ctx, c, 3*c.limits.ask, "/pool/"+name, func(_ context.Context, l *link) (struct{}, error) { return struct{}{}, h.startPool(l, name) })
-		err = cmp.Or(err, failure)
+		if mayBeShared := p.Type == "logical" && storage.HasVolumes(h.volumes.root); mayBeShared || !slices.ContainsFunc(images, uses) {
+			continue
+		}
+		failure := onPool(ctx, c, p.Name, func(l *link) error {
+			pool, err := l.LookupStoragePoolByName(p.Name)
+			if err != nil {
+				return err
+			}
+			defer pool.Free()
+			return ignore(pool.Create(0), libvirt.ERR_OPERATION_INVALID) // another start was faster
+		})
+		if failure != nil {
+			err = fmt.Errorf("cannot start storage pool %q: %w", p.Name, failure)
+		}
 	}
 	return err
 }
@@ -60,32 +67,17 @@ type poolXML struct {
 	Path string `xml:"target>path"`
 }
 
-// readPool returns the zero value after an error.
-func readPool(p *libvirt.StoragePool) (def poolXML) {
-	if text, err := p.GetXMLDesc(0); err != nil || xml.Unmarshal([]byte(text), &def) != nil {
-		return poolXML{}
+// inactivePools returns the autostart pools that are not active.
+func inactivePools(_ context.Context, l *link) (all []poolXML, err error) {
+	pools, err := l.ListAllStoragePools(libvirt.CONNECT_LIST_STORAGE_POOLS_INACTIVE | libvirt.CONNECT_LIST_STORAGE_POOLS_AUTOSTART)
+	for i := range pools {
+		var p poolXML
+		if text, err := pools[i].GetXMLDesc(0); err == nil && xml.Unmarshal([]byte(text), &p) == nil {
+			all = append(all, p)
+		}
+		pools[i].Free()
 	}
-	return def
-}
-
-// startPool starts a pool that libvirtd should have started at boot. It leaves logical pools alone
-// on a node with shared groups: starting one would take the locks of all volumes in its group.
-func (h *Host) startPool(l *link, name string) error {
-	p, err := l.LookupStoragePoolByName(name)
-	if err != nil {
-		return nil // the start of the VM reports that
-	}
-	defer p.Free()
-	if !missedAutostart(p) {
-		return nil
-	}
-	if kind := readPool(p).Type; kind == "" || kind == "logical" && storage.HasVolumes(h.volumes.root) {
-		return nil
-	}
-	if err := p.Create(0); err != nil {
-		return fmt.Errorf("cannot start storage pool %q: %w", name, unwrapLibvirt(err))
-	}
-	return nil
+	return all, err
 }
 
 // startNetworks starts the networks of a definition that libvirtd should have started at boot.
@@ -102,7 +94,8 @@ func startNetworks(ctx context.Context, c *conn, definition string) (err error) 
 				return none, nil // the start of the VM reports that
 			}
 			defer n.Free()
-			if !missedAutostart(n) {
+			active, err := n.IsActive()
+			if autostart, _ := n.GetAutostart(); active || err != nil || !autostart {
 				return none, nil
 			}
 			return none, n.Create()
@@ -112,18 +105,6 @@ func startNetworks(ctx context.Context, c *conn, definition string) (err error) 
 		}
 	}
 	return err
-}
-
-// missedAutostart reports whether a pool or network is inactive although it has autostart set.
-func missedAutostart(object interface {
-	IsActive() (bool, error)
-	GetAutostart() (bool, error)
-}) bool {
-	if active, err := object.IsActive(); active || err != nil {
-		return false
-	}
-	autostart, _ := object.GetAutostart()
-	return autostart
 }
 
 // volumePath looks a volume up. The pool is refreshed only if the volume is unknown,

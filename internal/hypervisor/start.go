@@ -122,10 +122,8 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	h.recordStop(svc.Name, "") // the next end has a reason of its own
 	definition := cmp.Or(from.xml, m.Definition)
 	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(record.File.Detached, d.Image()) })
-	inactive, err := h.prepareHost(ctx, own, svc, definition, images)
-	if err != nil {
-		return false, err
-	}
+	// A pool or network that does not start is no error yet, because a hook may supply what is missing.
+	inactive := cmp.Or(h.startPools(ctx, own, images), startNetworks(ctx, own, definition))
 	defer func() {
 		if !begun {
 			h.releaseVolumes(ctx, svc.Name, nil, volumeTimeout)
@@ -137,6 +135,7 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	if err := h.activateVolumes(ctx, svc, images); err != nil {
 		return false, err
 	}
+	findVolumes(ctx, own, images)
 	restored, begun, err := h.restore(ctx, own, svc, from)
 	if err != nil {
 		return begun, err
@@ -166,21 +165,6 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 		return true, nil
 	}
 	return true, h.awaitProgram(ctx, svc)
-}
-
-// prepareHost starts the autostart pools and networks of a VM, and fails if its storage hangs.
-// inactive names a pool or network that did not start. That is no error yet, because a hook may
-// supply what is missing.
-func (h *Host) prepareHost(ctx context.Context, c *conn, svc conf.Service, definition string, images []domxml.Disk) (inactive, err error) {
-	paths, inactive := h.pathsOf(ctx, c, images, true)
-	if isUnanswered(inactive) {
-		return nil, fmt.Errorf("cannot access a storage pool of the VM: %w", inactive)
-	}
-	missing, err := h.probePaths(ctx, append(paths, svc.VM.Snapshot))
-	if err != nil {
-		return nil, err
-	}
-	return cmp.Or(inactive, h.startPoolsOf(ctx, c, missing), startNetworks(ctx, c, definition)), nil
 }
 
 // startable looks at the machine before it is started. The error says why it

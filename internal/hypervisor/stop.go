@@ -13,7 +13,6 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
-	"fangnetz/internal/domxml"
 )
 
 const stopTimeout = 120 * time.Second // the vm agent's
@@ -24,7 +23,7 @@ const stopTimeout = 120 * time.Second // the vm agent's
 // executing, is destroyed, unless no_kill is set (rgmanager, "Virtual
 // machines: actions"). With snapshot set its state is saved instead; when that
 // fails it is shut down all the same. A libvirtd that does not answer is asked
-// again within these times. A VM whose storage hangs is not destroyed (see probePaths).
+// again within these times.
 //
 // After an error the machine must be taken for running.
 func (h *Host) Stop(ctx context.Context, svc conf.Service) error {
@@ -74,8 +73,10 @@ func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
 	if svc.VM.NoKill {
 		return fmt.Errorf("%w; the VM was not destroyed because no_kill is set", err)
 	}
-	if hung := h.probeWritten(ctx, c, svc.Name); hung != nil {
-		return stopRefused{fmt.Errorf("%w; the VM was not destroyed, because libvirtd would block: %w", err, hung)}
+	if h.checkPowerOff != nil {
+		if refusal := h.checkPowerOff(ctx, svc.FullName()); refusal != nil {
+			return fmt.Errorf("%w; the VM was not destroyed: %w", err, refusal)
+		}
 	}
 	kill := h.limits.destroy
 	if isUnanswered(err) { // it has had all its time to answer
@@ -90,19 +91,10 @@ func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
 	return nil
 }
 
-// probeWritten fails if storage hangs on which libvirt would restore the owner of an image.
-func (h *Host) probeWritten(ctx context.Context, c *conn, name string) error {
-	live, _ := query(ctx, c, name, withDomain(name, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(0) }))
-	written := slices.DeleteFunc(imagesOf(live, nil), func(d domxml.Disk) bool { return bool(d.ReadOnly) })
-	paths, _ := h.pathsOf(ctx, c, written, false)
-	_, err := h.probePaths(ctx, paths)
-	return err
+// BeforePowerOff installs a check that can keep Stop from destroying a VM. Call it before the first Stop.
+func (h *Host) BeforePowerOff(check func(ctx context.Context, service string) error) {
+	h.checkPowerOff = check
 }
-
-// stopRefused is the error of a stop that has left the VM running on purpose.
-type stopRefused struct{ error }
-
-func (stopRefused) Is(target error) bool { return target == cluster.ErrUnstarted }
 
 // OnPowerOff sets a function that Stop calls after it had to destroy a VM; cause is why
 // the graceful shutdown failed. It must be set before the first Stop.

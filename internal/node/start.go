@@ -90,6 +90,7 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	}
 	n.admins.Store(&b.conf.AdminGroup)
 	n.daemon = daemon.New(b.options(n, services), string(b.text))
+	n.host.BeforePowerOff(n.daemon.CheckStorage)
 	n.host.OnPowerOff(n.daemon.ReportPowerOff)
 	n.host.BeforeMigration(n.daemon.CheckMigration)
 	return n, nil

@@ -84,6 +84,7 @@ func TestFaultMatrixDefaults(t *testing.T) {
 	killed, moved := l.guest(t, writer{name: "killed", share: good}), l.guest(t, writer{name: "moved", share: good})
 	loop := l.guest(t, writer{name: "loop", share: good, powersOff: true})
 	dog := l.guest(t, writer{name: "dog", share: good, devices: guestWatchdog})
+	stopping := l.guest(t, writer{name: "stopping"})
 	uplink := l.networked(t, "uplink")
 	for _, h := range l.Hosts {
 		shell(t, h, "virsh pool-define-as images dir --target "+sharePath(good.name)+" && virsh pool-autostart images")
@@ -99,7 +100,17 @@ func TestFaultMatrixDefaults(t *testing.T) {
 		"status_program during an outage": func(t *testing.T) { l.survives(t, program, storageFailing, time.Minute) },
 		"hang on all nodes":               func(t *testing.T) { l.survives(t, g["allhung"], storageHung, time.Minute) },
 		"hang on the owner":               func(t *testing.T) { l.containsHang(t, g["hung"], killed, moved) },
-		"crash loop":                      func(t *testing.T) { l.dampsCrashLoop(t, loop) },
+		"hang during a shutdown": func(t *testing.T) {
+			l.enable(t, stopping)
+			hang := time.AfterFunc(1500*time.Millisecond, func() { stopping.share.set(t, storageHung, l.host1) })
+			defer hang.Stop()
+			if out := try(t, l.host1, "clusvcadm", "-r", "vm:stopping"); out.Exit == 0 {
+				t.Errorf("the relocation was not refused: %s", out.Stdout)
+			}
+			l.awaitIncident(t, stopping, "is impaired")
+			stopping.continues(t, stopping.share.set(t, storageOK, l.host1), l.host1)
+		},
+		"crash loop": func(t *testing.T) { l.dampsCrashLoop(t, loop) },
 		"lost uplink": func(t *testing.T) {
 			l.enable(t, uplink)
 			lost := setUplink(t, uplink, "down", l.host1)
