@@ -190,7 +190,7 @@ func (w workday) failedFencing() {
 	w.World.Break(3, true)
 	w.PowerOff(3)
 	w.open("/")
-	w.sees("#said", "bmc3: Connection timed out.")
+	w.sees("#said", "bmc3: connection timed out.")
 	w.sees(`[id="vm:wiki"]`, "may still be running")
 	w.fits("trouble")
 	w.open("/fencing")
