@@ -10,8 +10,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	"fangnetz/internal/cluster"
@@ -99,12 +101,35 @@ func (s *Supervisor) supervise(ctx context.Context, a conf.Arbiter) {
 			return
 		}
 		s.status.Store(seen.observe(output, err, time.Now()))
+		if err == nil && !seen.connected && changedSince(database, settingsFile) { // it has no vote to lose
+			s.Log.Info("restarting " + program + " to load its new certificate")
+			terminate()
+			p = process{settings: a}
+		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-time.After(pollInterval):
 		}
 	}
+}
+
+// changedSince reports whether a file in dir was written after the file stamp. It uses the
+// inode's change time, because tar restores modification times.
+func changedSince(dir, stamp string) bool {
+	started, err := os.Stat(stamp)
+	if err != nil {
+		return false
+	}
+	entries, _ := os.ReadDir(dir) // Check reports a missing database
+	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
+		var st syscall.Stat_t
+		if syscall.Stat(filepath.Join(dir, e.Name()), &st) != nil {
+			return false
+		}
+		changed := time.Unix(st.Ctim.Unix())
+		return changed.After(started.ModTime()) && changed.Before(time.Now()) // the clock may have been set back
+	})
 }
 
 // process restarts corosync-qdevice with a growing delay.

@@ -28,10 +28,11 @@ func queryStatus(ctx context.Context) (string, error) {
 
 // observer turns successive outputs of corosync-qdevice-tool into the status of the device.
 type observer struct {
-	settings conf.Arbiter
-	since    int64
-	members  cluster.NodeIDs // at the arbiter's latest answer
-	decision *cluster.SplitDecision
+	settings  conf.Arbiter
+	since     int64
+	connected bool            // to corosync-qnetd
+	members   cluster.NodeIDs // at the arbiter's latest answer
+	decision  *cluster.SplitDecision
 }
 
 func (o *observer) observe(output string, err error, now time.Time) *cluster.QuorumDevice {
@@ -46,11 +47,11 @@ func (o *observer) observe(output string, err error, now time.Time) *cluster.Quo
 		key, value, _ := strings.Cut(line, ":")
 		fields[key] = strings.TrimSpace(value)
 	}
-	o.since = cmp.Or(o.since, now.Unix())
-	poll, connected := fields["Poll timer running"], fields["State"] == "Connected"
+	o.since, o.connected = cmp.Or(o.since, now.Unix()), fields["State"] == "Connected"
+	poll := fields["Poll timer running"]
 	d.Running, d.Since, d.Voting = true, o.since, strings.Contains(poll, "cast vote")
 	switch {
-	case !connected:
+	case !o.connected:
 		d.Problem = fmt.Sprintf("no connection to corosync-qnetd on %s, port %d; check that service, the network and %s", a.Host, a.Port, qdevice.LogFile)
 	case !d.Voting:
 		d.Problem = "the arbiter does not vote for this partition"

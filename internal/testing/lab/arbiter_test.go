@@ -111,6 +111,12 @@ func TestArbiter(t *testing.T) {
 	run(t, server, "corosync-qnetd", "-s", "req")
 	awaitOnEach(t, deviceVotes, host1, host2)
 
+	t.Log("the arbiter is reinstalled")
+	run(t, server, "pkill", "-9", "-x", "corosync-qnetd")
+	awaitOnEach(t, `clustat | grep -q 'Offline, Quorum Disk'`, host1, host2)
+	startArbiter(t, l)
+	awaitOnEach(t, deviceVotes, host1, host2)
+
 	t.Log("the nodes lose contact")
 	must(host2.Cut(t.Context(), Cluster))
 	started("b", host1)
