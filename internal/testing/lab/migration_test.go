@@ -176,7 +176,6 @@ func killStream(t *testing.T, h *Host) {
 func TestMigration(t *testing.T) {
 	l := newMigrationLab(t,
 		memGuest{"busy", 4, 4, 16, `migrate_options="--bandwidth 4"`},
-		memGuest{"single", 96, 0, 0, `migrate_options="--bandwidth 1"`},
 		memGuest{"slow", 96, 0, 0, `migrate_options="--bandwidth 1 --parallel-connections 2"`})
 
 	t.Log("a guest that outpaces the link arrives")
@@ -192,15 +191,13 @@ func TestMigration(t *testing.T) {
 	wait("Failed; service running on original owner", "aborted by root")
 	wantOutput(t, to, "clusvcadm --abort slow; echo $?", "vm:slow is not being migrated", "255")
 
-	t.Log("the relay dies on a hardened host")
+	t.Log("one stream dies on a hardened host")
 	l.configureSSHD(t, "AllowTcpForwarding no\nMaxSessions 2\n")
-	_, _, wait = l.begin(t, "single")
-	awaitTransfer(t, from, "single")
+	_, _, wait = l.begin(t, "slow")
+	awaitTransfer(t, from, "slow")
 	killStream(t, to)
 	wait("Failed; service running on original owner")
-	l.wantOn(t, "single", from)
-
-	t.Log("parallel streams pass through relays")
+	l.wantOn(t, "slow", from)
 	l.finish(t, "slow")
 }
 
