@@ -1,39 +1,56 @@
 package lab
 
 import (
+	"encoding/binary"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
-// BenchmarkIdle measures cmand on one of 16 nodes while 1,000 VMs run and nothing changes.
-// That node runs its share, 63 VMs, in QEMU. A second node runs the rest in libvirt's test driver.
-// The other nodes join afterwards, because 16 busy corosync processes saturate a small machine.
+// BenchmarkIdle measures cmand and its probe process on one of 16 nodes while 1,000 VMs run and
+// nothing changes. Each VM has a disk on the same mount and may run on that node, which runs its
+// share, 63 VMs, in QEMU. A second node runs the rest in libvirt's test driver.
+// The other nodes join afterwards in pairs, because more joins at once saturate a small machine.
 func BenchmarkIdle(b *testing.B) {
 	const nodes, vms, window = 16, 1000, time.Minute
 	l := start(b, nodes, programs(b)...)
 	measured := l.Hosts[0]
 	var domains, services strings.Builder
-	for _, h := range l.Hosts {
-		fmt.Fprintf(&domains, `<failoverdomain name=%q restricted="1"><failoverdomainnode name=%q/></failoverdomain>`, h.Name, h.ClusterName())
+	for i, h := range l.Hosts[:2] {
+		fmt.Fprintf(&domains, `<failoverdomain name=%q restricted="1" ordered="1"><failoverdomainnode name=%q priority="1"/><failoverdomainnode name=%q priority="2"/></failoverdomain>`,
+			h.Name, h.ClusterName(), l.Hosts[1-i].ClusterName())
 	}
+	run(b, measured, "sh", "-ec", fmt.Sprintf("cd %s; seq -f m%%g.img 0 %d | xargs truncate -s 64K", SharedDir, vms-1))
 	for i := range vms {
 		home, driver, uri := l.Hosts[1], "test", "test:///default"
 		if i%nodes == 0 {
 			home, driver, uri = measured, "qemu", "auto"
 		}
 		fmt.Fprintf(&services, "<vm name=\"m%d\" domain=%q hypervisor_uri=%q/>\n", i, home.Name, uri)
-		must(b, home.WriteFile(fmt.Sprintf("/var/lib/cmand/definitions/m%d.xml", i), fmt.Sprintf(
-			`<domain type=%q><name>m%d</name><description>%s</description><memory unit="MiB">8</memory><os><type>hvm</type></os></domain>`,
-			driver, i, strings.Repeat("padding ", 600)), 0o600))
+		// The disk is read-only, because a writable one on SharedDir would count as unshared.
+		definition := fmt.Sprintf(`<domain type=%q><name>m%[2]d</name><uuid>1%031[2]x</uuid><description>%[3]s</description><memory unit="MiB">8</memory><os><type>hvm</type></os>
+<devices><disk type="file"><source file="%[4]s/m%[2]d.img"/><target dev="vda"/><readonly/></disk></devices></domain>`,
+			driver, i, strings.Repeat("padding ", 600), SharedDir)
+		dir := "/var/lib/cmand/definitions"
+		if home == measured {
+			dir = "/run/vms"
+		}
+		must(b, home.WriteFile(fmt.Sprintf("%s/m%d.xml", dir, i), definition, 0o600))
+	}
+	run(b, measured, "virsh", "capabilities") // a new libvirtd probes QEMU first
+	for i := 0; i < vms; i += nodes {         // cmand adopts these; it would start them all at once
+		run(b, measured, "virsh", fmt.Sprintf("define /run/vms/m%d.xml; start m%[1]d", i))
 	}
 	text := strings.NewReplacer(`token="2000"`, `token="10000"`, `clean_start="0"`, `clean_start="1"`,
 		`nodeid="1" votes="1"`, `nodeid="1" votes="20"`, `nodeid="2" votes="1"`, `nodeid="2" votes="20"`,
-		"</cluster>", "<rm><failoverdomains>"+domains.String()+"</failoverdomains>"+services.String()+"</rm></cluster>").Replace(Article{Version: 1}.Text(l.Hosts))
+		"</cluster>", `<rm max_starts="1000"><failoverdomains>`+domains.String()+"</failoverdomains>"+services.String()+"</rm></cluster>").Replace(Article{Version: 1}.Text(l.Hosts))
 	joined := 0
-	for _, wave := range [][]*Host{l.Hosts[:2], l.Hosts[2:]} {
+	for wave := range slices.Chunk(l.Hosts, 2) {
 		for _, h := range wave {
 			must(b, h.WriteFile(confFile, text, 0o640))
 			must(b, h.Start(b.Context(), "cmand"))
@@ -45,19 +62,48 @@ func BenchmarkIdle(b *testing.B) {
 		}
 	}
 	time.Sleep(15 * time.Second) // the first status checks and readiness checks are not idle time
-	pid := measured.Processes(Named("cmand"))[0].pid
-	recordEvents := func() int { return strings.Count(run(b, measured, "cat", "/var/log/cmand.log"), "record") }
+	isProbe := func(p Process) bool { return strings.HasPrefix(p.Command, "cmand-probe\x00") }
+	daemon, probe := measured.Processes(Named("cmand"))[0].pid, measured.Processes(isProbe)[0].pid
+	events := func() int { return strings.Count(run(b, measured, "cat", "/var/log/cmand.log"), "event what=") }
 	results := samples{}
 	for b.Loop() {
-		events := recordEvents()
-		before, _ := processUsage(b, pid)
+		known, opens := events(), countOpens(b, measured)
+		daemonBefore, _ := processUsage(b, daemon)
+		probeBefore, _ := processUsage(b, probe)
 		time.Sleep(window)
-		after, resident := processUsage(b, pid)
-		results.add("%core", 100*(after-before).Seconds()/window.Seconds())
-		results.add("MiB", resident)
-		results.add("record-events", float64(recordEvents()-events))
+		daemonAfter, daemonMemory := processUsage(b, daemon)
+		probeAfter, probeMemory := processUsage(b, probe)
+		results.add("cmand-%core", 100*(daemonAfter-daemonBefore).Seconds()/window.Seconds())
+		results.add("probe-%core", 100*(probeAfter-probeBefore).Seconds()/window.Seconds())
+		results.add("cmand-MiB", daemonMemory)
+		results.add("probe-MiB", probeMemory)
+		results.add("events", float64(events()-known))
+		results.add("image-opens/node", float64(opens())/2) // two nodes may run the VMs
+
+		try(b, l.Hosts[1], "clusvcadm", "--dry-run", "-u") // checks all VMs, as each node does every ten minutes
+		checked, _ := processUsage(b, probe)
+		results.add("check-cpu-s", (checked - probeAfter).Seconds())
 	}
 	results.report(b)
+}
+
+// countOpens returns a function that tells how often any host has opened a file in SharedDir since this call.
+func countOpens(b *testing.B, h *Host) func() int {
+	fd, err := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC)
+	must(b, err)
+	_, err = unix.InotifyAddWatch(fd, fmt.Sprintf("/proc/%d/root%s", h.pid(), SharedDir), unix.IN_OPEN|unix.IN_CLOSE) // equal events in a row are merged
+	must(b, err)
+	return func() (opens int) {
+		defer unix.Close(fd)
+		queue := make([]byte, 1<<20)
+		n, _ := unix.Read(fd, queue) // fails if the queue is empty
+		for queue = queue[:max(n, 0)]; len(queue) > 0; queue = queue[unix.SizeofInotifyEvent+binary.NativeEndian.Uint32(queue[12:]):] {
+			if binary.NativeEndian.Uint32(queue[4:])&unix.IN_OPEN != 0 {
+				opens++
+			}
+		}
+		return opens
+	}
 }
 
 // processUsage returns the CPU time of a process and its finished children, and its resident memory in MiB.
