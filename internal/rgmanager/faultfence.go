@@ -127,18 +127,20 @@ func (m *Manager) advanceCondemnations() {
 			continue
 		}
 		for _, s := range m.placementOrder() {
-			movable := s.Owner == id && s.Job == nil && s.hasGuest() && !m.storageHangs(s)
-			if movable && m.stranded(s, id) == "" {
+			if s.Job == nil && m.worksOn(s, id) && m.stranded(s, id) == "" {
 				m.vacate(s)
 			}
 		}
-		waits := func(s *service) bool {
-			return s.MayRun.Has(id) && s.Job != nil || s.Owner == id && s.hasGuest() && !m.storageHangs(s)
-		}
+		waits := func(s *service) bool { return s.MayRun.Has(id) && s.Job != nil || m.worksOn(s, id) }
 		if !slices.ContainsFunc(m.order, waits) {
 			m.evict(id)
 		}
 	}
+}
+
+// worksOn reports whether a service has a guest on a node that fencing would harm.
+func (m *Manager) worksOn(s *service, id cluster.NodeID) bool {
+	return s.Owner == id && s.hasGuest() && !m.storageHangs(s) && s.Impairment.Fault != cluster.FaultDead
 }
 
 // whySpared returns why a condemnation for a service no longer holds; empty if it does.

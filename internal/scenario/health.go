@@ -15,7 +15,7 @@ var healthVerbs = []verb{
 	{name: "break", form: "NEED NODE [SERVICE]", run: (*World).setNeed,
 		help: "break a need of one VM or of all VMs on the node: " + strings.Join(fake.NeedNames(), ", ")},
 	{name: "repair", form: "NEED NODE [SERVICE]", help: "repair that need", run: (*World).setNeed},
-	{name: "pause", form: "SERVICE CAUSE", help: "pause the VM; the cause is io, full or watchdog", run: (*World).pause},
+	{name: "pause", form: "SERVICE CAUSE", help: "pause the VM; the cause is io, full, watchdog or dead", run: (*World).pause},
 	{name: "backoff", silent: true, help: "simulate retries, crash loop delays and resumes, whose timers are otherwise left out",
 		run: func(w *World, _ string, _ *args) error { w.backoff = true; return nil }},
 	{name: "incidents", help: "show the incidents, and the VMs without a failover target", answer: (*World).incidents},
@@ -23,7 +23,8 @@ var healthVerbs = []verb{
 
 // pauseCauses has libvirt's words for each cause.
 var pauseCauses = map[cluster.Fault]string{
-	cluster.FaultIO: "paused, I/O error", cluster.FaultFull: "paused, I/O error: the storage is full", cluster.FaultWatchdog: "paused, watchdog",
+	cluster.FaultDead: "the QEMU process has ended, but libvirtd has not confirmed that",
+	cluster.FaultIO:   "paused, I/O error", cluster.FaultFull: "paused, I/O error: the storage is full", cluster.FaultWatchdog: "paused, watchdog",
 }
 
 func (w *World) setNeed(v string, a *args) error {
@@ -52,7 +53,7 @@ func (w *World) pause(_ string, a *args) error {
 	r, _ := w.m.Record(name)
 	switch {
 	case pauseCauses[fault] == "":
-		return fmt.Errorf("unknown cause %q; expected io, full or watchdog", fault)
+		return fmt.Errorf("unknown cause %q; expected io, full, watchdog or dead", fault)
 	case r.Owner == 0 || !strings.HasPrefix(name, "vm:"):
 		return fmt.Errorf("%s is not a running VM", name)
 	}
