@@ -32,8 +32,9 @@ type Options struct {
 	Log         *slog.Logger
 }
 
-// firstRoundWait is how long a node that joins waits for its first results.
-const firstRoundWait = 2 * time.Second
+// firstRoundWait is how long a node that joins waits for its first results. A node without them
+// counts as fit, and could attract a VM whose data is on another node's disk.
+const firstRoundWait = 10 * time.Second
 
 // Monitor keeps this node's health report current. Its methods are safe for concurrent use.
 type Monitor struct {
@@ -82,7 +83,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	}
 }
 
-// AwaitFirst returns when the first results have been submitted, or after 2 s.
+// AwaitFirst returns when the first results have been submitted, or after firstRoundWait.
 func (m *Monitor) AwaitFirst(ctx context.Context) { sleep(ctx, firstRoundWait, m.firstRound) }
 
 // update applies a change to the results, and submits the report if it has changed.
