@@ -43,7 +43,8 @@ const (
 	Unshared         Severity = "unshared"  // the VM would write to a disk that other nodes do not see
 	MigrationBlocker Severity = "migration" // the VM can start, but cannot be live-migrated from this node now
 	Caution          Severity = "warning"   // the VM can start, but something needs attention
-	Unknown          Severity = "unknown"   // the need was not checked
+	Unknown          Severity = "unknown"   // the check has failed or timed out
+	Unchecked        Severity = "unchecked" // no check exists for this kind of need
 )
 
 // Replicated reports whether decisions depend on problems of this severity.

@@ -122,7 +122,7 @@ func (p *preview) report(service string, node cluster.NodeID, peer string) (r re
 		otherRoute := func(p readiness.Problem) bool { return p.Need.Kind == cluster.NeedLogin && p.Need.Name != peer }
 		problems := slices.DeleteFunc(slices.Clone(a.Ready.Problems[service]), otherRoute)
 		r = readiness.Report{HostUUID: a.Ready.HostUUID, Problems: map[string]readiness.Problems{service: problems}}
-		text = problems.Summary(cluster.Caution, cluster.Unknown)
+		text = problems.Summary(cluster.Caution, cluster.Unknown, cluster.Unchecked)
 	}
 	if warning := fmt.Sprintf("%s on %s: %s", service, p.conf.NodeName(node), text); text != "" && !slices.Contains(p.warnings, warning) {
 		p.warnings = append(p.warnings, warning)

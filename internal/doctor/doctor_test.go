@@ -130,6 +130,9 @@ func TestFaults(t *testing.T) {
 			f.problems = readiness.Problems{{Severity: cluster.Blocker, Check: "bridges", Text: "no br7", Command: "ip link"},
 				{Severity: cluster.Unknown, Check: "disks", Text: "timed out", Command: "dmesg"}}
 		}, "error bridges vm:vm1 cannot start on this node: no br7\nwarning disks vm:vm1: timed out"},
+		"a reference has no check": {func(f *fixture) {
+			f.problems = readiness.Problems{{Severity: cluster.Unchecked, Check: "devices", Text: "<qemu:commandline> is not checked", Command: "virsh dumpxml"}}
+		}, "advice devices vm:vm1: <qemu:commandline> is not checked"},
 		"a disk is this node's alone": {func(f *fixture) {
 			f.problems = readiness.Problems{{Severity: cluster.Unshared, Check: "disks", Text: "local", Command: "virsh"}}
 		}, "warning disks vm:vm1: local"},

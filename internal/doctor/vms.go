@@ -95,6 +95,7 @@ var effects = map[cluster.Severity]struct{ severity, text string }{
 	cluster.Blocker:          {cluster.FoundError, " cannot start on this node"},
 	cluster.StartBlocker:     {cluster.FoundError, " cannot start on this node"},
 	cluster.MigrationBlocker: {cluster.FoundAdvice, " cannot be live-migrated"},
+	cluster.Unchecked:        {cluster.FoundAdvice, ""}, // a warning could never be cleared
 }
 
 // maxNamed is the number of VMs that a finding names.

@@ -106,6 +106,9 @@ func banners(p picture, now time.Time) []banner {
 	if notice := st.Manager.Maintenance.Notice(); notice != "" {
 		note("", "Cluster %s.", notice)
 	}
+	if st.Manager.Stopping {
+		note("", "The cluster is stopping its services, because the nodes that stay would have no quorum.")
+	}
 	if st.Manager.Locked {
 		note("", "The cluster is locked. No service is started or recovered, but fencing remains active.")
 	}

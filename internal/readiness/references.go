@@ -151,13 +151,13 @@ func (c *vmCheck) references(ctx context.Context) {
 	}
 	c.subject = "devices"
 	for _, place := range foreign { // their values can be secrets
-		c.add(need("element", place), cluster.Unknown, "", "<%s> is not checked; make sure that every node has what it refers to", place)
+		c.add(need("element", place), cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), "<%s> is not checked; make sure that every node has what it refers to", place)
 	}
 }
 
 func (c *vmCheck) notChecked(_ context.Context, v domxml.Value) {
 	n := need("reference", v.Text+" in "+strings.TrimPrefix(v.Place, "devices/"))
-	c.add(n, cluster.Unknown, "", "%s is not checked; make sure that every node has it", n.Name)
+	c.add(n, cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), "%s is not checked; make sure that every node has it", n.Name)
 }
 
 // exists is the rule for a file that QEMU opens.

@@ -44,7 +44,7 @@ func TestReferences(t *testing.T) {
 		{device("<serial type='tcp'><source mode='bind' host='127.0.0.2' service='5901'/></serial>"), ""},
 		{device("<smartcard type='tcp'><source mode='bind' host='0.0.0.0' service='5901'/></smartcard>"), "blocker TCP port 5901 is in use"},
 		{device("<serial type='udp'><source mode='bind' host='127.0.0.1' service='53'/></serial>"), "blocker UDP port 53 is in use"},
-		{device("<serial type='tcp'><source mode='connect' host='peer' service='23'/></serial>"), "unknown the TCP server peer:23 in serial/source@service is not checked"},
+		{device("<serial type='tcp'><source mode='connect' host='peer' service='23'/></serial>"), "unchecked the TCP server peer:23 in serial/source@service is not checked"},
 		{device("<graphics type='vnc' port='5901' passwd='/secret'/>"), "blocker TCP port 5901 is in use"},
 		{device("<graphics type='vnc' port='5902'/><graphics type='vnc' port='5901' autoport='yes'/>"), ""},
 		{device("<graphics type='spice'><gl rendernode='/dev/x'/></graphics><video><model type='qxl'/></video>"),
@@ -58,7 +58,7 @@ func TestReferences(t *testing.T) {
 		{device("<input type='evdev'><source dev='/dev/x'/></input><audio type='file' path='/x/a.wav'/><shmem><server path='/s'/></shmem>"),
 			"blocker input device /dev/x; blocker audio directory /x; blocker ivshmem socket /s"},
 		{device("<hostdev type='scsi'><source><adapter name='scsi_host2'/><address bus='0' target='1' unit='3'/></source></hostdev>"), "blocker SCSI device 2:0:1:3"},
-		{device("<hostdev type='scsi_host'><source wwpn='naa.1'/></hostdev><hostdev type='future'/>"), "blocker vhost SCSI target naa.1; unknown future in hostdev@type"},
+		{device("<hostdev type='scsi_host'><source wwpn='naa.1'/></hostdev><hostdev type='future'/>"), "blocker vhost SCSI target naa.1; unchecked future in hostdev@type"},
 		{device("<hostdev type='usb'><source startupPolicy='requisite'><address bus='1' device='2'/></source></hostdev>"), "start USB device /dev/bus/usb/001/002"},
 		{"<vcpu cpuset='0-4,^4'>1</vcpu><numatune><memory nodeset='0-1'/></numatune>", ""},
 		{"<cputune><vcpupin vcpu='7' cpuset='3-4'/></cputune>", "blocker pinned CPU 4 is not online"},
@@ -69,8 +69,8 @@ func TestReferences(t *testing.T) {
 		{huge(1024, "<page size='1' unit='G'/>", ""), "blocker huge page size 1048576 KiB has no hugetlbfs mount"},
 		{huge(1024, "<page size='1' unit='G'/>", "<source type='memfd'/>"), "blocker fewer than 1 huge pages of 1048576 KiB"},
 		{huge(32, "<page size='16384'/>", ""), "blocker huge page size 16384 KiB is not supported"},
-		{"<qemu:commandline><qemu:arg value='/secret'/></qemu:commandline>", "unknown <qemu:commandline> is not checked"},
-		{device("<future><source path='/x'/></future>"), "unknown /x in future/source@path is not checked"},
+		{"<qemu:commandline><qemu:arg value='/secret'/></qemu:commandline>", "unchecked <qemu:commandline> is not checked"},
+		{device("<future><source path='/x'/></future>"), "unchecked /x in future/source@path is not checked"},
 		{"<description>/x</description><metadata><a:b xmlns:a='c'>/x</a:b></metadata><resource><partition>/machine</partition></resource>", ""},
 	} {
 		got := check(t, root, &fakeLibvirt{}, tc[0])["vm:0"]
