@@ -38,7 +38,9 @@ func TestOverdueQueryFailsAtOnce(t *testing.T) {
 	w := newWorld(t)
 	d := w.libvirtd(t, "source")
 	d.put("web", false)
+	d.mu.Lock()
 	d.locked = "web"
+	d.mu.Unlock()
 	h := d.host(t)
 	if _, err := h.List(t.Context()); !isUnanswered(err) {
 		t.Fatalf("List = %v", err)
