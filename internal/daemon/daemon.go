@@ -184,6 +184,7 @@ type Daemon struct {
 	cancels       map[*Task]context.CancelCauseFunc // of what is under way
 	reconfiguring series                            // calls of Options.Reconfigure, which wait for no disk
 	entered       joinTimes
+	lastView      time.Time             // when the membership last changed
 	device        *cluster.QuorumDevice // nil: none
 	late          lag
 	decisions     int                       // on messages of the ring

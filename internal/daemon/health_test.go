@@ -169,6 +169,21 @@ func TestFailoverAvoidsAHangThatHasJustBegun(t *testing.T) {
 	}
 }
 
+func TestRequestWaitsForTheFirstCheckOfAJoiningNode(t *testing.T) {
+	withFaults(t, func(t *testing.T, c *daemontest.Cluster, faults *readinessFaults) {
+		c.PowerOff(2)
+		c.Pass(time.Minute)
+		faults.set(2, slowCheck)
+		c.Start(2)
+		c.Pass(time.Second)
+		a, err := c.Node(1).Act(t.Context(), wire.Action{Verb: cluster.Relocate, Service: "vm:a", Target: 2})
+		if err != nil || a.Result != cluster.Success {
+			t.Errorf("relocate = %+v, %v", a, err)
+		}
+		runs(t, c, "a", 2)
+	})
+}
+
 func TestDryRunUsesReadiness(t *testing.T) {
 	for _, tc := range []struct {
 		on     cluster.NodeID

@@ -39,6 +39,7 @@ func (d *Daemon) loop(ctx context.Context) error {
 			}
 			if delivery.View != nil {
 				d.entered.note(*delivery.View, began)
+				d.lastView = began
 			}
 			effects = d.core.Deliver(began, delivery)
 			d.decisions, d.deciding = d.decisions+1, d.deciding+time.Since(began)

@@ -79,6 +79,9 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 			return wire.Answer{Result: cluster.InvalidOperation, Problem: refusal}, nil
 		}
 	}
+	if a.Verb != cluster.Lock && a.Verb != cluster.Unlock {
+		d.awaitJoiners(ctx)
+	}
 	if a.DryRun {
 		return d.dryRun(ctx, a)
 	}
@@ -100,6 +103,22 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 		return wire.Answer{Result: cluster.TryAgain, Problem: err.Error()}, nil
 	}
 	return wire.Answer{Result: r.Result, Owner: r.Owner, Problem: r.Problem}, err
+}
+
+// joinWait is how long after a membership change a request waits for the nodes that are joining.
+// It covers their first health check.
+const joinWait = 12 * time.Second
+
+// awaitJoiners keeps a request that follows a node's start from being refused with "try again".
+func (d *Daemon) awaitJoiners(ctx context.Context) {
+	pending := false
+	check := func() {
+		m := d.core.replica.Manager()
+		pending = m != nil && m.AwaitsProbe() && time.Since(d.lastView) < joinWait
+	}
+	for d.query(ctx, check) && pending && ctx.Err() == nil {
+		time.Sleep(50 * time.Millisecond)
+	}
 }
 
 // node finds a node of the configuration in force by its name, in any case;

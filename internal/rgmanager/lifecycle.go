@@ -94,6 +94,11 @@ func (n *node) takesPart() bool {
 // again: also when it is leaving.
 func (n *node) answers() bool { return n.State == ready || n.Probed }
 
+// AwaitsProbe reports whether a joining member has yet to say what it runs.
+func (m *Manager) AwaitsProbe() bool {
+	return m.anyNode(func(n *node) bool { return n.State == joining && !n.Probed })
+}
+
 // leaves reports whether the node's cmand was told to end: it is given nothing new.
 func (n *node) leaves() bool { return n.State == leaving || n.State == released }
 
