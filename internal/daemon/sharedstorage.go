@@ -64,8 +64,9 @@ func (c *Core) awaitStorageStop() bool {
 // LimitStorageStop is called when the host shuts down while this node waits for its storage to stop.
 func (d *Daemon) LimitStorageStop() {
 	d.query(context.Background(), func() {
-		if c := d.core; c.stoppingStorage {
-			c.host = true
+		c := d.core
+		c.host = c.host || c.leaving // it may still be keeping its vote for the others
+		if c.stoppingStorage {
 			c.awaitStorageStop()
 		}
 	})

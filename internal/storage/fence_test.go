@@ -30,7 +30,7 @@ func TestLocksAreHeldUntilFencing(t *testing.T) {
 		"clean_start":   func(f fixture) { f.Start(1, 2); f.settle() },
 		"maintenance mode": func(f fixture) {
 			f.up()
-			if a, err := f.Node(1).Act(f.t.Context(), wire.Action{Verb: cluster.MaintenanceOn}); err != nil || a.Result != cluster.Success {
+			if a, err := f.Node(1).Act(f.t.Context(), wire.Action{Verb: cluster.MaintenanceOn, Force: true}); err != nil || a.Result != cluster.Success {
 				f.t.Fatal(a, err)
 			}
 			f.World.Break(3, false)
