@@ -63,6 +63,14 @@ func Running(runDir string) bool {
 	return err == nil && pid != 0 && proc.HasArgument(pid, o.conf())
 }
 
+// StopRunning stops the corosync that Running reports, if there is one.
+func StopRunning(ctx context.Context, runDir string) error {
+	if !Running(runDir) {
+		return nil
+	}
+	return Options{}.process().Stop(ctx)
+}
+
 // spawn starts a corosync that outlives cmand.
 func spawn(o Options) (*proc.Child, error) {
 	if err := o.copyRingID(diskStateDir, o.memoryStateDir()); err != nil {

@@ -28,6 +28,7 @@ const stopTime = 15 * time.Second
 type node struct {
 	daemon   *daemon.Daemon
 	channel  channel
+	runDir   string
 	host     *hypervisor.Host
 	watchdog *watchdogProcess // nil: none
 	qdisk    *qdiskd.Supervisor
@@ -156,6 +157,9 @@ func (n *node) disconnect() error {
 	if ring, ok := n.channel.(*member.Corosync); ok {
 		err = errors.Join(err, n.qdisk.Stop(), ring.Stop(ctx))
 		n.arbiter.Configure(nil)
+		return err
 	}
-	return err
+	// A cluster that has shrunk to one node still has its corosync. A later, larger cluster would
+	// take that over, with its old key and votes.
+	return errors.Join(err, member.StopRunning(ctx, n.runDir))
 }

@@ -61,7 +61,7 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &node{listener: listener, qdisk: b.quorumDisk(), log: b.log}
+	n := &node{listener: listener, runDir: b.runDir, qdisk: b.quorumDisk(), log: b.log}
 	b.log.Info("Resource Group Manager Starting", "node", b.me.Name, "nodeid", b.me.ID, "version", version)
 	if n.watchdog, err = openWatchdog(ctx, p, b.conf, b.log); err != nil { // before this node can have quorum, and lose it
 		listener.Close()

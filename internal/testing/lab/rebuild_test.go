@@ -3,6 +3,7 @@ package lab
 import (
 	"flag"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -68,6 +69,7 @@ func TestRebuild(t *testing.T) {
 	guest.write(t, host1, "after its release")
 	wantOutput(t, host1, "virsh list --persistent --name; clustat | grep -c vm:win", "win\n", "\n0\n")
 
+	guest.wantNoFurtherBoot(t, c.Hosts...)
 	must(t, host2.PowerOff())
 	eventually(t, 45*time.Second, "the dead node is removed", func() string {
 		if out := try(t, host1, "ccs", "--retirenode", host2.ClusterName()); !strings.Contains(out.Stdout, "Removed") {
@@ -77,6 +79,28 @@ func TestRebuild(t *testing.T) {
 	})
 	awaitNodes(t, c.Hosts[:1], "host1", "votes 1 of 1, quorum 1, Quorate")
 	guest.write(t, host1, "after the removal of a dead node")
+	guest.wantNoFurtherBoot(t, host1)
+
+	// A single node needs no corosync, but must stop the one that the larger cluster has left.
+	host1.Signal(syscall.SIGKILL, Named("cmand"))
+	must(t, host1.Start(t.Context(), "cmand"))
+	run(t, host1, "cman_tool", "wait", "-q", "-t", "30")
+	run(t, host1, "ccs", "--stopall")
+	if left := host1.Processes(Named("corosync")); len(left) > 0 {
+		t.Errorf("corosync still runs after the last node has stopped: %v", left)
+	}
+}
+
+// wantNoFurtherBoot checks that the guest has written its state only when the test expected it.
+func (g *statefulGuest) wantNoFurtherBoot(t *testing.T, hosts ...*Host) {
+	t.Helper()
+	time.Sleep(2 * time.Second) // after an unnoticed boot, the write for the last key press is still to come
+	for _, h := range hosts {
+		text, _ := h.ConsoleText(g.name) // a host on which the guest never ran has no console
+		if writes := len(stateLine.FindAllString(text, -1)); writes != g.seen[h] {
+			t.Errorf("the guest wrote its state %d times on %s; want %d", writes, h.Name, g.seen[h])
+		}
+	}
 }
 
 // ownerOf waits until a service is started, and returns its host.
