@@ -1,6 +1,7 @@
 package hypervisor
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -60,6 +61,7 @@ func TestReadiness(t *testing.T) {
 	here, there := h.open(t), h.target(t)
 	t.Run("secret on one host", func(t *testing.T) { h.secretOnOneHost(t, here, there) })
 	t.Run("new volume in a shared pool", func(t *testing.T) { h.newVolume(t, here, there) })
+	t.Run("paused VM", func(t *testing.T) { h.pausedVM(t, here, there) })
 	t.Run("missing objects", func(t *testing.T) { h.missingObjects(t, here) })
 	t.Run("host references", func(t *testing.T) { h.hostReferences(t, here) })
 	t.Run("running VM", func(t *testing.T) { h.runningVM(t, here) })
@@ -110,10 +112,39 @@ func (h *hosts) newVolume(t *testing.T, here, there *Host) {
 	if err := here.Start(t.Context(), svc, using("c")); err != nil {
 		t.Fatal(err)
 	}
+	// A migration also starts an inactive autostart pool, so that is only a warning.
+	h.virsh(t, there, "pool-destroy images")
+	if got := readinessOf(t, there, using("c")).Problems["vm:vm1"]; len(got) != 1 || got[0].Severity != cluster.Caution {
+		t.Errorf("an inactive autostart pool has %+v", got)
+	}
 	if err := here.Migrate(t.Context(), svc, "target", nil); err != nil {
 		t.Fatal(err)
 	}
 	h.virsh(t, there, "'destroy vm1; undefine vm1'")
+}
+
+// pausedVM migrates a suspended VM. A second migration would crash QEMU 7.2.
+func (h *hosts) pausedVM(t *testing.T, here, there *Host) {
+	write(t, h.dir+"/paused.raw", strings.Repeat("x", 1<<20))
+	svc := vm("vm1")
+	svc.VM.MigrateOptions = "--unsafe"
+	disk := "<disk type='file'><driver type='raw' cache='none'/><source file='" + h.dir + "/paused.raw'/><target dev='vda'/></disk>"
+	if err := here.Start(t.Context(), svc, minimalVM("", "", disk)); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "the firmware reads the boot sector", func() error {
+		if stats := sh(t, "virsh -c '%s' domblkstat vm1 vda", here.uri); strings.Contains(stats, "rd_req 0") {
+			return errors.New(stats)
+		}
+		return nil
+	})
+	h.virsh(t, here, "suspend vm1")
+	if err := here.Migrate(t.Context(), svc, "target", nil); err != nil {
+		t.Fatal(err)
+	}
+	defer h.virsh(t, there, "'destroy vm1; undefine vm1'")
+	wantOutcome(t, there.Migrate(t.Context(), svc, "source", nil), StillHere, "virsh resume vm1")
+	wantState(t, there, "vm1", "paused")
 }
 
 func (h *hosts) missingObjects(t *testing.T, here *Host) {

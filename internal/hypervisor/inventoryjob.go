@@ -25,7 +25,7 @@ func (i inventory) Job(ctx context.Context, vm string) (string, error) {
 	return blockingJob(ctx, i.c, vm)
 }
 
-// blockingJob describes the job for which libvirt would refuse to migrate a running VM, with the
+// blockingJob describes the job or pause that prevents the migration of a running VM, with the
 // remedy. It is empty if there is none.
 func blockingJob(ctx context.Context, c *conn, vm string) (string, error) {
 	job, err := onDomain(ctx, c, c.limits.ask, vm, func(d *libvirt.Domain) (string, error) {
@@ -50,6 +50,9 @@ func blockJob(d *libvirt.Domain, vm string) (string, error) {
 		return "", err
 	}
 	domain, err := domxml.Parse(text)
+	if pausedSinceArrival(d, domain.Disks) {
+		return fmt.Sprintf("the VM is paused and has not run on this node, so a migration could crash QEMU; run 'virsh resume %s' first", vm), nil
+	}
 	for _, disk := range domain.Disks {
 		// libvirt refuses the question for disks that cannot have a job.
 		if info, err := d.GetBlockJobInfo(disk.Target.Dev, 0); err == nil && info != nil && blockJobs[info.Type] != "" {
@@ -58,4 +61,15 @@ func blockJob(d *libvirt.Domain, vm string) (string, error) {
 		}
 	}
 	return "", err
+}
+
+// pausedSinceArrival reports whether a VM is paused and has not used its disks in this QEMU
+// process. The disks of a VM that was migrated while paused stay inactive until it is resumed, and
+// QEMU 7.2 aborts when another migration deactivates them again. libvirt does not show that state.
+func pausedSinceArrival(d *libvirt.Domain, disks []domxml.Disk) bool {
+	if state, _, err := d.GetState(); err != nil || state != libvirt.DOMAIN_PAUSED || len(disks) == 0 {
+		return false
+	}
+	total, err := d.BlockStats("")
+	return err == nil && total.RdReq == 0 && total.WrReq == 0
 }

@@ -1,6 +1,7 @@
 package hypervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -142,14 +143,16 @@ type TargetCheck func(ctx context.Context, service, node, live string) error
 // BeforeMigration installs a check that can refuse migrations. Call it before the first one.
 func (h *Host) BeforeMigration(check TargetCheck) { h.checkTarget = check }
 
-// prepareTarget refreshes the target's pools and checks its readiness. It uses the live
+// prepareTarget starts and refreshes the target's pools and checks its readiness. It uses the live
 // definition, which includes hot-plugged disks.
 func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Service, node string) error {
 	live, err := onDomain(ctx, here, h.limits.ask, svc.Name, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(0) })
 	if err != nil {
 		return nil // the migration itself reports what is wrong
 	}
-	findVolumes(ctx, there, imagesOf(live, nil))
+	images := imagesOf(live, nil)
+	_ = cmp.Or(h.startPools(ctx, there, images), startNetworks(ctx, there, live)) // as for a start, a hook may help
+	findVolumes(ctx, there, images)
 	if h.checkTarget == nil {
 		return nil
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/domxml"
@@ -72,6 +73,8 @@ func (c *vmCheck) active(ctx context.Context, kind, prefix, name string, lookup 
 	start := fmt.Sprintf("virsh %s-start %s; %s", prefix, quote(name), autostart)
 	switch n := need(kind, name); {
 	case !c.require(err, n, "virsh "+prefix+"-define FILE; "+start):
+	case !o.Active && o.Autostart && !strings.Contains(o.XML, "<pool type='logical'"): // see hypervisor.Host.startPools
+		c.add(n, cluster.Caution, start, "%s is not active; a start or migration will try to activate it", describe(n))
 	case !o.Active:
 		c.add(n, cluster.Blocker, start, "%s is not active", describe(n))
 	case !o.Autostart:
