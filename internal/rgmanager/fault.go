@@ -99,7 +99,7 @@ func (m *Manager) remedy(s *service) (remedy, cluster.NodeID) {
 	if !m.unattended(s) || m.Locked || s.removed || len(s.MayRun) != 1 {
 		return noRemedy, 0
 	}
-	on, r, limit := s.MayRun[0], noRemedy, fit
+	on, r := s.MayRun[0], noRemedy
 	switch stopFailed := s.State == cluster.Failed && s.StoppedBy != stop && s.StoppedBy != disable; {
 	case stopFailed:
 		r = fenceOwner
@@ -113,17 +113,15 @@ func (m *Manager) remedy(s *service) (remedy, cluster.NodeID) {
 	case s.Impairment.Fault == cluster.FaultWatchdog && m.ready().Has(on):
 		return restartGuest, on
 	case m.ownerFault(s):
-		if r = moveAway; s.migratory() {
-			limit = unshared // libvirt refuses to migrate a VM whose disk the target cannot use
-		}
+		r = moveAway
 	}
-	restarts := limit == fit
-	losesData := restarts && m.suffers(s, on, isUnshared)
+	restarts := r != moveAway || !s.migratory()
+	losesData := m.suffers(s, on, isUnshared)
 	forbidden := r == fenceOwner && !m.fencesFor(s) || restarts && !m.dependencyMet(s)
 	if r == noRemedy || losesData || forbidden || !m.ready().Has(on) {
 		return noRemedy, 0
 	}
-	if target, ok := m.alternative(s, on, limit); ok {
+	if target, ok := m.alternative(s, on, fit); ok {
 		return r, target
 	}
 	return noRemedy, 0
@@ -178,5 +176,8 @@ func (m *Manager) destroys(s *service) bool {
 func (m *Manager) stopRefused(s *service) {
 	m.transition(s, cluster.Started)
 	s.Owner = s.Job.Node
+	if s.Job.Kind == recovery && s.Backoff.Crashes > 0 {
+		s.Backoff.Crashes-- // the next attempt counts the same crash
+	}
 	m.finish(s, cluster.TryAgain)
 }
