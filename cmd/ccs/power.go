@@ -66,15 +66,7 @@ func (c *command) announceStopAll(ctx context.Context, h host) {
 		return
 	}
 	st, _, _ := h.status(ctx) // without cmand there is nothing to announce
-	var names []string
-	for _, s := range st.Services {
-		if s.Owner != 0 && s.Flags&cluster.Frozen == 0 {
-			names = append(names, s.Name)
-		}
-	}
-	if len(names) > 0 {
-		fmt.Fprintf(c.stderr, "These services will be stopped until the cluster starts again: %s\n", strings.Join(names, ", "))
-	}
+	fmt.Fprint(c.stderr, st.StopAllNotice())
 }
 
 // notStopped is notStarted of a stop; why goes to stderr.

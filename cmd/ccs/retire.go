@@ -90,7 +90,7 @@ func spareVotes(votes cluster.VoteTable, id cluster.NodeID) error {
 		}
 	}
 	if left < votes.Quorum {
-		return fmt.Errorf("without it, the online nodes have %d of the %d votes required; start or remove the offline nodes first", left, votes.Quorum)
+		return fmt.Errorf("without it, the online nodes have %d of the %d votes required; start or remove any offline node first, or set two_node in a cluster of two", left, votes.Quorum)
 	}
 	return nil
 }

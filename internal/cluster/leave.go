@@ -6,7 +6,7 @@ import (
 )
 
 // StoppingNotice explains Manager.Stopping.
-const StoppingNotice = "the cluster is stopping its services, because the nodes that stay would have no quorum"
+const StoppingNotice = "the cluster is stopping its services, because a planned stop of nodes ends its quorum"
 
 // LeaveNotice says which services stop if cmand is stopped on a node. It is empty if none does.
 func (st Status) LeaveNotice(id NodeID) string {
@@ -32,4 +32,34 @@ func (st Status) LeaveNotice(id NodeID) string {
 		return fmt.Sprintf("These services will be stopped on %s, and no other node will start them now: %s", node, list)
 	}
 	return fmt.Sprintf("These services will be stopped on %s, and restarted on another node where possible: %s", node, list)
+}
+
+// StopAllNotice says which services stop with the whole cluster, and which guests do not. Each
+// sentence ends its line.
+func (st Status) StopAllNotice() (notice string) {
+	var stopped, left []string
+	for _, s := range st.Services {
+		if s.Owner != 0 && s.Flags&Frozen == 0 {
+			stopped = append(stopped, s.Name)
+		} else if s.Owner != 0 {
+			left = append(left, s.Name+" (frozen)")
+		}
+	}
+	for _, m := range st.Members {
+		if m.Capacity == nil {
+			continue
+		}
+		for _, g := range m.Capacity.Unmanaged {
+			if g.Running {
+				left = append(left, g.Name+" (unmanaged, on "+m.Name+")")
+			}
+		}
+	}
+	if len(stopped) > 0 {
+		notice = "These services will be stopped until the cluster starts again: " + strings.Join(stopped, ", ") + "\n"
+	}
+	if len(left) > 0 {
+		notice += "These keep running; shut them down before you cut the power: " + strings.Join(left, ", ") + "\n"
+	}
+	return notice
 }

@@ -23,3 +23,15 @@ func TestLeaveNotice(t *testing.T) {
 		}
 	}
 }
+
+func TestStopAllNotice(t *testing.T) {
+	st := Status{
+		Services: []Service{{Name: "vm:a", Owner: 1}, {Name: "vm:b", Owner: 1, Flags: Frozen}, {Name: "vm:off"}},
+		Members:  []Member{{Name: "n1"}, {Name: "n2", Capacity: &Capacity{Unmanaged: []Guest{{Name: "c", Running: true}, {Name: "d"}}}}},
+	}
+	want := "These services will be stopped until the cluster starts again: vm:a\n" +
+		"These keep running; shut them down before you cut the power: vm:b (frozen), c (unmanaged, on n2)\n"
+	if got := st.StopAllNotice(); got != want {
+		t.Errorf("StopAllNotice() = %q; want %q", got, want)
+	}
+}

@@ -107,7 +107,7 @@ func banners(p picture, now time.Time) []banner {
 		note("", "Cluster %s.", notice)
 	}
 	if st.Manager.Stopping {
-		note("", "The cluster is stopping its services, because the nodes that stay would have no quorum.")
+		note("", "Planned stop: %s.", cluster.StoppingNotice)
 	}
 	if st.Manager.Locked {
 		note("", "The cluster is locked. No service is started or recovered, but fencing remains active.")
