@@ -29,6 +29,9 @@ var (
 // A simulated cluster does one thing at a time, so the race detector would only slow it down.
 var sequentialPackages = []string{module + "internal/testing/sim"}
 
+// slowUnits start before the other unit tests, so that none runs on its own at the end.
+var slowUnits = []string{module + "internal/daemon", module + "internal/luci", module + "internal/resource"}
+
 func main() { os.Exit(run(os.Args[1:], os.Stdout)) }
 
 func run(args []string, out io.Writer) int {
@@ -73,11 +76,15 @@ func runAll(r *report, units []string, jobs int) {
 	components := compile(r, dir, componentPackages, "-race")
 	lanes.Go(func() { drain(r, components, (jobs+1)/2) })
 
-	// The root package's tests install what `make packages` builds.
-	for _, target := range []string{"packages", "check", "fuzz"} {
+	runMake := func(target string) {
 		r.step("make "+target, nice(10, exec.Command("make", "-s", "-o", "build", target, "FUZZTIME=20000x", "FUZZED=./internal/conf")))
 	}
+	runMake("packages") // the root package's tests install them
+	runMake("check")
+	lanes.Go(func() { runMake("fuzz") })
 	concurrent := without(units, sequentialPackages)
+	rest := without(concurrent, slowUnits)
+	concurrent = append(without(concurrent, rest), rest...)
 	if sequential := without(units, concurrent); len(sequential) > 0 {
 		lanes.Go(func() { r.test(nice(5, goTest(sequential, "-race=false")), sequential...) })
 	}
