@@ -190,8 +190,10 @@ func (s *Sim) outlived() {
 		troubled := o == nil || (svc.Flags|other.Flags)&cluster.Frozen != 0 || len(svc.DuplicateOn) > 0 || len(other.DuplicateOn) > 0 || s.tampered[c.FullName()] || s.stuck[name] ||
 			s.tampered[o.FullName()] || s.stuck[o.FullName()] || slices.ContainsFunc(s.hosts, func(h *host) bool { return s.now-h.MutedUntil < long })
 		without := svc.State == cluster.Started && m.Activity(name) == "" && (other.State == cluster.Stopped || other.State == cluster.Disabled || other.State == cluster.Recoverable)
+		hangs := func(p cluster.Problem) bool { return p.Severity == cluster.Hung && p.Affects(name) }
+		unstoppable := svc.Owner != 0 && slices.ContainsFunc(m.Health(svc.Owner).Problems, hangs) // I16
 		switch {
-		case troubled || !without && (!runs(c.FullName()) || runs(o.FullName())):
+		case troubled || unstoppable || !without && (!runs(c.FullName()) || runs(o.FullName())):
 			delete(s.bereft, name)
 		case s.bereft[name] == 0:
 			s.bereft[name] = s.now
