@@ -218,7 +218,7 @@ func (m *Manager) resumeJob(s *service, runs bool) {
 			m.jobDone(s, Done{Op: j.Op, Node: j.Node})
 			return
 		}
-		m.do(Stop{Op: m.opOf(s), On: j.Node, Service: s.name})
+		m.sendStop(s, m.opOf(s))
 	case migrating:
 		m.addReason(j, m.because(whyRestartedOn, m.nodeName(j.Node)))
 		m.migrated(s, Done{Op: j.Op, Node: j.Node, Error: "cmand was restarted"})
