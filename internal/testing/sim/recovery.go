@@ -24,7 +24,7 @@ func (s *Sim) checkRecovery() {
 	st := m.Status(p.h.ID)
 	for _, svc := range st.Services {
 		c := m.Conf().Service(svc.Name)
-		idle := c.VM != nil && svc.Flags&cluster.Frozen == 0 && !s.tampered[svc.Name] && !s.recordLost(m, svc.Name)
+		idle := c.VM != nil && svc.Flags&cluster.Frozen == 0 && !s.tampered[svc.Name] && !s.recordAway(m, svc.Name)
 		if !idle || !s.isPaused(svc) && !s.couldRun(m, st, c, svc) {
 			delete(s.down, svc.Name)
 			continue

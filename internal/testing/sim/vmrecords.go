@@ -81,10 +81,14 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 
 // recordLost reports whether the newest record of a VM exists only on nodes that will not return.
 func (s *Sim) recordLost(m *rgmanager.Manager, name string) bool {
+	return s.recordAway(m, name) && s.host(m.VMRecords[name].Version.Holder).gone
+}
+
+// recordAway reports whether only nodes without a running cmand have the newest record of a VM.
+func (s *Sim) recordAway(m *rgmanager.Manager, name string) bool {
 	newest := m.VMRecords[name].Version
-	holder := s.host(newest.Holder)
 	available := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc != nil && h.proc.records.Has(name, newest) })
-	return holder != nil && holder.gone && !available
+	return s.host(newest.Holder) != nil && !available
 }
 
 // checkRecordAtStart checks I13: a VM starts on its newest acknowledged record.
