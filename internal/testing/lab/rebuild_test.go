@@ -84,7 +84,7 @@ func TestRebuild(t *testing.T) {
 	// A single node needs no corosync, but must stop the one that the larger cluster has left.
 	host1.Signal(syscall.SIGKILL, Named("cmand"))
 	must(t, host1.Start(t.Context(), "cmand"))
-	run(t, host1, "cman_tool", "wait", "-q", "-t", "30")
+	eventually(t, 30*time.Second, "cmand answers again", func() string { return try(t, host1, "cman_tool", "wait", "-q", "-t", "30").Stderr })
 	run(t, host1, "ccs", "--stopall")
 	if left := host1.Processes(Named("corosync")); len(left) > 0 {
 		t.Errorf("corosync still runs after the last node has stopped: %v", left)
