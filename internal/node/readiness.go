@@ -52,6 +52,8 @@ func hostTargets(p paths) []readiness.Target {
 func probeChild(p paths, name string, log *slog.Logger) *health.Child {
 	return health.NewChild(func() *exec.Cmd {
 		cmd := exec.Command("/proc/self/exe", "--config", p.config, "--run-dir", p.runDir, "--state-dir", p.stateDir, "probe")
+		// Resolve names as QEMU does. Go's own resolver caches /etc/hosts for five seconds.
+		cmd.Env = append(cmd.Environ(), "GODEBUG=netdns=cgo")
 		cmd.Args[0] = name
 		return cmd
 	}, log)
