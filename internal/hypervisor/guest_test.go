@@ -28,6 +28,8 @@ type guest struct {
 func (h *hosts) guest(t testing.TB, name string, memory, fill int, power bool) guest {
 	t.Helper()
 	initrd := initrd(t, h.dir)
+	// libvirt marks a kernel that is in use, and the lab's hosts would inherit the mark.
+	sh(t, "cd %s; [ -e vmlinuz ] || cp %s/vmlinuz .", h.dir, kernelDir)
 	serial := filepath.Join(h.dir, name+".serial")
 	uuid := fmt.Sprintf("00000000-0000-4000-8000-%012x", time.Now().UnixNano()&0xffffffffffff)
 	xml := fmt.Sprintf(`<domain type='qemu'><name>%s</name><uuid>%s</uuid><memory unit='MiB'>%d</memory><vcpu>1</vcpu>
@@ -35,7 +37,7 @@ func (h *hosts) guest(t testing.TB, name string, memory, fill int, power bool) g
 <cmdline>console=ttyS0 quiet panic=1 no_timer_check mitigations=off init_on_alloc=0 nokaslr apparmor=0 audit=0 cryptomgr.notests fill=%d power=%v</cmdline></os><features><acpi/></features>
 <on_poweroff>destroy</on_poweroff><on_crash>destroy</on_crash>
 <devices><emulator>/usr/bin/qemu-system-x86_64</emulator><memballoon model='none'/><controller type='usb' model='none'/>
-<serial type='file'><source path='%s' append='on'/></serial></devices>%s</domain>`, name, uuid, memory, kernelDir, initrd, fill, power, serial, lab.UnalignedRAM(memory))
+<serial type='file'><source path='%s' append='on'/></serial></devices>%s</domain>`, name, uuid, memory, h.dir, initrd, fill, power, serial, lab.UnalignedRAM(memory))
 	return guest{definition: xml, serial: serial,
 		svc: conf.Service{Type: "vm", Name: name, VM: &conf.VM{Migrate: "live", StopTimeout: 20 * time.Second}}}
 }

@@ -117,6 +117,7 @@ mount --bind ` + cacheDir + `/libvirt /var/cache/libvirt
 mkdir -p /run/sshd /run/lock
 # The guests use TCG. If only root can open /dev/kvm, libvirtd probes QEMU again for every call.
 mkdir /run/dev; mount -t tmpfs tmpfs /run/dev; cp -ax /dev/. /run/dev; rm -f /run/dev/kvm
+for n in $(seq 0 63); do [ -e /run/dev/loop$n ] || mknod /run/dev/loop$n b 7 $n; done # other tests use the first ones
 for d in pts shm; do mount --bind /dev/$d /run/dev/$d; done
 umount -lR /dev; mount --move /run/dev /dev
 hostname ` + name + `

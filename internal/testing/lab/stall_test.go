@@ -68,7 +68,7 @@ printf '#!/bin/sh\nsetsid sh -c "exec cat <%[1]s" </dev/null >>/var/log/cmand.lo
 chmod +x /root/readlog
 /root/readlog >/dev/null
 mknod /dev/loop-control c 10 237
-for n in 0 1 2 3 4 5 6 7; do mknod /dev/loop$n b 7 $n; done
+for n in $(seq 0 63); do mknod /dev/loop$n b 7 $n; done
 truncate -s 32M %[3]s
 mkfs.ext4 -q %[3]s
 mkdir -p %[4]s
