@@ -80,8 +80,7 @@ func runAll(r *report, units []string, jobs int) {
 		r.step("make "+target, nice(10, exec.Command("make", "-s", "-o", "build", target, "FUZZTIME=20000x", "FUZZED=./internal/conf")))
 	}
 	runMake("packages") // the root package's tests install them
-	runMake("check")
-	lanes.Go(func() { runMake("fuzz") })
+	lanes.Go(func() { runMake("check"); runMake("fuzz") })
 	concurrent := without(units, sequentialPackages)
 	rest := without(concurrent, slowUnits)
 	concurrent = append(without(concurrent, rest), rest...)
