@@ -72,7 +72,8 @@ func runAll(r *report, units []string, jobs int) {
 	// Compile in sequence, or each lane would compile the same dependencies. The lab tests the
 	// programs in bin/, so -race would not apply to them.
 	lab := compile(r, dir, labPackages)
-	lanes.Go(func() { drain(r, lab, jobs) })
+	labsEnded := make(chan struct{})
+	lanes.Go(func() { drain(r, lab, jobs); close(labsEnded) })
 	components := compile(r, dir, componentPackages, "-race")
 	lanes.Go(func() { drain(r, components, (jobs+1)/2) })
 
@@ -87,6 +88,7 @@ func runAll(r *report, units []string, jobs int) {
 	if sequential := without(units, concurrent); len(sequential) > 0 {
 		lanes.Go(func() { r.test(nice(5, goTest(sequential, "-race=false")), sequential...) })
 	}
+	<-labsEnded // beside the labs these tests get almost no CPU time, and their clients time out
 	r.test(nice(5, goTest(concurrent, "-race")), concurrent...)
 }
 
