@@ -106,9 +106,6 @@ func banners(p picture, now time.Time) []banner {
 	if notice := st.Manager.Maintenance.Notice(); notice != "" {
 		note("", "Cluster %s.", notice)
 	}
-	if st.Manager.Stopping {
-		note("", "Planned stop: %s.", cluster.StoppingNotice)
-	}
 	if st.Manager.Locked {
 		note("", "The cluster is locked. No service is started or recovered, but fencing remains active.")
 	}
@@ -119,6 +116,9 @@ func banners(p picture, now time.Time) []banner {
 func redundancyBanners(p picture) (all []banner) {
 	note := func(to, text string, args ...any) {
 		all = append(all, banner{false, fmt.Sprintf(text, args...), to, "Details"})
+	}
+	if p.Status.Manager.Stopping {
+		note("", "Planned stop: %s.", cluster.StoppingNotice)
 	}
 	if d := p.Status.Device; d != nil && (!d.Voting || d.Problem != "") {
 		note("", "The %s %s needs attention: %s.", d.Title(), d.Name, cmp.Or(d.Problem, "it casts no vote"))
