@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"fangnetz/internal/cluster"
@@ -99,6 +100,7 @@ func (c *Corosync) testConfig(ctx context.Context, s RingConfig, at Addresses) e
 	cmd := exec.CommandContext(ctx, c.opts.Corosync, "-t", "-c", file)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), resolverBounds()}
 	cmd.WaitDelay = time.Second
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // corosync applies "priority: max" to its whole process group
 	out, err := cmd.CombinedOutput()
 	switch {
 	case ctx.Err() != nil:
