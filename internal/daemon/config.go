@@ -20,7 +20,7 @@ import (
 	"fangnetz/internal/wire"
 )
 
-// configHistory keeps the configurations that were in force on this node: each text in
+// configHistory keeps the configurations that were active on this node: each text in
 // config/VERSION.conf below the state directory, and the list of them, the latest
 // last, in config/history.json. They hold passwords: mode 0600.
 type configHistory struct {

@@ -176,7 +176,7 @@ type Daemon struct {
 	o         Options
 	executor  Executor
 	since     time.Time
-	leave     chan bool // holds one when told to end in good order: whether the host is shut down
+	leave     chan bool // receives the request to leave; true if the host is shutting down
 	leaveOnce sync.Once
 
 	// These are the loop's alone: others ask it (runOnLoop, query).

@@ -115,7 +115,7 @@ func (c *Core) depart() {
 	if c.replica.Alone() {
 		return // the others would have to begin anew
 	}
-	if m := c.replica.Manager(); m == nil || !m.Quorate || m.Released(c.local) || c.overdue && m.OnlyVotes(c.local) { // else a new quorum wants it stopped in good order
+	if m := c.replica.Manager(); m == nil || !m.Quorate || m.Released(c.local) || c.overdue && m.OnlyVotes(c.local) { // otherwise a new quorum must stop its services gracefully
 		if !c.awaitStorageStop() {
 			c.finish(ErrLeft)
 		}

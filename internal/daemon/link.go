@@ -56,7 +56,7 @@ func (l *link) send(ctx context.Context, data []byte) {
 	}
 }
 
-// conf is the configuration in force. The loop's alone, and Run's after it.
+// conf returns the active configuration. Only the event loop may call it, or Run after the loop.
 func (l *link) conf() *conf.Config { return l.core.Conf() }
 
 // update has the loop call f, and carry out the effects that f emits.
