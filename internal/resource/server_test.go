@@ -15,9 +15,9 @@ func TestSambaAndTomcat(t *testing.T) {
 		cat >smbd <<-'END'
 			#!/bin/sh
 			echo "${0##*/} $*" >>/run/calls
-			setsid sh -c 'sleep 600; :' "$@" >/dev/null 2>&1 &
-			until grep -q ^sh /proc/$!/cmdline; do sleep 0.1; done
-			echo $! >"${4##*=}/${0##*/}.pid"
+			export file="${4##*=}/${0##*/}.pid"
+			setsid sh -c 'echo $$ >"$file"; sleep 600; :' "$@" >/dev/null 2>&1 &
+			until [ -s "$file" ]; do sleep 0.1; done
 		END
 		cp smbd nmbd
 		printf '#!/bin/sh\necho No\n' >testparm
