@@ -120,12 +120,9 @@ func startCorosync(ctx context.Context, o Options, alone bool) (*Corosync, error
 		return nil, err
 	}
 
-	pid, err := o.process().PID()
+	pid, err := o.ownPID()
 	if err != nil {
 		return nil, err
-	}
-	if pid != 0 && !proc.HasArgument(pid, o.conf()) {
-		return nil, &AlreadyRunningError{pid}
 	}
 	o.LogFile = o.logFile(pid != 0)
 	c := &Corosync{
@@ -249,6 +246,12 @@ func (c *Corosync) connect(ctx context.Context) error {
 		c.lib, err = open(c)
 		return err
 	}, func(err error) bool { return errors.As(err, new(csError)) })
+	if _, foreign := c.opts.ownPID(); foreign != nil { // another corosync took the lock before the child did
+		if err == nil {
+			c.lib.close()
+		}
+		return foreign
+	}
 	if err != nil {
 		return fmt.Errorf("cannot connect to corosync: %w", err)
 	}

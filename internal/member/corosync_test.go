@@ -305,7 +305,8 @@ func TestStrangerIsRefused(t *testing.T) {
 	c.order(order{Close: true, Stop: true})
 	c.until("stop", func(r report) bool { return r.Done })
 
-	h.run("sh", "-c", "cp /run/cluster/corosync.conf /run/own.conf && corosync -c /run/own.conf")
+	// corosync detaches before it takes its lock, so the test waits until it answers.
+	h.run("timeout", "60", "sh", "-ec", "cp /run/cluster/corosync.conf /run/own.conf; corosync -c /run/own.conf; until corosync-cmapctl >/dev/null 2>&1; do sleep 0.1; done")
 	if r := h.tryStart(s, time.Minute).next(); !strings.Contains(r.Err, "cmand did not start it") {
 		t.Errorf("Start beside a stranger's corosync = %q; want it refused", r.Err)
 	}

@@ -51,6 +51,15 @@ func (o Options) process() proc.Daemon {
 	return proc.Daemon{Name: "corosync", LockFile: lockFile, LogFile: o.LogFile}
 }
 
+// ownPID returns the process ID of corosync, or 0. It fails if cmand did not start that process.
+func (o Options) ownPID() (int, error) {
+	pid, err := o.process().PID()
+	if pid != 0 && !proc.HasArgument(pid, o.conf()) {
+		return 0, &AlreadyRunningError{pid}
+	}
+	return pid, err
+}
+
 // Running reports whether a corosync runs on this host that an earlier cmand has
 // started with the files in runDir.
 func Running(runDir string) bool {
@@ -58,9 +67,8 @@ func Running(runDir string) bool {
 	if err != nil {
 		return false
 	}
-	o := Options{RunDir: runDir}
-	pid, err := o.process().PID()
-	return err == nil && pid != 0 && proc.HasArgument(pid, o.conf())
+	pid, _ := Options{RunDir: runDir}.ownPID() // 0 after any error
+	return pid != 0
 }
 
 // StopRunning stops the corosync that Running reports, if there is one.
