@@ -22,13 +22,14 @@ all: build
 # deps: install the Debian packages for `make test`. deps-build, deps-demo and the others
 # install only what that target needs; the lists are in internal/testing/lab/deps. No daemon is
 # started or enabled.
-.PHONY: deps-build deps-demo deps-packages deps-bench deps-images
+.PHONY: deps-build deps-demo deps-packages deps-bench deps-images deps-storage
 deps:          LISTS := demo packages test
 deps-demo:     LISTS := demo
 deps-packages: LISTS := packages
 deps-bench:    LISTS := demo bench
 deps-images:   LISTS := demo packages images
-deps deps-build deps-demo deps-packages deps-bench deps-images:
+deps-storage:  LISTS := demo packages test storage
+deps deps-build deps-demo deps-packages deps-bench deps-images deps-storage:
 	@./internal/testing/lab/deps.sh build $(LISTS)
 
 .PHONY: clients daemons
@@ -90,7 +91,7 @@ shutdown-test: images packages
 
 # storage-test: test DLM, shared LVM, GFS2 and NFS under faults, on emulated hosts with their own kernels.
 .PHONY: storage-test
-storage-test: deps build
+storage-test: deps-storage build
 	go test -run '^TestStorage(VMs|Resources|Faults|FenceSCSI|NFS)$$' -v -timeout 0 ./internal/testing/lab -storage
 
 # fault-test: late, failing, full and hung storage, lost uplinks and crash loops, on three nodes.
