@@ -11,11 +11,7 @@ import (
 //	> POST /v1/fence
 //	> {"node":"node2","action":"fence"}
 //	< 200 {"node":"node2","result":"success","told":true,"runs":[{"node":"node2","from":"node1","method":0,"device":0,...}]}
-func serveFence(b wire.Backend, r *http.Request) (any, error) {
-	var q wire.FenceRequest
-	if err := decode(r.Body, &q); err != nil {
-		return nil, err
-	}
+func serveFence(b wire.Backend, r *http.Request, q wire.FenceRequest) (any, error) {
 	switch q.Action {
 	case wire.FenceOff, wire.FenceOn, wire.FenceStatus:
 	default:
@@ -32,10 +28,6 @@ func serveFence(b wire.Backend, r *http.Request) (any, error) {
 //	> POST /v1/fence/rehearse
 //	> {"all":true}
 //	< 200 {"runs":[{"node":"node2","from":"node1","method":0,"device":0,"name":"bmc2","result":"status on",...}]}
-func serveRehearse(b wire.Backend, r *http.Request) (any, error) {
-	var q wire.Rehearsal
-	if err := decode(r.Body, &q); err != nil {
-		return nil, err
-	}
+func serveRehearse(b wire.Backend, r *http.Request, q wire.Rehearsal) (any, error) {
 	return b.Rehearse(r.Context(), q)
 }

@@ -11,10 +11,6 @@ import (
 //	> POST /v1/key
 //	> {}
 //	< 200 {"file":"/etc/cluster/authkey","nodes":["node1","node2"]}
-func serveGenkey(b wire.Backend, r *http.Request) (any, error) {
-	var g wire.Genkey
-	if err := decode(r.Body, &g); err != nil {
-		return nil, err
-	}
+func serveGenkey(b wire.Backend, r *http.Request, g wire.Genkey) (any, error) {
 	return b.Genkey(r.Context(), g)
 }

@@ -11,11 +11,7 @@ import (
 //	> POST /v1/records/sync
 //	> {"service":"vm:web"}
 //	< 200 {"result":0,"owner":2}
-func serveSync(b wire.Backend, r *http.Request) (any, error) {
-	var req wire.ServiceRequest
-	if err := decode(r.Body, &req); err != nil {
-		return nil, err
-	}
+func serveSync(b wire.Backend, r *http.Request, req wire.ServiceRequest) (any, error) {
 	return b.SyncRecord(r.Context(), req.Service)
 }
 
@@ -24,10 +20,6 @@ func serveSync(b wire.Backend, r *http.Request) (any, error) {
 //	> POST /v1/records/restore
 //	> {"service":"vm:web","copy":"definition-3"}
 //	< 200 {"result":0}
-func serveRestore(b wire.Backend, r *http.Request) (any, error) {
-	var req wire.RestoreRecord
-	if err := decode(r.Body, &req); err != nil {
-		return nil, err
-	}
+func serveRestore(b wire.Backend, r *http.Request, req wire.RestoreRecord) (any, error) {
 	return b.RestoreRecord(r.Context(), req)
 }

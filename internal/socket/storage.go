@@ -11,11 +11,7 @@ import (
 //	> POST /v1/storage
 //	> {"service":"clvmd","action":"start"}
 //	< 200 {}
-func serveStorage(b wire.Backend, r *http.Request) (any, error) {
-	var req wire.StorageRequest
-	if err := decode(r.Body, &req); err != nil {
-		return nil, err
-	}
+func serveStorage(b wire.Backend, r *http.Request, req wire.StorageRequest) (any, error) {
 	return struct{}{}, b.ControlStorage(r.Context(), req)
 }
 
@@ -24,10 +20,6 @@ func serveStorage(b wire.Backend, r *http.Request) (any, error) {
 //	> POST /v1/fence/dlm
 //	> {"node":2}
 //	< 200 {}
-func serveDLMFence(b wire.Backend, r *http.Request) (any, error) {
-	var req wire.DLMFenceRequest
-	if err := decode(r.Body, &req); err != nil {
-		return nil, err
-	}
+func serveDLMFence(b wire.Backend, r *http.Request, req wire.DLMFenceRequest) (any, error) {
 	return struct{}{}, b.FenceForDLM(r.Context(), req)
 }

@@ -33,27 +33,27 @@ func routes() []route {
 		{"GET", wire.ProtectionPath, wire.Look, 0, inspecting(serveProtection)},
 		{"GET", wire.DisksPath, wire.Look, 0, inspecting(serveDisks)},
 		{"GET", wire.OutlinePath, wire.Look, 0, inspecting(serveOutline)},
-		{"POST", wire.AbortPath, wire.Operate, maxRequest, serveAbort},
+		{"POST", wire.AbortPath, wire.Operate, maxRequest, withJSON(serveAbort)},
 		{"GET", wire.CountersPath, wire.Look, 0, serveCounters},
-		{"POST", wire.ActPath, wire.Operate, maxRequest, serveAct},
+		{"POST", wire.ActPath, wire.Operate, maxRequest, withJSON(serveAct)},
 		{"GET", wire.ConfigPath, wire.Configure, 0, serveConfig},
 		{"PUT", wire.ConfigPath, wire.Configure, wire.MaxConfig, serveUpdate},
 		{"POST", wire.ConfigPath, wire.Configure, wire.MaxConfig, serveObjections},
 		{"POST", wire.CheckPath, wire.Configure, wire.MaxConfig, serveCheck},
 		{"GET", wire.HistoryPath, wire.Look, 0, serveConfigHistory},
-		{"POST", wire.ExpectedPath, wire.Configure, maxRequest, serveExpected},
-		{"POST", wire.VotesPath, wire.Configure, maxRequest, serveVotes},
-		{"POST", wire.KillPath, wire.Configure, maxRequest, serveKill},
-		{"POST", wire.LeavePath, wire.Configure, maxRequest, serveLeave},
-		{"POST", wire.FencePath, wire.Configure, maxRequest, serveFence},
-		{"POST", wire.RehearsePath, wire.Operate, maxRequest, serveRehearse},
-		{"POST", wire.AckPath, wire.Configure, maxRequest, serveAck},
+		{"POST", wire.ExpectedPath, wire.Configure, maxRequest, withJSON(serveExpected)},
+		{"POST", wire.VotesPath, wire.Configure, maxRequest, withJSON(serveVotes)},
+		{"POST", wire.KillPath, wire.Configure, maxRequest, withJSON(serveKill)},
+		{"POST", wire.LeavePath, wire.Configure, maxRequest, withJSON(serveLeave)},
+		{"POST", wire.FencePath, wire.Configure, maxRequest, withJSON(serveFence)},
+		{"POST", wire.RehearsePath, wire.Operate, maxRequest, withJSON(serveRehearse)},
+		{"POST", wire.AckPath, wire.Configure, maxRequest, withJSON(serveAck)},
 		{"POST", wire.ExaminePath, wire.Configure, 0, serveExamine},
-		{"POST", wire.SyncPath, wire.Operate, maxRequest, serveSync},
-		{"POST", wire.RestorePath, wire.Configure, maxRequest, serveRestore},
-		{"POST", wire.StoragePath, wire.Configure, maxRequest, serveStorage},
-		{"POST", wire.DLMFencePath, wire.Configure, maxRequest, serveDLMFence},
-		{"POST", wire.KeyPath, wire.Configure, maxRequest, serveGenkey},
+		{"POST", wire.SyncPath, wire.Operate, maxRequest, withJSON(serveSync)},
+		{"POST", wire.RestorePath, wire.Configure, maxRequest, withJSON(serveRestore)},
+		{"POST", wire.StoragePath, wire.Configure, maxRequest, withJSON(serveStorage)},
+		{"POST", wire.DLMFencePath, wire.Configure, maxRequest, withJSON(serveDLMFence)},
+		{"POST", wire.KeyPath, wire.Configure, maxRequest, withJSON(serveGenkey)},
 	}
 }
 
@@ -100,11 +100,7 @@ func serveCounters(b wire.Backend, r *http.Request) (any, error) { return b.Coun
 //	> POST /v1/services/act
 //	> {"verb":"relocate","service":"vm:web","target":2}
 //	< 200 {"result":0,"owner":2}
-func serveAct(b wire.Backend, r *http.Request) (any, error) {
-	var a wire.Action
-	if err := decode(r.Body, &a); err != nil {
-		return nil, err
-	}
+func serveAct(b wire.Backend, r *http.Request, a wire.Action) (any, error) {
 	return b.Act(r.Context(), a)
 }
 
@@ -113,11 +109,7 @@ func serveAct(b wire.Backend, r *http.Request) (any, error) {
 //	> POST /v1/migrations/abort
 //	> {"service":"vm:web"}
 //	< 200 {}
-func serveAbort(b wire.Backend, r *http.Request) (any, error) {
-	var a wire.ServiceRequest
-	if err := decode(r.Body, &a); err != nil {
-		return nil, err
-	}
+func serveAbort(b wire.Backend, r *http.Request, a wire.ServiceRequest) (any, error) {
 	return struct{}{}, b.AbortMigration(r.Context(), a.Service)
 }
 
@@ -139,12 +131,19 @@ func serveUpdate(b wire.Backend, r *http.Request) (any, error) {
 //	> POST /v1/fence/ack
 //	> {"node":"node2.example.com"}
 //	< 200 {}
-func serveAck(b wire.Backend, r *http.Request) (any, error) {
-	var a wire.NodeRequest
-	if err := decode(r.Body, &a); err != nil {
-		return nil, err
-	}
+func serveAck(b wire.Backend, r *http.Request, a wire.NodeRequest) (any, error) {
 	return struct{}{}, b.AckFence(r.Context(), a.Node)
+}
+
+// withJSON adapts a handler whose request has a JSON body.
+func withJSON[T any](serve func(wire.Backend, *http.Request, T) (any, error)) func(wire.Backend, *http.Request) (any, error) {
+	return func(b wire.Backend, r *http.Request) (any, error) {
+		var body T
+		if err := decode(r.Body, &body); err != nil {
+			return nil, err
+		}
+		return serve(b, r, body)
+	}
 }
 
 // decode reads one JSON value and nothing else. A member that v does not have

@@ -11,11 +11,7 @@ import (
 //	> POST /v1/expected
 //	> {"votes":1}
 //	< 200 {}
-func serveExpected(b wire.Backend, r *http.Request) (any, error) {
-	var v wire.VotesRequest
-	if err := decode(r.Body, &v); err != nil {
-		return nil, err
-	}
+func serveExpected(b wire.Backend, r *http.Request, v wire.VotesRequest) (any, error) {
 	return struct{}{}, b.SetExpected(r.Context(), v.Votes)
 }
 
@@ -24,11 +20,7 @@ func serveExpected(b wire.Backend, r *http.Request) (any, error) {
 //	> POST /v1/votes
 //	> {"node":"node2","votes":2}
 //	< 200 {}
-func serveVotes(b wire.Backend, r *http.Request) (any, error) {
-	var v wire.VotesRequest
-	if err := decode(r.Body, &v); err != nil {
-		return nil, err
-	}
+func serveVotes(b wire.Backend, r *http.Request, v wire.VotesRequest) (any, error) {
 	return struct{}{}, b.SetVotes(r.Context(), v.Node, v.Votes)
 }
 
@@ -37,11 +29,7 @@ func serveVotes(b wire.Backend, r *http.Request) (any, error) {
 //	> POST /v1/kill
 //	> {"node":"node2"}
 //	< 200 {}
-func serveKill(b wire.Backend, r *http.Request) (any, error) {
-	var n wire.NodeRequest
-	if err := decode(r.Body, &n); err != nil {
-		return nil, err
-	}
+func serveKill(b wire.Backend, r *http.Request, n wire.NodeRequest) (any, error) {
 	return struct{}{}, b.KillNode(r.Context(), n.Node)
 }
 
@@ -50,10 +38,6 @@ func serveKill(b wire.Backend, r *http.Request) (any, error) {
 //	> POST /v1/leave
 //	> {"remove":true}
 //	< 200 {}
-func serveLeave(b wire.Backend, r *http.Request) (any, error) {
-	var l wire.Leaving
-	if err := decode(r.Body, &l); err != nil {
-		return nil, err
-	}
+func serveLeave(b wire.Backend, r *http.Request, l wire.Leaving) (any, error) {
 	return struct{}{}, b.LeaveCluster(r.Context(), l)
 }
