@@ -121,7 +121,8 @@ func keySuite() (hpke.KEM, hpke.KDF, hpke.AEAD) {
 	return hpke.DHKEM(ecdh.X25519()), hpke.HKDFSHA256(), hpke.ChaCha20Poly1305()
 }
 
-func keySum(key []byte) string {
+// KeySum identifies a key in the calls of a Keyring.
+func KeySum(key []byte) string {
 	sum := sha256.Sum256(key)
 	return hex.EncodeToString(sum[:])
 }
@@ -202,7 +203,7 @@ func (r *keyRotation) lead(ctx context.Context, members cluster.NodeIDs) (postpo
 	if i := slices.IndexFunc(offers, func(o keyAnswer) bool { return !o.Online }); i >= 0 {
 		return r.nameOf(ctx, offers[i].node) + " runs an older release", nil
 	}
-	return r.switchKey(ctx, keyStep{ID: id, Sum: keySum(key)}, members)
+	return r.switchKey(ctx, keyStep{ID: id, Sum: KeySum(key)}, members)
 }
 
 // distribute has all members store a key, and returns their answers to the offer. After an
@@ -224,7 +225,7 @@ func (r *keyRotation) distribute(ctx context.Context, id string, key []byte, mem
 		_, err = r.step(ctx, members, keyStep{ID: id, Do: keyStore, Sealed: sealed})
 	}
 	if err != nil {
-		r.broadcastAside(ctx, aside{KeyStep: &keyStep{ID: id, Do: keyDrop, Sum: keySum(key)}})
+		r.broadcastAside(ctx, aside{KeyStep: &keyStep{ID: id, Do: keyDrop, Sum: KeySum(key)}})
 		return nil, fmt.Errorf("nothing was changed: %w", err)
 	}
 	return offers, nil

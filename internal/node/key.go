@@ -3,8 +3,6 @@ package node
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -14,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/daemon"
 	"fangnetz/internal/disk"
 	"fangnetz/internal/member"
 )
@@ -122,14 +121,14 @@ func (k *ringKey) Stage(sum string) error {
 	if err != nil {
 		return err
 	}
-	if keySum(key) != sum {
+	if daemon.KeySum(key) != sum {
 		return fmt.Errorf("%s was replaced during the key change", pendingKey(k.File()))
 	}
 	return k.ring.StageKey(key)
 }
 
 func (k *ringKey) Load(sum string) error {
-	if used, err := k.ring.Key(); err == nil && keySum(used) == sum {
+	if used, err := k.ring.Key(); err == nil && daemon.KeySum(used) == sum {
 		return nil
 	}
 	return k.ring.LoadKey()
@@ -186,10 +185,5 @@ func sum(file string) (string, error) {
 	case err != nil:
 		return "", err
 	}
-	return keySum(key), nil
-}
-
-func keySum(key []byte) string {
-	hash := sha256.Sum256(key)
-	return hex.EncodeToString(hash[:])
+	return daemon.KeySum(key), nil
 }

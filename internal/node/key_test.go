@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/daemon"
 )
 
 type fakeKeyedRing struct {
@@ -23,7 +24,7 @@ func (r *fakeKeyedRing) LoadKey() error            { r.loaded, r.staged = r.stag
 func TestOnlyTheAnnouncedKeyIsLoaded(t *testing.T) {
 	ring := &fakeKeyedRing{}
 	ring.key = func() ([]byte, error) { return ring.loaded, nil }
-	k, sum := newRingKey(ring, filepath.Join(t.TempDir(), "authkey")), keySum([]byte("new"))
+	k, sum := newRingKey(ring, filepath.Join(t.TempDir(), "authkey")), daemon.KeySum([]byte("new"))
 	if err := k.Store([]byte("other")); err != nil || k.Stage(sum) == nil {
 		t.Errorf("another key is staged; Store = %v", err)
 	}
