@@ -177,16 +177,22 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *Task) rgmana
 	if x.Health != nil {
 		x.Health.AwaitFirst(ctx)
 	}
+	if x.Services != nil { // first, because an initial stop may stop libvirtd
+		if err := x.Services.Settle(ctx, t.Text); err != nil {
+			x.Warn("cannot determine which services run on this node; it receives no services until the probe succeeds", "err", err)
+			return nil
+		}
+	}
 	machines, untold := x.machines(ctx, t.Conf)
 	err := untold
 	if len(machines) > 0 && errors.Is(err, context.DeadlineExceeded) {
 		err = nil // libvirt answers, but for a machine whose disk hangs
 	}
-	if err == nil && x.Services != nil {
-		err = x.Services.Settle(ctx, t.Text)
-	}
 	if err != nil {
-		x.Warn("cannot determine which services run on this node; it receives no services until the probe succeeds", "err", err)
+		x.Warn("cannot determine which VMs run on this node; it receives no VMs until libvirtd answers", "err", err)
+		if a.VMsOptional && ctx.Err() == nil {
+			return rgmanager.Probed{Op: a.Op, Running: slices.Sorted(slices.Values(x.services())), VMsUnknown: true}
+		}
 		return nil
 	}
 	ev := rgmanager.Probed{Op: a.Op, Running: x.services()}

@@ -23,6 +23,8 @@ type (
 	Probe struct {
 		Op Op
 		On cluster.NodeID
+		// VMsOptional permits an answer with Probed.VMsUnknown.
+		VMsOptional bool `json:",omitempty"`
 	}
 
 	// Find asks a node which of some services it runs. One event may lead to

@@ -6,7 +6,7 @@ import "fangnetz/internal/cluster"
 // can say so; what cluster.conf does not have counts as met.
 func (m *Manager) dependencyMet(s *service) bool {
 	o := m.Services[s.conf.Depend]
-	return o == nil || o.State == cluster.Started && m.node(o.Owner).answers()
+	return o == nil || o.State == cluster.Started && m.answersFor(o, o.Owner)
 }
 
 // unmet says in words why dependencyMet is false.
@@ -35,7 +35,7 @@ func (m *Manager) enforceDependencies() {
 		return
 	}
 	for _, s := range m.dependent {
-		stoppable := s.State == cluster.Started && !s.Frozen && len(s.DuplicateOn) < 2 && m.node(s.Owner).answers()
+		stoppable := s.State == cluster.Started && !s.Frozen && len(s.DuplicateOn) < 2 && m.answersFor(s, s.Owner)
 		if !stoppable || !m.dependencyLost(s) || m.storageHangs(s) {
 			continue
 		}

@@ -153,7 +153,7 @@ func (m *Manager) stopsToo(s *service) bool {
 // moveTo moves a service to a node, if it runs and that node suits it better. An owner
 // that has not answered yet suits it as well as when it has.
 func (m *Manager) moveTo(s *service, id cluster.NodeID) {
-	if m.paused() || m.onProbation(id) || m.storageHangs(s) || !m.safeToMove(s, id) {
+	if m.paused() || m.onProbation(id) || m.awaitsLibvirt(s, s.Owner) || m.storageHangs(s) || !m.safeToMove(s, id) {
 		return
 	}
 	movable := s.State == cluster.Started && s.Job == nil && !s.Frozen && len(s.DuplicateOn) < 2

@@ -154,6 +154,8 @@ type (
 		// Measurement is set with memory placement, so that sizes are known before any start.
 		Measurement Measurement     `json:",omitzero"`
 		Storage     cluster.Storage `json:",omitzero"`
+		// VMsUnknown: libvirtd did not answer, so Running says nothing about VMs.
+		VMsUnknown bool `json:",omitempty" since:"11"`
 	}
 
 	// Broken says that a service that should run on a node does not.

@@ -42,6 +42,9 @@ func (m *Manager) fit(s *service, id cluster.NodeID, online cluster.NodeIDs) ver
 	if v.Rival != "" {
 		v.Rule = whyExclusive
 	}
+	if v.allowed() && m.awaitsLibvirt(s, id) {
+		v.Score, v.Rule = illegal, whyNoLibvirt
+	}
 	if v.allowed() && m.fitness(s, id) == hanging {
 		v.Score, v.Rule = illegal, whyNotReady
 	}

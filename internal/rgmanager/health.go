@@ -15,6 +15,7 @@ import (
 
 var (
 	whyNotReady       = define("not-ready", "not ready: {0}")
+	whyNoLibvirt      = define("no-libvirt", "libvirtd has not reported its VMs yet")
 	whyStorageHangs   = define("storage-hangs", "{1} on {0}; stopping or moving the VM would block libvirtd there")
 	whyReturnsWhenFit = define("returns-when-fit", "will move back when the node is ready for it: {0}")
 )
@@ -88,6 +89,9 @@ func (h *health) fitness(s *service) (worst fitness) {
 }
 
 func (m *Manager) fitness(s *service, id cluster.NodeID) fitness {
+	if m.awaitsLibvirt(s, id) {
+		return hanging
+	}
 	if n := m.Nodes[id]; n != nil {
 		return n.Health.fitness(s)
 	}

@@ -152,6 +152,7 @@ func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
 	if n.State = to; !n.leaves() {
 		n.Policy, n.Until = "", 0
 	}
+	n.VMsUnknown = n.VMsUnknown && n.answers()
 	if !n.takesPart() {
 		n.Health, n.DeviceLost = health{}, false
 	}

@@ -36,7 +36,7 @@ func (m *Manager) ruleOutOrphan(name string, id cluster.NodeID) {
 
 // probedOrphans takes in which unconfigured services a node runs.
 func (m *Manager) probedOrphans(ev Probed) {
-	askedLibvirt := slices.ContainsFunc(m.order, func(s *service) bool { return s.conf.VM != nil })
+	askedLibvirt := !ev.VMsUnknown && slices.ContainsFunc(m.order, func(s *service) bool { return s.conf.VM != nil })
 	for name := range m.Orphans {
 		if _, runs := slices.BinarySearch(ev.Running, name); !runs && (askedLibvirt || !strings.HasPrefix(name, "vm:")) {
 			m.ruleOutOrphan(name, ev.Node)

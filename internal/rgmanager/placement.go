@@ -16,7 +16,7 @@ import (
 func (m *Manager) blockers(s *service, id cluster.NodeID) cluster.NodeIDs {
 	ids := m.possibleRivals()
 	for _, n := range s.MayRun {
-		if n != id && !m.node(n).answers() {
+		if n != id && !m.answersFor(s, n) {
 			ids = ids.With(n)
 		}
 	}

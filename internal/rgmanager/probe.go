@@ -13,7 +13,30 @@ func (m *Manager) probe(id cluster.NodeID) {
 		m.move(id, joining)
 	}
 	n.Probe = m.nextOp()
-	m.do(Probe{Op: n.Probe, On: id})
+	plainService := slices.ContainsFunc(m.order, func(s *service) bool { return !s.hasGuest() })
+	m.do(Probe{Op: n.Probe, On: id, VMsOptional: m.has(featureVMsUnknown) && plainService && (!n.answers() || n.VMsUnknown)})
+}
+
+// Since keeps an answer without VMs from older members, which would read it as "no VM runs here".
+func (e Probed) Since() int {
+	if e.VMsUnknown {
+		return int(featureVMsUnknown)
+	}
+	return 0
+}
+
+// ProbesWithoutVMs reports whether all members understand Probed.VMsUnknown.
+func (m *Manager) ProbesWithoutVMs() bool { return m.has(featureVMsUnknown) }
+
+// awaitsLibvirt reports whether a node has reported its other services, but not this one, which has a VM.
+func (m *Manager) awaitsLibvirt(s *service, id cluster.NodeID) bool {
+	n := m.Nodes[id]
+	return n != nil && n.VMsUnknown && s.hasGuest()
+}
+
+// answersFor reports whether a node has said if it runs a service, and so can be asked again.
+func (m *Manager) answersFor(s *service, id cluster.NodeID) bool {
+	return m.node(id).answers() && !m.awaitsLibvirt(s, id)
 }
 
 // probed takes in what a node runs. What was begun after the question is not
@@ -23,7 +46,7 @@ func (m *Manager) probed(ev Probed) {
 	if !n.takesPart() || ev.Op != n.Probe || !m.Quorate {
 		return
 	}
-	cameUp := !n.answers()
+	cameUp, libvirtCameUp := !n.answers(), n.VMsUnknown && !ev.VMsUnknown
 	if m.recordStorage(ev.Node, ev.Storage) && !cameUp {
 		m.later(func() { m.storageStateChanged(ev.Node) })
 	}
@@ -32,11 +55,18 @@ func (m *Manager) probed(ev Probed) {
 	} else {
 		n.Probed = n.leaves()
 	}
+	if n.VMsUnknown = ev.VMsUnknown; n.VMsUnknown { // one of its services may start libvirtd
+		n.Probe = m.nextOp()
+		m.do(Probe{Op: n.Probe, On: ev.Node})
+	}
 	m.establish()
 	m.freeSlot() // what waited for this answer
 	m.measured(ev.Node, ev.Measurement)
 	m.probedOrphans(ev)
 	for _, s := range m.order {
+		if m.awaitsLibvirt(s, ev.Node) {
+			continue
+		}
 		if s.PendingMigration != nil && s.PendingMigration.Op.N < ev.Op.N && (s.Job == nil || s.Job.Phase != migrating) {
 			m.migrationResolved(s, ev.Node)
 		}
@@ -47,11 +77,15 @@ func (m *Manager) probed(ev Probed) {
 		m.applyProbe(s, ev.Node, runs)
 		m.updateDefinition(s, ev.Node, ev.Definitions[s.name])
 	}
-	m.confirmMode(ev.Node)
+	if !ev.VMsUnknown {
+		m.confirmMode(ev.Node)
+	}
 	if cameUp {
 		m.note(0, "info", "State change: %s UP", m.nodeName(ev.Node))
 		m.stay(ev.Node)
 		m.beginProbation(ev.Node)
+	}
+	if cameUp || libvirtCameUp {
 		m.nodeAvailable(ev.Node)
 		return
 	}
@@ -62,7 +96,9 @@ func (m *Manager) probed(ev Probed) {
 func (m *Manager) nodeAvailable(id cluster.NodeID) {
 	m.node(id).Shared.FailbackDue = m.node(id).storageBlocks()
 	for _, s := range m.order {
-		m.thaw(s, id)
+		if !m.awaitsLibvirt(s, id) {
+			m.thaw(s, id)
+		}
 	}
 	m.evaluate()
 	m.failback(id)

@@ -17,6 +17,8 @@ const (
 	featureHealth feature = 11
 	// featurePlannedStop: leaving nodes keep their votes while others need them, and stop services in order.
 	featurePlannedStop feature = 11
+	// featureVMsUnknown: a node whose libvirtd does not answer may run services that contain no VM.
+	featureVMsUnknown feature = 11
 )
 
 // has reports whether all members support a feature.
@@ -46,5 +48,10 @@ func (st *state) forget(protocol int) {
 	}
 	if protocol < int(featurePlannedStop) {
 		st.forgetPlannedStop()
+	}
+	if protocol < int(featureVMsUnknown) {
+		for _, n := range st.Nodes {
+			n.VMsUnknown = false // MayRun still has the node, and its probe is still outstanding
+		}
 	}
 }

@@ -383,7 +383,7 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 	case on == 0:
 		on = r.From
 	}
-	if !m.node(on).answers() {
+	if !m.answersFor(s, on) {
 		if s.State == cluster.Failed && k == disable {
 			m.transition(s, cluster.Disabled) // its node is fenced or will be; MayRun remembers
 			return nil, cluster.Warning

@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -26,9 +27,10 @@ func (m *Manager) startOn(s *service, id cluster.NodeID) {
 // node that cannot be asked may run it.
 func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	j := s.Job
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.NodeID) bool { return m.awaitsLibvirt(s, id) })
 	j.Phase, j.Awaiting, j.RunningOn, j.Unknown = p, ids, nil, nil
 	for _, id := range []cluster.NodeID{j.Node, j.Target} {
-		if n := m.node(id); p == settling && n.takesPart() && !n.answers() {
+		if n := m.node(id); p == settling && n.takesPart() && !m.answersFor(s, id) {
 			j.Unknown = j.Unknown.With(id) // it would not hear the question
 		}
 	}

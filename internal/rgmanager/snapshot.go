@@ -80,7 +80,7 @@ func (m *Manager) Resume(local cluster.NodeID) []Action {
 			m.do(Stop{On: local, Service: s.name, Hard: true})
 		}
 	}
-	if n := m.node(local); n.takesPart() && !n.answers() && n.Probe != (Op{}) {
+	if n := m.node(local); n.takesPart() && (!n.answers() || n.VMsUnknown) && n.Probe != (Op{}) {
 		m.do(Probe{Op: n.Probe, On: local})
 	}
 	return m.actions

@@ -107,6 +107,8 @@ type node struct {
 	// Probed: it has said what it runs since there is a quorum. Only used while
 	// leaving and released; every ready node has.
 	Probed bool `json:",omitempty"`
+	// VMsUnknown: it has reported only the services that contain no VM. Only used while it answers.
+	VMsUnknown bool `json:",omitempty"`
 	// Policy is what becomes of its services because its host is shut down, one of
 	// conf's ShutdownPolicy; empty: they are stopped. Until is when their migration
 	// must have ended. Only used while leaving, released or condemned.

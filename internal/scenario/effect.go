@@ -69,7 +69,11 @@ func (w *World) end(a rgmanager.Action) {
 			w.step(rgmanager.RecordsReported{Node: a.On, Key: []byte(a.On.String())})
 		}
 		w.reportHealth(a.On)
-		w.step(w.probed(a))
+		if ev := w.probed(a); ev.VMsUnknown && !a.VMsOptional {
+			w.stuckActions = append(w.stuckActions, a)
+		} else {
+			w.step(ev)
+		}
 	case rgmanager.Unfence:
 		w.step(rgmanager.Unfenced{Op: a.Op, Node: a.On, At: w.now, Error: says(h.How("unfence", a.On.String()).Do(nil))})
 	case rgmanager.Find:
@@ -126,6 +130,11 @@ func says(err error) string {
 func (w *World) probed(a rgmanager.Probe) rgmanager.Probed {
 	h := w.hosts.Host(a.On)
 	ev := rgmanager.Probed{Op: a.Op, Node: a.On, At: w.now, Running: h.Names(), Definitions: map[string]rgmanager.Definition{}}
+	if h.How("probe", "libvirtd").Do(nil) != nil {
+		ev.Running = slices.DeleteFunc(ev.Running, func(name string) bool { return strings.HasPrefix(name, "vm:") })
+		ev.VMsUnknown = true
+		return ev
+	}
 	ev.Measurement = w.sizes.measure(a.On)
 	for name := range h.Defined {
 		ev.Definitions[name] = w.definition(h, name)

@@ -195,6 +195,10 @@ func (w *World) setOutcome(v string, a *args) error {
 			err = fmt.Errorf("%q is not a valid subject; use the word configuration", subject)
 		}
 		subject = ""
+	case "probe":
+		if subject != "libvirtd" {
+			subject, err = w.service(subject)
+		}
 	case "fence", "unfence":
 		if n := w.m.Conf().NodeByName(subject); n == nil {
 			err = fmt.Errorf("unknown node %q", subject)
