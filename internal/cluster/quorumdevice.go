@@ -39,6 +39,7 @@ type DiskStatus struct {
 	Heuristics []HeuristicStatus `json:"heuristics,omitempty"` // in the order of cluster.conf
 	Latency    int64             `json:"latency_ms"`           // I/O time of the last heartbeat
 	Errors     int               `json:"errors"`               // failed heartbeats since the process started
+	Unused     bool              `json:"unused,omitempty"`     // it has never worked, and the node casts its vote as two_node would
 }
 
 // HeuristicStatus is the state of one <heuristic>. It omits the program, which may hold secrets.

@@ -2,6 +2,7 @@ package conf
 
 import (
 	"cmp"
+	"path"
 	"slices"
 	"strconv"
 	"time"
@@ -25,6 +26,7 @@ type QuorumDisk struct {
 	CmanLabel  string // displayed instead of the device's path
 	StatusFile string
 	Votes      int
+	Optional   bool // two_node applies on a node until it has used the disk
 
 	Interval    time.Duration // between heartbeats
 	Timeout     time.Duration // interval × tko: a node without a heartbeat for longer is down
@@ -202,7 +204,11 @@ func (r *reader) diskVotes(e *etree.Element, q *QuorumDisk, c *Config) {
 	total := nodes + q.Votes
 	switch {
 	case c.TwoNode:
-		r.warn(cman, "two_node", "two_node is ignored, because the quorum disk decides between the nodes; remove two_node and expected_votes")
+		effect := "two_node is ignored, because this fencing needs the quorum disk to decide between the nodes"
+		if q.Optional = c.fencingDecidesSplit(); q.Optional {
+			effect = "two_node applies only until the quorum disk first works"
+		}
+		r.warn(cman, "two_node", "%s; remove two_node and expected_votes, or remove quorumd if the disk does not exist", effect)
 		c.TwoNode, c.ExpectedVotes, q.Votes = false, 0, max(q.Votes, 1)
 	case c.ExpectedVotes > 0 && c.ExpectedVotes < total:
 		r.warn(cman, "expected_votes", "expected_votes %d is ignored: the nodes and the quorum disk have %d votes; remove the attribute", c.ExpectedVotes, total)
@@ -213,6 +219,15 @@ func (r *reader) diskVotes(e *etree.Element, q *QuorumDisk, c *Config) {
 	if q.Votes >= nodes {
 		r.warn(e, "votes", "quorumd has %d votes and all nodes together have %d: losing the disk stops the cluster; set votes to %d", q.Votes, nodes, nodes-1)
 	}
+}
+
+// fencingDecidesSplit reports whether both nodes may have quorum. A node with quorum does not
+// reset itself for fence_watchdog, and one that unfences itself could undo its fencing.
+func (c *Config) fencingDecidesSplit() bool {
+	needsQuorum := func(d FenceDevice) bool {
+		return slices.Contains([]string{"fence_watchdog", "fence_scsi", "fence_mpath"}, path.Base(d.Agent))
+	}
+	return !slices.ContainsFunc(c.FenceDevices, needsQuorum) && !slices.ContainsFunc(c.Nodes, func(n Node) bool { return len(n.Unfence) > 0 })
 }
 
 // diskSummary describes <quorumd> for Diff. Programs are compared unseen, as they may hold secrets.

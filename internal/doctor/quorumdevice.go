@@ -13,6 +13,9 @@ func quorumDevice(st cluster.Status, say *notes) {
 		command = "tail /var/log/cluster/qdiskd.log"
 	}
 	switch {
+	case d.Disk != nil && d.Disk.Unused:
+		say.warn("mkqdisk -L", "the quorum disk %s has never worked on this node, so two_node applies and fencing decides a split; remove <quorumd> or provide the disk: %s", d.Name, d.Problem)
+		return
 	case !d.Voting:
 		say.fault(command, "the %s %s does not vote on this node: %s", d.Title(), d.Name, d.Problem)
 	case d.Problem != "":

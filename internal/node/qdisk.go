@@ -27,7 +27,7 @@ const diskCheckTimeout = 5 * time.Second
 
 func (b *beginning) quorumDisk() *qdiskd.Supervisor {
 	return &qdiskd.Supervisor{Dir: qdiskd.RunDir(b.runDir), Command: []string{"/proc/self/exe", "--run-dir", b.runDir, "qdiskd"},
-		Local: b.me.ID, Boot: b.boot, Release: version, Log: b.log}
+		StateDir: b.stateDir, Local: b.me.ID, Boot: b.boot, Release: version, Log: b.log}
 }
 
 // requireQuorumDisk implements stop_cman. It does not keep cmand from restarting on a member.

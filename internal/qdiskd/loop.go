@@ -32,6 +32,7 @@ type drivers struct {
 	outdated   func() bool // the settings have changed
 	reset      func(reason string)
 	evict      func(cluster.NodeID)
+	standIn    standIn
 }
 
 // loop owns the election. It never waits for the disk: at most one heartbeat is in flight, in
@@ -134,6 +135,10 @@ func (l *loop) serve(ctx context.Context, results <-chan heuristicResult) error 
 // vote passes the verdict to votequorum, if there is one.
 func (l *loop) vote() (decided bool, err error) {
 	verdict := l.election.Decide(l.now())
+	l.standIn.observe(len(l.ring.Members.IDs()), l.succeeded != 0, verdict == qdisk.Vote)
+	if l.standsIn() {
+		verdict = qdisk.Vote
+	}
 	if decided = verdict != qdisk.Undecided; decided {
 		l.voting = verdict == qdisk.Vote
 		err = l.poll(l.ring, l.voting)
@@ -147,6 +152,9 @@ func (l *loop) vote() (decided bool, err error) {
 	}
 	return decided, err
 }
+
+// standsIn reports whether the node casts the vote of a disk that has never worked.
+func (l *loop) standsIn() bool { return l.standIn.unused && l.standIn.paired && l.errors > 0 }
 
 func (l *loop) tick() {
 	l.due = true
@@ -185,7 +193,7 @@ func (l *loop) scored(r heuristicResult) {
 func (l *loop) handle(r request) {
 	l.election.RaiseEpoch(r.Epoch)
 	switch {
-	case !r.Sync:
+	case !r.Sync || l.standsIn(): // a missing disk holds no epoch
 		r.reply <- reply{Status: l.status()}
 	case l.hung():
 		r.reply <- reply{Error: l.ioProblem()}
@@ -275,6 +283,7 @@ func (l *loop) status() cluster.QuorumDevice {
 	}
 	s.Problem = cmp.Or(l.ioProblem(), s.Problem)
 	s.Disk.Path, s.Disk.Latency, s.Disk.Errors = l.last.path, l.latency().Milliseconds(), l.errors
+	s.Disk.Unused = l.standsIn()
 	s.Disk.Heuristics = slices.Clone(l.scores.states)
 	return s
 }

@@ -37,12 +37,16 @@ func (h *host) with(f func()) {
 }
 
 func startHost(t *testing.T, q conf.QuorumDisk) *host {
-	h, boot := &host{requests: make(chan request)}, time.Now().Add(-time.Hour)
+	return startHostIn(t, q, qdisk.Ring{Seq: 1, Members: qdisk.SetOf(1, 2)}, nil, standIn{})
+}
+
+func startHostIn(t *testing.T, q conf.QuorumDisk, ring qdisk.Ring, fault func() error, s standIn) *host {
+	h, boot := &host{requests: make(chan request), fault: fault}, time.Now().Add(-time.Hour)
 	q.Interval, q.Timeout, q.VoteTimeout, q.SyncTimeout, q.MinScore = time.Second, 4*time.Second, 10*time.Second, 10*time.Second, 1
 	rings := make(chan qdisk.Ring, 1)
-	rings <- qdisk.Ring{Seq: 1, Members: qdisk.SetOf(1, 2)}
+	rings <- ring
 	l := newLoop(qdisk.Settings{QuorumDisk: q, Local: 1, NodeVotes: map[cluster.NodeID]int{1: 1, 2: 1}}, slog.New(slog.DiscardHandler), drivers{
-		rings: rings, requests: h.requests,
+		rings: rings, requests: h.requests, standIn: s,
 		now:        func() time.Duration { return time.Since(boot) },
 		poll:       func(_ qdisk.Ring, cast bool) error { h.with(func() { h.voting = cast }); return nil },
 		unregister: func() { h.with(func() { h.voting = false }) },
@@ -58,7 +62,7 @@ func startHost(t *testing.T, q conf.QuorumDisk) *host {
 				if own != nil && b.err == nil {
 					h.disk.Blocks[1] = *own
 				}
-				if h.voting && !h.disk.Blocks[1].Claim {
+				if h.voting && !(s.unused && s.paired) && !h.disk.Blocks[1].Claim {
 					t.Error("the node votes without a claim on the disk")
 				}
 				b.Read, b.End = h.disk, time.Since(boot)

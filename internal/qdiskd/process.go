@@ -28,6 +28,7 @@ type RunDir string
 
 func (d RunDir) settings() string { return filepath.Join(string(d), "qdiskd.json") }
 func (d RunDir) socket() string   { return filepath.Join(string(d), "qdiskd.sock") }
+func (d RunDir) paired() string   { return filepath.Join(string(d), "qdiskd.paired") }
 
 // Daemon describes the process.
 func (d RunDir) Daemon() proc.Daemon {
@@ -37,8 +38,9 @@ func (d RunDir) Daemon() proc.Daemon {
 // settingsFile is written by cmand. When it changes, the process exits without giving up its
 // vote, and its successor resumes from the disk.
 type settingsFile struct {
-	Format  int
-	Release string // makes an upgraded cmand replace the process
+	Format   int
+	Release  string // makes an upgraded cmand replace the process
+	UsedMark string // exists once this node has used a quorum disk
 	qdisk.Settings
 }
 
@@ -74,6 +76,7 @@ func Run(ctx context.Context, dir RunDir, log *slog.Logger, reset func(reason st
 	return newLoop(file.Settings, log, drivers{
 		rings: quorum.rings, poll: quorum.poll, unregister: quorum.unregister, requests: requests,
 		beat: newDiskAccess(&file.QuorumDisk).beat, now: uptime, reset: reset, evict: evict,
+		standIn: loadStandIn(file.Optional, marks{file.UsedMark, dir.paired()}, LogFile, log),
 		outdated: func() bool {
 			current, err := os.ReadFile(dir.settings())
 			return err == nil && !bytes.Equal(current, text)

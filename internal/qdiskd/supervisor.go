@@ -24,12 +24,13 @@ const restartInterval = time.Second
 
 // Supervisor is cmand's side: it keeps the process running while cluster.conf has a quorum disk.
 type Supervisor struct {
-	Dir     RunDir
-	Command []string // calls Run
-	Local   cluster.NodeID
-	Boot    string // identifies this boot of the host
-	Release string
-	Log     *slog.Logger
+	Dir      RunDir
+	StateDir string
+	Command  []string // calls Run
+	Local    cluster.NodeID
+	Boot     string // identifies this boot of the host
+	Release  string
+	Log      *slog.Logger
 
 	conf  atomic.Pointer[conf.QuorumDisk]
 	epoch atomic.Uint64 // the last one to store; every request repeats it for a restarted process
@@ -48,7 +49,7 @@ func (s *Supervisor) Configure(c *conf.Config) error {
 	for _, n := range c.Nodes {
 		set.NodeVotes[n.ID] = n.Votes
 	}
-	text, _ := json.Marshal(settingsFile{1, s.Release, set}) // plain values
+	text, _ := json.Marshal(settingsFile{1, s.Release, filepath.Join(s.StateDir, "qdisk.used"), set}) // plain values
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := errors.Join(disk.WriteFile(s.Dir.settings(), text, 0o600), os.MkdirAll(filepath.Dir(LogFile), 0o755)); err != nil {
@@ -110,6 +111,7 @@ func (s *Supervisor) Stop() error {
 		s.detach()
 		s.detach = nil
 	}
+	defer os.Remove(s.Dir.paired())
 	return stopWith(s.Dir.Daemon().Stop)
 }
 

@@ -39,12 +39,6 @@ if [ -z "$FANGNETZ_UPGRADE_ALL" ] && cmand --version 2>/dev/null | grep -q 'vers
 	exit 1
 fi
 
-# Release 0.2 ignores <quorumd>. Counting its votes on only some nodes could cost quorum.
-if cmand --version 2>/dev/null | grep -q 'version 0\.2\.' && ccs -f /etc/cluster/cluster.conf --lsquorum 2>/dev/null | grep -q '^Quorumd'; then
-	echo "fangnetz: remove <quorumd> from cluster.conf and run ccs_tool update before this upgrade; add it again when all nodes are upgraded" >&2
-	exit 1
-fi
-
 %post
 # $1: how many releases of the package are installed now. cmand is neither enabled nor
 # started here; one that runs is restarted by an upgrade, its machines running.
