@@ -1,0 +1,37 @@
+package lab
+
+import (
+	"fmt"
+	"testing"
+)
+
+// TestUpgradeUnusedDisk upgrades two_node pairs whose cluster.conf also has <quorumd>.
+func TestUpgradeUnusedDisk(t *testing.T) {
+	inOwnRacks(t, []string{"missing", "lost"}, func(t *testing.T, kind, older string) {
+		u := newUpgradeCluster(t, kind, older)
+		if kind == "lost" {
+			shell(t, u.host1, fmt.Sprintf("dd if=/dev/zero of=%s bs=4096 count=1 oflag=direct", QuorumDisk))
+			awaitOnEach(t, `clustat | grep -q 'Offline, Quorum Disk'`, u.nodes...)
+			u.votes = false
+		}
+		u.roll(t)
+		if kind == "lost" {
+			must(t, u.host2.PowerOff())
+			awaitOnEach(t, "! clustat -Q && ! pgrep qemu-system", u.host1)
+			return
+		}
+		awaitOnEach(t, deviceVotes, u.nodes...)
+		wantOutput(t, u.host1, "cmand doctor; ccs_tool check", "has never worked on this node", "two_node applies only until")
+		victim := u.owner(t, "vm1")
+		u.failOver(t)
+
+		t.Log("a node that cannot reach the survivor does not fence it")
+		must(t, victim.Cut(t.Context(), Cluster))
+		must(t, victim.PowerOn(t.Context()))
+		must(t, victim.Ensure(t.Context(), "cmand"))
+		awaitOnEach(t, `clustat --json | grep -q 'no device has the label' && ! clustat -Q`, victim)
+		must(t, victim.Mend(t.Context(), Cluster))
+		u.awaitAll(t)
+		u.coldStart(t)
+	})
+}
