@@ -38,7 +38,10 @@ type Source struct {
 	Protocol string   `xml:"protocol,attr"`
 	Name     string   `xml:"name,attr"` // of a network disk; can contain credentials
 	Hosts    []Server `xml:"host"`
-	Data     *Disk    `xml:"dataStore"` // the external data file of a qcow2 image
+	Config   struct {
+		File string `xml:"file,attr"`
+	} `xml:"config"` // a ceph.conf
+	Data *Disk `xml:"dataStore"` // the external data file of a qcow2 image
 	credentials
 }
 

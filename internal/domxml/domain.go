@@ -58,8 +58,14 @@ type Secret struct {
 	Usage string `xml:"usage,attr"`
 }
 
+// Login is the account with which QEMU logs in to a storage server.
+type Login struct {
+	User   string `xml:"username,attr"`
+	Secret Secret `xml:"secret"`
+}
+
 type credentials struct {
-	Auth       []Secret `xml:"auth>secret"`
+	Auth       []Login  `xml:"auth"`
 	Encryption []Secret `xml:"encryption>secret"`
 }
 

@@ -81,7 +81,12 @@ func libvirtProblem(t Target, err error) *Problem {
 func storageProblem(t Target, err error) *Problem {
 	if outage, ok := errors.AsType[*storage.Outage](err); ok {
 		command := "dmesg | tail"
-		if outage.Target.Need.Kind == cluster.NeedServer {
+		if client, ok := storage.CephClientOf(outage.Target); ok {
+			command = "timeout 10"
+			for _, word := range client.ProbeCommand() {
+				command += " " + quote(word)
+			}
+		} else if outage.Target.Need.Kind == cluster.NeedServer {
 			first, _, _ := strings.Cut(outage.Target.Path, " ")
 			host, _, _ := net.SplitHostPort(first)
 			command = "ping " + quote(host)

@@ -12,13 +12,17 @@ import (
 // secrets checks the secrets of encrypted disks, storage logins and encrypted TPM state.
 func (c *vmCheck) secrets(ctx context.Context) {
 	var all []domxml.Secret
+	var logins []domxml.Login
 	for i := range c.domain.Disks {
 		for d := &c.domain.Disks[i]; d != nil; d = d.Backing {
-			all = slices.Concat(all, d.Auth, d.Encryption, d.Source.Auth, d.Source.Encryption)
+			all, logins = slices.Concat(all, d.Encryption, d.Source.Encryption), slices.Concat(logins, d.Auth, d.Source.Auth)
 		}
 	}
 	for _, d := range c.domain.HostDevices {
-		all = append(all, d.Source.Auth...)
+		logins = append(logins, d.Source.Auth...)
+	}
+	for _, l := range logins {
+		all = append(all, l.Secret)
 	}
 	for _, t := range c.domain.TPMs {
 		if uuid := t.Backend.Encryption.Secret; uuid != "" {
