@@ -120,6 +120,8 @@ type FenceMethod struct {
 type Device struct {
 	Name  string // of the FenceDevice
 	Attrs []Attr // all but name, in file order
+	// Implied marks an unfence device that the file does not list.
+	Implied bool `json:",omitempty"`
 }
 
 // FenceDevice is one <fencedevice>.

@@ -275,6 +275,7 @@ func (r *reader) fencing(root *etree.Element, c *Config) {
 		}
 		n.Unfence = r.devices(r.one(e, "unfence"), n.Name, &lines)
 	}
+	c.implyUnfence()
 	r.references(lines, c)
 	r.unfenced(root, c)
 }

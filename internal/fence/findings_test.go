@@ -116,9 +116,7 @@ func TestFindings(t *testing.T) {
 		{"two supplies in one list", []string{pdu1, `<device name="pdu" plug="1,5"/>`}, ""},
 		{"storage and power", []string{pdu1, `<device name="san" plug="1"/>` + pdu1},
 			`warning n1 san: clusternode "n1" has no <unfence> with device "san", so it cannot regain storage access after fencing; add one with action="on"`},
-		{"nobody registers", []string{pdu1, `<device name="scsi"/>`},
-			`error n1 scsi: clusternode "n1" has no <unfence> with device "scsi", so it never registers and fencing has no effect; add one with action="on"` + "\n" +
-				`error n2 scsi: clusternode "n2" has no <unfence> with device "scsi", so it never registers and fencing has no effect; add one with action="on"`},
+		{"registration is implied", []string{pdu1, `<device name="scsi"/>`}, ""},
 		{"all register", []string{pdu1, `<device name="scsi"/>`, `</fence></clusternode>`, `</fence><unfence><device name="scsi" action="on"/></unfence></clusternode>`}, ""},
 		{"unfenced by off", []string{pdu1, `<device name="scsi"/>`, `</fence></clusternode>`, `</fence><unfence><device name="scsi"/></unfence></clusternode>`},
 			`warning n1 scsi: unfence of clusternode "n1": device "scsi" has action "off"; set action="on"` + "\n" +

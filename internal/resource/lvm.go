@@ -90,11 +90,11 @@ func (t *task) mountDevice() error {
 
 // onSharedDevice calls f if the resource's device is a volume of a shared group.
 func (t *task) onSharedDevice(f func(lvm.Volume) error) error {
-	if !lvm.IsDevice(t.attr("device")) {
+	if !lvm.IsDevice(t.device()) {
 		return nil
 	}
 	all, err := t.sharedVolumes()
-	if v, ok := all.Find(t.attr("device")); ok {
+	if v, ok := all.Find(t.device()); ok {
 		return f(v)
 	}
 	return err

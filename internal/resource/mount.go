@@ -70,9 +70,23 @@ func (t *task) mount() error {
 	return nil
 }
 
+// device returns the device attribute. Surrounding spaces count only if such a path exists,
+// because the shell agents of RHCS dropped them.
+func (t *task) device() string {
+	name := t.attr("device")
+	trimmed := strings.TrimSpace(name)
+	if trimmed == name {
+		return name
+	}
+	if _, err := os.Lstat(name); err == nil {
+		return name
+	}
+	return trimmed
+}
+
 // volume reads the attributes.
 func (t *task) volume() (volume, error) {
-	v := volume{t.attr("device"), filepath.Clean(t.attr("mountpoint")), t.attr("fstype"), t.attr("options")}
+	v := volume{t.device(), filepath.Clean(t.attr("mountpoint")), t.attr("fstype"), t.attr("options")}
 	refuse := func() (volume, error) {
 		return v, t.refuse(2, "fstype %q is not supported by <%s>", v.fstype, t.call.Type)
 	}

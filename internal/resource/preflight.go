@@ -33,7 +33,7 @@ func preflight(group *Place) string {
 		case typ.Name == "script" && filesKnown:
 			why = unusableScript("/", t.attr("file"))
 		case typ.Name == "fs" && filesKnown:
-			why = missingFile(t.attr("device"))
+			why = missingFile(t.device())
 		}
 		if why != "" {
 			return fmt.Sprintf("%s would fail to start: %s", p.Resource.FullName(), why)

@@ -334,6 +334,11 @@ func TestDisk(t *testing.T) {
 	wants(t, "status of a disk that went read-only", act(t, "status", 20, "fs", attrs...), "cannot write to "+dir+"/data")
 	wants(t, "stop", act(t, "stop", 0, "fs", attrs...), "")
 	wants(t, "status after", act(t, "status", 0, "fs", attrs...), "is not mounted")
+	spaced := []string{"device", disk + " ", "mountpoint", dir + "/data", "fstype", "ext4"}
+	for _, action := range []string{"start", "status", "stop"} {
+		wants(t, action+" with a space after the device", act(t, action, 0, "fs", spaced...), "")
+	}
+	wants(t, "status after that stop", act(t, "status", 0, "fs", attrs...), "is not mounted")
 	wants(t, "no disk", act(t, "start", 0, "fs", "device", "/dev/none", "mountpoint", dir+"/data", "fstype", "xfs"), "/dev/none")
 	if err := act(t, "start", 0, "fs", "device", "/dev/none", "mountpoint", dir+"/data", "fstype", "xfs"); strings.ContainsAny(err.Error(), "\n") || strings.Contains(err.Error(), "dmesg") {
 		t.Errorf("the history gets %q", err)

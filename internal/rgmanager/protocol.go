@@ -19,6 +19,8 @@ const (
 	featurePlannedStop feature = 11
 	// featureVMsUnknown: a node whose libvirtd does not answer may run services that contain no VM.
 	featureVMsUnknown feature = 11
+	// featureImpliedUnfence: a node registers with a fence_scsi device that its <unfence> does not list.
+	featureImpliedUnfence feature = 11
 )
 
 // has reports whether all members support a feature.
@@ -36,6 +38,9 @@ func (m *Manager) speak(protocol int) {
 		m.forget(protocol)
 	default:
 		m.note(0, "notice", "all members are upgraded; the cluster now uses protocol version %d", protocol)
+		if !m.has(featureImpliedUnfence) {
+			m.later(m.unfenceImplied)
+		}
 	}
 	m.protocol = protocol
 }

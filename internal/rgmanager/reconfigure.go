@@ -67,7 +67,7 @@ func (m *Manager) reconfigure(text string) {
 		switch was := old.NodeByID(id); {
 		case !m.needsUnfencing(id):
 			m.node(id).apply(onUnfenceRequired)
-		case was == nil || !reflect.DeepEqual(was.Unfence, m.conf.NodeByID(id).Unfence):
+		case was == nil || !reflect.DeepEqual(m.unfenceDevices(was), m.unfenceDevices(m.conf.NodeByID(id))):
 			m.node(id).apply(onUnfenceRequired)
 			m.unfence(id)
 		}

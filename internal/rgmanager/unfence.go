@@ -1,9 +1,11 @@
 package rgmanager
 
 import (
+	"slices"
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/conf"
 )
 
 // unfencePause is how long a node waits that could not unfence itself, before
@@ -38,8 +40,29 @@ func (m *Manager) admit(id cluster.NodeID) {
 // needsUnfencing reports whether a node has something to do before it may use
 // its storage.
 func (m *Manager) needsUnfencing(id cluster.NodeID) bool {
-	n := m.conf.NodeByID(id)
-	return n != nil && len(n.Unfence) > 0
+	return len(m.unfenceDevices(m.conf.NodeByID(id))) > 0
+}
+
+// unfenceDevices returns the unfence devices of a node, which may be nil, that count under the protocol.
+func (m *Manager) unfenceDevices(n *conf.Node) []conf.Device {
+	switch {
+	case n == nil:
+		return nil
+	case m.has(featureImpliedUnfence):
+		return n.Unfence
+	}
+	return filter(n.Unfence, func(d conf.Device) bool { return !d.Implied })
+}
+
+// unfenceImplied registers the members that joined under a protocol that did not ask for it.
+func (m *Manager) unfenceImplied() {
+	for _, c := range m.conf.Nodes {
+		n := m.node(c.ID)
+		implied := slices.ContainsFunc(c.Unfence, func(d conf.Device) bool { return d.Implied })
+		if implied && n.Unfence == (Op{}) && !m.timerRuns(unfenceTimer, c.ID) {
+			m.unfenceAgain(c.ID)
+		}
+	}
 }
 
 // keptOut reports whether a node is given nothing though its cmand takes part.
