@@ -89,23 +89,23 @@ func (c cephServer) awaitWrite(t *testing.T, what string, want func(writerSector
 	return s
 }
 
-// cephGuide returns the code blocks of the manual's section on Ceph, for the lab's monitor.
-func cephGuide(t *testing.T) (admin, node, disk string) {
+// storageGuideBlocks returns the three code blocks of a section of docs/storage.md.
+func storageGuideBlocks(t *testing.T, heading string) (first, second, third string) {
 	text, err := os.ReadFile("../../../docs/storage.md")
 	must(t, err)
-	_, section, _ := strings.Cut(string(text), "\n## Ceph RBD\n")
+	_, section, _ := strings.Cut(string(text), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
-	section = regexp.MustCompile(`\s*<host name='mon[23].*`).ReplaceAllString(section, "")
-	blocks := regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(strings.ReplaceAll(section, "mon1.example.com", storageAddress), -1)
+	blocks := regexp.MustCompile("(?s)```\\w*\n(.*?)```").FindAllStringSubmatch(section, -1)
 	if len(blocks) != 3 {
-		t.Fatalf("the section on Ceph has %d code blocks; want 3", len(blocks))
+		t.Fatalf("the section %q has %d code blocks; want 3", heading, len(blocks))
 	}
 	return blocks[0][1], blocks[1][1], blocks[2][1]
 }
 
 // startCephCluster follows the guide, and returns the key of its client.
 func startCephCluster(t *testing.T, l *Lab, c cephServer) (key string) {
-	admin, node, disk := cephGuide(t)
+	admin, node, disk := storageGuideBlocks(t, "Ceph RBD")
+	disk = regexp.MustCompile(`\s*<host name='mon[23].*`).ReplaceAllString(strings.Replace(disk, "mon1.example.com", storageAddress, 1), "")
 	image := make([]byte, 1<<20)
 	copy(image, writerCode)
 	copy(image[510:], "\x55\xaa")
@@ -162,7 +162,8 @@ func TestStorageCeph(t *testing.T) {
 	// The monitor stays reachable, so only a probe that reaches an OSD notices this.
 	shell(t, host2, "nft 'add table inet osd; add chain inet osd out { type filter hook output priority 0; }; add rule inet osd out ip daddr "+storageAddress+" tcp dport 6800-7568 drop'")
 	awaitScript(t, host1, "clustat --json -s vm:vm1 | grep 'rbd pool vms.*is unreachable'")
-	wantOutput(t, host1, migrate, "is unreachable")
+	wantOutput(t, host1, preview, "is unreachable")
+	wantOutput(t, host1, migrate, "service running on original owner")
 	shell(t, host2, "nft delete table inet osd")
 	awaitScript(t, host1, `clustat --json -s vm:vm1 | grep '"no_failover_target": false'`)
 

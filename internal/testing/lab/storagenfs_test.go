@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-var nfsLease = flag.Int("nfs-lease", 90, "the lease of the NFS server in `seconds`; the default is that of Linux")
+var nfsLease = flag.Int("nfs-lease", 45, "the lease of the NFS server in `seconds`; that of Linux is 90")
 
 // nfsRecovery is the time after the end of the lease in which the guest must write again, in seconds.
 const nfsRecovery = 35
@@ -19,7 +19,7 @@ const nfsServer = `modprobe nfsd
 mkdir /export; mount -t tmpfs tmpfs /export; mount -t tmpfs tmpfs /var/lib/nfs; mkdir /var/lib/nfs/v4recovery; touch /var/lib/nfs/etab
 mount -t nfsd nfsd /proc/fs/nfsd
 cp /root/vm1.img /export
-exportfs -o rw,sync,fsid=0,no_root_squash,no_subtree_check '*:/export'
+exportfs -o fsid=0,%s '*:/export'
 rpc.mountd -N 3 </dev/null >/dev/null 2>&1
 rpc.nfsd -N 3 -G 10 -L %d 4
 busybox sh -c 'while sleep 0.5; do
@@ -43,10 +43,12 @@ func (r *sanRig) nfsWrites() (all []nfsWrite) {
 	return all
 }
 
-// TestStorageNFS cuts the power of a node whose VM writes to NFSv4. The server keeps that node's image
+// TestStorageNFS migrates a VM that writes to NFSv4, with the options of docs/storage.md, and cuts the power of its node. The server keeps that node's image
 // lock until its lease ends, and the VM must then start without a command. host1 is also the server.
 func TestStorageNFS(t *testing.T) {
 	r := newLongSANRig(t, 2)
+	exports, fstab, driver := storageGuideBlocks(t, "NFS")
+	_, exportOptions, _ := strings.Cut(strings.TrimSuffix(exports, ")\n"), "(")
 	image := make([]byte, 1<<20)
 	copy(image, writerCode)
 	copy(image[510:], "\x55\xaa")
@@ -58,21 +60,24 @@ func TestStorageNFS(t *testing.T) {
 		r.check(t, h.WriteFile("/root/vm1.xml", `<domain type="qemu"><name>vm1</name><memory unit="MiB">16</memory>
 <os><type arch="x86_64" machine="pc">hvm</type></os><features><acpi/><tcg><tb-cache unit="MiB">8</tb-cache></tcg></features>
 <devices><controller type="usb" model="none"/><memballoon model="none"/>
-<disk type="file"><driver type="raw" cache="none" error_policy="stop"/><source file="/srv/images/vm1.img"/><target dev="hda" bus="ide"/></disk>
+<disk type="file">`+strings.Replace(driver, "qcow2", "raw", 1)+`<source file="/srv/images/vm1.img"/><target dev="hda" bus="ide"/></disk>
 </devices></domain>`, 0o644))
 		r.check(t, h.PowerOn(t.Context()))
 	}
 	for _, h := range r.Hosts {
 		r.check(t, h.AwaitSSH(t.Context()))
 		if h == r.host1 {
-			r.sh(t, h, fmt.Sprintf(nfsServer, *nfsLease))
+			r.sh(t, h, fmt.Sprintf(nfsServer, exportOptions, *nfsLease))
 		}
-		r.sh(t, h, fmt.Sprintf(`modprobe nfsv4; mkdir -p /srv/images; mount -t nfs -o vers=4.2,hard %s:/ /srv/images
-			/etc/rc.boot libvirtd cmand`, r.host1.Address(Public)))
+		r.sh(t, h, fmt.Sprintf(`modprobe nfsv4; mkdir -p /srv/images; mount -t nfs -o %s %s:/ /srv/images
+			/etc/rc.boot libvirtd cmand`, strings.Fields(fstab)[3], r.host1.Address(Public)))
 	}
 	r.await(t, r.host2, "clustat -s vm:vm1 | grep disabled")
-	r.sh(t, r.host2, "clusvcadm -e vm:vm1 -m "+r.host2.ClusterName())
+	r.sh(t, r.host2, "clusvcadm -e vm:vm1 -m "+r.host1.ClusterName())
 	r.until(t, "the guest writes", func() bool { return len(r.nfsWrites()) > 3 })
+	r.sh(t, r.host1, "clusvcadm -M vm:vm1 -m "+r.host2.ClusterName())
+	moved := len(r.nfsWrites())
+	r.until(t, "the guest writes after the migration", func() bool { return len(r.nfsWrites()) > moved+3 })
 	r.sh(t, r.host1, `clustat --json -s vm:vm1 | grep '"no_failover_target": false'`)
 
 	r.check(t, r.host2.PowerOff())
