@@ -30,6 +30,8 @@ func (r *reader) invisible(e *etree.Element, key, value string) {
 		r.warn(e, key, "%s in <%s> contains an unusual character (%s); retype the value if that is not intended", key, e.FullTag(), class)
 	case class != "":
 		r.warn(e, key, "%s in <%s> contains %s; retype the value", key, e.FullTag(), Misleading(value))
+	case strings.TrimSpace(value) != value && key == "device" && (e.Tag == "fs" || e.Tag == "clusterfs"):
+		r.warn(e, key, "device in <%s> begins or ends with a space, which is ignored unless such a path exists; remove it", e.Tag)
 	case strings.TrimSpace(value) != value && !ignoresSpaces(e.FullTag(), key):
 		r.warn(e, key, "%s in <%s> begins or ends with a space or line break, which is part of the value; remove it", key, e.FullTag())
 	}
