@@ -30,7 +30,5 @@ type Finding struct {
 
 // Check asks cmand to validate a cluster.conf.
 func (c *Client) Check(ctx context.Context, text []byte) (CheckAnswer, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	return ask[CheckAnswer](ctx, c, "POST", CheckPath, text)
+	return askWithin[CheckAnswer](ctx, c, time.Minute, "POST", CheckPath, text)
 }

@@ -66,39 +66,29 @@ func dial(ctx context.Context, path string) (net.Conn, error) {
 // Status asks for what clustat shows. It waits 10 seconds at most (clustat,
 // "Messages").
 func (c *Client) Status(ctx context.Context) (cluster.Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	return ask[cluster.Status](ctx, c, "GET", StatusPath, nil)
+	return askWithin[cluster.Status](ctx, c, queryTime, "GET", StatusPath, nil)
 }
 
 // Membership asks for what cman_tool shows. It waits 10 seconds at most.
 func (c *Client) Membership(ctx context.Context) (cluster.VoteTable, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	return ask[cluster.VoteTable](ctx, c, "GET", MemberPath, nil)
+	return askWithin[cluster.VoteTable](ctx, c, queryTime, "GET", MemberPath, nil)
 }
 
 // History asks for what was done with a service, or with all when it is empty,
 // the oldest first. It waits 10 seconds at most.
 func (c *Client) History(ctx context.Context, service string) ([]cluster.Entry, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	return ask[[]cluster.Entry](ctx, c, "GET", PastPath+"?"+url.Values{"service": {service}}.Encode(), nil)
+	return askWithin[[]cluster.Entry](ctx, c, queryTime, "GET", PastPath+"?"+url.Values{"service": {service}}.Encode(), nil)
 }
 
 // Candidates asks how well each node suits a service, or all when it is empty. It waits
 // 10 seconds at most.
 func (c *Client) Candidates(ctx context.Context, service string) (map[string][]cluster.Candidate, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	return ask[map[string][]cluster.Candidate](ctx, c, "GET", SuitsPath+"?"+url.Values{"service": {service}}.Encode(), nil)
+	return askWithin[map[string][]cluster.Candidate](ctx, c, queryTime, "GET", SuitsPath+"?"+url.Values{"service": {service}}.Encode(), nil)
 }
 
 // Counters asks for what cmand has counted since it started. It waits 10 seconds at most.
 func (c *Client) Counters(ctx context.Context) (cluster.Counters, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	return ask[cluster.Counters](ctx, c, "GET", CountersPath, nil)
+	return askWithin[cluster.Counters](ctx, c, queryTime, "GET", CountersPath, nil)
 }
 
 // Act has a carried out and waits for its end, without limit. A caller who may
@@ -128,6 +118,16 @@ func (c *Client) Update(ctx context.Context, file string, text []byte) (UpdateAn
 func (c *Client) AckFence(ctx context.Context, node string) error {
 	_, err := ask[struct{}](ctx, c, "POST", AckPath, NodeRequest{node})
 	return err
+}
+
+// queryTime limits a request that cmand answers from its own state.
+const queryTime = 10 * time.Second
+
+// askWithin is ask with a timeout.
+func askWithin[T any](ctx context.Context, c *Client, limit time.Duration, method, path string, body any) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	return ask[T](ctx, c, method, path, body)
 }
 
 // ask sends body, verbatim when it is bytes, else as JSON, and reads a T.

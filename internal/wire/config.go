@@ -41,26 +41,20 @@ type ConfigEntry struct {
 
 // Config asks for the configuration of that version, 0 being the one in force.
 func (c *Client) Config(ctx context.Context, version int) (ConfigText, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
 	path := ConfigPath
 	if version != 0 {
 		path += "?" + url.Values{"version": {strconv.Itoa(version)}}.Encode()
 	}
-	return ask[ConfigText](ctx, c, "GET", path, nil)
+	return askWithin[ConfigText](ctx, c, queryTime, "GET", path, nil)
 }
 
 // Objections asks what speaks against an update.
 func (c *Client) Objections(ctx context.Context, text []byte) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	return ask[[]string](ctx, c, "POST", ConfigPath, text)
+	return askWithin[[]string](ctx, c, time.Minute, "POST", ConfigPath, text)
 }
 
 // ConfigHistory asks for the configurations that were in force, the latest
 // last.
 func (c *Client) ConfigHistory(ctx context.Context) ([]ConfigEntry, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	return ask[[]ConfigEntry](ctx, c, "GET", HistoryPath, nil)
+	return askWithin[[]ConfigEntry](ctx, c, queryTime, "GET", HistoryPath, nil)
 }

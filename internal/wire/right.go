@@ -2,7 +2,6 @@ package wire
 
 import (
 	"context"
-	"time"
 )
 
 // Right says what a caller may do. Each one includes those before it; each
@@ -24,9 +23,7 @@ func (r Right) String() string { return [...]string{"look", "operate", "configur
 
 // Right asks what this client's user may do.
 func (c *Client) Right(ctx context.Context) (Right, error) {
-	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
-	defer cancel()
-	answer, err := ask[RightAnswer](ctx, c, "GET", RightPath, nil)
+	answer, err := askWithin[RightAnswer](ctx, c, queryTime, "GET", RightPath, nil)
 	for right := range Configure + 1 {
 		if right.String() == answer.Right {
 			return right, err

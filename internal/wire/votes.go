@@ -66,8 +66,6 @@ func (c *Client) LeaveCluster(ctx context.Context, l Leaving) error { return c.p
 
 // post asks for something that is done soon, and has no answer.
 func (c *Client) post(ctx context.Context, path string, body any) error {
-	ctx, cancel := context.WithTimeout(ctx, voteTime)
-	defer cancel()
-	_, err := ask[struct{}](ctx, c, "POST", path, body)
+	_, err := askWithin[struct{}](ctx, c, voteTime, "POST", path, body)
 	return err
 }
