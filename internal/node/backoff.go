@@ -59,9 +59,7 @@ func (b backoff) joined(err error, log *slog.Logger) {
 	case errors.As(err, &outside):
 		ferr = b.note()
 	case err == nil:
-		if ferr = os.Remove(string(b)); errors.Is(ferr, os.ErrNotExist) {
-			ferr = nil
-		}
+		ferr = removeIfExists(string(b))
 	}
 	if ferr != nil {
 		log.Warn("cannot update the backoff file; the delay before the next join may be wrong", "err", ferr)

@@ -109,12 +109,7 @@ func (k *ringKey) Store(key []byte) error {
 	return disk.WriteFile(pendingKey(k.File()), key, keyMode)
 }
 
-func (k *ringKey) Drop() error {
-	if err := os.Remove(pendingKey(k.File())); !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	return nil
-}
+func (k *ringKey) Drop() error { return removeIfExists(pendingKey(k.File())) }
 
 func (k *ringKey) Stage(sum string) error {
 	key, err := os.ReadFile(pendingKey(k.File()))

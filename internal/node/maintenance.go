@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"os"
 	"path/filepath"
 
@@ -23,8 +22,8 @@ func (g *watchdogProcess) setDisarmed(disarmed bool) error {
 	var err error
 	if disarmed {
 		err = os.WriteFile(g.disarmedFile, nil, 0o644)
-	} else if err = os.Remove(g.disarmedFile); errors.Is(err, os.ErrNotExist) {
-		err = nil
+	} else {
+		err = removeIfExists(g.disarmedFile)
 	}
 	if err != nil {
 		return err

@@ -64,6 +64,13 @@ func exists(file string) bool {
 	return !errors.Is(err, os.ErrNotExist)
 }
 
+func removeIfExists(file string) error {
+	if err := os.Remove(file); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
 // expectedVotes is the file that holds what cman_tool expected has said since the
 // host was booted: a restarted cmand must not reset it.
 type expectedVotes string
@@ -79,10 +86,7 @@ func (f expectedVotes) read() int {
 
 func (f expectedVotes) write(n int) error {
 	if n == 0 {
-		if err := os.Remove(string(f)); !errors.Is(err, os.ErrNotExist) {
-			return err
-		}
-		return nil
+		return removeIfExists(string(f))
 	}
 	return disk.WriteFile(string(f), fmt.Appendln(nil, n), 0o644)
 }
