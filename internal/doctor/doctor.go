@@ -14,6 +14,7 @@ package doctor
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -216,8 +217,6 @@ func (n *notes) into(e *cluster.Examination) {
 		if e.Facts[subject] == nil {
 			e.Facts[subject] = map[string]string{}
 		}
-		for about, value := range facts {
-			e.Facts[subject][about] = value
-		}
+		maps.Copy(e.Facts[subject], facts)
 	}
 }
