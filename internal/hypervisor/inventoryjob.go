@@ -33,34 +33,34 @@ func blockingJob(ctx context.Context, c *conn, vm string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if stats.Type == libvirt.DOMAIN_JOB_NONE {
-			return blockJob(d, vm)
+		if stats.Type != libvirt.DOMAIN_JOB_NONE {
+			if name := domainJobs[stats.Operation]; name != "" && stats.OperationSet {
+				return fmt.Sprintf("%s is running; wait for it, or end it with 'virsh domjobabort %s'", name, vm), nil
+			}
+			return "", nil
 		}
-		if name := domainJobs[stats.Operation]; name != "" && stats.OperationSet {
-			return fmt.Sprintf("%s is running; wait for it, or end it with 'virsh domjobabort %s'", name, vm), nil
+		text, err := d.GetXMLDesc(0)
+		if err != nil {
+			return "", err
 		}
-		return "", nil
+		domain, err := domxml.Parse(text)
+		if pausedSinceArrival(d, domain.Disks) {
+			return fmt.Sprintf("the VM is paused and has not run on this node, so a migration could crash QEMU; run 'virsh resume %s' first", vm), nil
+		}
+		return blockJob(d, vm, domain.Disks), err
 	})
 	return job, ignore(ignore(err, libvirt.ERR_NO_SUPPORT), libvirt.ERR_OPERATION_INVALID) // the VM has stopped
 }
 
-func blockJob(d *libvirt.Domain, vm string) (string, error) {
-	text, err := d.GetXMLDesc(0)
-	if err != nil {
-		return "", err
-	}
-	domain, err := domxml.Parse(text)
-	if pausedSinceArrival(d, domain.Disks) {
-		return fmt.Sprintf("the VM is paused and has not run on this node, so a migration could crash QEMU; run 'virsh resume %s' first", vm), nil
-	}
-	for _, disk := range domain.Disks {
+func blockJob(d *libvirt.Domain, vm string, disks []domxml.Disk) string {
+	for _, disk := range disks {
 		// libvirt refuses the question for disks that cannot have a job.
 		if info, err := d.GetBlockJobInfo(disk.Target.Dev, 0); err == nil && info != nil && blockJobs[info.Type] != "" {
 			return fmt.Sprintf("a block %s job is running on disk %s; complete it, or end it with 'virsh blockjob %s %[2]s --abort'",
-				blockJobs[info.Type], disk.Target.Dev, vm), nil
+				blockJobs[info.Type], disk.Target.Dev, vm)
 		}
 	}
-	return "", err
+	return ""
 }
 
 // pausedSinceArrival reports whether a VM is paused and has not used its disks in this QEMU
