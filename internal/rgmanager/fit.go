@@ -35,7 +35,12 @@ func (v verdict) allowed() bool { return v.Score != illegal && v.Rival == "" }
 // fit applies all placement rules to one node: node state, exclusive services, failover
 // domain, hung probes, room. online are the nodes that the caller chooses from, usually Manager.eligible.
 func (m *Manager) fit(s *service, id cluster.NodeID, online cluster.NodeIDs) verdict {
-	v := verdict{Node: id, Rival: m.rival(s, id, (*service).takes)}
+	return m.fitBeside(s, id, online, (*service).takes)
+}
+
+// fitBeside is fit for a caller that says which services occupy a node for the exclusive rule.
+func (m *Manager) fitBeside(s *service, id cluster.NodeID, online cluster.NodeIDs, occupies func(*service, cluster.NodeID) bool) verdict {
+	v := verdict{Node: id, Rival: m.rival(s, id, occupies)}
 	if online.Has(id) {
 		v.Score, v.Rule = s.domain.score(id, s.Owner, online)
 	}

@@ -78,6 +78,7 @@ func (m *Manager) risks(id cluster.NodeID, examined []*service, deviceProblem st
 	t.m.assumeFenced(id)
 	t.take(t.m.actions)
 	t.run()
+	t.retryUnplaced()
 	for _, before := range examined {
 		s := t.m.Services[before.name]
 		switch kind, defect := m.defect(before, before.Owner, s.Owner); {
@@ -101,6 +102,17 @@ func (m *Manager) assumeFenced(id cluster.NodeID) {
 	m.abandonNode(id)
 	m.confirmDown(id)
 	m.finishStep()
+}
+
+// retryUnplaced lets the back-off expire for the VMs that found no node. A later step of the
+// recovery may have freed one, such as the stop of an exclusive dependant.
+func (t *trial) retryUnplaced() {
+	for _, s := range t.m.ranked {
+		if b := s.Backoff; b.Timer != (Op{}) && !b.Reported && t.m.awaitsRetry(s) {
+			t.step(Elapsed{Wait: b.Timer, At: t.m.Now})
+			t.run()
+		}
+	}
 }
 
 // quorumRisk returns why the other nodes would have no quorum without this one.

@@ -72,9 +72,10 @@ func (m *Manager) showReadiness(shown *cluster.Service, s *service, online clust
 	if s.State != cluster.Started {
 		return
 	}
+	remains := func(o *service, id cluster.NodeID) bool { return o.takes(id) && !m.stopsWithNode(o, s.Owner) }
 	for _, id := range online {
 		works := id != s.Owner && (len(shown.NotReady) == 0 || m.notReady(s, id) == "")
-		if works && m.fit(s, id, online).allowed() {
+		if works && m.fitBeside(s, id, online, remains).allowed() {
 			return
 		}
 	}
@@ -86,12 +87,27 @@ func (m *Manager) showReadiness(shown *cluster.Service, s *service, online clust
 	for _, id := range allowed {
 		text := m.notReady(s, id)
 		if id != s.Owner {
-			text = cmp.Or(text, m.absence(id), m.explain(s, m.fit(s, id, online)).String())
+			text = cmp.Or(text, m.absence(id), m.explain(s, m.fitBeside(s, id, online, remains)).String())
 		}
 		if text != "" {
 			shown.NotReady = append(shown.NotReady, cluster.NotReady{Node: id, Reason: text})
 		}
 	}
+}
+
+// stopsWithNode reports whether the failure of a node stops a service through its dependencies.
+func (m *Manager) stopsWithNode(s *service, id cluster.NodeID) bool {
+	for range m.dependent { // the count ends a cycle
+		needed := m.Services[s.conf.Depend]
+		if needed == nil || s.Frozen || m.softDependency(s) {
+			return false
+		}
+		if needed.Owner == id {
+			return true
+		}
+		s = needed
+	}
+	return false
 }
 
 // allowedNodes returns the nodes on which cluster.conf lets a service run.
