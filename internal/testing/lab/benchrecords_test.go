@@ -16,8 +16,12 @@ import (
 // nothing changes. Each VM has a disk on the same mount and may run on that node, which runs its
 // share, 63 VMs, in QEMU. A second node runs the rest in libvirt's test driver.
 // The other nodes join afterwards in pairs, because more joins at once saturate a small machine.
+//
+// Run it at least three times: a minute can contain a check of all definitions, which the median
+// leaves out and check-cpu-s reports. The hourly query of the fence devices is switched off, because
+// the first ones would fall into these minutes.
 func BenchmarkIdle(b *testing.B) {
-	const nodes, vms, window = 16, 1000, time.Minute
+	const nodes, vms = 16, 1000
 	l := start(b, nodes, programs(b)...)
 	measured := l.Hosts[0]
 	var domains, services strings.Builder
@@ -46,7 +50,7 @@ func BenchmarkIdle(b *testing.B) {
 	for i := 0; i < vms; i += nodes {         // cmand adopts these; it would start them all at once
 		run(b, measured, "virsh", fmt.Sprintf("define /run/vms/m%d.xml; start m%[1]d", i))
 	}
-	text := strings.NewReplacer(`token="2000"`, `token="10000"`, `clean_start="0"`, `clean_start="1"`,
+	text := strings.NewReplacer(`token="2000"`, `token="10000"`, `clean_start="0"`, `clean_start="1" monitor_devices="0"`,
 		`nodeid="1" votes="1"`, `nodeid="1" votes="20"`, `nodeid="2" votes="1"`, `nodeid="2" votes="20"`,
 		"</cluster>", `<rm max_starts="1000"><failoverdomains>`+domains.String()+"</failoverdomains>"+services.String()+"</rm></cluster>").Replace(Article{Version: 1}.Text(l.Hosts))
 	joined := 0
@@ -61,29 +65,50 @@ func BenchmarkIdle(b *testing.B) {
 			awaitOutput(b, measured, want, vms, "sh", "-c", "sleep 2; clustat --json")
 		}
 	}
-	time.Sleep(15 * time.Second) // the first status checks and readiness checks are not idle time
+	measureIdle(b, measured)
+}
+
+// measureIdle waits for the end of the start-up work, and then observes a node for a minute at a time.
+func measureIdle(b *testing.B, h *Host) {
+	const window = time.Minute
 	isProbe := func(p Process) bool { return strings.HasPrefix(p.Command, "cmand-probe\x00") }
-	daemon, probe := measured.Processes(Named("cmand"))[0].pid, measured.Processes(isProbe)[0].pid
-	events := func() int { return strings.Count(run(b, measured, "cat", "/var/log/cmand.log"), "event what=") }
+	pids := map[string]int{"cmand": h.Processes(Named("cmand"))[0].pid, "probe": h.Processes(isProbe)[0].pid}
+	events := func() []string {
+		lines := strings.Split(run(b, h, "cat", "/var/log/cmand.log"), "\n")
+		return slices.DeleteFunc(lines, func(line string) bool { return !strings.Contains(line, "event what=") })
+	}
+	eventually(b, 5*time.Minute, "the start-up work ends", func() string {
+		known, before := len(events()), cpuTime(b, pids["probe"])
+		time.Sleep(10 * time.Second)
+		if fresh, used := events()[known:], cpuTime(b, pids["probe"])-before; len(fresh) > 0 || used > 50*time.Millisecond {
+			return fmt.Sprintf("cmand-probe has used %v; %d events, such as %q", used, len(fresh), fresh[:min(3, len(fresh))])
+		}
+		return ""
+	})
 	results := samples{}
 	for b.Loop() {
-		known, opens := events(), countOpens(b, measured)
-		daemonBefore, _ := processUsage(b, daemon)
-		probeBefore, _ := processUsage(b, probe)
+		known, opens := len(events()), countOpens(b, h)
+		before := map[string]time.Duration{}
+		for name, pid := range pids {
+			before[name] = cpuTime(b, pid)
+		}
 		time.Sleep(window)
-		daemonAfter, daemonMemory := processUsage(b, daemon)
-		probeAfter, probeMemory := processUsage(b, probe)
-		results.add("cmand-%core", 100*(daemonAfter-daemonBefore).Seconds()/window.Seconds())
-		results.add("probe-%core", 100*(probeAfter-probeBefore).Seconds()/window.Seconds())
-		results.add("cmand-MiB", daemonMemory)
-		results.add("probe-MiB", probeMemory)
-		results.add("events", float64(events()-known))
+		for name, pid := range pids {
+			results.add(name+"-%core", 100*(cpuTime(b, pid)-before[name]).Seconds()/window.Seconds())
+			results.add(name+"-RSS-MiB", memoryOf(b, pid, "Rss"))
+			results.add(name+"-PSS-MiB", memoryOf(b, pid, "Pss"))
+		}
+		fresh := events()[known:]
+		results.add("events", float64(len(fresh)))
 		results.add("image-opens/node", float64(opens())/2) // two nodes may run the VMs
-
-		try(b, l.Hosts[1], "clusvcadm", "--dry-run", "-u") // checks all VMs, as each node does every ten minutes
-		checked, _ := processUsage(b, probe)
-		results.add("check-cpu-s", (checked - probeAfter).Seconds())
+		b.Logf("samples so far: %.3v; events in this minute: %q", results, fresh)
 	}
+	before := cpuTime(b, pids["probe"])
+	// A dry run for the whole cluster checks all VMs, as each node does every ten minutes.
+	if out := try(b, h, "clusvcadm", "--maintenance", "off", "--dry-run"); !strings.Contains(out.Stdout, "no changes made") {
+		b.Errorf("the dry run failed: %s%s", out.Stdout, out.Stderr)
+	}
+	results.add("check-cpu-s", (cpuTime(b, pids["probe"]) - before).Seconds())
 	results.report(b)
 }
 
@@ -106,8 +131,19 @@ func countOpens(b *testing.B, h *Host) func() int {
 	}
 }
 
-// processUsage returns the CPU time of a process and its finished children, and its resident memory in MiB.
-func processUsage(b *testing.B, pid int) (cpu time.Duration, resident float64) {
+// memoryOf returns a line of a process's smaps_rollup in MiB. Pss divides each shared page among its users.
+func memoryOf(b *testing.B, pid int, key string) float64 {
+	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))
+	must(b, err)
+	_, value, _ := strings.Cut(string(text), "\n"+key+":")
+	var kibibytes float64
+	_, err = fmt.Sscan(value, &kibibytes)
+	must(b, err)
+	return kibibytes / 1024
+}
+
+// cpuTime returns the CPU time of a process and its finished children.
+func cpuTime(b *testing.B, pid int) time.Duration {
 	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	must(b, err)
 	field := func(number int) (value int) { // numbered as in proc_pid_stat(5)
@@ -116,7 +152,7 @@ func processUsage(b *testing.B, pid int) (cpu time.Duration, resident float64) {
 		return value
 	}
 	const tick = 10 * time.Millisecond
-	return time.Duration(field(14)+field(15)+field(16)+field(17)) * tick, float64(field(24)*os.Getpagesize()) / (1 << 20)
+	return time.Duration(field(14)+field(15)+field(16)+field(17)) * tick
 }
 
 // BenchmarkReplication measures the time from the end of a virsh command, for which libvirt sends
