@@ -214,7 +214,7 @@ install: build
 	for l in cman rgmanager; do ln -sf cmand.service $(SYSTEMD)/$$l.service; done
 	install -D -m 644 contrib/systemd/cmand.sysusers $(DESTDIR)/usr/lib/sysusers.d/cmand.conf
 	install -D -m 644 contrib/systemd/cmand.tmpfiles $(DESTDIR)/usr/lib/tmpfiles.d/cmand.conf
-	install -D -m 755 contrib/etc/init $(DESTDIR)/usr/lib/fangnetz/init
+	install -D -m 755 -t $(DESTDIR)/usr/lib/fangnetz contrib/etc/init contrib/etc/fence-peer
 	install -d $(DESTDIR)$(INITD)
 	for l in cman qdiskd rgmanager clvmd gfs2 luci; do ln -sf /usr/lib/fangnetz/init $(DESTDIR)$(INITD)/$$l; done
 	install -D -m 644 -t $(DOC) README.md SECURITY.md CHANGELOG.md docs/*.md

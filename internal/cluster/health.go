@@ -22,6 +22,7 @@ const (
 	NeedMount      NeedKind = "mount"       // a file system, by its mount point
 	NeedDevice     NeedKind = "device"      // a block device, or the group that it belongs to
 	NeedServer     NeedKind = "server"      // the servers of a network disk
+	NeedReplica    NeedKind = "DRBD device" // a replica that is up to date
 	NeedUplink     NeedKind = "uplink"      // the carrier behind a bridge or macvtap interface
 	NeedLibvirt    NeedKind = "libvirt"     // a libvirtd that responds
 	NeedSystemDisk NeedKind = "system disk" // writable directories for cmand, corosync and libvirt
@@ -29,7 +30,9 @@ const (
 )
 
 // IsStorage reports whether VMs keep their data on a need of this kind.
-func (k NeedKind) IsStorage() bool { return k == NeedMount || k == NeedDevice || k == NeedServer }
+func (k NeedKind) IsStorage() bool {
+	return k == NeedMount || k == NeedDevice || k == NeedServer || k == NeedReplica
+}
 
 // Severity is the effect of an unmet need on a VM.
 type Severity string

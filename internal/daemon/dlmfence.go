@@ -17,6 +17,9 @@ const dlmRejoinTimeout = 30 * time.Second
 
 // FenceForDLM requests the fencing of a node and returns nil on the event that confirms it.
 func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error {
+	if r.Peer != 0 {
+		return d.awaitDown(ctx, r.Peer)
+	}
 	changed, known := make(chan struct{}, 1), false
 	if !d.query(ctx, func() { d.watchers[changed], known = true, d.conf().NodeByID(r.Node) != nil }) {
 		return errStopping

@@ -59,6 +59,7 @@ type Host struct {
 
 	checkPowerOff func(ctx context.Context, service string) error        // may be nil
 	poweredOff    func(ctx context.Context, service string, cause error) // see OnPowerOff; may be nil
+	checkRivals   RivalCheck                                             // may be nil
 	checkTarget   TargetCheck                                            // may be nil
 
 	mu      sync.Mutex

@@ -151,6 +151,9 @@ func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Se
 		return nil // the migration itself reports what is wrong
 	}
 	images := imagesOf(live, nil)
+	if err := h.replicasOf(ctx, here, images).CheckMigration(ctx, node); err != nil {
+		return err
+	}
 	_ = cmp.Or(h.startPools(ctx, there, images), startNetworks(ctx, there, live)) // as for a start, a hook may help
 	findVolumes(ctx, there, images)
 	if h.checkTarget == nil {

@@ -136,6 +136,9 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 		return false, err
 	}
 	findVolumes(ctx, own, images)
+	if err := h.checkReplicas(ctx, own, svc.FullName(), images); err != nil {
+		return false, err
+	}
 	restored, begun, err := h.restore(ctx, own, svc, from)
 	if err != nil {
 		return begun, err

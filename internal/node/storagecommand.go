@@ -56,6 +56,7 @@ func storageCommand(p *paths, stdout io.Writer) *cli.Command {
 			action("status", "list the shared volume groups or the GFS2 mounts", storageScript.status),
 			action("stop-unit", "", storageScript.stopUnit),
 			{Name: "fence", Hidden: true, Action: func(c *cli.Context) error { return fenceForDLM(c.Context, wire.New(p.socket), c.App.Reader) }},
+			{Name: "fence-peer", Hidden: true, Action: func(c *cli.Context) error { return fencePeer(c.Context, wire.New(p.socket)) }},
 			{Name: "lvmlockd-unmanaged", Hidden: true, Action: func(*cli.Context) error { // ExecCondition of LVM's units
 				if h := storage.Local(); h.LVMLocking() == storage.LockingDLM && h.System.Installed("dlm_controld") && exists(p.config) {
 					return exitFailed

@@ -86,6 +86,8 @@ func storageProblem(t Target, err error) *Problem {
 			for _, word := range client.ProbeCommand() {
 				command += " " + quote(word)
 			}
+		} else if outage.Target.Need.Kind == cluster.NeedReplica {
+			command = "drbdadm status"
 		} else if outage.Target.Need.Kind == cluster.NeedServer {
 			first, _, _ := strings.Cut(outage.Target.Path, " ")
 			host, _, _ := net.SplitHostPort(first)

@@ -111,6 +111,11 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.L
 	}
 	c.onStorage(ctx, func() { l = c.survey.Locate(ctx, d) })
 	c.use(l.Targets...)
+	for _, node := range c.req.MigrateTo[c.svc.FullName()] {
+		if err := c.survey.CheckReplicas(ctx, l, node); err != nil { // like a login, it concerns one target
+			c.add(cluster.Need{Kind: cluster.NeedLogin, Name: node}, cluster.MigrationBlocker, "drbdadm status", "%v", err)
+		}
+	}
 	n := need(r.kind, cmp.Or(d.Path(), d.Source.Protocol))
 	if c.isOutage(l.Err) || r.missing == "" && l.Err != nil || !c.requireAs(r.missing, lookupError(l.Err), n, "ls -lL "+quote(d.Path())) {
 		return l

@@ -95,6 +95,10 @@ func (m *Manager) accept(r Request, s *service) *job {
 		}
 		return nil
 	}
+	if why := m.lacksReplica(s, j); why != "" {
+		m.refuse(&r, cluster.TryAgain, s.Owner, why)
+		return nil
+	}
 	j.Request = &r
 	return j
 }

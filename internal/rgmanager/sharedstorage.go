@@ -127,6 +127,11 @@ func (m *Manager) StorageWait(id cluster.NodeID) string {
 	return ""
 }
 
+// KnownDown reports whether a quorum knows that a node was fenced or has left the cluster.
+func (m *Manager) KnownDown(id cluster.NodeID) bool {
+	return m.Quorate && m.lists(id) && m.node(id).down()
+}
+
 // LockHolder classifies a node that DLM considers failed.
 type LockHolder int
 

@@ -23,7 +23,7 @@ type driver interface {
 }
 
 // drivers are asked in this order, and the first that recognizes a disk has it.
-var drivers = []driver{cephDriver{}, networkDriver{}, lvmDriver{}, blockDriver{}, fileDriver{}}
+var drivers = []driver{cephDriver{}, networkDriver{}, lvmDriver{}, blockDriver{}, fileDriver{}, drbdDriver{}}
 
 // Target is something to probe. Targets with the same Need are interchangeable.
 type Target struct {

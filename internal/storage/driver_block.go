@@ -28,7 +28,7 @@ func (blockDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Locati
 	if !ok {
 		return Location{}, false
 	}
-	l := Location{Readable: true, Targets: device.targets(s.Root)}
+	l := Location{Readable: true, Targets: append(device.targets(s.Root), device.replicas()...)}
 	if device.isLocal(deviceNumbered(s.Root, s.mountOf("/").Number)) {
 		l.Local = "the local disk /dev/" + device.disks()[0].name()
 	}

@@ -39,7 +39,7 @@ func (fileDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Locatio
 	if missing || special || file.mount.Point == "" {
 		return l, true
 	}
-	l.Targets = []Target{mountTarget(file.mount, file.path, d.Writable())}
+	l.Targets = append([]Target{mountTarget(file.mount, file.path, d.Writable())}, deviceNumbered(s.Root, file.mount.Number).replicas()...)
 	if outage, ok := errors.AsType[*Outage](file.err); ok {
 		l.Err = &Outage{l.Targets[0], outage.Severity, outage.Reason}
 	}

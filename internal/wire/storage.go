@@ -29,6 +29,8 @@ type StorageRequest struct {
 // DLMFenceRequest is the request of DLM's fence program.
 type DLMFenceRequest struct {
 	Node cluster.NodeID `json:"node"`
+	// Peer replaces Node for DRBD's handler, which waits until that node is fenced or has left.
+	Peer cluster.NodeID `json:"peer,omitempty"`
 }
 
 // ControlStorage calls [StorageBackend.ControlStorage].
