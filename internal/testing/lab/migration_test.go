@@ -108,8 +108,14 @@ func (l migrationLab) begin(t *testing.T, vm string) (from, to *Host, wait func(
 	go func() {
 		ctx, cancel := context.WithTimeout(t.Context(), vmDeadline)
 		defer cancel()
-		out, err := from.Run(ctx, "script", "-qc", "stty cols 100 rows 24; clusvcadm -M vm:"+vm+" -m "+to.ClusterName(), "/dev/null")
-		done <- fmt.Sprint(out.Stdout, out.Stderr, err)
+		for ; ; time.Sleep(time.Second) {
+			out, err := from.Run(ctx, "script", "-qc", "stty cols 100 rows 24; clusvcadm -M vm:"+vm+" -m "+to.ClusterName(), "/dev/null")
+			// After a broken migration, the next one is refused until the target reports that its QEMU is gone.
+			if err != nil || !strings.Contains(out.Stdout, "may also be running on") {
+				done <- fmt.Sprint(out.Stdout, out.Stderr, err)
+				return
+			}
+		}
 	}()
 	return from, to, func(wants ...string) {
 		t.Helper()
@@ -261,18 +267,5 @@ func (l migrationLab) killInMigration(t *testing.T, vm, victim string) {
 		want = to
 	}
 	wait()
-	if victim == "source cmand" && vm == "parallel" {
-		l.replaceQEMU(t, vm)
-	}
 	l.wantOn(t, vm, want)
-}
-
-// replaceQEMU checks that the VM runs once, and restarts it. QEMU 7.2 can crash or lose its
-// ability to migrate when all its parallel streams close at once.
-func (l migrationLab) replaceQEMU(t *testing.T, vm string) {
-	owner, _ := l.settled(t, vm)
-	l.checkNeverTwice(t, vm)
-	run(t, owner, "clusvcadm", "-R", "vm:"+vm)
-	l.machines[vm].Stop()
-	l.machines[vm] = l.Watch(vm)
 }
