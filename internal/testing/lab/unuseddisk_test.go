@@ -2,12 +2,17 @@ package lab
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
 // TestUpgradeUnusedDisk upgrades two_node pairs whose cluster.conf also has <quorumd>.
 func TestUpgradeUnusedDisk(t *testing.T) {
-	inOwnRacks(t, []string{"missing", "lost"}, func(t *testing.T, kind, older string) {
+	inOwnRacks(t, []string{"missing", "lost", "split"}, func(t *testing.T, kind, older string) {
+		if kind == "split" {
+			splitWithUnusedDisk(t)
+			return
+		}
 		u := newUpgradeCluster(t, kind, older)
 		if kind == "lost" {
 			shell(t, u.host1, fmt.Sprintf("dd if=/dev/zero of=%s bs=4096 count=1 oflag=direct", QuorumDisk))
@@ -34,4 +39,18 @@ func TestUpgradeUnusedDisk(t *testing.T) {
 		u.awaitAll(t)
 		u.coldStart(t)
 	})
+}
+
+// splitWithUnusedDisk splits a new cluster in which both nodes cast the vote. The fence delay decides.
+func splitWithUnusedDisk(t *testing.T) {
+	u := newUpgradeCluster(t, "missing", "../../../bin/cmand")
+	delayed := strings.Replace(u.text(2), `<device name="host1"`, `<device name="host1" delay="20"`, 1)
+	must(t, u.host1.WriteFile("/root/new.conf", delayed, 0o600))
+	run(t, u.host1, "ccs_tool", "update", "/root/new.conf")
+	awaitOnEach(t, deviceVotes, u.nodes...)
+	must(t, u.host2.Cut(t.Context(), Cluster))
+	awaitOnEach(t, `clustat --history | grep -q 'fence.*host2' && [ $(clustat | grep -c 'vm:.*host1.* started') = 2 ]`, u.host1)
+	if u.host2.On() {
+		t.Error("host2 was not fenced")
+	}
 }
