@@ -164,7 +164,7 @@ token-hold: deps-demo build
 	$(LAB_BENCH) '^BenchmarkTokenHold$$' -benchtime 1x -timeout 0 $(TOKEN:%=-hold-token %) $(HOLD:%=-hold %)
 bench-records: deps-demo build
 	$(LAB_BENCH) '^BenchmarkReplication$$' -benchtime 9x
-	$(LAB_BENCH) '^BenchmarkIdle$$' -benchtime 1x
+	$(LAB_BENCH) '^BenchmarkIdle$$' -benchtime 3x
 bench-dlm: deps-demo build
 	$(LAB_BENCH) '^BenchmarkDLMAnswer$$' -benchtime 5x
 bench-scale:
