@@ -105,6 +105,16 @@ STALL ?= 60s
 stalls: deps build
 	go test -run '^TestStalls$$' -v -timeout 0 ./internal/testing/lab -stall $(STALL)
 
+# upgrade-test: rolling upgrades from the previous release, with each kind of quorum.
+.PHONY: upgrade-test
+upgrade-test: deps build
+	go test -run '^TestUpgrade(Matrix|UnusedDisk)$$' -v -timeout 30m ./internal/testing/lab -upgrade-matrix
+
+# definition-test: a VM in an /etc/libvirt/qemu that the nodes share.
+.PHONY: definition-test
+definition-test: deps build
+	go test -run '^TestSharedDefinitions$$' -v ./internal/testing/lab -shared-definitions
+
 # migration-faults: kill each process that a migration uses, with parallel streams and with the relay.
 .PHONY: migration-faults
 migration-faults: deps build
