@@ -23,7 +23,7 @@ type QuorumDevice struct {
 func (c *Config) Device() QuorumDevice {
 	switch q, a := c.QuorumDisk, c.Arbiter; {
 	case q != nil:
-		return QuorumDevice{cluster.DeviceDisk, fmt.Sprintln("disk", cmp.Or(q.Label, q.Device), q.Optional), q.Votes, q.VoteTimeout, q.SyncTimeout}
+		return QuorumDevice{cluster.DeviceDisk, fmt.Sprintln("disk", cmp.Or(q.Label, q.Device), q.Optional), q.Votes, q.VoteTimeout, max(q.VoteTimeout, q.SyncTimeout)}
 	case a != nil:
 		return QuorumDevice{cluster.DeviceArbiter, fmt.Sprintln(a.Host, a.Port, a.Algorithm, a.TieBreaker, a.TLS), a.Votes, a.Timeout, 3 * a.Timeout}
 	}

@@ -40,3 +40,18 @@ func (r *reader) checkTimeouts(totem *etree.Element, c *Config) {
 	r.fault(Warning, at, key, "inquorate_timeout %d is too short for token %d and consensus %d: to allow time for recovery from a network failure, VMs are not killed until %d s after corosync hangs; lower the token or set inquorate_timeout to at least %d",
 		seconds(c.InquorateTimeout), token.Milliseconds(), t.Consensus.Milliseconds(), seconds(t.VMKill), seconds(needed))
 }
+
+// pathFailover is how long multipath commonly takes to give up a path.
+const pathFailover = 30 * time.Second
+
+// checkPathFailover warns if a quorum disk loses its votes during a path failover by default.
+func (r *reader) checkPathFailover(root *etree.Element, c *Config) {
+	q := c.QuorumDisk
+	if _, chosen := attr(root.SelectElement("cman"), "quorum_dev_poll"); q == nil || chosen {
+		return
+	}
+	if needed := pathFailover + q.SyncTimeout/4 + 2*q.Interval; q.VoteTimeout < needed {
+		r.fault(Advice, root.SelectElement("quorumd"), "", `a node that depends on the quorum disk destroys its VMs if the disk stalls for %v; <cman quorum_dev_poll="%d"/> outlasts a path failover of %v`,
+			q.VoteTimeout, max(needed, 45*time.Second).Milliseconds(), pathFailover)
+	}
+}

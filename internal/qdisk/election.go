@@ -53,7 +53,8 @@ type Election struct {
 
 	ring      Ring
 	ringSince time.Duration
-	departed  Set // nodes that left the ring since the last decision
+	turnSince time.Duration // ringSince, or the end of a later stall of the disk
+	departed  Set           // nodes that left the ring since the last decision
 	decision  *cluster.SplitDecision
 
 	score    Score
@@ -68,11 +69,14 @@ type Election struct {
 	contested              string // why this partition outranked a rival in the current ring
 	reason                 string // why there is no claim
 	beat, epoch            uint64
+
+	ahead      Set           // nodes that have begun an epoch in a ring without this node
+	yieldUntil time.Duration // no claim is raised before
 }
 
 // NewElection returns the state of a node that has not read the disk yet.
 func NewElection(set Settings, now time.Duration, ring Ring) *Election {
-	e := &Election{set: set, ring: ring, ringSince: now, reason: initializing}
+	e := &Election{set: set, ring: ring, ringSince: now, turnSince: now, reason: initializing}
 	for id := range set.NodeVotes {
 		e.nodes |= SetOf(id)
 	}
@@ -89,7 +93,7 @@ func (e *Election) SetRing(now time.Duration, ring Ring) {
 	left := e.ring.Members &^ ring.Members
 	e.departed = (e.departed | left) &^ ring.Members
 	e.holding = e.holding && left == 0
-	e.ring, e.ringSince, e.contested = ring, now, ""
+	e.ring, e.ringSince, e.turnSince, e.contested = ring, now, now, ""
 }
 
 // SetScore records the heuristics' results, and reports whether a sufficient score was lost.
@@ -119,6 +123,21 @@ func (e *Election) unfit() bool { return e.score.Known && !e.fit() }
 // Withdraw gives up the votes. The caller must tell votequorum before it writes the next block.
 func (e *Election) Withdraw(reason string) {
 	e.claim, e.holding, e.master, e.reason = false, false, false, reason
+}
+
+// yield withdraws for a token timeout. That is long enough for cmand to see the loss of quorum,
+// and for another partition to claim the votes.
+func (e *Election) yield(now time.Duration, reason string) {
+	e.Withdraw(reason)
+	e.ahead, e.yieldUntil = 0, now+e.set.SyncTimeout
+}
+
+// Outdated tells the election that this node waits for newer state. It then leaves the votes to
+// any working node outside its ring.
+func (e *Election) Outdated(now time.Duration) {
+	if others := e.visible() &^ e.ring.Members; e.claim && others != 0 {
+		e.yield(now, fmt.Sprintf("this node waits for newer state, and leaves the votes to %s", nodeList(others)))
+	}
 }
 
 func (e *Election) expireLease(now time.Duration) {
@@ -161,6 +180,9 @@ func (e *Election) state() State {
 
 // Complete applies a successful cycle. It returns the members that this node is to evict.
 func (e *Election) Complete(c Cycle) (evict Set) {
+	if e.stalled(c.End) {
+		e.turnSince = c.End
+	}
 	down := e.observe(c)
 	if c.Wrote == nil {
 		e.resume(c)
@@ -200,7 +222,7 @@ func (e *Election) tryClaim(now time.Duration) {
 	// in that ring, and replay it in the next.
 	movedOn := e.claimants(e.where(func(p *peer) bool { return p.Ring.Seq > e.ring.Seq && !p.Ring.Members.Has(e.set.Local) }))
 	switch rivals := e.rivals(now) | movedOn; {
-	case !e.fit():
+	case !e.fit(), now < e.yieldUntil:
 	case rivals != 0:
 		e.reason = fmt.Sprintf("the votes are claimed by %s, outside this partition", nodeList(rivals))
 	case joined || now-e.firstRead >= e.silence():
@@ -214,6 +236,10 @@ func (e *Election) tryClaim(now time.Duration) {
 // contend runs after the claim was written. Of two nodes that both write and then read, at
 // least one sees the other's claim, so they cannot both find that there are no rivals.
 func (e *Election) contend(now time.Duration) {
+	if missed := e.ahead & e.departed; missed != 0 {
+		e.yield(now, nodeList(missed)+" ran the cluster without this node")
+		return
+	}
 	rivals := e.rivals(now)
 	e.holding = rivals == 0
 	for _, id := range rivals.IDs() {
@@ -233,7 +259,7 @@ func (e *Election) contend(now time.Duration) {
 
 // rivals returns the nodes outside the ring whose claims keep this node from voting.
 func (e *Election) rivals(now time.Duration) (rivals Set) {
-	impatient := e.claim && now-e.ringSince >= e.set.SyncTimeout/2
+	impatient := e.claim && now-e.turnSince >= e.set.SyncTimeout/2
 	for _, id := range (e.nodes &^ e.ring.Members).IDs() {
 		p := &e.peers[id]
 		// A node must publish a ring without this one before it can vote in it. Until then,
@@ -263,12 +289,6 @@ func (e *Election) claimants(nodes Set) Set {
 
 // outranks compares two partitions by their blocks, and says what the winner has.
 func (e *Election) outranks(ours, theirs Set) (bool, string) {
-	votes := func(s Set) (sum int) {
-		for _, id := range s.IDs() {
-			sum += e.set.NodeVotes[id]
-		}
-		return sum
-	}
 	anyOf := func(s Set) int { return int(min(s, 1)) }
 	holding := e.where(func(p *peer) bool {
 		return p.Holding && (p.Ring.Members&ours == 0 || p.Ring.Members&theirs == 0) // not in the ring before the split
@@ -281,7 +301,7 @@ func (e *Election) outranks(ours, theirs Set) (bool, string) {
 	}{
 		{anyOf(ours&holding) - anyOf(theirs&holding), "already had the votes"},
 		{anyOf(ours&passing) - anyOf(theirs&passing), "passes the heuristics"},
-		{votes(ours) - votes(theirs), "has more node votes"},
+		{e.votes(ours) - e.votes(theirs), "has more node votes"},
 		{anyOf(ours&masters) - anyOf(theirs&masters), "has the master"},
 	}
 	if e.set.MasterWins {
@@ -328,7 +348,8 @@ func (e *Election) masterID() cluster.NodeID {
 func (e *Election) Decide(now time.Duration) Verdict {
 	e.expireLease(now)
 	pending := e.Contending() || !e.started
-	if pending && now-e.ringSince < e.set.SyncTimeout*3/4 {
+	inTime := now-e.ringSince < e.set.SyncTimeout*3/4
+	if pending && inTime || e.outlastsStall(now) {
 		return Undecided
 	}
 	if e.departed != 0 {
@@ -338,6 +359,26 @@ func (e *Election) Decide(now time.Duration) Verdict {
 		return Vote
 	}
 	return NoVote
+}
+
+// stalled reports whether the disk has failed to answer for several cycles.
+func (e *Election) stalled(now time.Duration) bool {
+	return e.started && now-e.renewed > e.set.SyncTimeout/2
+}
+
+// outlastsStall reports whether the verdict waits for a stalled disk, because "no vote" would stop
+// the services of this ring. The lease and votequorum's sync_timeout bound the wait.
+func (e *Election) outlastsStall(now time.Duration) bool {
+	needsDisk := 2*e.votes(e.ring.Members) <= e.votes(e.nodes)+e.set.Votes
+	hadItsTurn := !e.stalled(now) && now-e.turnSince >= e.set.SyncTimeout*3/4
+	return e.Contending() && e.departed != 0 && needsDisk && !hadItsTurn && now-e.ringSince < e.set.VoteTimeout-e.set.SyncTimeout/4
+}
+
+func (e *Election) votes(s Set) (sum int) {
+	for _, id := range s.IDs() {
+		sum += e.set.NodeVotes[id]
+	}
+	return sum
 }
 
 // Contending reports whether the node has claimed the votes and waits for the outcome.

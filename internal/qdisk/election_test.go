@@ -332,3 +332,72 @@ func TestNeverTwoPartitions(t *testing.T) {
 }
 
 var seeds = flag.Int("seeds", 60, "number of schedules for TestNeverTwoPartitions")
+
+// A stall shorter than quorum_dev_poll costs the survivor no vote, whenever its peer dies.
+func TestPathFailover(t *testing.T) {
+	const stall, poll = 30 * time.Second, 45 * time.Second
+	for _, broken := range []bool{false, true} {
+		for _, death := range []time.Duration{0, token, stall - tick} {
+			w := newWorld(t, 2, func(q *conf.QuorumDisk) { q.VoteTimeout = poll })
+			survivor := w.node(1)
+			survivor.hung, survivor.broken = !broken, broken
+			w.run(death)
+			w.node(2).frozen = true
+			w.ring(1)
+			w.run(stall - death)
+			if w.voters().Has(1) {
+				t.Errorf("errors %v, death at %v: node 1 votes before the disk has answered", broken, death)
+			}
+			survivor.hung, survivor.broken = false, false
+			if w.run(token); survivor.interrupted || !w.voters().Has(1) {
+				t.Errorf("errors %v, death at %v: interrupted %v, voters %v", broken, death, survivor.interrupted, w.voters().IDs())
+			}
+		}
+	}
+	w := newWorld(t, 3, func(q *conf.QuorumDisk) { q.VoteTimeout = poll })
+	w.node(1).hung, w.node(3).frozen = true, true
+	w.ring(1, 2)
+	if w.run(token); !w.node(1).interrupted {
+		t.Error("a ring that has quorum without the disk waits for it")
+	}
+}
+
+// A node that thaws after its peer has run alone must lose quorum, so that cmand compares the epochs.
+func TestMissedEpoch(t *testing.T) {
+	w := newWorld(t, 2, func(q *conf.QuorumDisk) { q.VoteTimeout = 6 * token })
+	w.node(1).frozen = true
+	w.run(token)
+	w.ring(2)
+	w.run(token)
+	w.node(2).RaiseEpoch(5)
+	w.node(2).SetScore(w.now, Score{Known: true}) // withdraws, like a shutdown
+	w.run(2 * time.Second)
+	w.node(2).frozen, w.node(1).frozen = true, false
+	w.run(2 * time.Second)
+	w.ring(1)
+	if w.run(token / 2); w.voters().Has(1) || !w.node(1).interrupted {
+		t.Errorf("node 1 kept the votes: %q", w.node(1).problem())
+	}
+	if w.run(token); !w.voters().Has(1) {
+		t.Errorf("node 1 cannot read the epoch as a voter: %q", w.node(1).problem())
+	}
+}
+
+// A node that waits for newer state gives the votes back when the current node's disk returns.
+func TestOutdatedNodeYields(t *testing.T) {
+	w := newWorld(t, 2, nil)
+	w.ring(1)
+	w.ring(2)
+	w.run(token)
+	w.node(2).hung = true
+	w.run(4 * token)
+	if w.node(1).Outdated(w.now); w.voters() != SetOf(1) || !w.node(1).holding {
+		t.Fatalf("during the stall, nodes %v vote", w.voters().IDs())
+	}
+	w.node(2).hung = false
+	w.run(token)
+	w.node(1).Outdated(w.now)
+	if w.run(3 * token); w.voters() != SetOf(2) {
+		t.Errorf("after the stall, nodes %v vote", w.voters().IDs())
+	}
+}

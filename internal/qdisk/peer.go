@@ -30,6 +30,11 @@ func (e *Election) observe(c Cycle) (down Set) {
 		}
 		p.corrupt = err != nil
 		if !p.corrupt && b.Cluster == e.clusterSum() {
+			if b.Ring == e.ring {
+				e.ahead &^= SetOf(id)
+			} else if e.started && b.Epoch > e.epoch && !b.Ring.Members.Has(e.set.Local) {
+				e.ahead |= SetOf(id)
+			}
 			e.RaiseEpoch(b.Epoch)
 		}
 		switch {
