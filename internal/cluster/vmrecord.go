@@ -5,7 +5,8 @@ import "cmp"
 // RecordVersion identifies one generation of a VM record (package vmrecord). The zero
 // value means that there is no record.
 type RecordVersion struct {
-	// Term increases when the record gets another Holder; it is 0 until the VM first runs.
+	// Term increases when the record gets another Holder, and with the first work of each quorum.
+	// It is 0 until the VM first runs or is edited.
 	// It outranks Generation, because a node that is about to be fenced can still produce
 	// generations that the survivors never see.
 	Term       uint64 `json:",omitempty"`

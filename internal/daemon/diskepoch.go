@@ -15,6 +15,9 @@ type EpochStore interface {
 	Epoch(ctx context.Context) (uint64, error)
 	// StoreEpoch writes this node's epoch. After a failure, the next heartbeat writes it.
 	StoreEpoch(ctx context.Context, epoch uint64) error
+	// SetOutdated says whether this node waits for newer state, and so has no use for the vote.
+	// It does not block.
+	SetOutdated(outdated bool)
 }
 
 // epochTimeout bounds one call of an EpochStore.

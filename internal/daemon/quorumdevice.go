@@ -23,6 +23,12 @@ func (d *Daemon) monitorDevice(ctx context.Context) {
 	}
 	var last *cluster.QuorumDevice
 	for {
+		if last != nil && d.o.EpochStore != nil {
+			d.query(ctx, func() {
+				m := d.replica.Manager()
+				d.o.EpochStore.SetOutdated(m != nil && m.Outdated())
+			})
+		}
 		limited, cancel := context.WithTimeout(ctx, deviceTimeout)
 		device := d.o.Device(limited)
 		cancel()

@@ -110,6 +110,9 @@ func (x *Executor) receive(r rgmanager.RecordData) error {
 	if x.Records.Has(r.Service, r.Version) {
 		return nil
 	}
+	if own, _ := x.Records.Load(r.Service); own.Version.Hash == r.Version.Hash { // only the version is new
+		return x.Records.Receive(r.Service, vmrecord.Encoded{Version: r.Version, Payload: own.Payload})
+	}
 	payload, err := x.Cipher.Open(r.Sealed)
 	if err != nil {
 		return err

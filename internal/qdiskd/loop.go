@@ -192,6 +192,9 @@ func (l *loop) scored(r heuristicResult) {
 
 func (l *loop) handle(r request) {
 	l.election.RaiseEpoch(r.Epoch)
+	if r.Outdated {
+		l.election.Outdated(l.now())
+	}
 	switch {
 	case !r.Sync || l.standsIn(): // a missing disk holds no epoch
 		r.reply <- reply{Status: l.status()}

@@ -20,6 +20,8 @@ const requestTimeout = 5 * time.Second
 type request struct {
 	Sync  bool   // reply after a heartbeat that started later than the request
 	Epoch uint64 // to be stored
+	// Outdated is set while cmand waits for newer state.
+	Outdated bool `json:",omitempty"`
 
 	reply chan reply
 }

@@ -35,6 +35,8 @@ type Supervisor struct {
 	conf  atomic.Pointer[conf.QuorumDisk]
 	epoch atomic.Uint64 // the last one to store; every request repeats it for a restarted process
 
+	outdated atomic.Bool
+
 	mu     sync.Mutex
 	detach func() // ends the supervision; nil: there is none
 }
@@ -120,7 +122,7 @@ func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for {
-		a, err := ask(ctx, s.Dir.socket(), request{Sync: sync, Epoch: s.epoch.Load()})
+		a, err := ask(ctx, s.Dir.socket(), request{Sync: sync, Epoch: s.epoch.Load(), Outdated: s.outdated.Load()})
 		if err == nil || a.Error != "" || s.conf.Load() == nil {
 			return a, err
 		}
@@ -161,3 +163,6 @@ func (s *Supervisor) StoreEpoch(ctx context.Context, epoch uint64) error {
 	_, err := s.ask(ctx, true)
 	return err
 }
+
+// SetOutdated says whether cmand waits for newer state. The next request passes it on.
+func (s *Supervisor) SetOutdated(outdated bool) { s.outdated.Store(outdated) }

@@ -171,7 +171,7 @@ func (r *Replica) output() Output {
 func (r *Replica) remember(e rgmanager.Epochs) {
 	if e.Epoch > r.epochs.Epoch || r.manager.Quorate && e.Promised > r.epochs.Latest() {
 		if r.epochs.Promised > e.Promised {
-			e.Promised, e.Roster = r.epochs.Promised, r.epochs.Roster
+			e.Promised, e.Roster, e.QuorateIn = r.epochs.Promised, r.epochs.Roster, r.epochs.QuorateIn
 		}
 		r.epochs, r.out.Epochs = e, e
 	}

@@ -181,10 +181,12 @@ func (m *Manager) KeepsQuorum(ring, rest cluster.NodeIDs) bool {
 // number gives a quorum that forms the next number. latest is the greatest that one of its
 // members was told.
 func (m *Manager) number(latest uint64) {
-	if !m.conf.TwoNode || m.keepsRoster() {
+	if m.numbersQuorums() {
 		m.state.Promised = max(m.state.Latest(), latest) + 1
 	}
 }
+
+func (m *Manager) numbersQuorums() bool { return !m.conf.TwoNode || m.keepsRoster() }
 
 // establish notes that a quorum's number is on the disks of enough of its members: a node sends
 // no event before it is on its own (daemon.Persist). Each later quorum has one of them in
@@ -212,6 +214,7 @@ func (m *Manager) trustedOff(id cluster.NodeID) bool {
 // waits until the other joins or an administrator acknowledges that it is off.
 func (m *Manager) form(unclean bool) {
 	m.state.Formed = true
+	m.closeBranches()
 	m.note(0, "notice", "Quorum formed")
 	m.record(cluster.Entry{What: "quorum", Reason: "formed"})
 	m.Queued = nil

@@ -1,5 +1,7 @@
 package rgmanager
 
+import "fangnetz/internal/cluster"
+
 // OldestProtocol and NewestProtocol are the range of protocol versions that this release
 // supports. A version fixes the events, the replicated state and the decisions made from
 // them. The cluster uses the newest version that all members support (View.Protocol).
@@ -17,6 +19,9 @@ const (
 	featureHealth feature = 11
 	// featurePlannedStop: leaving nodes keep their votes while others need them, and stop services in order.
 	featurePlannedStop feature = 11
+	// featureRecordOrder: the term of a VM record follows the epoch, and a record in use wins against a joining node.
+	// A restart of cmand causes no wait for newer state.
+	featureRecordOrder feature = 11
 	// featureVMsUnknown: a node whose libvirtd does not answer may run services that contain no VM.
 	featureVMsUnknown feature = 11
 	// featureImpliedUnfence: a node registers with a fence_scsi device that its <unfence> does not list.
@@ -53,6 +58,10 @@ func (st *state) forget(protocol int) {
 	}
 	if protocol < int(featurePlannedStop) {
 		st.forgetPlannedStop()
+	}
+	if protocol < int(featureRecordOrder) {
+		st.closeBranches()
+		st.QuorateIn = cluster.RingID{}
 	}
 	if protocol < int(featureVMsUnknown) {
 		for _, n := range st.Nodes {

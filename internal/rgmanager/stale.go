@@ -48,6 +48,9 @@ func (m *Manager) AwaitsDiskEpoch() bool {
 	return len(m.Stale.Awaited) > 0 && m.conf.QuorumDisk != nil && !m.Stale.DiskRead
 }
 
+// Outdated reports whether the quorum disk has shown that the members must wait for newer state.
+func (m *Manager) Outdated() bool { return len(m.Stale.Awaited) > 0 && m.Stale.DiskRead }
+
 func (m *Manager) diskEpoch(ev DiskEpoch) {
 	if m.AwaitsDiskEpoch() && ev.Ring == m.Ring {
 		m.Stale.DiskRead, m.Stale.DiskEpoch = true, ev.Epoch
@@ -87,6 +90,9 @@ func (m *Manager) updateRoster() {
 	if next := Roster(strings.Join(ids, " ")); next != m.Roster {
 		m.Roster, m.Promised = next, m.Latest()+1
 	}
+	if m.has(featureRecordOrder) && m.keepsRoster() {
+		m.QuorateIn = m.Ring
+	}
 }
 
 // staysSynced relies on the rule that no record is acknowledged while an online node lacks it.
@@ -99,7 +105,9 @@ func (m *Manager) hasAllRecords(id cluster.NodeID) bool {
 	unreported := func(other cluster.NodeID) bool {
 		return m.AwaitsInventory(other) || m.staysSynced(other) && !m.node(other).takesPart()
 	}
-	obtainable := func(r RecordData) bool { return len(m.VMRecords[r.Service].Stored) > 0 }
+	obtainable := func(r RecordData) bool {
+		return len(m.VMRecords[r.Service].Stored) > 0 || m.VMRecords[r.Service].Renumbered
+	}
 	return m.node(id).takesPart() && !slices.ContainsFunc(m.nodeIDs(), unreported) && !slices.ContainsFunc(m.RecordsMissingOn(id), obtainable)
 }
 
@@ -150,7 +158,8 @@ func (m *Manager) provenCurrent(absent cluster.NodeIDs, latest uint64) bool {
 	case m.conf.QuorumDisk != nil && m.ExpectedByHand == 0:
 		return false
 	}
-	return wereInLast && !slices.ContainsFunc(absent, m.Roster.Has)
+	sameRing := m.has(featureRecordOrder) && m.QuorateIn == m.Ring // only cmand has restarted
+	return wereInLast && (sameRing || !slices.ContainsFunc(absent, m.Roster.Has))
 }
 
 func (m *Manager) warnStale(text string) {

@@ -18,6 +18,8 @@ type Epochs struct {
 	// Roster has the nodes that could continue the cluster after the latest epoch. It is
 	// kept only if conf.Config.WaitsIfStale.
 	Roster Roster `json:",omitempty"`
+	// QuorateIn is the latest ring in which the members had quorum. It is kept with the Roster.
+	QuorateIn cluster.RingID `json:",omitzero"`
 }
 
 // Latest is the greatest number that was given.

@@ -16,6 +16,9 @@ type vmRecord struct {
 	Stored  cluster.NodeIDs       `json:",omitempty"` // nodes that have it on disk
 	// Problem is why the holder cannot record the VM. The record is then known to be stale.
 	Problem string `json:",omitempty"`
+	Branch  branch `json:",omitzero"`
+	// Renumbered is set until a node has stored a generation that came without its content.
+	Renumbered bool `json:",omitempty"`
 }
 
 // recordKey is the public key of one cmand process.
@@ -136,16 +139,21 @@ func (m *Manager) recordChanged(ev RecordChanged) {
 }
 
 func (m *Manager) nextGeneration(ev RecordChanged) {
-	old := m.VMRecords[ev.Service].Version
+	old, work := m.VMRecords[ev.Service].Version, m.VMRecords[ev.Service].Branch
 	next := cluster.RecordVersion{Term: old.Term, Generation: old.Generation + 1, Hash: ev.Hash, Holder: ev.Node, Modified: ev.Modified}
 	if ev.Partial {
 		next.Holder = 0
 	}
 	firstRun, handedOver := old.Term == 0 && ev.Running, old.Term > 0 && next.Holder != old.Holder
-	if firstRun || handedOver {
+	switch begins := work.Term == 0; {
+	case m.isWork(ev) && (begins || handedOver):
+		if next.Term = max(old.Term+1, m.quorumTerm()); begins {
+			work = branch{old, next.Term}
+		}
+	case firstRun || handedOver:
 		next.Term++
 	}
-	m.setVMRecord(ev.Service, vmRecord{Version: next})
+	m.setVMRecord(ev.Service, vmRecord{Version: next, Branch: work})
 	m.Services[ev.Service].DefinedOn = next.Holder
 	m.do(StoreRecords{Records: []RecordData{{ev.Service, next, ev.Sealed}}})
 }
@@ -185,8 +193,12 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 			m.VMRecords[name] = r
 		}
 	}
-	for name, version := range ev.Stored {
-		m.recordStored(name, ev.Node, version)
+	if ev.Key != nil && m.has(featureRecordOrder) {
+		m.inventoryReported(ev)
+	} else {
+		for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
+			m.recordStored(name, ev.Node, ev.Stored[name])
+		}
 	}
 	if len(ev.Sent) > 0 {
 		m.do(StoreRecords{Records: ev.Sent, Resent: true})
@@ -211,8 +223,11 @@ func (m *Manager) recordStored(name string, id cluster.NodeID, version cluster.R
 		}
 		r = vmRecord{Version: version}
 	}
-	r.Stored = r.Stored.With(id)
-	m.setVMRecord(name, r)
+	othersWait := r.Renumbered
+	r.Stored, r.Renumbered = r.Stored.With(id), false
+	if m.setVMRecord(name, r); othersWait {
+		m.resendRecords([]string{name}, 0)
+	}
 }
 
 // resendRecords has each of the named records that some member lacks sent by a member other than requester.

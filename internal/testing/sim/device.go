@@ -17,11 +17,12 @@ var quorumDevices = []string{`<quorumd label="sim"/>`, `<arbiter host="arbiter"/
 
 // quorumDevice is a quorum disk or an arbiter. The command `vote MODE [MS]` sets its mode.
 type quorumDevice struct {
-	mode   string // lost, late, both; anything else works
-	delay  int64  // late: the age of a ring at which it gets the vote
-	holder *ring
-	epoch  uint64
-	shared bool // two rings have held the vote at once
+	mode    string // lost, late, both; anything else works
+	delay   int64  // late: the age of a ring at which it gets the vote
+	holder  *ring
+	epoch   uint64
+	knowers cluster.NodeIDs // nodes that have read that epoch
+	shared  bool            // two rings have held the vote at once
 }
 
 // NewDevice makes up a schedule with a quorum device whose vote is late, lost or held by both sides.
@@ -66,6 +67,8 @@ func (s *Sim) grantVote(r *ring) bool {
 	switch {
 	case d.mode == "lost", d.mode == "late" && d.holder != r && s.now < r.formedAt+d.delay:
 		return false
+	case !taken && d.holder != r && s.missedEpoch(r):
+		return false
 	case !taken:
 		d.holder = r
 	case d.mode == "both":
@@ -74,6 +77,17 @@ func (s *Sim) grantVote(r *ring) bool {
 		return false
 	}
 	return true
+}
+
+// missedEpoch models qdiskd, which withholds the vote once from nodes that find a new epoch.
+func (s *Sim) missedEpoch(r *ring) bool {
+	d := &s.quorumDevice
+	knows := func(h *host) bool { return d.knowers.Has(h.ID) }
+	missed := r.hosts[0].listed.conf.QuorumDisk != nil && d.epoch > 0 && !slices.ContainsFunc(r.hosts, knows)
+	for _, h := range r.hosts {
+		d.knowers = d.knowers.With(h.ID)
+	}
+	return missed
 }
 
 // pollDevice recounts the votes once a second.
@@ -117,8 +131,16 @@ func (h *host) Epoch(context.Context) (uint64, error) {
 // StoreEpoch implements daemon.EpochStore.
 func (h *host) StoreEpoch(ctx context.Context, epoch uint64) error {
 	stored, err := h.Epoch(ctx)
-	if err == nil {
-		h.s.quorumDevice.epoch = max(stored, epoch)
+	if d := &h.s.quorumDevice; err == nil && epoch > stored {
+		d.epoch, d.knowers = epoch, cluster.NodeIDs{h.ID}
+		for _, o := range h.s.hosts {
+			if o.ring != nil && o.ring == h.ring {
+				d.knowers = d.knowers.With(o.ID)
+			}
+		}
 	}
 	return err
 }
+
+// SetOutdated implements daemon.EpochStore. Only the real daemon's device monitor calls it.
+func (h *host) SetOutdated(bool) {}

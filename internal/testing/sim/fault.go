@@ -130,6 +130,10 @@ func (o order) happen(s *Sim, h *host) {
 		}
 	case "upgrade":
 		h.upgrade(strings.Join(o.words, ""))
+	case "backup":
+		h.backUp()
+	case "restore":
+		h.restore()
 	case "wipe":
 		if !h.powered {
 			h.wipe(s.inForce[1])

@@ -32,6 +32,7 @@ type host struct {
 	ordering bool     // is scheduled
 
 	disk    disk
+	backup  *backup
 	release replica.Versions // of its cmand; zero: this one
 	slow    int64            // what a write to it takes, ms
 	skew    time.Duration    // what its clock is ahead

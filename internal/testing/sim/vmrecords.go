@@ -93,11 +93,17 @@ func (s *Sim) recordAway(m *rgmanager.Manager, name string) bool {
 
 // checkRecordAtStart checks I13: a VM starts on its newest acknowledged record.
 //
-// The guarantee needs quorums that overlap, which two_node does not provide, and intact disks.
-// It does not cover a VM that an administrator has started with virsh on other state.
+// The guarantee does not cover wiped disks, or a VM that an administrator has started with virsh on
+// other state. With two_node it needs both nodes, and clocks that order their histories.
 func (s *Sim) checkRecordAtStart(h *host, name string, r *fake.Run) {
-	if s.mayLoseChanges() || s.wanted["wipe"] || r.ByHand || s.tampered[name] {
+	if s.quorumDevice.shared || s.wanted["wipe"] || r.ByHand || s.tampered[name] {
 		return
+	}
+	unordered := func(o *host) bool {
+		return s.split || o.skew != 0 || h.proc == nil || h.proc.core.Manager() == nil || h.proc.core.Manager().Member(o.ID).Incarnation == 0
+	}
+	if s.set.twoNode && slices.ContainsFunc(s.hosts, unordered) {
+		s.acknowledgedTPM[name] = min(s.acknowledgedTPM[name], h.TPM[name])
 	}
 	if h.TPM[name] < s.acknowledgedTPM[name] {
 		s.fail("I13", "%s starts on node %d with TPM state %d, but all members had stored state %d", name, h.ID, h.TPM[name], s.acknowledgedTPM[name])

@@ -1,0 +1,78 @@
+package sim
+
+import (
+	"maps"
+	"math/rand/v2"
+
+	"fangnetz/internal/scenario"
+)
+
+// backup is an image of a host's system disk.
+type backup struct {
+	disk    disk
+	defined map[string]bool
+	tpm     map[string]int
+}
+
+func (b backup) clone() backup {
+	records := map[string]map[string][]byte{}
+	for name, files := range b.disk.vmRecords {
+		records[name] = maps.Clone(files)
+	}
+	b.disk.vmRecords, b.defined, b.tpm = records, maps.Clone(b.defined), maps.Clone(b.tpm)
+	return b
+}
+
+func (h *host) backUp() { h.backup = new(backup{h.disk, h.Defined, h.TPM}.clone()) }
+
+// restore puts the backup on a host that is off.
+func (h *host) restore() {
+	if h.backup != nil && !h.powered {
+		b := h.backup.clone()
+		h.disk, h.Defined, h.TPM = b.disk, b.defined, b.tpm
+	}
+}
+
+// NewHistory makes up a schedule in which a node returns with old or diverged state.
+func NewHistory(seed uint64) *Schedule {
+	p, r := New(seed), rand.New(rand.NewPCG(seed, 37))
+	set := &p.settings
+	if r.IntN(2) == 0 && !set.twoNode {
+		set.device, set.weighted, set.expected = pick(r, quorumDevices...), false, 0
+	}
+	p.Commands = nil
+	at := int64(10_000)
+	then := func(least, most int64, verb string, args ...string) {
+		at += between(r, least, most)
+		p.Commands = append(p.Commands, Command{at, scenario.Command{Verb: verb, Args: args}})
+	}
+	for range 1 + r.IntN(2) {
+		id, vm := pick(r, set.nodes...), "vm:"+pick(r, set.services...).name
+		node, other := nodeName(id), nodeName(pick(r, set.nodes.Without(id)...))
+		then(0, 5000, "relocate", vm, "on", node, "at", node)
+		switch r.IntN(3) {
+		case 0: // the store of another node fails for a while
+			then(10_000, 20_000, "fails", "store", other, "cleanly")
+			then(10_000, 30_000, "works", "store", other)
+			fallthrough
+		case 1: // it is restored from a backup
+			then(10_000, 20_000, "backup", node)
+			then(10_000, 40_000, pick(r, "disable", "disable", "enable"), vm, "at", node)
+			then(0, 10_000, pick(r, "down", "shutdown"), node)
+			then(15_000, 20_000, "restore", node)
+			then(0, 0, "up", node)
+		default: // each node runs the cluster without the other
+			then(10_000, 20_000, "shutdown", node)
+			then(15_000, 40_000, "shutdown", other)
+			then(15_000, 20_000, "up", node)
+			then(30_000, 60_000, pick(r, "disable", "disable", "enable"), vm, "at", node)
+			if r.IntN(2) == 0 {
+				then(10_000, 15_000, "shutdown", node)
+				then(15_000, 15_000, "up", node)
+			}
+			then(0, 10_000, "up", other)
+		}
+		then(10_000, 20_000, "enable", vm, "on", pick(r, node, other), "at", node)
+	}
+	return p
+}
