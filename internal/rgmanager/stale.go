@@ -158,7 +158,8 @@ func (m *Manager) provenCurrent(absent cluster.NodeIDs, latest uint64) bool {
 	case m.conf.QuorumDisk != nil && m.ExpectedByHand == 0:
 		return false
 	}
-	sameRing := m.has(featureRecordOrder) && m.QuorateIn == m.Ring // only cmand has restarted
+	// In an unchanged ring, only a node of that ring can have continued without the members.
+	sameRing := m.has(featureRecordOrder) && m.QuorateIn == m.Ring && !slices.ContainsFunc(absent, m.online().Has)
 	return wereInLast && (sameRing || !slices.ContainsFunc(absent, m.Roster.Has))
 }
 
