@@ -92,7 +92,7 @@ const fenced = `<cluster name="c" config_version="1"><fence_daemon monitor_devic
 <unfence><device name="san" action="on"/><device name="pdu" plug="2"/></unfence></clusternode>
 <clusternode name="node3" nodeid="3"/></clusternodes>
 <fencedevices><fencedevice name="bmc1" agent="fence_x" ipaddr="192.0.2.1" passwd="hush1"/><fencedevice name="bmc2" agent="fence_x" passwd="hush2"/>
-<fencedevice name="pdu" agent="fence_pdu"/><fencedevice name="san" agent="fence_scsi" key="hush3"/></fencedevices>
+<fencedevice name="pdu" agent="fence_pdu"/><fencedevice name="san" agent="fence_san" key="hush3"/></fencedevices>
 <rm><vm name="a"/></rm></cluster>`
 
 // withAgents is bubble on three nodes that are fenced by agents.
@@ -133,16 +133,16 @@ func TestFenceNode(t *testing.T) {
 		"the first method does": {wire.FenceRequest{Node: "NODE2", Action: wire.FenceOff, Unreported: true}, map[string]string{"bmc2": "ok", "pdu": "ok"},
 			"node2 success, 0.0 fence_x success, 0.1 fence_pdu success"},
 		"the second method does": {wire.FenceRequest{Node: "node2", Action: wire.FenceOff, Unreported: true}, map[string]string{"bmc2": "no route", "san": "ok"},
-			"node2 success, 0.0 fence_x error from agent (no route), 1.0 fence_scsi success"},
+			"node2 success, 0.0 fence_x error from agent (no route), 1.0 fence_san success"},
 		"none does": {wire.FenceRequest{Node: "node2", Action: wire.FenceOff}, map[string]string{"bmc2": "ok", "pdu": "bad plug", "san": "no key"},
-			"node2 failed, 0.0 fence_x success, 0.1 fence_pdu error from agent (bad plug), 1.0 fence_scsi error from agent (no key)"},
+			"node2 failed, 0.0 fence_x success, 0.1 fence_pdu error from agent (bad plug), 1.0 fence_san error from agent (no key)"},
 		"there is none": {wire.FenceRequest{Node: "node3", Action: wire.FenceOff}, nil, "node3 undefined, 0.0  error no method"},
 		"unfence": {wire.FenceRequest{Node: "node2", Action: wire.FenceOn}, map[string]string{"san": "no", "pdu": "ok"},
-			"node2 failed, 0.0 fence_scsi error from agent (no), 0.1 fence_pdu success"},
+			"node2 failed, 0.0 fence_san error from agent (no), 0.1 fence_pdu success"},
 		"unfence, nothing to do":    {wire.FenceRequest{Node: "node3", Action: wire.FenceOn}, nil, "node3 undefined"},
 		"unfence, this node":        {wire.FenceRequest{Action: wire.FenceOn}, nil, "node1 undefined"},
-		"status":                    {wire.FenceRequest{Node: "node2", Action: wire.FenceStatus}, map[string]string{"bmc2": "on", "pdu": "off", "san": "off"}, "node2 success on, 0.0 fence_x status on, 0.1 fence_pdu status off, 1.0 fence_scsi status off"},
-		"status of one method":      {wire.FenceRequest{Node: "node2", Action: wire.FenceStatus, Method: 2}, map[string]string{"san": "off"}, "node2 success, 1.0 fence_scsi status off"},
+		"status":                    {wire.FenceRequest{Node: "node2", Action: wire.FenceStatus}, map[string]string{"bmc2": "on", "pdu": "off", "san": "off"}, "node2 success on, 0.0 fence_x status on, 0.1 fence_pdu status off, 1.0 fence_san status off"},
+		"status of one method":      {wire.FenceRequest{Node: "node2", Action: wire.FenceStatus, Method: 2}, map[string]string{"san": "off"}, "node2 success, 1.0 fence_san status off"},
 		"status of a wrong method":  {wire.FenceRequest{Node: "node2", Action: wire.FenceStatus, Method: 3}, nil, "node2 failed, 2.0  error method number"},
 		"status that fails":         {wire.FenceRequest{Node: "node2", Action: wire.FenceStatus, Method: 1}, map[string]string{"bmc2": "no", "pdu": "on"}, "node2 failed on, 0.0 fence_x status error (no), 0.1 fence_pdu status on"},
 		"status without any method": {wire.FenceRequest{Node: "node3", Action: wire.FenceStatus}, nil, "node3 undefined, 0.0  error no method"},
@@ -164,7 +164,7 @@ func TestFenceNodeFaultOfALaterDevice(t *testing.T) {
 	withAgents(t, func(t *testing.T, c *daemontest.Cluster, a *agents) {
 		a.says(map[string]string{"bmc2": "unheard", "san": "no"})
 		answer, err := c.Node(1).Fence(t.Context(), wire.FenceRequest{Node: "node2", Action: wire.FenceOff})
-		const want = "node2 failed, 0.1 fence_pdu error from agent (a fault), 1.0 fence_scsi error from agent (no)"
+		const want = "node2 failed, 0.1 fence_pdu error from agent (a fault), 1.0 fence_san error from agent (no)"
 		if got := short(answer); got != want || err != nil {
 			t.Errorf("%s, %v; want %s", got, err, want)
 		}
@@ -182,7 +182,7 @@ func TestFenceNodeKeepsSecrets(t *testing.T) {
 		for _, r := range answer.Runs {
 			args = append(args, r.Args)
 		}
-		want := []string{"nodename=node2 agent=fence_x passwd=*** ", "plug=2 password=*** nodename=node2 agent=fence_pdu ", "nodename=x agent=fence_scsi key=*** "}
+		want := []string{"nodename=node2 agent=fence_x passwd=*** ", "plug=2 password=*** nodename=node2 agent=fence_pdu ", "nodename=x agent=fence_san key=*** "}
 		if strings.Join(args, "|") != strings.Join(want, "|") {
 			t.Errorf("the arguments are %q; want %q", args, want)
 		}
