@@ -4,13 +4,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 )
 
-// volumeVM has no operating system, because nested emulation is too slow for one.
+// volumeVM runs writerCode instead of an operating system, because nested emulation is too slow for one.
 const volumeVM = `<domain type="qemu"><name>vm1</name><memory unit="MiB">16</memory>
-<os><type arch="x86_64" machine="pc">hvm</type></os><features><tcg><tb-cache unit="MiB">8</tb-cache></tcg></features>
+<os><type arch="x86_64" machine="pc">hvm</type></os><features><acpi/><tcg><tb-cache unit="MiB">8</tb-cache></tcg></features>
 <devices><controller type="usb" model="none"/><memballoon model="none"/>
-<disk type="block"><driver type="raw" cache="none"/><source dev="/dev/vg/vm1"/><target dev="vda"/></disk>
+<disk type="block"><driver type="raw" cache="none"/><source dev="/dev/vg/vm1"/><target dev="hda" bus="ide"/></disk>
 <disk type="block"><driver type="raw" cache="none"/><source dev="/dev/mapper/vg-common"/><target dev="vdb"/><shareable/></disk>
 <disk type="file"><driver type="raw" cache="none"/><source file="/gfs/vm1.img"/><target dev="vdc"/></disk>
 </devices></domain>`
@@ -39,11 +40,13 @@ func (r *sanRig) wantLocks(t *testing.T, volume, want string) {
 func TestStorageVMs(t *testing.T) {
 	r := newLongSANRig(t, 2)
 	config := r.QEMUClusterConf(`<rm><vm name="vm1" path="/gfs" autostart="0"><action name="stop" timeout="5"/></vm></rm>`)
-	r.form(t, strings.Replace(config, "<fence_daemon", `<fence_daemon post_fail_delay="25"`, 1), "libvirtd cmand") // time to restart cmand
+	const postFailDelay = 25 // time to restart cmand, in seconds
+	r.form(t, strings.Replace(config, "<fence_daemon", fmt.Sprintf(`<fence_daemon post_fail_delay="%d"`, postFailDelay), 1), "libvirtd cmand")
 	migrate := "clusvcadm -M vm:vm1 -m " + r.host2.ClusterName()
 	r.step(t, "a start takes new volumes from the node that created them", func(t *testing.T) {
-		r.sh(t, r.host2, "lvcreate -n vm1 -L 8M vg; lvcreate -n common -L 8M vg; truncate -s 1M /gfs/vm1.img; echo '"+volumeVM+"' >/gfs/vm1.xml")
-		r.sh(t, r.host1, "clusvcadm -e vm:vm1; virsh suspend vm1")
+		r.sh(t, r.host2, "lvcreate -n vm1 -L 48M vg; lvcreate -n common -L 8M vg; truncate -s 1M /gfs/vm1.img; echo '"+volumeVM+"' >/gfs/vm1.xml")
+		r.installVolumeWriter(t, r.host2, "/dev/vg/vm1")
+		r.sh(t, r.host1, "clusvcadm -e vm:vm1")
 		r.wantLocks(t, "vm1", "ex -")
 		r.wantLocks(t, "common", "sh -")
 		r.sh(t, r.host2, "fails 'locked by other host' lvchange -ay vg/vm1; fails /dev/ virsh create /gfs/vm1.xml")
@@ -53,13 +56,17 @@ func TestStorageVMs(t *testing.T) {
 	})
 	r.step(t, "a backup snapshot prevents live migration", func(t *testing.T) {
 		r.sh(t, r.host1, "lvcreate -s -n backup -L 4M vg/vm1; fails 'original owner' "+migrate+"; lvremove -y vg/backup")
-		r.await(t, r.host1, "grep 'has an LVM snapshot' /var/log/cmand.log")
+		r.awaitLog(t, r.host1, "has an LVM snapshot")
+		r.wantLocks(t, "vm1", "ex -")
+	})
+	r.step(t, "pvmove prevents live migration", func(t *testing.T) {
+		r.migrateDuringPVMove(t, r.host1, r.host2, "200-299")
 		r.wantLocks(t, "vm1", "ex -")
 	})
 	r.step(t, "a failed migration restores the exclusive lock", func(t *testing.T) {
 		r.sh(t, r.host2, "mount -t tmpfs empty /gfs")
 		r.sh(t, r.host1, "fails 'original owner' "+migrate)
-		r.await(t, r.host1, "grep 'Cannot access storage file' /var/log/cmand.log")
+		r.awaitLog(t, r.host1, "Cannot access storage file")
 		r.sh(t, r.host2, "umount /gfs")
 		r.wantLocks(t, "vm1", "ex -")
 	})
@@ -71,14 +78,16 @@ func TestStorageVMs(t *testing.T) {
 		r.wantLocks(t, "vm1", "ex -")
 	})
 	r.step(t, "an extended volume migrates", func(t *testing.T) {
-		r.sh(t, r.host1, "lvextend -L 16M vg/vm1; virsh blockresize vm1 vda 16M; "+migrate)
-		r.sh(t, r.host2, "test $(blockdev --getsz /dev/vg/vm1) = 32768")
+		r.sh(t, r.host1, "lvextend -L 64M vg/vm1; virsh blockresize vm1 hda 64M; "+migrate)
+		r.sh(t, r.host2, "test $(blockdev --getsz /dev/vg/vm1) = 131072")
 		r.wantLocks(t, "vm1", "- ex")
 		r.wantLocks(t, "common", "sh sh")
 	})
 	r.step(t, "a volume with a snapshot fails over, and a stop deactivates it", func(t *testing.T) {
+		read := r.watchVolumeWriter(t, r.host2, "vg-vm1")
 		r.sh(t, r.host2, "lvcreate -s -n backup -L 4M vg/vm1")
-		r.check(t, r.host2.PowerOff())
+		outage := r.failOverVolumeWriter(t, r.host2, read).Seconds()
+		t.Logf("the guest wrote again after %.0f s on the hosts' clocks, or %.0f s without post_fail_delay", outage, outage-postFailDelay)
 		r.await(t, r.host1, "test -e /dev/vg/vm1 && clustat -s vm:vm1 | grep 'host1.*started'")
 		r.sh(t, r.host1, "clusvcadm -d vm:vm1; test ! -e /dev/vg/vm1; test -b /dev/vg/common")
 	})
@@ -107,4 +116,15 @@ func TestStorageResources(t *testing.T) {
 	r.sh(t, r.host2, "rm /etc/rc.local; sync; exec 3</dev/vg/raw; (clusvcadm -r app; sleep 600) >/dev/null 2>&1 &")
 	r.until(t, "host2 resets itself and is fenced", func() bool { return !r.host2.On() })
 	r.await(t, r.host1, "grep kept /ext/file")
+}
+
+// awaitLog waits for a message about something that has already happened. cmand logs asynchronously.
+func (r *sanRig) awaitLog(t *testing.T, h *Host, text string) {
+	t.Helper()
+	eventually(t, 30*time.Second, h.Name+" logs "+text, func() string {
+		if log := r.log(h, "cmand.log"); !strings.Contains(log, text) {
+			return log[max(0, len(log)-2000):]
+		}
+		return ""
+	})
 }
