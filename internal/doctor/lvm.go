@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 
 	"fangnetz/internal/lvm"
@@ -46,5 +47,28 @@ func volumeGroups(ctx context.Context, h *host, say *notes) error {
 			}
 		}
 	}
-	return nil
+	return unusableGroups(ctx, h, say, all)
+}
+
+// unusableGroups reports shared groups that belong to another cluster, and devices of this
+// cluster's groups that LVM's devices file hides. visible are the devices that LVM uses.
+func unusableGroups(ctx context.Context, h *host, say *notes, visible []lvm.PhysicalVolume) error {
+	hasDevicesFile := h.exists("/etc/lvm/devices/system.devices")
+	if !hasDevicesFile && !slices.ContainsFunc(visible, func(p lvm.PhysicalVolume) bool { return p.LockType == "dlm" }) {
+		return nil
+	}
+	devices, err := lvm.Command(h.Run).SharedDevices(ctx, hasDevicesFile)
+	reported := map[string]bool{}
+	for _, d := range devices {
+		hidden := !slices.ContainsFunc(visible, func(p lvm.PhysicalVolume) bool { return p.Device == d.Device })
+		switch foreign := d.Cluster != "" && d.Cluster != h.Conf.Name; {
+		case hidden && !foreign:
+			say.warn("lvmdevices --adddev "+d.Device, "LVM's devices file does not list %s, so this node cannot use the shared volume group %s", d.Device, d.Group)
+		case foreign && !hidden && !reported[d.Group]:
+			reported[d.Group] = true
+			say.warn(fmt.Sprintf("vgchange -y --lock-type none --lock-opt force %s; vgchange --lock-type dlm %[1]s; vgchange --lock-start %[1]s # only if no other cluster uses it", d.Group),
+				"volume group %s belongs to the cluster %s, so %s cannot use its volumes", d.Group, d.Cluster, h.Conf.Name)
+		}
+	}
+	return err
 }

@@ -90,12 +90,13 @@ func vmReadiness(ctx context.Context, h *host, say *notes) error {
 
 // effects give the severity of a problem's finding, and what the problem means for VMs.
 var effects = map[cluster.Severity]struct{ severity, text string }{
-	cluster.Hung:             {cluster.FoundError, " cannot run on this node"},
-	cluster.Failing:          {cluster.FoundError, " cannot run on this node"},
-	cluster.Blocker:          {cluster.FoundError, " cannot start on this node"},
-	cluster.StartBlocker:     {cluster.FoundError, " cannot start on this node"},
-	cluster.MigrationBlocker: {cluster.FoundAdvice, " cannot be live-migrated"},
-	cluster.Unchecked:        {cluster.FoundAdvice, ""}, // a warning could never be cleared
+	cluster.Hung:                {cluster.FoundError, " cannot run on this node"},
+	cluster.Failing:             {cluster.FoundError, " cannot run on this node"},
+	cluster.Blocker:             {cluster.FoundError, " cannot start on this node"},
+	cluster.StartBlocker:        {cluster.FoundError, " cannot start on this node"},
+	cluster.MigrationBlocker:    {cluster.FoundAdvice, " cannot be live-migrated"},
+	readiness.RelocationBlocker: {cluster.FoundAdvice, " cannot be relocated"},
+	cluster.Unchecked:           {cluster.FoundAdvice, ""}, // a warning could never be cleared
 }
 
 // maxNamed is the number of VMs that a finding names.

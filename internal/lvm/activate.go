@@ -38,6 +38,8 @@ func (sh Shell) Activate(ctx context.Context, v Volume, mode Mode) error {
 	switch {
 	case err == nil:
 		return nil
+	case strings.Contains(err.Error(), "locked by other host") && v.pool != "":
+		return fmt.Errorf("cannot activate %s in the thin pool %s/%s: %w; deactivate all volumes of the pool there", v, v.Group, v.pool, ErrLocked)
 	case strings.Contains(err.Error(), "locked by other host"):
 		return fmt.Errorf("cannot activate %s: %w; close it there and run 'lvchange -an %[1]s'", v, ErrLocked)
 	}
@@ -55,7 +57,11 @@ func (sh Shell) Refresh(ctx context.Context, v Volume) error {
 // Deactivate deactivates a volume and releases its lock. LVM refuses if the volume or one of
 // its snapshots is open, so this never takes a disk from a running VM.
 func (sh Shell) Deactivate(ctx context.Context, v Volume) error {
-	if _, err := sh(ctx, fmt.Sprintf("%s[ ! -d %s ] || lvchange -an %s", environment, v.lockspace(), v)); err != nil {
+	script := fmt.Sprintf("%s[ -d %s ] || exit 0; lvchange -an %s", environment, v.lockspace(), v)
+	if v.pool != "" { // lvcreate leaves the pool active; LVM keeps its lock while another volume needs it
+		script += fmt.Sprintf(" && lvchange -an %s/%s", v.Group, v.pool)
+	}
+	if _, err := sh(ctx, script); err != nil {
 		return fmt.Errorf("cannot deactivate %s: %s", v, oneLine(err))
 	}
 	return nil

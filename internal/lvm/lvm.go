@@ -52,6 +52,7 @@ type Volume struct {
 	Group, Name string
 	uuid        string // of group and volume, as device mapper writes it
 	attributes  string // lv_attr; see lvs(8)
+	pool        string // of a thin volume
 }
 
 func (v Volume) String() string { return strings.TrimSuffix(v.Group+"/"+v.Name, "/") }
@@ -92,13 +93,29 @@ func (v Volume) CheckShareable() error {
 // Volumes is the result of List.
 type Volumes []Volume
 
+// CheckReleasable returns why deactivating the given volumes would not free them for another node.
+// lvmlockd locks a thin pool as a whole, for as long as any of its volumes is active. root is
+// empty except in tests.
+func (vs Volumes) CheckReleasable(root string, own Volumes) error {
+	for _, v := range own {
+		for _, other := range vs {
+			samePool := v.pool != "" && other.pool == v.pool && other.Group == v.Group
+			if samePool && !slices.Contains(own, other) && other.Active(root) {
+				return fmt.Errorf("logical volume %s is in the thin pool %s/%s, which %s keeps locked on this node; "+
+					"stop the other users of the pool first, or give the VM a pool of its own", v, v.Group, v.pool, other)
+			}
+		}
+	}
+	return nil
+}
+
 // listLine accepts only LVM's own character set, so names need no quoting in scripts.
-var listLine = regexp.MustCompile(`^dlm:([\w+.][\w+.-]*):([\w+.][\w+.-]*):([^:]+):([^:]+):(\S+)$`)
+var listLine = regexp.MustCompile(`^dlm:([\w+.][\w+.-]*):([\w+.][\w+.-]*):([^:]+):([^:]+):([^:\s]+)(?::\[?([\w+.-]*)\]?)?$`)
 
 // List returns the volumes of all DLM groups. It takes no lock, so it works during DLM recovery.
 // A group that lvs cannot read (exit status 5) is left out and does not affect the others.
 func (sh Shell) List(ctx context.Context) (Volumes, error) {
-	out, err := sh(ctx, environment+"lvs --readonly --shared --reportformat basic --noheadings --separator : -o vg_lock_type,vg_name,lv_name,vg_uuid,lv_uuid,lv_attr || [ $? = 5 ]")
+	out, err := sh(ctx, environment+"lvs --readonly --shared --reportformat basic --noheadings --separator : -o vg_lock_type,vg_name,lv_name,vg_uuid,lv_uuid,lv_attr,pool_lv || [ $? = 5 ]")
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the logical volumes: %s", oneLine(err))
 	}
@@ -111,7 +128,11 @@ func (sh Shell) List(ctx context.Context) (Volumes, error) {
 		if f == nil {
 			return nil, fmt.Errorf("cannot parse the output of lvs: %q", line)
 		}
-		volumes = append(volumes, Volume{f[1], f[2], strings.ReplaceAll(f[3]+f[4], "-", ""), f[5]})
+		v := Volume{Group: f[1], Name: f[2], uuid: strings.ReplaceAll(f[3]+f[4], "-", ""), attributes: f[5]}
+		if v.attributes[0] == 'V' {
+			v.pool = f[6]
+		}
+		volumes = append(volumes, v)
 	}
 	return volumes, nil
 }

@@ -105,3 +105,23 @@ func TestOnlyPlainVolumesAreShareable(t *testing.T) {
 		}
 	}
 }
+
+func TestThinPoolIsReleasedAsAWhole(t *testing.T) {
+	root := t.TempDir()
+	all, err := printing("dlm:vg:a:u:a:Vwi:pool\ndlm:vg:b:u:b:Vwi:pool\ndlm:vg:idle:u:c:Vwi:pool\ndlm:vg:alone:u:d:Vwi:other\n" +
+		"dlm:vg:cached:u:e:Cwi:[pool]\ndlm:vg:plain:u:f:-wi:\n").List(t.Context())
+	for _, name := range []string{"a", "b", "alone", "cached", "plain"} {
+		err = errors.Join(err, os.MkdirAll(root+"/dev/mapper/vg-"+name, 0o700))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := all.CheckReleasable(root, all[:1]); err == nil || !strings.Contains(err.Error(), "thin pool vg/pool, which vg/b keeps") {
+		t.Errorf("CheckReleasable(vg/a) = %v; want the pool and vg/b", err)
+	}
+	for _, own := range []Volumes{all[:2], all[3:]} {
+		if err := all.CheckReleasable(root, own); err != nil {
+			t.Errorf("CheckReleasable(%v) = %v", own, err)
+		}
+	}
+}

@@ -59,6 +59,27 @@ func (run Command) PhysicalVolumes(ctx context.Context) (all []PhysicalVolume, e
 	return all, err
 }
 
+// SharedDevice is a device of a shared group. Cluster is the name of a DLM group's cluster.
+type SharedDevice struct{ Group, Cluster, Device string }
+
+// SharedDevices returns the devices of all shared groups, including those that the devices file hides.
+func (run Command) SharedDevices(ctx context.Context, hasDevicesFile bool) (all []SharedDevice, err error) {
+	var options []string
+	if hasDevicesFile {
+		options = []string{"--devicesfile", ""}
+	}
+	rows, err := run.report(ctx, "pvs", "vg_name,vg_lock_type,vg_lock_args,pv_name", options...)
+	for _, f := range rows {
+		switch _, cluster, _ := strings.Cut(f[2], ":"); f[1] { // VERSION:CLUSTER
+		case "dlm":
+			all = append(all, SharedDevice{f[0], cluster, f[3]})
+		case "sanlock":
+			all = append(all, SharedDevice{f[0], "", f[3]})
+		}
+	}
+	return all, err
+}
+
 var skippedGroup = regexp.MustCompile(`(?i)skipping clustered (?:VG|volume group) ([\w+.-]*[\w+-])`)
 
 // ClusteredGroups returns the volume groups of clvmd. LVM mentions them only in a warning, and then fails.

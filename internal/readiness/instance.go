@@ -59,6 +59,7 @@ func (c *vmCheck) running(ctx context.Context) {
 	live.document, live.domain, live.targetsOnly = document, &document.Domain, true
 	live.networks(ctx)
 	live.storage(ctx)
+	c.releasable(ctx, document.Domain)
 	if len(c.req.MigrateTo[c.svc.FullName()]) == 0 {
 		return
 	}

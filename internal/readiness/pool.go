@@ -25,6 +25,11 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 		optional.targetsOnly = true
 		c, r.missing = &optional, cluster.Blocker
 	}
+	if group := c.sharedGroup(ctx, pool); group != "" {
+		c.add(need("volume", pool+"/"+name), r.missing, "virsh edit "+quote(c.svc.Name),
+			"storage pool %q is the shared volume group %s, and libvirt would lock all its volumes; use <disk type='block'> with <source dev='/dev/%[2]s/%s'/>", pool, group, name)
+		return ""
+	}
 	o, ok := c.active(ctx, "storage pool", "pool", pool, c.libvirt.Pool)
 	if !ok {
 		return ""
@@ -51,6 +56,35 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 	}
 	c.requireAs(r.missing, err, need("volume", pool+"/"+name), "virsh vol-list "+quote(pool))
 	return path
+}
+
+// sharedGroup returns the volume group of a logical pool if that group is shared.
+func (c *vmCheck) sharedGroup(ctx context.Context, pool string) (group string) {
+	o, _ := cached(c, "storage pool", pool, func() (Object, error) { return c.libvirt.Pool(ctx, pool) })
+	var def struct {
+		Type  string `xml:"type,attr"`
+		Group string `xml:"source>name"`
+	}
+	if xml.Unmarshal([]byte(o.XML), &def) == nil && def.Type == "logical" {
+		c.onStorage(ctx, func() {
+			if c.survey.IsSharedGroup(ctx, def.Group) {
+				group = def.Group
+			}
+		})
+	}
+	return group
+}
+
+// RelocationBlocker marks a problem of a running VM that could not start on another node after a
+// stop. It is not replicated.
+const RelocationBlocker cluster.Severity = "relocation"
+
+// releasable reports locks that this node would keep after it has stopped the running VM.
+func (c *vmCheck) releasable(ctx context.Context, live domxml.Domain) {
+	var err error
+	if c.onStorage(ctx, func() { err = c.survey.CheckReleasable(ctx, live.Images()) }); err != nil {
+		c.add(need("locks of", c.svc.Name), RelocationBlocker, "lvs", "%v", err)
+	}
 }
 
 // directoryResponds probes the storage of a pool's directory, with the disk's own file if that exists.

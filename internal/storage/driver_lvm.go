@@ -3,6 +3,7 @@ package storage
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/domxml"
@@ -23,9 +24,7 @@ func (lvmDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Location
 		return Location{}, false
 	}
 	here, active := blockDriver{}.locate(ctx, s, d)
-	all, err := once(s, "lvs", func() (lvm.Volumes, error) {
-		return guard(ctx, s, lvmReports, 2*s.Limit, func() (lvm.Volumes, error) { return lvm.Local.List(ctx) })
-	})
+	all, err := s.logicalVolumes(ctx)
 	v, ok := all.Find(d.Path())
 	switch {
 	case err != nil && active:
@@ -46,6 +45,36 @@ func (lvmDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Location
 		l.Targets = append(l.Targets, below.Targets...)
 	}
 	return l, true
+}
+
+func (s *Survey) logicalVolumes(ctx context.Context) (lvm.Volumes, error) {
+	if !lvm.Enabled(s.Root) {
+		return nil, nil
+	}
+	return once(s, "lvs", func() (lvm.Volumes, error) {
+		return guard(ctx, s, lvmReports, 2*s.Limit, func() (lvm.Volumes, error) { return lvm.Local.List(ctx) })
+	})
+}
+
+// IsSharedGroup reports whether a volume group is known to be shared and to have volumes.
+func (s *Survey) IsSharedGroup(ctx context.Context, group string) bool {
+	all, _ := s.logicalVolumes(ctx)
+	return slices.ContainsFunc(all, func(v lvm.Volume) bool { return v.Group == group })
+}
+
+// CheckReleasable returns why no other node could use the images of a VM after it has stopped here.
+func (s *Survey) CheckReleasable(ctx context.Context, images []domxml.Disk) error {
+	if !slices.ContainsFunc(images, func(d domxml.Disk) bool { return lvm.IsDevice(d.Path()) }) {
+		return nil
+	}
+	all, _ := s.logicalVolumes(ctx) // Locate reports the error
+	var own lvm.Volumes
+	for _, image := range images {
+		if v, ok := all.Find(image.Path()); ok {
+			own = append(own, v)
+		}
+	}
+	return all.CheckReleasable(s.Root, own)
 }
 
 func (lvmDriver) probe(ctx context.Context, _ string, _ Target) error {

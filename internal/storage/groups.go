@@ -68,7 +68,11 @@ func (s *Supervisor) startGroups(ctx context.Context) error {
 	if err := s.Host.startLVMLockd(ctx); err != nil {
 		return err
 	}
-	if _, err := s.Host.System.Run(ctx, "vgchange", "--lock-start"); err != nil {
+	// vgchange starts the other groups after one has failed. Each activation starts its own group
+	// if necessary, so a group that fails or appears later delays only the services on it.
+	if _, err := s.Host.System.Run(ctx, "vgchange", "--lock-start"); err != nil && strings.Contains(err.Error(), " start failed: ") {
+		s.Log.Warn("cannot start a shared volume group; run cmand doctor", "err", err)
+	} else if err != nil {
 		return err
 	}
 	s.progress.LocksStarted = true

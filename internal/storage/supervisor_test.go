@@ -87,6 +87,15 @@ func TestServicesWaitForStorage(t *testing.T) {
 	})
 }
 
+func TestForeignGroupDelaysNoOtherService(t *testing.T) {
+	run(t, "", func(f fixture) {
+		f.hosts[1].setFault("vgchange", "VG other start failed: invalid parameters for dlm")
+		f.up()
+		f.expectState(1, cluster.StorageReady, "")
+		f.expectVM(1)
+	})
+}
+
 // Release 0.2.0 ignored <dlm>, so such clusters lack the packages.
 func TestEnablingOnARunningCluster(t *testing.T) {
 	run(t, `<dlm enable_fencing="0"/>`, func(f fixture) {

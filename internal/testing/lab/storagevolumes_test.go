@@ -39,7 +39,8 @@ func (r *sanRig) wantLocks(t *testing.T, volume, want string) {
 // TestStorageVMs runs a VM on logical volumes, with one image and its definition on GFS2.
 func TestStorageVMs(t *testing.T) {
 	r := newLongSANRig(t, 2)
-	config := r.QEMUClusterConf(`<rm><vm name="vm1" path="/gfs" autostart="0"><action name="stop" timeout="5"/></vm></rm>`)
+	config := r.QEMUClusterConf(`<rm><vm name="vm1" path="/gfs" autostart="0"><action name="stop" timeout="5"/></vm>
+		<vm name="thin" path="/gfs" autostart="0"><action name="stop" timeout="1"/></vm></rm>`)
 	const postFailDelay = 25 // time to restart cmand, in seconds
 	r.form(t, strings.Replace(config, "<fence_daemon", fmt.Sprintf(`<fence_daemon post_fail_delay="%d"`, postFailDelay), 1), "libvirtd cmand")
 	migrate := "clusvcadm -M vm:vm1 -m " + r.host2.ClusterName()
@@ -77,6 +78,8 @@ func TestStorageVMs(t *testing.T) {
 		r.await(t, r.host1, "lvmlockctl -i | grep 'LK LV ex'")
 		r.wantLocks(t, "vm1", "ex -")
 	})
+	r.step(t, "a thin volume moves only with its whole pool", r.relocateThinVolume)
+	r.step(t, "doctor names a logical pool and the devices file", r.diagnoseGroups)
 	r.step(t, "an extended volume migrates", func(t *testing.T) {
 		r.sh(t, r.host1, "lvextend -L 64M vg/vm1; virsh blockresize vm1 hda 64M; "+migrate)
 		r.sh(t, r.host2, "test $(blockdev --getsz /dev/vg/vm1) = 131072")
@@ -91,6 +94,7 @@ func TestStorageVMs(t *testing.T) {
 		r.await(t, r.host1, "test -e /dev/vg/vm1 && clustat -s vm:vm1 | grep 'host1.*started'")
 		r.sh(t, r.host1, "clusvcadm -d vm:vm1; test ! -e /dev/vg/vm1; test -b /dev/vg/common")
 	})
+	r.step(t, "a node boots beside a group of another cluster", r.bootBesideForeignGroup)
 	r.fsck(t)
 }
 
