@@ -57,7 +57,7 @@ func (r *sanRig) form(t *testing.T, config, daemons string) {
 		r.check(t, h.WriteFile("/etc/rc.local", "lvmconf --enable-cluster; /etc/rc.boot "+daemons, 0o644))
 	}
 	r.boot(t, r.Hosts...)
-	r.sh(t, r.host1, fmt.Sprintf("vgcreate --shared vg %s; lvcreate -n gfs -L 128M vg; mkfs.gfs2 -OK -p lock_dlm -t lab:gfs -j %d -J 8 /dev/vg/gfs", SharedDisk, len(r.Hosts)))
+	r.sh(t, r.host1, fmt.Sprintf("%s; lvcreate -n gfs -L 128M vg; mkfs.gfs2 -OK -p lock_dlm -t lab:gfs -j %d -J 8 /dev/vg/gfs", lvmGuideCommand(t, "vgcreate --shared vg_cluster"), len(r.Hosts)))
 	for _, h := range r.Hosts {
 		r.sh(t, h, "echo /dev/vg/gfs /gfs gfs2 noauto,noatime >/etc/fstab; sync; cmand storage start gfs2")
 	}

@@ -2,9 +2,23 @@ package lab
 
 import (
 	"fmt"
+	"os"
+	"regexp"
 	"strings"
 	"testing"
 )
+
+// lvmGuideCommand returns the command of docs/storage.md that begins with prefix, with the lab's names and sizes.
+func lvmGuideCommand(t *testing.T, prefix string) string {
+	t.Helper()
+	text, err := os.ReadFile("../../../docs/storage.md")
+	match := regexp.MustCompile("[\n`](" + regexp.QuoteMeta(prefix) + "[^\n`]*)").FindSubmatch(text)
+	if match == nil {
+		t.Fatalf("docs/storage.md has no command %q: %v", prefix, err)
+	}
+	return strings.NewReplacer("vg_cluster", "vg", "lv_vm1", "vm1", "/dev/sdb", SharedDisk, "vda", "hda",
+		"50G", "48M", "80G", "64M", "5G", "4M").Replace(string(match[1]))
+}
 
 // oneDiskVM returns the definition of a small VM whose disk has the given type and source.
 func oneDiskVM(name, kind, source string) string {

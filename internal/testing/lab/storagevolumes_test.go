@@ -45,7 +45,7 @@ func TestStorageVMs(t *testing.T) {
 	r.form(t, strings.Replace(config, "<fence_daemon", fmt.Sprintf(`<fence_daemon post_fail_delay="%d"`, postFailDelay), 1), "libvirtd cmand")
 	migrate := "clusvcadm -M vm:vm1 -m " + r.host2.ClusterName()
 	r.step(t, "a start takes new volumes from the node that created them", func(t *testing.T) {
-		r.sh(t, r.host2, "lvcreate -n vm1 -L 48M vg; lvcreate -n common -L 8M vg; truncate -s 1M /gfs/vm1.img; echo '"+volumeVM+"' >/gfs/vm1.xml")
+		r.sh(t, r.host2, lvmGuideCommand(t, "lvcreate -n lv_vm1")+"; lvcreate -n common -L 8M vg; truncate -s 1M /gfs/vm1.img; echo '"+volumeVM+"' >/gfs/vm1.xml")
 		r.installVolumeWriter(t, r.host2, "/dev/vg/vm1")
 		r.sh(t, r.host1, "clusvcadm -e vm:vm1")
 		r.wantLocks(t, "vm1", "ex -")
@@ -56,7 +56,7 @@ func TestStorageVMs(t *testing.T) {
 		}
 	})
 	r.step(t, "a backup snapshot prevents live migration", func(t *testing.T) {
-		r.sh(t, r.host1, "lvcreate -s -n backup -L 4M vg/vm1; fails 'original owner' "+migrate+"; lvremove -y vg/backup")
+		r.sh(t, r.host1, lvmGuideCommand(t, "lvcreate -s -n")+"; fails 'original owner' "+migrate+"; lvremove -y vg/backup")
 		r.awaitLog(t, r.host1, "has an LVM snapshot")
 		r.wantLocks(t, "vm1", "ex -")
 	})
@@ -81,7 +81,7 @@ func TestStorageVMs(t *testing.T) {
 	r.step(t, "a thin volume moves only with its whole pool", r.relocateThinVolume)
 	r.step(t, "doctor names a logical pool and the devices file", r.diagnoseGroups)
 	r.step(t, "an extended volume migrates", func(t *testing.T) {
-		r.sh(t, r.host1, "lvextend -L 64M vg/vm1; virsh blockresize vm1 hda 64M; "+migrate)
+		r.sh(t, r.host1, lvmGuideCommand(t, "lvextend -L")+"; "+lvmGuideCommand(t, "virsh blockresize")+"; "+migrate)
 		r.sh(t, r.host2, "test $(blockdev --getsz /dev/vg/vm1) = 131072")
 		r.wantLocks(t, "vm1", "- ex")
 		r.wantLocks(t, "common", "sh sh")
