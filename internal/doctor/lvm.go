@@ -62,8 +62,8 @@ func unusableGroups(ctx context.Context, h *host, say *notes, visible []lvm.Phys
 	for _, d := range devices {
 		hidden := !slices.ContainsFunc(visible, func(p lvm.PhysicalVolume) bool { return p.Device == d.Device })
 		switch foreign := d.Cluster != "" && d.Cluster != h.Conf.Name; {
-		case hidden && !foreign:
-			say.warn("lvmdevices --adddev "+d.Device, "LVM's devices file does not list %s, so this node cannot use the shared volume group %s", d.Device, d.Group)
+		case hidden && !foreign: // Debian has no link named lvmdevices
+			say.warn("lvm lvmdevices --adddev "+d.Device, "LVM's devices file does not list %s, so this node cannot use the shared volume group %s", d.Device, d.Group)
 		case foreign && !hidden && !reported[d.Group]:
 			reported[d.Group] = true
 			say.warn(fmt.Sprintf("vgchange -y --lock-type none --lock-opt force %s; vgchange --lock-type dlm %[1]s; vgchange --lock-start %[1]s # only if no other cluster uses it", d.Group),

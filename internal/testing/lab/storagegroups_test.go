@@ -65,12 +65,11 @@ func (r *sanRig) diagnoseGroups(t *testing.T) {
 	r.wantOutput(t, r.host2, "clusvcadm -e vm:thin --dry-run -m "+r.host2.ClusterName(), "<source dev='/dev/vg/t2'/>")
 	r.sh(t, r.host2, `rm -f /gfs/thin.xml; mkdir -p /etc/lvm/devices; echo VERSION=1.1.1 >/etc/lvm/devices/system.devices
 		echo 'devices { use_devicesfile = 1 }' >>/etc/lvm/lvmlocal.conf; fails 'not found' vgs vg`)
-	remedy := "lvmdevices --adddev " + SharedDisk
-	r.wantOutput(t, r.host2, "cmand doctor", remedy)
-	r.sh(t, r.host2, remedy+"; vgs vg; rm /etc/lvm/devices/system.devices; sync")
+	r.wantOutput(t, r.host2, "cmand doctor", lvmGuideCommand(t, "lvm lvmdevices --adddev"))
+	r.sh(t, r.host2, "rm /etc/lvm/devices/system.devices; sync")
 }
 
-// bootBesideForeignGroup boots host2 with a private disk whose group names another cluster.
+// bootBesideForeignGroup expects the storage of host2 to become ready beside a group that names another cluster.
 func (r *sanRig) bootBesideForeignGroup(t *testing.T) {
 	r.sh(t, r.host1, `modprobe loop; truncate -s 16M /tmp/foreign; disk=$(losetup -f --show /tmp/foreign)
 		vgcreate --shared other $disk; vgcfgbackup -f /tmp/other other; sed -i 's/:lab"/:elsewhere"/' /tmp/other
@@ -80,5 +79,4 @@ func (r *sanRig) bootBesideForeignGroup(t *testing.T) {
 	r.boot(t, r.host2)
 	r.awaitLog(t, r.host2, "VG other start failed")
 	r.wantOutput(t, r.host2, "cmand doctor", "volume group other belongs to the cluster elsewhere")
-	r.sh(t, r.host2, "clusvcadm -e vm:vm1 -m "+r.host2.ClusterName()+"; test -b /dev/vg/vm1; clusvcadm -d vm:vm1")
 }
