@@ -115,10 +115,12 @@ func TestStorageDRBD(t *testing.T) {
 	var last, next replicaWrite
 	r.until(t, "the guest writes again", func() bool {
 		for _, next = range r.replicaWrites(r.host1) {
-			if next.boot > acknowledged.boot {
+			// The first write reaches the local disk before DRBD acknowledges it. A second one proves that it did.
+			if next.boot <= acknowledged.boot {
+				last = next
+			} else if next.count != last.count+1 {
 				return true
 			}
-			last = next
 		}
 		return false
 	})
@@ -126,7 +128,8 @@ func TestStorageDRBD(t *testing.T) {
 	if last.count < acknowledged.count-1 || next.count <= last.count || next.boot != acknowledged.boot+1 { // host2's last write may have been in flight
 		t.Errorf("host1 has %+v and then %+v; want the data of host2's %+v", last, next, acknowledged)
 	}
-	r.sh(t, r.host1, "dmesg | grep 'fence-peer helper returned 7'")
+	r.await(t, r.host1, "dmesg | grep 'fence-peer helper [rb]'")
+	t.Log(r.sh(t, r.host1, "dmesg | grep fence-peer; dmesg | grep -q 'fence-peer helper returned 7'"))
 	if n := strings.Count(r.log(r.host1, "cmand.log"), "agent fence_lab result: success"); n != 1 {
 		t.Errorf("host2 was fenced %d times; want once", n)
 	}
