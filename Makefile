@@ -89,11 +89,11 @@ systemd-test: images packages
 shutdown-test: images packages
 	$(VMTEST) -containers -hosts 3 internal/testing/lab/vmtest/shutdown.md
 
-# storage-test: test DLM, shared LVM, GFS2 and NFS under faults, on emulated hosts with their own kernels,
+# storage-test: test DLM, shared LVM, GFS2, DRBD and NFS under faults, on emulated hosts with their own kernels,
 # and Ceph on namespace hosts.
 .PHONY: storage-test
 storage-test: deps-storage build
-	go test -run '^TestStorage(VMs|Resources|Faults|FenceSCSI|NFS|Ceph|LibvirtdService)$$' -v -timeout 0 ./internal/testing/lab -storage
+	go test -run '^TestStorage(VMs|Resources|Faults|FenceSCSI|NFS|DRBD|Anvil|Ceph|LibvirtdService)$$' -v -timeout 0 ./internal/testing/lab -storage
 
 # fault-test: late, failing, full and hung storage, lost uplinks and crash loops, on three nodes.
 .PHONY: fault-test
