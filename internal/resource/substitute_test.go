@@ -500,7 +500,7 @@ func TestScript(t *testing.T) {
 	wants(t, "a folder", act(t, "start", 0, "script", "file", dir), "returned 2")
 	wants(t, "not executable", act(t, "start", 0, "script", "file", write("text", "x", 0o644)), "returned 4")
 	wants(t, "empty", act(t, "start", 0, "script", "file", write("empty", "", 0o755)), "returned 1")
-	wants(t, "a type without an agent", act(t, "stop", 0, "oralistener"), "no agent for oralistener is installed in /usr/share/cluster")
+	wants(t, "a type without an agent", act(t, "stop", 0, "drbd"), "no agent for drbd is installed in /usr/share/cluster")
 	wants(t, "a service", act(t, "stop", 0, "service"), "")
 }
 
