@@ -27,10 +27,13 @@ import (
 	"fangnetz/internal/resource"
 )
 
+// agentDir is a variable so that tests do not see the agents of other packages.
+var agentDir = resource.Folder
+
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
-	c := &command{stdout: stdout, stderr: stderr, installed: resource.Folder, form: formOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
+	c := &command{stdout: stdout, stderr: stderr, installed: agentDir, form: formOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
 	return getopt.Run(&help, args, stdout, stderr, func(ctx context.Context, args []string) int {
 		ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 		defer stop()

@@ -9,6 +9,9 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the scripts' goldens")
 
-func TestMain(m *testing.M) { wiretest.Main(m, "rg_test", main) }
+func TestMain(m *testing.M) {
+	agentDir = "/nonexistent"
+	wiretest.Main(m, "rg_test", main)
+}
 
 func TestScript(t *testing.T) { wiretest.Scripts(t, *update) }
