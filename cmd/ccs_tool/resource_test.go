@@ -20,7 +20,7 @@ func TestCheckResources(t *testing.T) {
 <script name="x" file="/x" fil="1"/></service>
 <service name="t"><ip ref="10.0.0.9"/>
 <script name="y" file="/x"/></service>
-<service name="u"><ASEHAagent name="a"/>
+<service name="u"><ASEHAagent name="a" sybase_home="/s" server_name="s" login_file="/l" interfaces_file="/i"/>
 <lvm name="b" vg_name="c" self_fence="1"/></service>
 <service name="v"><ip address="10.0.0.9/24"/>
 <ip address="10.0.0.900" __independant_subtree="1"/></service>
