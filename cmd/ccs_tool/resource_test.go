@@ -20,7 +20,7 @@ func TestCheckResources(t *testing.T) {
 <script name="x" file="/x" fil="1"/></service>
 <service name="t"><ip ref="10.0.0.9"/>
 <script name="y" file="/x"/></service>
-<service name="u"><ASEHAagent name="a" sybase_home="/s" server_name="s" login_file="/l" interfaces_file="/i"/>
+<service name="u"><drbd name="a" resource="a"/>
 <lvm name="b" vg_name="c" self_fence="1"/></service>
 <service name="v"><ip address="10.0.0.9/24"/>
 <ip address="10.0.0.900" __independant_subtree="1"/></service>
@@ -39,7 +39,6 @@ func TestCheckResources(t *testing.T) {
 		`c:9:28: warning: attribute fil is not supported by the script agent`,
 		`c:10:23: warning: ip "10.0.0.9" is referenced too many times (maximum 1); this ip and its child resources are ignored`,
 		`c:11:18: warning: file "/x" is already used by script "x"; the service will not start`,
-		`c:12:19: warning: <ASEHAagent> will not start until its agent is installed in /usr/share/cluster`,
 		`c:14:23: warning: 10.0.0.9 is already used by ip "10.0.0.9"`,
 		`c:15:5: error: "10.0.0.900" is not an IP address; expected a value such as 192.0.2.10 or 192.0.2.10/24`,
 		`c:15:26: warning: unknown attribute __independant_subtree; expected one of __independent_subtree, __enforce_timeouts, __max_failures, __failure_expire_time, __max_restarts, __restart_expire_time`,
@@ -51,6 +50,10 @@ func TestCheckResources(t *testing.T) {
 		if !strings.Contains(got.stdout, want+"\n") {
 			t.Errorf("check does not say %s; it says\n%s", want, got.stdout)
 		}
+	}
+	// A second sentence follows if drbd-utils is installed, whose agent needs ocf-shellfuncs.
+	if !strings.Contains(got.stdout, "c:12:19: warning: <drbd> will not start until its agent is installed in /usr/share/cluster") {
+		t.Errorf("check does not name the missing agent; it says\n%s", got.stdout)
 	}
 	if got.exit != 1 {
 		t.Errorf("invalid values are accepted: %+v", got)
