@@ -17,6 +17,12 @@ import (
 // checkInterval is how often a Listener looks whether its socket is still there.
 const checkInterval = time.Second
 
+// exitWait is how long Listen waits for another listener to go. A process that was killed keeps
+// its socket until the kernel has ended all its threads.
+const exitWait = 2 * time.Second
+
+var errInUse = errors.New("another daemon is using it")
+
 // Listener is the socket that the commands find. Whoever removes it, by
 // mistake or with its folder, does not part the node from its commands: a
 // [Server] has it restored.
@@ -37,7 +43,11 @@ type Listener struct {
 // is an error, and so is anything that is not a socket.
 func Listen(path string) (*Listener, error) {
 	l := &Listener{path: path, conns: make(chan net.Conn), closed: make(chan struct{})}
-	if err := l.open(); err != nil {
+	err := l.open()
+	for deadline := time.Now().Add(exitWait); errors.Is(err, errInUse) && time.Now().Before(deadline); err = l.open() {
+		time.Sleep(50 * time.Millisecond)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return l, nil
@@ -192,7 +202,7 @@ func removeStale(path string) error {
 	c, err := net.DialTimeout("unix", path, 5*time.Second)
 	if err == nil {
 		c.Close()
-		return fmt.Errorf("cannot listen on %s: another daemon is using it", path)
+		return fmt.Errorf("cannot listen on %s: %w", path, errInUse)
 	}
 	if !errors.Is(err, syscall.ECONNREFUSED) {
 		return fmt.Errorf("cannot listen on %s: %v", path, err)

@@ -56,6 +56,25 @@ func TestListen(t *testing.T) {
 			t.Errorf("Stat = %v, %v; want mode 0666", info.Mode(), err)
 		}
 	})
+	t.Run("the socket of an exiting daemon is replaced", func(t *testing.T) {
+		path := filepath.Join(dir, "exiting")
+		old, err := net.Listen("unix", path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		old.(*net.UnixListener).SetUnlinkOnClose(false)
+		go func() { // it exits when Listen has found it
+			if c, err := old.Accept(); err == nil {
+				c.Close()
+			}
+			old.Close()
+		}()
+		l, err := socket.Listen(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		l.Close()
+	})
 	t.Run("live socket is left alone", func(t *testing.T) {
 		path := filepath.Join(dir, "live")
 		l, err := socket.Listen(path)
