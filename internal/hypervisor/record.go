@@ -254,5 +254,9 @@ func forgetState(d *libvirt.Domain) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(deleteMetadata(d, present), d.ManagedSaveRemove(0))
+	saved, err := d.HasManagedSaveImage(0)
+	if saved { // libvirt fails to remove an image that does not exist
+		err = d.ManagedSaveRemove(0)
+	}
+	return errors.Join(err, deleteMetadata(d, present))
 }

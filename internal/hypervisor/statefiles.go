@@ -189,7 +189,8 @@ func removeStateFiles(s *vmrecord.State) (err error) {
 		}
 	}
 	if strings.HasPrefix(s.Path, swtpmDir+"/") {
-		for _, path := range []string{filepath.Join(s.Path, ".lock"), s.Path, filepath.Dir(s.Path)} {
+		unfinished, _ := filepath.Glob(filepath.Join(s.Path, "TMP*")) // after a power failure
+		for _, path := range append(unfinished, filepath.Join(s.Path, ".lock"), s.Path, filepath.Dir(s.Path)) {
 			os.Remove(path)
 		}
 	}

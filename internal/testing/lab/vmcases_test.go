@@ -167,6 +167,7 @@ const ownXML = "/etc/libvirt/qemu/own.xml"
 func (c *vmCluster) ownFile(t *testing.T) {
 	const disks = "virsh domblklist own"
 	wantOutput(t, c.host2, disks, "own.copy", "own.raw")
+	awaitScript(t, c.host1, "cd /var/lib/cmand/records/vm:own; cmand record list own | grep -E '^current +[0-9]+ +2 '; test ! -e installed")
 	run(t, c.host2, "clusvcadm", "-d", "vm:own")
 	enable(t, c.host2, "own")
 	wantOutput(t, c.host2, disks, "own.copy", "own.raw")
