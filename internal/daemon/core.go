@@ -104,6 +104,7 @@ type Self struct {
 	Records     map[string]cluster.RecordVersion // the VM records on this node's disk, by service
 	RecordKey   []byte                           // the public key for which other nodes encrypt VM records
 	Definitions []string                         // services with a definition that release 0.1 or 0.2 stored
+	Leftovers   []string                         // services whose outdated state is still in this node's libvirt
 }
 
 // replica is what the replica needs of it.

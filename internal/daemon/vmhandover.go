@@ -92,7 +92,7 @@ func (c *Core) refreshed(t *Task, a RefreshRecord, result Refreshed) {
 			c.log(slog.LevelWarn, "cannot update the VM record; retrying at the next status check", "service", a.Service, "err", failure)
 		}
 	}
-	vm.task, vm.failure = nil, failure
+	vm.task, vm.failure, vm.repeat = nil, failure, result.Next == vmrecord.Soon
 	if c.replica.Manager() != nil {
 		reported := ""
 		if status := c.replica.Manager().RecordStatus(a.Service); status != nil {
@@ -108,7 +108,7 @@ func (c *Core) refreshed(t *Task, a RefreshRecord, result Refreshed) {
 		}
 	}
 	settled := !vm.dirty && !vm.proposed && failure == ""
-	mayHaveState := result.Watch || a.Role.Holder || a.Role.Version.Holder == c.local
+	mayHaveState := result.Next != vmrecord.Never || a.Role.Holder || a.Role.Version.Holder == c.local
 	if settled && !mayHaveState && a.Role.Quiet {
 		delete(c.records.watched, a.Service)
 	}

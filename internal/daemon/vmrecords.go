@@ -28,6 +28,7 @@ type vmRecords struct {
 type watchedVM struct {
 	dirty    bool               // libvirt may differ from the record
 	role     cluster.RecordRole // at the last refresh
+	repeat   bool               // the last refresh could not compare libvirt with the record
 	revision uint64             // cluster.VM.Revision at the last status check
 	task     *Task              // the refresh in progress
 	proposed bool               // its change was sent and is not delivered yet
@@ -79,15 +80,15 @@ func (c *Core) followRecords(events []rgmanager.Event, loaded bool) {
 	}
 	if m != nil && m.Quorate && m.AwaitsInventory(c.local) && !c.records.reporting {
 		c.records.reporting = c.multicast(rgmanager.RecordsReported{Node: c.local, Key: c.self.RecordKey, Stored: c.records.stored})
-		for _, name := range c.self.Definitions {
-			c.touch(name) // the stored definition becomes the first record
+		for _, name := range slices.Concat(c.self.Definitions, c.self.Leftovers) {
+			c.touch(name) // a stored definition becomes the first record
 		}
 		for name, version := range c.records.stored {
 			if version.Holder == c.local { // a transient VM leaves files that no listing shows
 				c.touch(name)
 			}
 		}
-		c.self.Definitions = nil
+		c.self.Definitions, c.self.Leftovers = nil, nil
 	}
 	c.flushReports()
 	c.refreshRecords()
@@ -207,8 +208,8 @@ func (c *Core) checkRecords(listed map[string]cluster.VM) {
 			c.touch(name).revision = m.Revision
 		}
 	}
-	for _, vm := range c.records.watched {
-		vm.dirty = vm.dirty || vm.failure != ""
+	for name, vm := range c.records.watched {
+		vm.dirty = vm.dirty || vm.failure != "" || vm.repeat && c.replica.Manager().RecordAvailable(name)
 	}
 	c.refreshRecords()
 }

@@ -48,6 +48,7 @@ func (s *recordSyncer) openRecords(o *Options) {
 	keys := vmrecord.NewKeyPair()
 	s.executor.Records, s.executor.Cipher, s.executor.RecordStored = store, keys, s.recordStored
 	o.Self.Records, o.Self.RecordKey, o.Self.Definitions = store.Versions(), keys.PublicKey(), s.definitions.services()
+	o.Self.Leftovers = store.Leftovers()
 }
 
 // recordStored runs off the loop after a generation has been written.

@@ -37,7 +37,7 @@ func (a RefreshRecord) String() string { return "refresh record of " + a.Service
 type Refreshed struct {
 	rgmanager.Event                         // nil: the result is local
 	Change          rgmanager.RecordChanged // its Hash is empty if nothing has changed
-	Watch           bool                    // a change of the role needs another refresh
+	Next            vmrecord.NextRefresh
 	Err             error
 }
 
@@ -65,7 +65,7 @@ func (x *Executor) refreshRecord(ctx context.Context, a RefreshRecord, t *Task) 
 	defer cancel()
 	result, err := within(ctx, func(ctx context.Context) (r Refreshed, err error) {
 		var change *vmrecord.Change
-		if change, r.Watch, r.Err = x.keeper(t.Conf).Refresh(ctx, *t.Conf.Service(a.Service), a.Role); change != nil {
+		if change, r.Next, r.Err = x.keeper(t.Conf).Refresh(ctx, *t.Conf.Service(a.Service), a.Role); change != nil {
 			r.Change, err = x.proposal(*change, t.recipients)
 		}
 		return r, err

@@ -19,10 +19,18 @@ type Change struct {
 	Partial  bool // this node's libvirt lacks some of the state
 }
 
+// NextRefresh says when a node has to compare its libvirt with the record again, apart from notifications.
+type NextRefresh int
+
+const (
+	Never      NextRefresh = iota // the node has no state of the VM
+	InNextRole                    // another role can give the node something to do
+	Soon                          // the domain was in transition, or the record had not arrived
+)
+
 // Refresh compares this node's libvirt with the record and does what the role of the node
-// allows. It returns the change to propose, or nil, and whether a later role can give this
-// node something to do. A change can come with ErrIncomplete.
-func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.RecordRole) (change *Change, watch bool, err error) {
+// allows. It returns the change to propose, or nil. A change can come with ErrIncomplete.
+func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.RecordRole) (change *Change, next NextRefresh, err error) {
 	base := k.newest(&svc)
 	stored := base.Record
 	limited, cancel := context.WithTimeout(ctx, fileTime)
@@ -36,7 +44,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	local, err := k.read(ctx, svc, base.Record)
 	switch {
 	case err != nil, local.InTransition:
-		return nil, true, err
+		return nil, Soon, err
 	case role.Holder && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
 		change, err = k.capture(ctx, svc, role, local, base)
 	case local.Running, base.Version.Compare(role.Version) < 0:
@@ -51,7 +59,13 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	case role.Quiet && !base.Version.IsZero() && base.Version.Holder != k.Store.local:
 		err = k.removeLeftovers(ctx, svc, local, base.Record)
 	}
-	return change, local.Exists || stored.hasTemporaryDisks(), err
+	switch {
+	case base.Version.Compare(role.Version) < 0:
+		next = Soon
+	case local.Exists || stored.hasTemporaryDisks():
+		next = InNextRole
+	}
+	return change, next, err
 }
 
 // capture records the state on the node that runs the VM, or ran it last.

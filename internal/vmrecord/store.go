@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"slices"
 	"sync"
 
 	"fangnetz/internal/cluster"
@@ -59,6 +60,15 @@ func (s *Store) Versions() map[string]cluster.RecordVersion {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return maps.Clone(s.stored)
+}
+
+// Leftovers returns the services whose state this node has yet to remove from its libvirt.
+func (s *Store) Leftovers() []string {
+	services, _ := s.files.Services() // Open reports this error
+	return slices.DeleteFunc(services, func(service string) bool {
+		names, _ := s.files.List(service)
+		return !slices.Contains(names, installedFile)
+	})
 }
 
 // Has reports whether Load would return version v or a newer one.

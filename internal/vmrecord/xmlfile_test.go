@@ -199,7 +199,7 @@ func TestDisablingDropsTemporaryDisksWithoutTheHolder(t *testing.T) {
 	v := put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1, Holder: 2}, Record{UUID: "u", Definition: "d",
 		Disks: []Disk{{Source: "/a"}, {Source: "/local", Hotplugged: true}, {Source: "/d", Hotplugged: true, Defined: true}}})
 	role := cluster.RecordRole{Version: v, Disabled: true, Editable: true}
-	if change, watch, err := k.Refresh(t.Context(), svc, role); change != nil || !watch || err != nil {
+	if change, watch, err := k.Refresh(t.Context(), svc, role); change != nil || watch == Never || err != nil {
 		t.Errorf("with the holder: %v, watch %v, %v", change, watch, err)
 	}
 	role.HolderAbsent = true

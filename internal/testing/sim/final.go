@@ -59,6 +59,7 @@ func (s *Sim) final() {
 		s.fail("I8", "nodes are fenced in a cluster without faults")
 	}
 	s.checkServices(listed[0].proc.core.Manager())
+	s.checkLeftovers(listed)
 }
 
 // checkServices looks whether every service is where it should be.

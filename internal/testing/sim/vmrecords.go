@@ -39,7 +39,7 @@ func (p *process) openRecords(self *daemon.Self) {
 	if p.records, err = vmrecord.Open(files, h.ID); err != nil {
 		h.s.fail("I13", "node %d cannot read its VM records: %v", h.ID, err)
 	}
-	self.Records, self.RecordKey = p.records.Versions(), []byte(p.boot())
+	self.Records, self.RecordKey, self.Leftovers = p.records.Versions(), []byte(p.boot()), p.records.Leftovers()
 }
 
 // writeTPMs has the running VMs write to their TPMs in turn. Every third notification is lost.
@@ -107,5 +107,18 @@ func (s *Sim) checkRecordAtStart(h *host, name string, r *fake.Run) {
 	}
 	if h.TPM[name] < s.acknowledgedTPM[name] {
 		s.fail("I13", "%s starts on node %d with TPM state %d, but all members had stored state %d", name, h.ID, h.TPM[name], s.acknowledgedTPM[name])
+	}
+}
+
+// checkLeftovers checks that a former holder has removed its copy of a VM that runs elsewhere.
+func (s *Sim) checkLeftovers(listed []*host) {
+	for _, h := range listed {
+		for _, name := range h.proc.records.Leftovers() {
+			role, ok := h.proc.core.Manager().RecordRole(name, h.ID)
+			heldElsewhere := ok && role.Quiet && !role.Holder && role.Version.Holder != h.ID
+			if heldElsewhere && h.Runs[name] == nil && !s.tampered[name] && h.proc.records.Has(name, role.Version) {
+				s.fail("I13", "node %d keeps an outdated copy of %s", h.ID, name)
+			}
+		}
 	}
 }
