@@ -33,6 +33,7 @@ type Executor struct {
 	Warn         func(text string, args ...any)          //
 	Health       Health                                  // nil: nothing is probed
 	meter        *meter                                  // nil: sizes are not measured
+	vmLead       time.Duration                           // see awaitVMs; 0 where tasks take no real time
 }
 
 // findTime bounds one question to the hypervisor.
@@ -68,6 +69,9 @@ func (x *Executor) Execute(ctx context.Context, t *Task) rgmanager.Event {
 			if err := x.guardStop(ctx, a, svc.Name); err != nil {
 				return rgmanager.Done{Error: err.Error(), Unstarted: true}
 			}
+		}
+		if a.Hard && !t.isolated && svc != nil && svc.VM == nil {
+			x.awaitVMs(ctx, t.Conf)
 		}
 		err := x.stop(ctx, svc, a.Hard)
 		ev := ended(err, a.Service, "stop")
@@ -316,6 +320,22 @@ func (x *Executor) stop(ctx context.Context, svc *conf.Service, hard bool) error
 		return x.Hypervisor.Destroy(ctx, svc.Name)
 	}
 	return x.Hypervisor.Stop(ctx, *svc)
+}
+
+// vmLead is the longest time for which a node without quorum delays the stop of a <service>.
+const vmLead = 3 * time.Second
+
+// awaitVMs lets the VMs be destroyed before a <service> stops libvirtd or their storage.
+func (x *Executor) awaitVMs(ctx context.Context, c *conf.Config) {
+	ctx, cancel := context.WithTimeout(ctx, min(x.vmLead, c.InquorateTimeout/10))
+	defer cancel()
+	for ctx.Err() == nil {
+		machines, _ := x.machines(ctx, c) // without libvirtd there is nothing to wait for
+		if !slices.ContainsFunc(c.Services, func(s conf.Service) bool { return s.VM != nil && machines[s.Name].Running }) {
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
 }
 
 func (x *Executor) fence(ctx context.Context, a rgmanager.Fence, c *conf.Config) rgmanager.Event {

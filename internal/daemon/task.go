@@ -44,6 +44,8 @@ type Task struct {
 	records  map[string]rgmanager.Record
 	// unverified: the victim of this Fence is not known to be silent.
 	unverified bool
+	// isolated: the node stops only its <service>s, see Core.stopIfIsolated.
+	isolated bool
 }
 
 // execute carries out an action of this node, or begins it.
@@ -118,7 +120,7 @@ func (c *Core) execute(a rgmanager.Action) {
 
 // task makes a task of an action. Tasks of one key run one after the other.
 func (c *Core) task(a rgmanager.Action, key string) *Task {
-	t := &Task{Action: a, Conf: c.Conf(), Text: c.replica.Config(), key: key}
+	t := &Task{Action: a, Conf: c.Conf(), Text: c.replica.Config(), key: key, isolated: c.isolation.stopping}
 	if service, version := t.NeedsRecord(); !version.IsZero() {
 		t.recordLost = c.records.storing == 0 && !c.replica.Manager().RecordAvailable(service)
 	}
