@@ -33,24 +33,28 @@ func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error 
 	timeout := time.NewTicker(dlmRejoinTimeout)
 	defer timeout.Stop()
 	var member uint64 // the node's incarnation while it is a member
+	var last rgmanager.LockHolder
+	overdue := false // neither has changed for dlmRejoinTimeout
 	for err == nil {
 		holder, incarnation := d.lockHolder(ctx, r.Node)
-		if incarnation != member {
-			member = incarnation
+		if incarnation != member || holder != last {
+			member, last, overdue = incarnation, holder, false
 			timeout.Reset(dlmRejoinTimeout)
 		}
-		switch holder {
-		case rgmanager.HolderReleased:
+		switch {
+		case holder == rgmanager.HolderReleased && (member == 0 || overdue):
 			d.log.Info("DLM may release the locks of a failed node", "node", r.Node)
 			return nil
-		case rgmanager.HolderUnfenced:
+		case holder == rgmanager.HolderUnfenced:
 			err = d.requestDLMFence(ctx, r.Node, 0)
 			continue
 		}
 		select {
 		case <-changed:
 		case <-timeout.C:
-			err = d.requestDLMFence(ctx, r.Node, member)
+			if overdue = true; holder != rgmanager.HolderReleased { // a member that never ran DLM is not evicted
+				err = d.requestDLMFence(ctx, r.Node, member)
+			}
 		case <-ctx.Done():
 			err = context.Cause(ctx)
 		case <-d.stopped:
@@ -60,11 +64,14 @@ func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error 
 	return err
 }
 
-// lockHolder classifies a node, and returns its incarnation if it is a HolderMember.
+// lockHolder classifies a node, and returns its incarnation if it runs DLM or is about to. In that
+// case DLM should cancel its request: dlm_controld evicts a node that joins while an answer is on its way.
 func (d *Daemon) lockHolder(ctx context.Context, id cluster.NodeID) (holder rgmanager.LockHolder, incarnation uint64) {
 	d.query(ctx, func() {
 		if m := d.replica.Manager(); m != nil {
-			if holder = m.LockHolder(id); holder == rgmanager.HolderMember {
+			holder = m.LockHolder(id)
+			starts := holder == rgmanager.HolderReleased && !m.KnownDown(id) && m.Storage(id).State == cluster.StorageStarting
+			if holder == rgmanager.HolderMember || starts {
 				incarnation = m.Incarnation(id)
 			}
 		}

@@ -90,6 +90,26 @@ func TestRebootedNodeHoldsNoLocks(t *testing.T) {
 	})
 }
 
+// dlm_controld evicts a node whose own dlm_controld joins just before the answer is delivered.
+func TestNoAnswerWhileRebootedNodeStartsDLM(t *testing.T) {
+	run(t, "", func(f fixture) {
+		f.up()
+		f.World.Break(2, true)
+		f.World.Break(3, true)
+		f.PowerOff(2)
+		f.PowerOff(3)
+		f.settle()
+		f.hosts[3].boot()
+		f.Start(3) // its storage waits until node 2 is fenced
+		f.settle()
+		expectReleased := f.requestFencing()
+		f.Pass(20 * time.Second)
+		expectReleased(false)
+		f.Pass(20 * time.Second)
+		expectReleased(true)
+	})
+}
+
 // evictions records the victims of Evict, and leaves them running.
 type evictions struct {
 	daemon.Fencer
