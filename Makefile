@@ -93,7 +93,7 @@ shutdown-test: images packages
 # and Ceph on namespace hosts.
 .PHONY: storage-test
 storage-test: deps-storage build
-	go test -run '^TestStorage(VMs|Resources|Faults|FenceSCSI|NFS|DRBD|Anvil|Ceph|LibvirtdService)$$' -v -timeout 0 ./internal/testing/lab -storage
+	go test -run '^TestStorage(VMs|Resources|Faults|FenceSCSI|Sanlock|NFS|DRBD|Anvil|Ceph|LibvirtdService)$$' -v -timeout 0 ./internal/testing/lab -storage
 
 # fault-test: late, failing, full and hung storage, lost uplinks and crash loops, on three nodes.
 .PHONY: fault-test

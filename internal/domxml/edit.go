@@ -92,6 +92,22 @@ func (d *Document) ReplaceImage(i int, element string) error {
 	})
 }
 
+// UseDevices replaces pool volumes with block devices, and reports whether it found any.
+// devices holds their paths by Disk.Image.
+func (d *Document) UseDevices(devices map[string]string) (changed bool) {
+	for _, e := range d.root.FindElements("//*[@type='volume']/source") {
+		if path := devices[VolumePrefix+e.SelectAttrValue("pool", "")+"/"+e.SelectAttrValue("volume", "")]; path != "" {
+			e.Parent().CreateAttr("type", "block")
+			e.RemoveAttr("pool")
+			e.RemoveAttr("volume")
+			e.CreateAttr("dev", path)
+			changed = true
+		}
+	}
+	d.Domain, _ = Parse(d.String()) // it was valid before
+	return changed
+}
+
 func (d *Document) editWith(element string, edit func(*etree.Element)) error {
 	e, err := parseElement(element)
 	if err != nil {

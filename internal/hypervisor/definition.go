@@ -27,6 +27,7 @@ type source struct {
 	file      string // that file
 	modified  int64  // the time of that file, in milliseconds since the epoch
 	record    vmrecord.Record
+	devices   map[string]string // see bypassPools
 }
 
 // fromFile returns the source in a file; it has no XML if the file does not exist.

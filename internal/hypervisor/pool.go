@@ -2,7 +2,6 @@ package hypervisor
 
 import (
 	"context"
-	"encoding/xml"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -32,8 +31,7 @@ func onPool(ctx context.Context, c *conn, name string, f func(*link) error) erro
 }
 
 // startPools starts the autostart pools of images that libvirtd could not start at boot, such as an
-// NFS export. It leaves logical pools alone on a node with shared groups: starting one would take
-// the locks of all volumes in its group.
+// NFS export.
 func (h *Host) startPools(ctx context.Context, c *conn, images []domxml.Disk) (err error) {
 	if len(images) == 0 {
 		return nil
@@ -43,7 +41,7 @@ func (h *Host) startPools(ctx context.Context, c *conn, images []domxml.Disk) (e
 		uses := func(d domxml.Disk) bool {
 			return d.Source.Pool == p.Name || strings.HasPrefix(d.Path(), filepath.Clean(p.Path)+"/")
 		}
-		if mayBeShared := p.Type == "logical" && storage.HasVolumes(h.volumes.root); mayBeShared || !slices.ContainsFunc(images, uses) {
+		if storage.Bypasses(h.volumes.root, p) || !slices.ContainsFunc(images, uses) {
 			continue
 		}
 		failure := onPool(ctx, c, p.Name, func(l *link) error {
@@ -61,19 +59,60 @@ func (h *Host) startPools(ctx context.Context, c *conn, images []domxml.Disk) (e
 	return err
 }
 
-type poolXML struct {
-	Type string `xml:"type,attr"`
-	Name string `xml:"name"`
-	Path string `xml:"target>path"`
+// poolDevice returns the device path of a volume in a pool that this node bypasses, or the empty string.
+func (h *Host) poolDevice(l *link, s domxml.Source) string {
+	if s.Pool == "" || !storage.HasVolumes(h.volumes.root) {
+		return ""
+	}
+	pool, err := l.LookupStoragePoolByName(s.Pool)
+	if err != nil {
+		return "" // the start reports that
+	}
+	defer pool.Free()
+	text, _ := pool.GetXMLDesc(0)
+	if p := domxml.ParsePool(text); storage.Bypasses(h.volumes.root, p) {
+		return p.Device(s.Volume)
+	}
+	return ""
+}
+
+// bypassPools replaces the volumes of bypassed pools in images with their devices. It returns
+// those by the names that the images had.
+func (h *Host) bypassPools(ctx context.Context, c *conn, images []domxml.Disk) map[string]string {
+	devices := map[string]string{}
+	for i, image := range images {
+		if image.Source.Pool == "" {
+			continue
+		}
+		path, _ := query(ctx, c, "/pool/"+image.Image(), func(_ context.Context, l *link) (string, error) { return h.poolDevice(l, image.Source), nil })
+		if path != "" {
+			devices[image.Image()], images[i].Source = path, domxml.Source{Dev: path}
+		}
+	}
+	return devices
+}
+
+// nameVolumes gives the bypassed volumes of a running VM the names that they have in its definition,
+// so that its record can tell when a disk leaves one of them.
+func (h *Host) nameVolumes(l *link, live, configured *domxml.Document) {
+	for _, defined := range configured.Images() {
+		for i := range live.Disks {
+			for d := &live.Disks[i]; d != nil; d = d.Backing {
+				sameName := filepath.Base(d.Source.Dev) == defined.Source.Volume // other pools are not asked, because they can hang
+				if sameName && d.Source.Dev == h.poolDevice(l, defined.Source) {
+					d.Source = defined.Source
+				}
+			}
+		}
+	}
 }
 
 // inactivePools returns the autostart pools that are not active.
-func inactivePools(_ context.Context, l *link) (all []poolXML, err error) {
+func inactivePools(_ context.Context, l *link) (all []domxml.Pool, err error) {
 	pools, err := l.ListAllStoragePools(libvirt.CONNECT_LIST_STORAGE_POOLS_INACTIVE | libvirt.CONNECT_LIST_STORAGE_POOLS_AUTOSTART)
 	for i := range pools {
-		var p poolXML
-		if text, err := pools[i].GetXMLDesc(0); err == nil && xml.Unmarshal([]byte(text), &p) == nil {
-			all = append(all, p)
+		if text, err := pools[i].GetXMLDesc(0); err == nil {
+			all = append(all, domxml.ParsePool(text))
 		}
 		pools[i].Free()
 	}

@@ -47,7 +47,7 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 	return onState(ctx, c, svc.Name, func(ctx context.Context, l *link) (vmrecord.Local, error) {
 		var live *domxml.Document
 		local, err := withDomain(svc.Name, func(d *libvirt.Domain) (local vmrecord.Local, err error) {
-			local, live, err = h.readDomain(d, svc, base)
+			local, live, err = h.readDomain(l, d, svc, base)
 			return local, err
 		})(ctx, l)
 		if isNoDomain(err) {
@@ -94,7 +94,7 @@ func absent(recorded *vmrecord.State) *vmrecord.State {
 }
 
 // readDomain reads what libvirt's API offers. live is nil if the domain is not running.
-func (h *Host) readDomain(d *libvirt.Domain, svc conf.Service, base vmrecord.Record) (local vmrecord.Local, live *domxml.Document, err error) {
+func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmrecord.Record) (local vmrecord.Local, live *domxml.Document, err error) {
 	m, err := read(d)
 	if err != nil {
 		return local, nil, err
@@ -133,6 +133,7 @@ func (h *Host) readDomain(d *libvirt.Domain, svc conf.Service, base vmrecord.Rec
 	if err != nil {
 		configured = live
 	}
+	h.nameVolumes(l, live, configured)
 	local.Disks = vmrecord.RunningDisks(live, configured, base.Disks)
 	return local, live, nil
 }

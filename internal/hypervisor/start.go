@@ -122,6 +122,9 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	h.recordStop(svc.Name, "") // the next end has a reason of its own
 	definition := cmp.Or(from.xml, m.Definition)
 	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(record.File.Detached, d.Image()) })
+	if from.devices = h.bypassPools(ctx, own, images); len(from.devices) > 0 {
+		from.xml = definition // startXML needs the text
+	}
 	// A pool or network that does not start is no error yet, because a hook may supply what is missing.
 	inactive := cmp.Or(h.startPools(ctx, own, images), startNetworks(ctx, own, definition))
 	defer func() {

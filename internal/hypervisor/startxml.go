@@ -26,8 +26,9 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 	for _, difference := range changed {
 		h.noteOnce(name, difference+"; starting the VM on the disks that it last ran on")
 	}
+	edited := domain.UseDevices(from.devices) || len(changed) > 0
 	if !from.transient {
-		if len(changed) == 0 {
+		if !edited {
 			return "", nil
 		}
 		return domain.String(), nil
@@ -36,7 +37,7 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 	if boundToUUID && from.uuid == "" && from.record.UUID != "" {
 		domain.SetUUID(from.record.UUID)
 	}
-	if !boundToUUID && len(changed) == 0 {
+	if !boundToUUID && !edited {
 		return from.xml, nil
 	}
 	return domain.String(), nil

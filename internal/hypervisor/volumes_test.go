@@ -152,6 +152,38 @@ func TestStartActivatesDataFile(t *testing.T) {
 	l.await(t, "after the start", "own:[ey n]")
 }
 
+func TestVolumeOfLogicalPool(t *testing.T) {
+	h, locks := hostWithVolumes(t)
+	l, err := h.all()[0].take()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.close()
+	pool, err := l.StoragePoolDefineXML("<pool type='logical'><name>p</name><source><name>vg</name></source><target><path>/dev/vg</path></target></pool>", 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer pool.Free()
+	defer pool.Undefine()
+	text := strings.Replace(volumeDefinition, "type='block'><source dev='/dev/vg/own'/>", "type='volume'><source pool='p' volume='own'/>", 1)
+	if err := h.Start(t.Context(), vm("web"), text); err != nil {
+		t.Fatal(err)
+	}
+	locks.await(t, "after the start", "own:[ey n]")
+	local, err := h.ReadState(t.Context(), vm("web"), vmrecord.Record{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := local.Disks[0]
+	if d.Source != "volume:p/own" || d.Difference() != "" || !strings.Contains(d.XML, "/dev/vg/own") || !strings.Contains(local.Definition, "volume='own'") {
+		t.Errorf("recorded %+v of %s; want the volume's name, its device in the live XML only, and no difference", d, local.Definition)
+	}
+	if err := h.Stop(t.Context(), vm("web")); err != nil {
+		t.Fatal(err)
+	}
+	locks.await(t, "after the stop", "own:[n n]")
+}
+
 func TestDestroyDoesNotWaitForDLM(t *testing.T) {
 	h, l := hostWithVolumes(t)
 	if err := h.Start(t.Context(), vm("web"), volumeDefinition); err != nil {

@@ -20,7 +20,8 @@ const (
 var ErrLocked = errors.New("it is active on another node")
 
 // Activate activates a volume, or converts the lock of an active one. It first joins the
-// lockspace of a group that was created after this node started its storage.
+// lockspace of a group that was created after this node started its storage. sysfs does not show
+// the lockspaces of sanlock, so those are always joined; that is harmless, and waits for a join in progress.
 func (sh Shell) Activate(ctx context.Context, v Volume, mode Mode) error {
 	script := fmt.Sprintf("[ -d %s ] || vgchange --lock-start %s || exit; ", v.lockspace(), v.Group)
 	switch {
@@ -57,7 +58,7 @@ func (sh Shell) Refresh(ctx context.Context, v Volume) error {
 // Deactivate deactivates a volume and releases its lock. LVM refuses if the volume or one of
 // its snapshots is open, so this never takes a disk from a running VM.
 func (sh Shell) Deactivate(ctx context.Context, v Volume) error {
-	script := fmt.Sprintf("%s[ -d %s ] || exit 0; lvchange -an %s", environment, v.lockspace(), v)
+	script := fmt.Sprintf("%s[ -d %s ] || [ -e %s ] || exit 0; lvchange -an %s", environment, v.lockspace(), v.leaseDevice(), v)
 	if v.pool != "" { // lvcreate leaves the pool active; LVM keeps its lock while another volume needs it
 		script += fmt.Sprintf(" && lvchange -an %s/%s", v.Group, v.pool)
 	}
@@ -68,6 +69,11 @@ func (sh Shell) Deactivate(ctx context.Context, v Volume) error {
 }
 
 func (v Volume) lockspace() string { return lockspaceDir + "/lvm_" + v.Group }
+
+// leaseDevice holds the locks of a sanlock group. It is active while the group is started.
+func (v Volume) leaseDevice() string {
+	return "/dev/mapper/" + Volume{Group: v.Group, Name: "lvmlock"}.mapperName()
+}
 
 // Acquire is Activate for a volume that may be active but unused on another node, as it is
 // after lvcreate or an interrupted migration. If the volume is locked, Acquire deactivates it

@@ -1,5 +1,5 @@
-// Package lvm finds and activates the logical volumes of shared volume groups whose lock
-// manager is DLM. lvmlockd does all locking. Local and sanlock groups are never touched.
+// Package lvm finds and activates the logical volumes of shared volume groups, whose lock
+// manager is DLM or sanlock. lvmlockd does all locking. Local groups are never touched.
 package lvm
 
 import (
@@ -36,10 +36,11 @@ func runLocally(ctx context.Context, script string) (string, error) {
 	return stdout.String(), nil
 }
 
-// Enabled reports whether this node has DLM and lvmlockd. It runs no program, so clusters
+// Enabled reports whether this node has lvmlockd and a lock manager. It runs no program, so clusters
 // without shared groups pay nothing. root is empty except in tests.
 func Enabled(root string) bool {
-	return exists(root+lockspaceDir) && exists(root+"/run/lvm/lvmlockd.socket")
+	hasManager := exists(root+lockspaceDir) || exists(root+"/run/sanlock/sanlock.sock")
+	return hasManager && exists(root+"/run/lvm/lvmlockd.socket")
 }
 
 func exists(path string) bool {
@@ -69,7 +70,7 @@ func (v Volume) Active(root string) bool {
 		pattern += `[^\-]*`
 	}
 	devices, _ := filepath.Glob(pattern)
-	return len(devices) > 0
+	return slices.ContainsFunc(devices, func(d string) bool { return d != root+v.leaseDevice() })
 }
 
 // plain matches the attributes of a linear or striped volume: it has no volume type, no
@@ -110,9 +111,9 @@ func (vs Volumes) CheckReleasable(root string, own Volumes) error {
 }
 
 // listLine accepts only LVM's own character set, so names need no quoting in scripts.
-var listLine = regexp.MustCompile(`^dlm:([\w+.][\w+.-]*):([\w+.][\w+.-]*):([^:]+):([^:]+):([^:\s]+)(?::\[?([\w+.-]*)\]?)?$`)
+var listLine = regexp.MustCompile(`^(?:dlm|sanlock):([\w+.][\w+.-]*):([\w+.][\w+.-]*):([^:]+):([^:]+):([^:\s]+)(?::\[?([\w+.-]*)\]?)?$`)
 
-// List returns the volumes of all DLM groups. It takes no lock, so it works during DLM recovery.
+// List returns the volumes of all shared groups. It takes no lock, so it works during DLM recovery.
 // A group that lvs cannot read (exit status 5) is left out and does not affect the others.
 func (sh Shell) List(ctx context.Context) (Volumes, error) {
 	out, err := sh(ctx, environment+"lvs --readonly --shared --reportformat basic --noheadings --separator : -o vg_lock_type,vg_name,lv_name,vg_uuid,lv_uuid,lv_attr,pool_lv || [ $? = 5 ]")
@@ -121,7 +122,7 @@ func (sh Shell) List(ctx context.Context) (Volumes, error) {
 	}
 	var volumes Volumes
 	for line := range strings.Lines(out) {
-		if line = strings.TrimSpace(line); !strings.HasPrefix(line, "dlm:") {
+		if line = strings.TrimSpace(line); !strings.HasPrefix(line, "dlm:") && !strings.HasPrefix(line, "sanlock:") {
 			continue
 		}
 		f := listLine.FindStringSubmatch(line)

@@ -33,7 +33,7 @@ func TestFind(t *testing.T) {
 		"/dev/disk/by-id/dm-name-vg--a-thin":   "vg-a/thin",
 		"/dev/disk/by-id/dm-uuid-LVM-AbcdIjkl": "vg-a/origin",
 		"/dev/mapper/vg-a-lv-1":                "",
-		"/dev/san/lv":                          "",
+		"/dev/san/lv":                          "san/lv",
 		"/dev/local/root":                      "",
 	} {
 		if v, ok := all.Find(path); v.String() != want || ok != (want != "") {
@@ -41,7 +41,7 @@ func TestFind(t *testing.T) {
 		}
 	}
 	for _, v := range all {
-		if err := printing("").Activate(t.Context(), v, Shared); (err == nil) != (v.Name == "lv-1") {
+		if err := printing("").Activate(t.Context(), v, Shared); (err == nil) != (v.Name == "lv-1" || v.Name == "lv") {
 			t.Errorf("shared activation of %s: %v", v, err)
 		}
 	}

@@ -94,12 +94,12 @@ func (run Command) ClusteredGroups(ctx context.Context) (names []string) {
 // Layout holds the devices of shared groups, by group and by group/volume.
 type Layout map[string][]string
 
-// Layout reads where the volumes of all DLM groups are. Like List, it takes no lock.
+// Layout reads where the volumes of all shared groups are. Like List, it takes no lock.
 func (sh Shell) Layout(ctx context.Context) (Layout, error) {
 	run := Command(func(ctx context.Context, argv ...string) (string, error) {
 		return sh(ctx, environment+strings.Join(argv, " ")+" || [ $? = 5 ]")
 	})
-	rows, err := run.report(ctx, "pvs", "vg_name,lv_name,pv_name", "-S", "vg_lock_type=dlm")
+	rows, err := run.report(ctx, "pvs", "vg_name,lv_name,pv_name", "-S", "'vg_lock_type=dlm || vg_lock_type=sanlock'")
 	layout := Layout{}
 	for _, f := range rows {
 		for _, key := range []string{f[0], f[0] + "/" + f[1]} {

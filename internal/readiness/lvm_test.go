@@ -20,11 +20,17 @@ func TestInactiveSharedVolume(t *testing.T) {
 		"/dev/vg/plain":  "[]",
 		"/dev/vg/origin": "[{migration disks logical volume vg/origin has an LVM snapshot",
 		"/dev/vg/typo":   "[{blocker disks disk /dev/vg/typo does not exist",
-		"/dev/san/lv":    "[{blocker disks disk /dev/san/lv does not exist",
+		"/dev/san/lv":    "[]",
 	} {
 		disk := device("<disk type='block'><driver type='qcow2'/><source dev='%s'/></disk>", path)
 		if got := fmt.Sprint(check(t, root, &fakeLibvirt{}, disk)["vm:0"]); !strings.HasPrefix(got, want) {
 			t.Errorf("%s: %s; want %s", path, got, want)
+		}
+	}
+	volume := device("<disk type='volume'><source pool='logical' volume='%s'/></disk>", "origin")
+	for root, want := range map[string]string{root: "[{migration disks logical volume vg/origin", hostFiles(t): "will try to activate it"} {
+		if got := fmt.Sprint(check(t, root, &fakeLibvirt{}, volume)["vm:0"]); !strings.Contains(got, want) {
+			t.Errorf("a volume of an inactive pool: %s; want %s", got, want)
 		}
 	}
 }

@@ -2,11 +2,9 @@ package readiness
 
 import (
 	"context"
-	"encoding/xml"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/domxml"
@@ -25,20 +23,19 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 		optional.targetsOnly = true
 		c, r.missing = &optional, cluster.Blocker
 	}
-	if group := c.sharedGroup(ctx, pool); group != "" {
-		c.add(need("volume", pool+"/"+name), r.missing, "virsh edit "+quote(c.svc.Name),
-			"storage pool %q is the shared volume group %s, and libvirt would lock all its volumes; use <disk type='block'> with <source dev='/dev/%[2]s/%s'/>", pool, group, name)
+	o, _ := cached(c, "storage pool", pool, func() (Object, error) { return c.libvirt.Pool(ctx, pool) })
+	def := domxml.ParsePool(o.XML)
+	if storage.Bypasses(c.Root, def) {
+		if c.req.Live != "" { // a start by cmand would have left the device path there
+			c.add(need("volume", pool+"/"+name), cluster.MigrationBlocker, "clusvcadm -R "+quote(c.svc.FullName()),
+				"the VM was started outside the cluster, so it needs the logical pool %q, which would lock all its volumes; restart the VM", pool)
+		}
+		return def.Device(name)
+	}
+	if _, ok := c.active(ctx, "storage pool", "pool", pool, c.libvirt.Pool); !ok {
 		return ""
 	}
-	o, ok := c.active(ctx, "storage pool", "pool", pool, c.libvirt.Pool)
-	if !ok {
-		return ""
-	}
-	var def struct {
-		Type string `xml:"type,attr"`
-		Path string `xml:"target>path"`
-	}
-	refreshable := xml.Unmarshal([]byte(o.XML), &def) == nil && slices.Contains(directoryPools, def.Type)
+	refreshable := slices.Contains(directoryPools, def.Type)
 	if refreshable && !c.directoryResponds(ctx, def.Path, d) {
 		return ""
 	}
@@ -56,23 +53,6 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 	}
 	c.requireAs(r.missing, err, need("volume", pool+"/"+name), "virsh vol-list "+quote(pool))
 	return path
-}
-
-// sharedGroup returns the volume group of a logical pool if that group is shared.
-func (c *vmCheck) sharedGroup(ctx context.Context, pool string) (group string) {
-	o, _ := cached(c, "storage pool", pool, func() (Object, error) { return c.libvirt.Pool(ctx, pool) })
-	var def struct {
-		Type  string `xml:"type,attr"`
-		Group string `xml:"source>name"`
-	}
-	if xml.Unmarshal([]byte(o.XML), &def) == nil && def.Type == "logical" {
-		c.onStorage(ctx, func() {
-			if c.survey.IsSharedGroup(ctx, def.Group) {
-				group = def.Group
-			}
-		})
-	}
-	return group
 }
 
 // RelocationBlocker marks a problem of a running VM that could not start on another node after a
@@ -107,7 +87,7 @@ func (c *vmCheck) active(ctx context.Context, kind, prefix, name string, lookup 
 	start := fmt.Sprintf("virsh %s-start %s; %s", prefix, quote(name), autostart)
 	switch n := need(kind, name); {
 	case !c.require(err, n, "virsh "+prefix+"-define FILE; "+start):
-	case !o.Active && o.Autostart && !strings.Contains(o.XML, "<pool type='logical'"): // see hypervisor.Host.startPools
+	case !o.Active && o.Autostart: // see hypervisor.Host.startPools
 		c.add(n, cluster.Caution, start, "%s is not active; a start or migration will try to activate it", describe(n))
 	case !o.Active:
 		c.add(n, cluster.Blocker, start, "%s is not active", describe(n))

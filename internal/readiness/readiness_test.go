@@ -47,6 +47,8 @@ func (*fakeLibvirt) Pool(_ context.Context, name string) (Object, error) {
 		time.Sleep(time.Hour)
 	case "fails":
 		return Object{}, errors.New("connection reset")
+	case "logical":
+		return Object{Autostart: true, XML: "<pool type='logical'><source><name>vg</name></source></pool>"}, nil
 	}
 	return Object{Active: true, Autostart: name != "manual", XML: "<pool type='dir'><target><path>/pool</path></target></pool>"}, nil
 }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"fangnetz/internal/domxml"
 	"fangnetz/internal/lvm"
 )
 
@@ -61,6 +62,10 @@ func activators(root string) (enabled []activator) {
 // HasVolumes reports whether any storage of this node needs activation. It runs no program.
 // root is empty except in tests.
 func HasVolumes(root string) bool { return len(activators(root)) > 0 }
+
+// Bypasses reports whether VMs on this node use the volumes of a storage pool by device path. libvirt
+// can start a logical pool only by activating its whole group, which would take the locks of other VMs.
+func Bypasses(root string, p domxml.Pool) bool { return p.Type == "logical" && HasVolumes(root) }
 
 // IsDevice reports whether a path can name a Volume.
 func IsDevice(path string) bool { return lvm.IsDevice(path) }

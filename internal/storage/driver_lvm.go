@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/lvm"
 )
 
-// lvmDriver has the logical volumes of groups that DLM protects. Such a device exists only on
+// lvmDriver has the logical volumes of shared groups. Such a device exists only on
 // the node that runs the VM, so the targets are its physical volumes.
 type lvmDriver struct{}
 
@@ -54,12 +54,6 @@ func (s *Survey) logicalVolumes(ctx context.Context) (lvm.Volumes, error) {
 	return once(s, "lvs", func() (lvm.Volumes, error) {
 		return guard(ctx, s, lvmReports, 2*s.Limit, func() (lvm.Volumes, error) { return lvm.Local.List(ctx) })
 	})
-}
-
-// IsSharedGroup reports whether a volume group is known to be shared and to have volumes.
-func (s *Survey) IsSharedGroup(ctx context.Context, group string) bool {
-	all, _ := s.logicalVolumes(ctx)
-	return slices.ContainsFunc(all, func(v lvm.Volume) bool { return v.Group == group })
 }
 
 // CheckReleasable returns why no other node could use the images of a VM after it has stopped here.

@@ -22,8 +22,9 @@ type sanRig struct {
 	host1, host2 *Host
 }
 
-func newSANRig(t *testing.T, n int) *sanRig {
-	const slowdown = 3
+func newSANRig(t *testing.T, n int) *sanRig { return newSlowedSANRig(t, n, 3) }
+
+func newSlowedSANRig(t *testing.T, n, slowdown int) *sanRig {
 	l, err := NewQEMU(t.Context(), n, "../../..", slowdown)
 	if err != nil {
 		t.Fatal(err)

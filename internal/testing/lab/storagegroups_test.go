@@ -8,6 +8,8 @@ import (
 	"testing"
 )
 
+var lvmGuideNames = strings.NewReplacer("vg_cluster", "vg", "lv_vm1", "vm1", "/dev/sdb", SharedDisk, "vda", "hda", "50G", "48M", "80G", "64M", "5G", "4M")
+
 // lvmGuideCommand returns the command of docs/storage.md that begins with prefix, with the lab's names and sizes.
 func lvmGuideCommand(t *testing.T, prefix string) string {
 	t.Helper()
@@ -16,8 +18,7 @@ func lvmGuideCommand(t *testing.T, prefix string) string {
 	if match == nil {
 		t.Fatalf("docs/storage.md has no command %q: %v", prefix, err)
 	}
-	return strings.NewReplacer("vg_cluster", "vg", "lv_vm1", "vm1", "/dev/sdb", SharedDisk, "vda", "hda",
-		"50G", "48M", "80G", "64M", "5G", "4M").Replace(string(match[1]))
+	return lvmGuideNames.Replace(string(match[1]))
 }
 
 // oneDiskVM returns the definition of a small VM whose disk has the given type and source.
@@ -59,24 +60,62 @@ func (r *sanRig) relocateThinVolume(t *testing.T) {
 	r.sh(t, r.host2, "test -b /dev/vg/t1; clusvcadm -d vm:thin")
 }
 
-// diagnoseGroups gives vm:thin a disk in a logical pool, and host2 a devices file without the shared disk.
-func (r *sanRig) diagnoseGroups(t *testing.T) {
-	r.sh(t, r.host2, "virsh pool-define-as lvs logical --source-name vg --target /dev/vg; echo '"+oneDiskVM("thin", "volume", `pool="lvs" volume="t2"`)+"' >/gfs/thin.xml")
-	r.wantOutput(t, r.host2, "clusvcadm -e vm:thin --dry-run -m "+r.host2.ClusterName(), "<source dev='/dev/vg/t2'/>")
-	r.sh(t, r.host2, `rm -f /gfs/thin.xml; mkdir -p /etc/lvm/devices; echo VERSION=1.1.1 >/etc/lvm/devices/system.devices
+// partsVM has a volume of a logical pool, and a variable store and a qcow2 data file on logical volumes.
+const partsVM = `<domain type="qemu"><name>parts</name><memory unit="MiB">16</memory>
+<os><type arch="x86_64" machine="pc">hvm</type><loader readonly="yes" type="pflash">/usr/share/seabios/bios-256k.bin</loader>
+<nvram type="block"><source dev="/dev/vg/vars"/></nvram></os><features><acpi/><tcg><tb-cache unit="MiB">8</tb-cache></tcg></features>
+<devices><controller type="usb" model="none"/><memballoon model="none"/>
+<disk type="volume"><driver type="raw" cache="none"/><source pool="lvs" volume="pooled"/><target dev="hda" bus="ide"/></disk>
+<disk type="file"><driver type="qcow2" cache="none"/><source file="/gfs/parts.qcow2"/><target dev="vdb"/></disk>
+</devices></domain>`
+
+// migrateParts starts, migrates and stops partsVM, while another VM locks a volume of the pool's group.
+func (r *sanRig) migrateParts(t *testing.T) {
+	for _, h := range r.Hosts {
+		r.sh(t, h, "virsh pool-define-as lvs logical --source-name vg --target /dev/vg")
+	}
+	r.sh(t, r.host2, `for lv in pooled vars data; do lvcreate -n $lv -L 4M vg; done
+		qemu-img create -f qcow2 -o data_file=/tmp/data /gfs/parts.qcow2 4M; qemu-img amend -o data_file=/dev/vg/data /gfs/parts.qcow2
+		echo '`+partsVM+"' >/gfs/parts.xml")
+	r.installVolumeWriter(t, r.host2, "/dev/vg/pooled")
+	read := r.watchVolumeWriter(t, r.host2, "vg-pooled")
+	for _, step := range []struct{ options, locks string }{
+		{"-e vm:parts -m " + r.host1.ClusterName(), "ex -"}, {"-M vm:parts -m " + r.host2.ClusterName(), "- ex"}, {"-d vm:parts", "- -"},
+	} {
+		r.sh(t, r.host1, "clusvcadm "+step.options)
+		for _, volume := range []string{"pooled", "vars", "data"} {
+			r.wantLocks(t, volume, step.locks)
+		}
+		before := read()
+		r.until(t, "the guest writes", func() bool { return read().Count > before.Count || step.locks == "- -" })
+	}
+}
+
+// diagnoseDevicesFile gives host2 a devices file without the shared disk.
+func (r *sanRig) diagnoseDevicesFile(t *testing.T) {
+	r.sh(t, r.host2, `mkdir -p /etc/lvm/devices; echo VERSION=1.1.1 >/etc/lvm/devices/system.devices
 		echo 'devices { use_devicesfile = 1 }' >>/etc/lvm/lvmlocal.conf; fails 'not found' vgs vg`)
 	r.wantOutput(t, r.host2, "cmand doctor", lvmGuideCommand(t, "lvm lvmdevices --adddev"))
 	r.sh(t, r.host2, "rm /etc/lvm/devices/system.devices; sync")
 }
 
-// bootBesideForeignGroup expects the storage of host2 to become ready beside a group that names another cluster.
-func (r *sanRig) bootBesideForeignGroup(t *testing.T) {
-	r.sh(t, r.host1, `modprobe loop; truncate -s 16M /tmp/foreign; disk=$(losetup -f --show /tmp/foreign)
-		vgcreate --shared other $disk; vgcfgbackup -f /tmp/other other; sed -i 's/:lab"/:elsewhere"/' /tmp/other
-		vgcfgrestore -y -f /tmp/other other; vgchange --lock-stop other; losetup -d $disk; cp /tmp/foreign /var/log/foreign`)
-	r.check(t, r.host2.WriteFile("/root/foreign", r.log(r.host1, "foreign"), 0o600))
-	r.check(t, r.host2.WriteFile("/etc/rc.local", "modprobe loop; losetup -f /root/foreign; lvmconf --enable-cluster; /etc/rc.boot libvirtd cmand", 0o644))
+// bootBesideOtherGroups boots host2 beside a group that names another cluster, and without the group
+// of a new VM. Only that VM may wait, and it must start without a command when its group appears.
+func (r *sanRig) bootBesideOtherGroups(t *testing.T, config string) {
+	r.sh(t, r.host1, `modprobe loop; for group in other late; do truncate -s 16M /tmp/$group; vgcreate --shared $group $(losetup -f --show /tmp/$group); done
+		vgcfgbackup -f /tmp/backup other; sed -i 's/:lab"/:elsewhere"/' /tmp/backup; vgcfgrestore -y -f /tmp/backup other
+		lvcreate -an -Zn -n disk -L 4M late; vgchange --lock-stop other late; losetup -D; cp /tmp/other /tmp/late /var/log`)
+	for _, group := range []string{"other", "late"} {
+		r.check(t, r.host2.WriteFile("/root/"+group, r.log(r.host1, group), 0o600))
+	}
+	next := strings.NewReplacer(`config_version="1"`, `config_version="2"`, "</rm>", `<vm name="late" path="/gfs"><action name="stop" timeout="1"/></vm></rm>`).Replace(config)
+	r.sh(t, r.host1, "echo '"+oneDiskVM("late", "block", `dev="/dev/late/disk"`)+"' >/gfs/late.xml; echo '"+next+"' >/root/next.conf; ccs_tool update /root/next.conf")
+	r.check(t, r.host2.WriteFile("/etc/rc.local", "modprobe loop; losetup -f /root/other; lvmconf --enable-cluster; /etc/rc.boot libvirtd cmand", 0o644))
 	r.boot(t, r.host2)
 	r.awaitLog(t, r.host2, "VG other start failed")
-	r.wantOutput(t, r.host2, "cmand doctor", "volume group other belongs to the cluster elsewhere")
+	r.wantOutput(t, r.host2, "cmand doctor", "volume group other belongs to the cluster elsewhere", "/dev/late/disk does not exist")
+	r.sh(t, r.host2, "clusvcadm -e vm:vm1 -m "+r.host2.ClusterName()+"; test -b /dev/vg/vm1; clusvcadm -d vm:vm1")
+	r.sh(t, r.host2, "if clustat -s vm:late | grep started; then exit 1; fi; losetup -f /root/late")
+	r.await(t, r.host2, "clustat -s vm:late | grep 'host2.*started'")
+	r.sh(t, r.host2, "test -b /dev/late/disk; clusvcadm -d vm:late")
 }

@@ -40,7 +40,11 @@ func (r *sanRig) wantLocks(t *testing.T, volume, want string) {
 func TestStorageVMs(t *testing.T) {
 	r := newLongSANRig(t, 2)
 	config := r.QEMUClusterConf(`<rm><vm name="vm1" path="/gfs" autostart="0"><action name="stop" timeout="5"/></vm>
-		<vm name="thin" path="/gfs" autostart="0"><action name="stop" timeout="1"/></vm></rm>`)
+		<vm name="thin" path="/gfs" autostart="0"><action name="stop" timeout="1"/></vm>
+		<vm name="parts" path="/gfs" autostart="0"><action name="stop" timeout="1"/></vm></rm>`)
+	for _, h := range r.Hosts { // libvirt before 10.10 gives QEMU no access to a data file on a device
+		r.check(t, h.WriteFile("/etc/libvirt/qemu.conf", "namespaces = []\ncgroup_controllers = []\nuser = \"root\"\n", 0o600))
+	}
 	const postFailDelay = 25 // time to restart cmand, in seconds
 	r.form(t, strings.Replace(config, "<fence_daemon", fmt.Sprintf(`<fence_daemon post_fail_delay="%d"`, postFailDelay), 1), "libvirtd cmand")
 	migrate := "clusvcadm -M vm:vm1 -m " + r.host2.ClusterName()
@@ -79,7 +83,8 @@ func TestStorageVMs(t *testing.T) {
 		r.wantLocks(t, "vm1", "ex -")
 	})
 	r.step(t, "a thin volume moves only with its whole pool", r.relocateThinVolume)
-	r.step(t, "doctor names a logical pool and the devices file", r.diagnoseGroups)
+	r.step(t, "a pool volume, a variable store and a data file follow their VM", r.migrateParts)
+	r.step(t, "doctor names the devices file", r.diagnoseDevicesFile)
 	r.step(t, "an extended volume migrates", func(t *testing.T) {
 		r.sh(t, r.host1, lvmGuideCommand(t, "lvextend -L")+"; "+lvmGuideCommand(t, "virsh blockresize")+"; "+migrate)
 		r.sh(t, r.host2, "test $(blockdev --getsz /dev/vg/vm1) = 131072")
@@ -94,7 +99,7 @@ func TestStorageVMs(t *testing.T) {
 		r.await(t, r.host1, "test -e /dev/vg/vm1 && clustat -s vm:vm1 | grep 'host1.*started'")
 		r.sh(t, r.host1, "clusvcadm -d vm:vm1; test ! -e /dev/vg/vm1; test -b /dev/vg/common")
 	})
-	r.step(t, "a node boots beside a group of another cluster", r.bootBesideForeignGroup)
+	r.step(t, "a foreign or late group delays only its own VM", func(t *testing.T) { r.bootBesideOtherGroups(t, config) })
 	r.fsck(t)
 }
 

@@ -1,0 +1,22 @@
+package domxml
+
+import "encoding/xml"
+
+// Pool is the definition of a storage pool.
+type Pool struct {
+	Type   string `xml:"type,attr"`
+	Name   string `xml:"name"`
+	Source string `xml:"source>name"` // the volume group of a logical pool
+	Path   string `xml:"target>path"`
+}
+
+// ParsePool returns the zero Pool for an invalid definition.
+func ParsePool(definition string) (p Pool) {
+	if xml.Unmarshal([]byte(definition), &p) != nil {
+		return Pool{}
+	}
+	return p
+}
+
+// Device returns the device path of a volume in a logical pool.
+func (p Pool) Device(volume string) string { return "/dev/" + p.Source + "/" + volume }
