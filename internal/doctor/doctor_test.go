@@ -141,6 +141,11 @@ func TestFaults(t *testing.T) {
 			in(f.files, "/proc/self/mountinfo", "nfs4 nfs:/srv rw", "nfs nfs:/srv rw,vers=3,soft")
 		},
 			"warning nfs /srv/nfs is a soft\nwarning nfs /srv/nfs uses NFSv3"},
+		"DRBD without a fencing policy": {func(f *fixture) {
+			f.files["/proc/drbd"] = ""
+			f.said["drbdsetup events2"] = "exists device name:bare minor:0\nexists device name:bare minor:1\nexists device name:safe minor:2\nexists -\n"
+			f.said["drbdsetup show bare"], f.said["drbdsetup show safe"] = "resource bare {\n}\n", "disk {\n    fencing         \tresource-and-stonith;\n}\n"
+		}, "warning drbd resource bare has no fencing policy"},
 		"local NFS locks": {func(f *fixture) { in(f.files, "/proc/self/mountinfo", "nfs:/srv rw", "nfs:/srv rw,local_lock=all") }, "warning nfs keeps its NFS locks"},
 		"a read-only system disk": {func(f *fixture) {
 			f.files["/proc/self/mountinfo"] += "24 22 8:2 / /var/lib/cmand rw - ext4 /dev/sda2 ro\n"

@@ -87,6 +87,11 @@ func TestStorageDRBD(t *testing.T) {
 	r.sh(t, r.host1, "clusvcadm -e vm:vm1 -m "+r.host1.ClusterName())
 	r.refused(t, r.host1, "clusvcadm --dry-run "+migrate, "is Secondary on its peer")
 
+	const noPolicy = "DRBD resource vm1 has no fencing policy"
+	if out := r.sh(t, r.host1, "cmand doctor || true"); strings.Contains(out, noPolicy) {
+		t.Errorf("doctor overlooks the guide's fencing policy:\n%s", out)
+	}
+
 	// Without a fencing policy, both replicas stay UpToDate when they are disconnected.
 	r.sh(t, r.host2, promote+"drbdsetup disk-options 0 --fencing=dont-care")
 	r.sh(t, r.host1, "drbdsetup disk-options 0 --fencing=dont-care; drbdadm disconnect vm1; drbdsetup events2 --now all >/var/log/events2")
@@ -95,9 +100,7 @@ func TestStorageDRBD(t *testing.T) {
 		t.FailNow()
 	}
 	r.await(t, r.host1, `clustat --json -s vm:vm1 | grep '"no_failover_target": true'`)
-	if out := r.sh(t, r.host1, "cmand doctor || true"); !strings.Contains(out, "vm:vm1 cannot restart: on "+r.host2.ClusterName()+", DRBD device /dev/drbd0") {
-		t.Errorf("the protection report lacks the replica:\n%s", out)
-	}
+	r.wantOutput(t, r.host1, "cmand doctor", "vm:vm1 cannot restart: on "+r.host2.ClusterName()+", DRBD device /dev/drbd0", noPolicy)
 	r.refused(t, r.host1, "clusvcadm --dry-run -r vm:vm1", "is disconnected from its peer")
 	r.sh(t, r.host1, "clusvcadm -d vm:vm1")
 	r.refused(t, r.host2, "clusvcadm -e vm:vm1 -m "+r.host2.ClusterName(), "has a copy of its own")
