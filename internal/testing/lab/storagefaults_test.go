@@ -59,17 +59,18 @@ func TestStorageFaults(t *testing.T) {
 	r.fsck(t)
 }
 
-// TestStorageFenceSCSI splits a cluster whose only fence device is the shared disk.
+// TestStorageFenceSCSI splits a cluster whose only fence device is the shared disk. The nodes
+// have no <unfence>, so they register by themselves.
 func TestStorageFenceSCSI(t *testing.T) {
 	r := newLongSANRig(t, 2)
 	for _, h := range r.Hosts {
 		// tgtd implements PREEMPT (-P), but not the PREEMPT AND ABORT (-A) that the agent sends.
 		r.check(t, h.WriteFile("/root/sg_persist", "#!/bin/bash\nexec sg_persist \"${@/#-A/-P}\"\n", 0o755))
 	}
-	config := regexp.MustCompile(`(?s)<fencedevice .*</fencedevices>`).ReplaceAllString(r.QEMUClusterConf(""),
+	config := regexp.MustCompile(`(?s)<fencedevice .*</fencedevices>`).ReplaceAllString(r.QEMUClusterConf(`<rm inquorate_timeout="10"/>`),
 		fmt.Sprintf(`<fencedevice name="disk" agent="fence_scsi" devices=%q sg_persist_path="/root/sg_persist" power_timeout="120"/></fencedevices>`, SharedDisk))
-	r.form(t, strings.NewReplacer(`"power-host1"`, `"disk" delay="300"`, `"power-host2"`, `"disk"`,
-		"</fence>", `</fence><unfence><device name="disk" action="on"/></unfence>`).Replace(config), "cmand")
+	r.form(t, strings.NewReplacer(`"power-host1"`, `"disk" delay="300"`, `"power-host2"`, `"disk"`).Replace(config), "cmand")
+	r.sh(t, r.host1, "sg_persist -k "+SharedDisk+" | grep '2 registered'")
 	const write = "dd if=/dev/zero of=/dev/vg/held bs=4k count=1 oflag=direct conv=nocreat"
 	r.sh(t, r.host2, "lvcreate -n held -L 8M vg; "+write)
 	verify := r.startWriter(t, r.host2, "journal")
