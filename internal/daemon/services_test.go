@@ -157,6 +157,22 @@ func TestServicesWithoutLibvirt(t *testing.T) {
 	})
 }
 
+// A service may be what starts libvirtd, so it must not wait for it, whichever node formed the cluster.
+func TestServiceStartsBeforeLibvirt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := daemontest.New(t, 2)
+		defer c.Close()
+		for id := cluster.NodeID(1); id <= 3; id++ {
+			c.World.Mute(id, true)
+			c.Write(config(3, 1, `<vm name="a"/><service name="web"><ip address="10.0.0.1"/></service>`), id)
+			c.Start(id)
+			c.Pass(time.Second)
+		}
+		c.Pass(time.Minute)
+		runs(t, c, web, 1)
+	})
+}
+
 // What did not stop when the quorum was lost is stopped later, whatever becomes of
 // libvirt, which other services need.
 func TestServiceStopsLaterWithoutLibvirt(t *testing.T) {

@@ -13,8 +13,13 @@ func (m *Manager) probe(id cluster.NodeID) {
 		m.move(id, joining)
 	}
 	n.Probe = m.nextOp()
+	m.do(Probe{Op: n.Probe, On: id, VMsOptional: m.vmsOptional(n)})
+}
+
+// vmsOptional reports whether a node may answer its probe before libvirtd does.
+func (m *Manager) vmsOptional(n *node) bool {
 	plainService := slices.ContainsFunc(m.order, func(s *service) bool { return !s.hasGuest() })
-	m.do(Probe{Op: n.Probe, On: id, VMsOptional: m.has(featureVMsUnknown) && plainService && (!n.answers() || n.VMsUnknown)})
+	return m.has(featureVMsUnknown) && plainService && (!n.answers() || n.VMsUnknown)
 }
 
 // Since keeps an answer without VMs from older members, which would read it as "no VM runs here".

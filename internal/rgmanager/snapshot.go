@@ -81,7 +81,7 @@ func (m *Manager) Resume(local cluster.NodeID) []Action {
 		}
 	}
 	if n := m.node(local); n.takesPart() && (!n.answers() || n.VMsUnknown) && n.Probe != (Op{}) {
-		m.do(Probe{Op: n.Probe, On: local})
+		m.do(Probe{Op: n.Probe, On: local, VMsOptional: m.vmsOptional(n)})
 	}
 	return m.actions
 }
