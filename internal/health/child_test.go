@@ -111,3 +111,26 @@ func TestLongHangReplacesTheProcessOnce(t *testing.T) {
 		}
 	})
 }
+
+func TestProbeAfterRepairIgnoresEarlierProbe(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var repaired atomic.Bool
+		l := &Local{ProbeTarget: func(context.Context, readiness.Target) *readiness.Problem {
+			if repaired.Load() {
+				return nil
+			}
+			time.Sleep(3 * time.Second)
+			return &readiness.Problem{Severity: cluster.Blocker}
+		}}
+		for _, repair := range []bool{false, true} {
+			go l.Probe(t.Context(), readiness.Target{}, time.Minute)
+			time.Sleep(time.Second / 2)
+			repaired.Store(repair)
+			got, err := l.Probe(t.Context(), readiness.Target{}, 5*time.Second)
+			if ok := got.Problem == nil; err != nil || ok != repair || got.Outstanding != 0 {
+				t.Errorf("repaired %v: %+v, %v", repair, got, err)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}

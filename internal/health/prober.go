@@ -46,25 +46,35 @@ func (l *Local) Check(ctx context.Context, req readiness.Request) (readiness.Rep
 	return l.CheckVMs(ctx, req), nil
 }
 
-// Probe implements Prober.
+// Probe implements Prober. It repeats a failed probe that it has joined, because the fault may
+// have been repaired since that probe began.
 func (l *Local) Probe(ctx context.Context, t readiness.Target, timeout time.Duration) (Result, error) {
-	f := l.join(context.WithoutCancel(ctx), t)
-	select {
-	case <-f.done:
-		return Result{Problem: f.problem}, nil
-	case <-ctx.Done():
-		return Result{}, context.Cause(ctx)
-	case <-time.After(timeout):
-		return Result{&readiness.Problem{Need: t.Need, Severity: cluster.Hung, Text: t.String() + " does not respond"}, time.Since(f.began)}, nil
+	var earlier *readiness.Problem
+	for limit := time.After(timeout); ; {
+		f, joined := l.join(context.WithoutCancel(ctx), t)
+		select {
+		case <-f.done:
+			if f.problem == nil || !joined || earlier != nil {
+				return Result{Problem: f.problem}, nil
+			}
+			earlier = f.problem
+		case <-ctx.Done():
+			return Result{}, context.Cause(ctx)
+		case <-limit:
+			if earlier != nil {
+				return Result{Problem: earlier}, nil
+			}
+			return Result{&readiness.Problem{Need: t.Need, Severity: cluster.Hung, Text: t.String() + " does not respond"}, time.Since(f.began)}, nil
+		}
 	}
 }
 
 // join returns the outstanding probe of the target's need. It starts one if there is none.
-func (l *Local) join(ctx context.Context, t readiness.Target) *flight {
+func (l *Local) join(ctx context.Context, t readiness.Target) (_ *flight, joined bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if f := l.outstanding[t.Need]; f != nil {
-		return f
+		return f, true
 	}
 	if l.outstanding == nil {
 		l.outstanding = map[cluster.Need]*flight{}
@@ -78,5 +88,5 @@ func (l *Local) join(ctx context.Context, t readiness.Target) *flight {
 		delete(l.outstanding, t.Need)
 		close(f.done)
 	}()
-	return f
+	return f, false
 }

@@ -65,7 +65,8 @@ func (networkDriver) probe(ctx context.Context, _ string, t Target) error {
 	results := make(chan error, len(addresses))
 	for i, address := range addresses {
 		timer := time.AfterFunc(time.Duration(i)*min(serverStagger, time.Second/time.Duration(len(addresses))), func() {
-			conn, err := new(net.Dialer).DialContext(dialing, "tcp", address)
+			// The default resolver would join a lookup that began before this probe.
+			conn, err := (&net.Dialer{Resolver: new(net.Resolver)}).DialContext(dialing, "tcp", address)
 			if err == nil {
 				conn.Close()
 			}
