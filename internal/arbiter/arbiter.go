@@ -41,7 +41,10 @@ type Supervisor struct {
 	settings conf.Arbiter
 	stop     func() // ends the supervision and the process; nil without an arbiter
 	status   atomic.Pointer[cluster.QuorumDevice]
+	outdated atomic.Bool
 }
+
+var errOutdated = errors.New("this node waits for newer state, and leaves the vote to the other nodes")
 
 // Check reports what this host lacks to use an arbiter.
 func Check(a conf.Arbiter) error {
@@ -79,6 +82,9 @@ func (s *Supervisor) Configure(a *conf.Arbiter) {
 // Status returns the latest state without waiting; nil if there is no arbiter.
 func (s *Supervisor) Status() *cluster.QuorumDevice { return s.status.Load() }
 
+// SetOutdated stops corosync-qdevice while cmand waits for newer state.
+func (s *Supervisor) SetOutdated(outdated bool) { s.outdated.Store(outdated) }
+
 func (s *Supervisor) supervise(ctx context.Context, a conf.Arbiter) {
 	p := process{settings: a}
 	terminate := func() {
@@ -93,8 +99,11 @@ func (s *Supervisor) supervise(ctx context.Context, a conf.Arbiter) {
 	seen := observer{settings: a}
 	for {
 		var output string
-		err := p.ensure()
-		if err == nil {
+		err := errOutdated
+		if s.outdated.Load() {
+			terminate()
+			p = process{settings: a}
+		} else if err = p.ensure(); err == nil {
 			output, err = queryStatus(ctx)
 		}
 		if ctx.Err() != nil {

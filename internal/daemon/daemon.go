@@ -140,6 +140,8 @@ type Options struct {
 	Ring Ring
 	// EpochStore is the quorum disk, which is used only while cluster.conf has one.
 	EpochStore EpochStore
+	// SetOutdated tells the quorum device whether this node waits for newer state. It does not block.
+	SetOutdated func(outdated bool)
 	// Device returns the status of the quorum device, or nil if there is none. It may be nil.
 	Device func(ctx context.Context) *cluster.QuorumDevice
 	// Keyring keeps a new key for the ring; nil: there is none.

@@ -9,15 +9,12 @@ import (
 	"fangnetz/internal/rgmanager"
 )
 
-// EpochStore keeps the latest epoch on the quorum disk.
+// EpochStore keeps the cluster's stamp on the quorum disk.
 type EpochStore interface {
-	// Epoch returns the highest epoch that any node has stored.
-	Epoch(ctx context.Context) (uint64, error)
-	// StoreEpoch writes this node's epoch. After a failure, the next heartbeat writes it.
-	StoreEpoch(ctx context.Context, epoch uint64) error
-	// SetOutdated says whether this node waits for newer state, and so has no use for the vote.
-	// It does not block.
-	SetOutdated(outdated bool)
+	// Epoch returns the latest stamp that any node has stored.
+	Epoch(ctx context.Context) (cluster.Stamp, error)
+	// StoreEpoch writes this node's stamp. After a failure, the next heartbeat writes it.
+	StoreEpoch(ctx context.Context, stamp cluster.Stamp) error
 }
 
 // epochTimeout bounds one call of an EpochStore.
@@ -25,8 +22,9 @@ const epochTimeout = 2 * time.Second
 
 // ReadDiskEpoch reads the epoch on the quorum disk. Answer: rgmanager.DiskEpoch.
 type ReadDiskEpoch struct {
-	On   cluster.NodeID
-	Ring cluster.RingID
+	On      cluster.NodeID
+	Ring    cluster.RingID
+	Quorate bool
 }
 
 // Node is this node.
@@ -36,9 +34,9 @@ func (ReadDiskEpoch) String() string { return "read the epoch on the quorum disk
 
 // requestDiskEpoch reads the quorum disk once per heartbeat while the manager waits for its epoch.
 func (c *Core) requestDiskEpoch() {
-	if m := c.replica.Manager(); c.InStep() && m.AwaitsDiskEpoch() && !c.now.Before(c.diskEpochAt) {
+	if m := c.replica.Manager(); c.InStep() && c.persisting == 0 && m.AwaitsDiskEpoch() && !c.now.Before(c.diskEpochAt) {
 		c.diskEpochAt = c.now.Add(replica.HeartbeatInterval / 2)
-		c.start(c.task(ReadDiskEpoch{c.local, m.Ring}, ""))
+		c.start(c.task(ReadDiskEpoch{c.local, m.Ring, m.Quorate}, ""))
 	}
 }
 
@@ -48,23 +46,32 @@ func (x *Executor) readDiskEpoch(ctx context.Context, a ReadDiskEpoch) rgmanager
 	}
 	ctx, cancel := context.WithTimeout(ctx, epochTimeout)
 	defer cancel()
-	epoch, err := x.EpochStore.Epoch(ctx)
-	if err != nil {
-		x.Warn("cannot read the epoch on the quorum disk; retrying", "err", err)
-		return nil
+	stamp, err := x.EpochStore.Epoch(ctx)
+	if err == nil {
+		return rgmanager.DiskEpoch{Ring: a.Ring, Epoch: stamp.Epoch, Missed: stamp.Missed}
 	}
-	return rgmanager.DiskEpoch{Ring: a.Ring, Epoch: epoch}
+	if !a.Quorate { // otherwise the status of the device shows the problem
+		x.Warn("cannot read the epoch on the quorum disk; retrying", "err", err)
+	}
+	return nil
 }
 
-// StoreDiskEpoch completes a Persist whose local record is durable. A failure blocks nothing:
-// nodes that need the disk's vote lose it unless a later heartbeat stores the epoch.
+// StoreDiskEpoch completes a Persist whose local record is durable. A failure delays only
+// acknowledgements. Nodes that need the disk's vote lose it unless a later heartbeat succeeds.
 func (x *Executor) StoreDiskEpoch(ctx context.Context, a Persist) {
 	if !a.QuorumDisk || a.Latest() == 0 || x.EpochStore == nil {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, epochTimeout)
 	defer cancel()
-	if err := x.EpochStore.StoreEpoch(ctx, a.Latest()); err != nil {
+	if err := x.EpochStore.StoreEpoch(ctx, a.Stamp()); err != nil {
 		x.Warn("cannot write the epoch to the quorum disk yet", "err", err)
+	}
+}
+
+// reportStoreFailure takes this node off the nodes that can start the cluster alone.
+func (c *Core) reportStoreFailure() {
+	if c.InStep() && c.replica.Manager().CountsAsComplete(c.local) {
+		c.multicast(rgmanager.StoreFailed{Node: c.local})
 	}
 }

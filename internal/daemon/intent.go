@@ -53,7 +53,9 @@ func changesIntent(ev rgmanager.Event) bool {
 // answer sends the reply to a request, or holds it for releaseReplies.
 func (c *Core) answer(request rgmanager.Event, r rgmanager.Reply) {
 	m := c.replica.Manager()
-	if r.Result != cluster.Success || !changesIntent(request) || m.Durable(m.Revision) {
+	_, isUpdate := request.(rgmanager.Proposed)
+	waits := r.Result == cluster.Success && (changesIntent(request) && !m.Durable(m.Revision) || isUpdate && !m.StampDurable())
+	if !waits {
 		c.emit(r)
 		return
 	}
@@ -108,6 +110,7 @@ func (c *Core) intentWritten(ev rgmanager.Event) {
 	switch end, ok := ev.(rgmanager.Done); {
 	case !ok || end.Error != "":
 		store.retryAt = c.now.Add(persistPause)
+		c.reportStoreFailure()
 		if !failedBefore {
 			c.log(slog.LevelError, "cannot save the enable, disable, freeze, drain and lock settings; retrying", "err", end.Error)
 		}

@@ -23,10 +23,10 @@ func (d *Daemon) monitorDevice(ctx context.Context) {
 	}
 	var last *cluster.QuorumDevice
 	for {
-		if last != nil && d.o.EpochStore != nil {
+		if last != nil && d.o.SetOutdated != nil {
 			d.query(ctx, func() {
 				m := d.replica.Manager()
-				d.o.EpochStore.SetOutdated(m != nil && m.Outdated())
+				d.o.SetOutdated(m != nil && m.Outdated())
 			})
 		}
 		limited, cancel := context.WithTimeout(ctx, deviceTimeout)

@@ -23,6 +23,9 @@ func (c *Core) endRecordTask(t *Task, ev rgmanager.Event) bool {
 	case rgmanager.StoreRecords:
 		c.records.storing--
 		c.reportRecords(ev)
+		if slices.ContainsFunc(a.Records, c.lacksRecord) {
+			c.reportStoreFailure()
+		}
 		return true
 	case rgmanager.SendRecords:
 		c.recordsLoaded(a, ev)
@@ -46,6 +49,10 @@ func (c *Core) endRecordTask(t *Task, ev rgmanager.Event) bool {
 		}
 	}
 	return false
+}
+
+func (c *Core) lacksRecord(r rgmanager.RecordData) bool {
+	return c.records.stored[r.Service].Compare(r.Version) < 0
 }
 
 func (t *Task) isVM(service string) bool {

@@ -132,10 +132,10 @@ func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.
 	for {
 		var refusal wire.Answer
 		var status *cluster.RecordStatus
-		inStep := false
+		inStep, stamped := false, false
 		if !s.query(context.WithoutCancel(ctx), func() {
 			if inStep, refusal = s.replica.InStep(), s.recordRefusal(service); refusal.Result == cluster.Success {
-				status = s.replica.Manager().RecordStatus(service)
+				status, stamped = s.replica.Manager().RecordStatus(service), s.replica.Manager().StampDurable()
 			}
 		}) {
 			return wire.Answer{}, errStopping
@@ -148,6 +148,8 @@ func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.
 			return wire.Answer{Result: cluster.Failure, Problem: "there is no record, because no node's libvirt knows the VM"}, nil
 		case status.Problem != "":
 			return wire.Answer{Result: cluster.Failure, Problem: status.Problem}, nil
+		case status.Current() && !stamped:
+			behind = []string{"the quorum disk"}
 		case status.Current():
 			return wire.Answer{Owner: status.Holder}, nil
 		default:

@@ -80,7 +80,7 @@ func (x *Executor) proposal(c vmrecord.Change, recipients [][]byte) (rgmanager.R
 	if err != nil {
 		return rgmanager.RecordChanged{}, err
 	}
-	return rgmanager.RecordChanged{Hash: vmrecord.Hash(c.Payload), Sealed: sealed, Modified: c.Modified, Running: c.Running, Edit: c.Edit, Partial: c.Partial}, nil
+	return rgmanager.RecordChanged{Hash: vmrecord.Hash(c.Payload), Sealed: sealed, Modified: c.Modified, Running: c.Running, Edit: c.Edit, Partial: c.Partial, OnlyMoved: c.OnlyMoved}, nil
 }
 
 // storeRecords accepts all records in memory before it writes the first, because a start may be waiting.

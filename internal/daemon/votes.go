@@ -112,16 +112,30 @@ func (q *voting) SetExpected(ctx context.Context, n int) error {
 		return errInvalid
 	}
 	by := socket.Caller(ctx)
+	var votes int
+	if !q.query(ctx, func() { by, votes = q.userAtNode(by), q.votesAfterWait() }) {
+		return errStopping
+	}
+	if votes > 0 && !dissolves(n, votes) { // the members take the arbiter's vote again, and keep depending on it
+		q.runOnLoop(ctx, func() []Effect { return q.core.Expect(time.Now(), max(n, votes), by) })
+		return nil
+	}
 	if t, ok := q.tally(ctx); ok && !t.TwoNode {
 		if dissolves(n, t.Total) {
 			return errInvalid
 		}
 		n = max(n, t.Total) // cman took less, which came to the same; corosync does not
 	}
-	if !q.query(ctx, func() { by = q.userAtNode(by) }) {
-		return errStopping
-	}
 	return q.expect(ctx, n, by)
+}
+
+// votesAfterWait returns the votes of the ring and its arbiter while the members wait for newer
+// state, and otherwise 0. It runs on the loop.
+func (q *voting) votesAfterWait() int {
+	if m, c := q.replica.Manager(), q.conf(); m != nil && m.Outdated() && c.Arbiter != nil {
+		return c.VotesOf(q.replica.View().Online) + c.Arbiter.Votes
+	}
+	return 0
 }
 
 // dissolves reports whether votes so many are too few for a quorum.

@@ -20,6 +20,11 @@ func (n *node) configureDevice(c *conf.Config) error {
 	return n.qdisk.Configure(c)
 }
 
+func (n *node) setOutdated(outdated bool) {
+	n.arbiter.SetOutdated(outdated)
+	n.qdisk.SetOutdated(outdated)
+}
+
 func (n *node) deviceStatus(ctx context.Context) *cluster.QuorumDevice {
 	if status := n.arbiter.Status(); status != nil {
 		return status

@@ -1,6 +1,7 @@
 package qdisk
 
 import (
+	"bytes"
 	"encoding/hex"
 	"fmt"
 	"math/rand/v2"
@@ -50,7 +51,7 @@ func TestDamageIsNeverMisread(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	for range 2000 {
 		b := Block{Node: 3, State: Running, MaxScore: 1, Incarnation: rng.Uint64(),
-			Extension: Extension{Format: extensionFormat, Claim: true, Ring: Ring{1, rng.Uint64(), 5}, Epoch: rng.Uint64()}}
+			Extension: Extension{Format: extensionFormat, Claim: true, Ring: Ring{1, rng.Uint64(), 5}, Stamp: cluster.Stamp{Epoch: rng.Uint64(), Missed: rng.Uint64()}}}
 		block := make([]byte, 512)
 		b.encode(block)
 		if got, err := decodeBlock(block, 3); err != nil || got != b {
@@ -108,5 +109,21 @@ func TestFindOnBlockDevices(t *testing.T) {
 				t.Errorf("a duplicate label: %v", err)
 			}
 		})
+	}
+}
+
+// testdata/block-0.3.hex is the start of a block that release 0.3.0 has written.
+func TestBlockOfFormat1(t *testing.T) {
+	text, err := os.ReadFile("testdata/block-0.3.hex")
+	if err != nil {
+		t.Fatal(err)
+	}
+	block := make([]byte, 512)
+	if _, err := hex.Decode(block, bytes.Join(bytes.Fields(text), nil)); err != nil {
+		t.Fatal(err)
+	}
+	got, err := decodeBlock(block, 3)
+	if err != nil || got.Format != 1 || !got.Claim || got.Epoch != 41 || got.Needed() != 41 {
+		t.Errorf("read %+v, %v; want format 1, a claim, and epoch 41 as the one that a node needs", got, err)
 	}
 }

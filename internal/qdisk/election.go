@@ -68,7 +68,8 @@ type Election struct {
 	masterSeen             time.Duration
 	contested              string // why this partition outranked a rival in the current ring
 	reason                 string // why there is no claim
-	beat, epoch            uint64
+	beat                   uint64
+	stamp                  cluster.Stamp
 
 	ahead      Set           // nodes that have begun an epoch in a ring without this node
 	yieldUntil time.Duration // no claim is raised before
@@ -146,11 +147,11 @@ func (e *Election) expireLease(now time.Duration) {
 	}
 }
 
-// RaiseEpoch includes the epoch in all later blocks, unless a higher one is known.
-func (e *Election) RaiseEpoch(epoch uint64) { e.epoch = max(e.epoch, epoch) }
+// RaiseStamp includes the stamp in all later blocks, unless a later one is known.
+func (e *Election) RaiseStamp(stamp cluster.Stamp) { e.stamp = e.stamp.Merge(stamp) }
 
-// Epoch is the highest epoch that this node has read or was given.
-func (e *Election) Epoch() uint64 { return e.epoch }
+// Stamp is the latest stamp that this node has read or was given.
+func (e *Election) Stamp() cluster.Stamp { return e.stamp }
 
 func (e *Election) clusterSum() uint32 { return crc32.ChecksumIEEE([]byte(e.set.Cluster)) }
 
@@ -163,7 +164,7 @@ func (e *Election) NextBlock() *Block {
 	return &Block{Node: e.set.Local, Writer: e.set.Local, State: e.state(), Incarnation: e.set.Incarnation,
 		Score: uint16(e.score.Points), MaxScore: uint16(e.set.MaxScore()),
 		Extension: Extension{Format: extensionFormat, Claim: e.claim, Holding: e.holding, Failing: e.score.Known && e.score.Latest < e.set.MinScore,
-			Ring: e.ring, Beat: e.beat, Renewed: e.renewed, Interval: e.set.Interval, Cluster: e.clusterSum(), Epoch: e.epoch}}
+			Ring: e.ring, Beat: e.beat, Renewed: e.renewed, Interval: e.set.Interval, Cluster: e.clusterSum(), Stamp: e.stamp}}
 }
 
 func (e *Election) state() State {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"slices"
 	"time"
 
 	"fangnetz/internal/cluster"
@@ -29,7 +30,7 @@ const (
 
 	// The extension follows the RHCS record in the same sector, so both are written atomically.
 	extensionOffset = 128
-	extensionFormat = 1
+	extensionFormat = 2
 )
 
 // ErrNoHeader means that a device is not a quorum disk.
@@ -110,16 +111,16 @@ type Block struct {
 // Extension is the part of a block that RHCS neither reads nor writes. It is stored big-endian,
 // in this order. Later formats may only append fields.
 type Extension struct {
-	Format   uint16 // 0: the block has no extension
-	Claim    bool   // the node wants the votes for Ring
-	Holding  bool   // it has them
-	Failing  bool   // the latest runs of its heuristics add up to an insufficient score
-	Ring     Ring
-	Beat     uint64        // changes with every write
-	Renewed  time.Duration // start of its lease, on its own boot clock
-	Interval time.Duration
-	Cluster  uint32 // CRC-32 of the name of the cluster that Epoch belongs to
-	Epoch    uint64
+	Format        uint16 // 0: the block has no extension
+	Claim         bool   // the node wants the votes for Ring
+	Holding       bool   // it has them
+	Failing       bool   // the latest runs of its heuristics add up to an insufficient score
+	Ring          Ring
+	Beat          uint64        // changes with every write
+	Renewed       time.Duration // start of its lease, on its own boot clock
+	Interval      time.Duration
+	Cluster       uint32 // CRC-32 of the name of the cluster that Epoch belongs to
+	cluster.Stamp        // format 1 ends after Epoch
 }
 
 type headerRecord struct {
@@ -176,7 +177,11 @@ func readFrame(from []byte, record any) error {
 	case le.Uint32(from[8:]) != crc32.ChecksumIEEE(from[frameSize:frameSize+length]):
 		return errors.New("wrong data checksum")
 	}
-	_, err := binary.Decode(from[frameSize:frameSize+length], binary.BigEndian, record)
+	data := from[frameSize : frameSize+length]
+	if _, isExtension := record.(*Extension); isExtension {
+		data = slices.Concat(data, make([]byte, 8)) // Missed, which format 1 lacks
+	}
+	_, err := binary.Decode(data, binary.BigEndian, record)
 	return err
 }
 

@@ -32,10 +32,10 @@ func (e *Election) observe(c Cycle) (down Set) {
 		if !p.corrupt && b.Cluster == e.clusterSum() {
 			if b.Ring == e.ring {
 				e.ahead &^= SetOf(id)
-			} else if e.started && b.Epoch > e.epoch && !b.Ring.Members.Has(e.set.Local) {
+			} else if e.started && b.Epoch > e.stamp.Epoch && !b.Ring.Members.Has(e.set.Local) {
 				e.ahead |= SetOf(id)
 			}
-			e.RaiseEpoch(b.Epoch)
+			e.RaiseStamp(b.Stamp)
 		}
 		switch {
 		case !e.started:

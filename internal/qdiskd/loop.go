@@ -191,7 +191,7 @@ func (l *loop) scored(r heuristicResult) {
 }
 
 func (l *loop) handle(r request) {
-	l.election.RaiseEpoch(r.Epoch)
+	l.election.RaiseStamp(r.Stamp)
 	if r.Outdated {
 		l.election.Outdated(l.now())
 	}
@@ -237,7 +237,7 @@ func (l *loop) finishHeartbeat(h heartbeat) {
 		}
 	}
 	for _, r := range l.waiting {
-		r.reply <- reply{Status: l.status(), Epoch: l.election.Epoch(), Error: l.ioProblem()}
+		r.reply <- reply{Status: l.status(), Stamp: l.election.Stamp(), Error: l.ioProblem()}
 	}
 	l.waiting = nil
 }

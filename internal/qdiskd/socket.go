@@ -18,8 +18,8 @@ const requestTimeout = 5 * time.Second
 
 // A connection carries one request and one reply, as JSON.
 type request struct {
-	Sync  bool   // reply after a heartbeat that started later than the request
-	Epoch uint64 // to be stored
+	Sync          bool // reply after a heartbeat that started later than the request
+	cluster.Stamp      // to be stored
 	// Outdated is set while cmand waits for newer state.
 	Outdated bool `json:",omitempty"`
 
@@ -28,8 +28,8 @@ type request struct {
 
 type reply struct {
 	Status cluster.QuorumDevice
-	Epoch  uint64
-	Error  string
+	cluster.Stamp
+	Error string
 }
 
 // listen creates the socket for root alone. The caller must hold the daemon's lock.

@@ -33,7 +33,7 @@ type Supervisor struct {
 	Log      *slog.Logger
 
 	conf  atomic.Pointer[conf.QuorumDisk]
-	epoch atomic.Uint64 // the last one to store; every request repeats it for a restarted process
+	stamp atomic.Value // the last cluster.Stamp to store; every request repeats it for a restarted process
 
 	outdated atomic.Bool
 
@@ -122,7 +122,8 @@ func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	for {
-		a, err := ask(ctx, s.Dir.socket(), request{Sync: sync, Epoch: s.epoch.Load(), Outdated: s.outdated.Load()})
+		stamp, _ := s.stamp.Load().(cluster.Stamp)
+		a, err := ask(ctx, s.Dir.socket(), request{Sync: sync, Stamp: stamp, Outdated: s.outdated.Load()})
 		if err == nil || a.Error != "" || s.conf.Load() == nil {
 			return a, err
 		}
@@ -147,19 +148,19 @@ func (s *Supervisor) Status(ctx context.Context) *cluster.QuorumDevice {
 	return &a.Status
 }
 
-// Epoch reads the disk and returns the highest epoch of this cluster. It fails on a node that
+// Epoch reads the disk and returns the latest stamp of this cluster. It fails on a node that
 // does not vote, so that a vote which corosync has replayed cannot form a quorum.
-func (s *Supervisor) Epoch(ctx context.Context) (uint64, error) {
+func (s *Supervisor) Epoch(ctx context.Context) (cluster.Stamp, error) {
 	a, err := s.ask(ctx, true)
 	if err == nil && !a.Status.Voting {
-		return 0, errors.New(a.Status.Problem)
+		return cluster.Stamp{}, errors.New(a.Status.Problem)
 	}
-	return a.Epoch, err
+	return a.Stamp, err
 }
 
-// StoreEpoch returns when the epoch is on the disk. After an error, a later heartbeat writes it.
-func (s *Supervisor) StoreEpoch(ctx context.Context, epoch uint64) error {
-	s.epoch.Store(epoch)
+// StoreEpoch returns when the stamp is on the disk. After an error, a later heartbeat writes it.
+func (s *Supervisor) StoreEpoch(ctx context.Context, stamp cluster.Stamp) error {
+	s.stamp.Store(stamp)
 	_, err := s.ask(ctx, true)
 	return err
 }

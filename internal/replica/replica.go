@@ -169,9 +169,13 @@ func (r *Replica) output() Output {
 // remember has the numbers of the quorums written that this node was in. What it was told
 // once is never taken back.
 func (r *Replica) remember(e rgmanager.Epochs) {
+	// A node whose disk has begun to fail is not asked to write to it. Its older epoch proves nothing.
+	if r.epochs.Roster.Complete(r.local) && e.Roster.Lags(r.local) && e.QuorateIn == r.epochs.QuorateIn && e.Roster.HasComplete() {
+		return
+	}
 	if e.Epoch > r.epochs.Epoch || r.manager.Quorate && e.Promised > r.epochs.Latest() {
 		if r.epochs.Promised > e.Promised {
-			e.Promised, e.Roster, e.QuorateIn = r.epochs.Promised, r.epochs.Roster, r.epochs.QuorateIn
+			e.Promised, e.Roster, e.QuorateIn, e.Missed = r.epochs.Promised, r.epochs.Roster, r.epochs.QuorateIn, r.epochs.Missed
 		}
 		r.epochs, r.out.Epochs = e, e
 	}
@@ -270,8 +274,9 @@ func (r *Replica) step(ev rgmanager.Event) {
 	r.applied++
 	r.out.Events = append(r.out.Events, ev)
 	r.out.Actions = append(r.out.Actions, r.manager.Step(ev)...)
-	switch ev.(type) {
-	case rgmanager.Expected, rgmanager.DiskEpoch: // a quorum may form now
+	_, expected := ev.(rgmanager.Expected)
+	_, diskRead := ev.(rgmanager.DiskEpoch)
+	if expected || diskRead && !r.manager.StampsDisk() { // a quorum may form now
 		r.membership(rgmanager.View{}, nil)
 	}
 }

@@ -402,7 +402,7 @@ var eventTypes = []Event{
 	Request{}, Done{}, Found{}, Fenced{}, Unfenced{}, Expected{}, Probed{}, Broken{},
 	Sighted{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Proposed{}, Acknowledged{},
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
-	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{},
+	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{}, StoreFailed{},
 }
 
 // DecodeEvent undoes EncodeEvent. A kind that this release does not know is

@@ -100,6 +100,7 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 // intentChanged begins a new revision, which the daemons then store.
 func (m *Manager) intentChanged() {
 	if m.Quorate {
+		m.stateChanged()
 		m.Revision = Revision{max(m.Revision.Epoch, m.Latest()), max(m.Revision.Serial+1, m.shown(m.Now))}
 	}
 }
@@ -148,7 +149,7 @@ func (m *Manager) intentStored(ev IntentStored) {
 func (m *Manager) Durable(r Revision) bool {
 	has := func(n *node) bool { return n.Stored.Compare(r) >= 0 }
 	if m.conf.DisjointQuorums() || !m.tally(m.conf, m.online()).Enough() {
-		return !m.anyNode(func(n *node) bool { return n.takesPart() && !has(n) })
+		return m.StampDurable() && !m.anyNode(func(n *node) bool { return n.takesPart() && !has(n) })
 	}
 	return m.tally(m.conf, m.nodesWhere(has)).Enough()
 }

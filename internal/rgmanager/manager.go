@@ -202,6 +202,8 @@ func (m *Manager) apply(ev Event) {
 		m.deviceChanged(ev)
 	case IntentStored:
 		m.intentStored(ev)
+	case StoreFailed:
+		m.storeFailed(ev)
 	case DiskEpoch:
 		m.diskEpoch(ev)
 	case Measured:

@@ -52,13 +52,14 @@ func (m *Manager) membership(ev View) {
 		return
 	case !wasQuorate:
 		m.number(max(ev.Latest, m.Stale.DiskEpoch))
-		m.Stale = staleCheck{}
+		m.Stale, m.DiskStamped = staleCheck{}, 0
 		m.form(ev.Unclean && m.conf.TwoNode)
 		m.intentChanged()
 		return
 	}
 	if m.keepsRoster() && len(left)+len(joined) > 0 {
 		m.number(ev.Latest)
+		m.membersLeft(left)
 	}
 	delay := m.conf.FenceDaemon.PostFailDelay
 	if len(joined) > 0 { // fenced: a join at the same time has its delay count

@@ -1,7 +1,5 @@
 package rgmanager
 
-import "fangnetz/internal/cluster"
-
 // OldestProtocol and NewestProtocol are the range of protocol versions that this release
 // supports. A version fixes the events, the replicated state and the decisions made from
 // them. The cluster uses the newest version that all members support (View.Protocol).
@@ -20,8 +18,9 @@ const (
 	// featurePlannedStop: leaving nodes keep their votes while others need them, and stop services in order.
 	featurePlannedStop feature = 11
 	// featureRecordOrder: the term of a VM record follows the epoch, and a record in use wins against a joining node.
-	// A restart of cmand causes no wait for newer state.
 	featureRecordOrder feature = 11
+	// featureStamp: nodes wait for newer state only if they can have missed a change, and then give up the device's vote.
+	featureStamp feature = 11
 	// featureVMsUnknown: a node whose libvirtd does not answer may run services that contain no VM.
 	featureVMsUnknown feature = 11
 	// featureImpliedUnfence: a node registers with a fence_scsi device that its <unfence> does not list.
@@ -61,7 +60,9 @@ func (st *state) forget(protocol int) {
 	}
 	if protocol < int(featureRecordOrder) {
 		st.closeBranches()
-		st.QuorateIn = cluster.RingID{}
+	}
+	if protocol < int(featureStamp) {
+		st.forgetStamp()
 	}
 	if protocol < int(featureVMsUnknown) {
 		for _, n := range st.Nodes {

@@ -65,6 +65,8 @@ func clearLater(ev reflect.Value, version int) {
 	for i := range ev.NumField() {
 		if since, _ := strconv.Atoi(ev.Type().Field(i).Tag.Get("since")); since > version {
 			ev.Field(i).SetZero()
+		} else if ev.Field(i).Kind() == reflect.Struct {
+			clearLater(ev.Field(i), version)
 		}
 	}
 }

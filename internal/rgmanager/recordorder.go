@@ -35,7 +35,7 @@ func (m *Manager) isWork(ev RecordChanged) bool {
 	return m.has(featureRecordOrder) && compared && (ev.Running || onlyHere && !m.VMRecords[ev.Service].Version.IsZero())
 }
 
-// closeBranches ends the work of a quorum. The next one compares its members' records anew.
+// closeBranches ends the work of a quorum. The next one compares its members' records again.
 func (st *state) closeBranches() {
 	for name, r := range st.VMRecords {
 		r.Branch, r.Renumbered = branch{}, false

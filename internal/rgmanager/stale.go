@@ -3,117 +3,84 @@ package rgmanager
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"fangnetz/internal/cluster"
 )
 
 // With two_node or a quorum device, two quorums need not share a node. The rules in this file keep
-// a quorum from forming on older state (docs/dev/architecture.md, "Quorums without a common node").
-
-// Roster is a set of nodes: their IDs, separated by spaces. Unlike a slice, it is comparable.
-// The ID of a node that has the cluster's VM records is followed by syncedMark.
-type Roster string
-
-const syncedMark = "*"
-
-// Has reports whether a node is in the set.
-func (r Roster) Has(id cluster.NodeID) bool {
-	return r.synced(id) || slices.Contains(strings.Fields(string(r)), id.String())
-}
-
-func (r Roster) synced(id cluster.NodeID) bool {
-	return slices.Contains(strings.Fields(string(r)), id.String()+syncedMark)
-}
+// a quorum from forming on older state (docs/dev/architecture.md, "Which state is newest").
 
 // staleCheck is the progress of a ring that must show that its state is current.
 type staleCheck struct {
 	Awaited    cluster.NodeIDs `json:",omitempty"` // absent nodes that may have newer state
 	DiskRead   bool            `json:",omitempty"`
 	DiskEpoch  uint64          `json:",omitempty"`
+	DiskMissed uint64          `json:",omitempty"`
 	Overridden bool            `json:",omitempty"` // by cman_tool expected
 }
 
-// DiskEpoch reports the highest epoch on the quorum disk. A View must follow it.
+// DiskEpoch reports the stamp on the quorum disk. Without quorum, a View must follow it.
 type DiskEpoch struct {
-	Ring  cluster.RingID // in which it was read
-	Epoch uint64
+	Ring   cluster.RingID // in which it was read
+	Epoch  uint64
+	Missed uint64 `json:",omitempty" since:"11"`
 }
 
 func (DiskEpoch) kind() string     { return "disk epoch" }
 func (e DiskEpoch) String() string { return fmt.Sprintf("epoch %d on the quorum disk", e.Epoch) }
 
-// AwaitsDiskEpoch reports whether a quorum can form only after a DiskEpoch.
-func (m *Manager) AwaitsDiskEpoch() bool {
+// AwaitsDiskEpoch reports whether a quorum can form only after a DiskEpoch, or has yet to
+// find its own stamp on the disk.
+func (m *Manager) AwaitsDiskEpoch() bool { return m.awaitsProof() || m.stampPending() }
+
+func (m *Manager) awaitsProof() bool {
 	return len(m.Stale.Awaited) > 0 && m.conf.QuorumDisk != nil && !m.Stale.DiskRead
 }
 
-// Outdated reports whether the quorum disk has shown that the members must wait for newer state.
-func (m *Manager) Outdated() bool { return len(m.Stale.Awaited) > 0 && m.Stale.DiskRead }
+func (m *Manager) stampPending() bool { return m.StampsDisk() && m.DiskStamped < m.Stamp().Needed() }
+
+// StampDurable reports whether the absent nodes would learn that they have missed the changes so far.
+// No change is acknowledged before that.
+func (m *Manager) StampDurable() bool {
+	return !m.stampPending() || !m.conf.CouldFormQuorum(m.absent())
+}
+
+// Outdated reports whether the members wait for newer state, and so have no use for the device's vote.
+func (m *Manager) Outdated() bool { return len(m.Stale.Awaited) > 0 && !m.awaitsProof() }
 
 func (m *Manager) diskEpoch(ev DiskEpoch) {
-	if m.AwaitsDiskEpoch() && ev.Ring == m.Ring {
-		m.Stale.DiskRead, m.Stale.DiskEpoch = true, ev.Epoch
+	switch {
+	case !m.AwaitsDiskEpoch() || ev.Ring != m.Ring:
+	case !m.Quorate:
+		if m.Stale.DiskRead, m.Stale.DiskEpoch = true, ev.Epoch; m.has(featureStamp) {
+			m.Stale.DiskMissed = ev.Missed
+		}
+	case ev.Epoch > m.Latest(): // from an earlier cluster, or from before the nodes were restored
+		m.Promised, m.Missed = ev.Epoch+1, ev.Epoch+1
+	case ev.Epoch == 0: // the disk is not in use
+		m.DiskStamped = m.Stamp().Needed()
+	default:
+		m.DiskStamped = cluster.Stamp{Epoch: ev.Epoch, Missed: ev.Missed}.Needed()
 	}
 }
 
 // resetStaleCheck drops the evidence that a new view outdates.
 func (m *Manager) resetStaleCheck(ev View) {
+	returned := slices.ContainsFunc(ev.Members, func(member Member) bool { return m.Stale.Awaited.Has(member.Node) })
+	gaveUpVote := m.has(featureStamp) && m.conf.Arbiter != nil && m.Outdated() && !ev.Quorate
 	switch {
 	case ev.Ring != m.Ring:
 		m.Stale = staleCheck{}
+	case gaveUpVote && !returned && !m.Stale.Overridden:
+		return
 	case !ev.Quorate:
 		m.Stale = staleCheck{Overridden: m.Stale.Overridden}
 	}
 	m.Stale.Awaited = nil
 }
 
-func (m *Manager) keepsRoster() bool { return m.conf.WaitsIfStale() }
-
-// updateRoster begins a new epoch when the roster changes. A lost node stays on the roster until
-// it is known to be down, because it may have had quorum too.
-func (m *Manager) updateRoster() {
-	if !m.Quorate {
-		return
-	}
-	var ids []string
-	for _, id := range m.nodeIDs() {
-		n := m.node(id)
-		switch listed := m.keepsRoster() && (n.takesPart() || !n.down() && m.Roster.Has(id)); {
-		case !listed:
-		case m.staysSynced(id) || m.hasAllRecords(id):
-			ids = append(ids, id.String()+syncedMark)
-		default:
-			ids = append(ids, id.String())
-		}
-	}
-	if next := Roster(strings.Join(ids, " ")); next != m.Roster {
-		m.Roster, m.Promised = next, m.Latest()+1
-	}
-	if m.has(featureRecordOrder) && m.keepsRoster() {
-		m.QuorateIn = m.Ring
-	}
-}
-
-// staysSynced relies on the rule that no record is acknowledged while an online node lacks it.
-func (m *Manager) staysSynced(id cluster.NodeID) bool {
-	return m.Roster.synced(id) && m.node(id).Online
-}
-
-// hasAllRecords reports whether a member has received the VM records of the other nodes.
-func (m *Manager) hasAllRecords(id cluster.NodeID) bool {
-	unreported := func(other cluster.NodeID) bool {
-		return m.AwaitsInventory(other) || m.staysSynced(other) && !m.node(other).takesPart()
-	}
-	obtainable := func(r RecordData) bool {
-		return len(m.VMRecords[r.Service].Stored) > 0 || m.VMRecords[r.Service].Renumbered
-	}
-	return m.node(id).takesPart() && !slices.ContainsFunc(m.nodeIDs(), unreported) && !slices.ContainsFunc(m.RecordsMissingOn(id), obtainable)
-}
-
-// lostSyncedNodes reports whether only nodes remain that joined too recently to have the VM records.
-func (m *Manager) lostSyncedNodes() bool {
-	return slices.ContainsFunc(m.nodeIDs(), m.Roster.synced) && !slices.ContainsFunc(m.nodeIDs(), m.staysSynced)
+func (m *Manager) absent() cluster.NodeIDs {
+	return m.nodesWhere(func(n *node) bool { return !n.takesPart() })
 }
 
 // possibleRivals returns the unfenced nodes that would have a quorum too if a faulty device
@@ -131,7 +98,7 @@ func (m *Manager) possibleRivals() cluster.NodeIDs {
 // mayBeStale reports whether the members must wait for absent nodes instead of forming a quorum.
 // latest is the highest epoch that a member has stored.
 func (m *Manager) mayBeStale(latest uint64) bool {
-	absent := m.nodesWhere(func(n *node) bool { return !n.takesPart() })
+	absent := m.absent()
 	if !m.conf.DisjointQuorums() || !m.conf.CouldFormQuorum(absent) {
 		return false
 	}
@@ -143,24 +110,29 @@ func (m *Manager) mayBeStale(latest uint64) bool {
 			m.conf.Version, m.names(absent)))
 		return false
 	}
-	if m.Stale.Awaited = absent; !m.AwaitsDiskEpoch() {
+	if m.Stale.Awaited = absent; !m.awaitsProof() {
 		m.warnStale("waiting: " + m.staleProblem())
 	}
 	return true
 }
 
-// provenCurrent reports whether no quorum can have followed the members' last one.
+// provenCurrent reports whether the members cannot have missed a change.
 func (m *Manager) provenCurrent(absent cluster.NodeIDs, latest uint64) bool {
-	wereInLast := slices.ContainsFunc(m.nodesWhere((*node).takesPart), m.Roster.synced) && latest <= m.Latest()
+	// In an unchanged ring, only a node of that ring can have continued without the members.
+	sameRing := m.has(featureStamp) && m.QuorateIn == m.Ring && !slices.ContainsFunc(absent, m.online().Has)
+	hasState := func(id cluster.NodeID) bool { return m.Roster.Complete(id) || sameRing && m.Roster.Lags(id) } // its VMs still run
+	wereInLast := slices.ContainsFunc(m.nodesWhere((*node).takesPart), hasState) && latest <= m.Latest()
 	switch {
 	case m.Stale.DiskRead:
-		return m.Stale.DiskEpoch == 0 || wereInLast && m.Stale.DiskEpoch <= m.Latest()
+		return m.Stale.DiskEpoch == 0 || wereInLast && !m.missedByDisk()
 	case m.conf.QuorumDisk != nil && m.ExpectedByHand == 0:
 		return false
 	}
-	// In an unchanged ring, only a node of that ring can have continued without the members.
-	sameRing := m.has(featureRecordOrder) && m.QuorateIn == m.Ring && !slices.ContainsFunc(absent, m.online().Has)
 	return wereInLast && (sameRing || !slices.ContainsFunc(absent, m.Roster.Has))
+}
+
+func (m *Manager) missedByDisk() bool {
+	return cluster.Stamp{Epoch: m.Stale.DiskEpoch, Missed: m.Stale.DiskMissed}.Needed() > m.Latest()
 }
 
 func (m *Manager) warnStale(text string) {
@@ -174,7 +146,7 @@ func (m *Manager) staleProblem() string {
 		return ""
 	}
 	evidence := "may have run the cluster more recently"
-	if m.Stale.DiskEpoch > m.Latest() {
+	if m.missedByDisk() {
 		evidence = "ran the cluster more recently, according to the quorum disk"
 	}
 	return fmt.Sprintf("%s %s; start cmand there, or run 'cman_tool expected -e 1' to continue without the changes made there", m.names(m.Stale.Awaited), evidence)

@@ -20,7 +20,12 @@ type Epochs struct {
 	Roster Roster `json:",omitempty"`
 	// QuorateIn is the latest ring in which the members had quorum. It is kept with the Roster.
 	QuorateIn cluster.RingID `json:",omitzero"`
+	// Missed is as in cluster.Stamp. It is kept only with a quorum disk.
+	Missed uint64 `json:",omitempty"`
 }
+
+// Stamp is what the quorum disk is to hold.
+func (e Epochs) Stamp() cluster.Stamp { return cluster.Stamp{Epoch: e.Latest(), Missed: e.Missed} }
 
 // Latest is the greatest number that was given.
 func (e Epochs) Latest() uint64 { return max(e.Epoch, e.Promised) }
@@ -40,6 +45,8 @@ type state struct {
 	// Formed: there is a quorum, or was. Before, there is nothing to tell.
 	Formed bool
 	Epochs
+	// DiskStamped is the Missed that this quorum has read from the quorum disk.
+	DiskStamped uint64 `json:",omitempty"`
 	// Stale is used only without quorum.
 	Stale staleCheck `json:",omitzero"`
 	// Locked: nothing is started (clusvcadm -l).

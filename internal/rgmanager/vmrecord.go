@@ -140,6 +140,9 @@ func (m *Manager) recordChanged(ev RecordChanged) {
 
 func (m *Manager) nextGeneration(ev RecordChanged) {
 	old, work := m.VMRecords[ev.Service].Version, m.VMRecords[ev.Service].Branch
+	if ev.Hash != old.Hash && !ev.OnlyMoved {
+		m.stateChanged()
+	}
 	next := cluster.RecordVersion{Term: old.Term, Generation: old.Generation + 1, Hash: ev.Hash, Holder: ev.Node, Modified: ev.Modified}
 	if ev.Partial {
 		next.Holder = 0

@@ -26,6 +26,8 @@ type (
 		Edit     bool   // Node is not the holder, and the VM was edited there
 		Partial  bool   // Node's libvirt lacks some of the state, so Node does not become the holder
 		Problem  string // why Node cannot record the VM
+		// OnlyMoved is set if the VM would start alike from the previous generation.
+		OnlyMoved bool `json:",omitempty" since:"11"`
 	}
 
 	// RecordRestored asks to make an archived copy the newest generation. Answer: Reply.

@@ -52,7 +52,27 @@ func (w *World) storeEpochs() {
 	for _, id := range w.up {
 		w.epochs[id] = w.m.Epochs()
 	}
-	w.diskEpoch = w.m.Latest()
+	if !w.deviceDown {
+		w.diskStamp = w.diskStamp.Merge(w.m.Stamp())
+	}
+}
+
+// confirmStores reports what the roster and the stamp wait for.
+func (w *World) confirmStores() {
+	if w.confirming || !w.m.Quorate || w.m.Roster == "" {
+		return
+	}
+	w.confirming = true
+	defer func() { w.confirming = false }()
+	for _, id := range w.up {
+		if stored := (rgmanager.IntentStored{Node: id, Incarnation: w.m.Incarnation(id), Revision: w.m.Revision}); w.confirmed[id] != stored {
+			w.confirmed[id] = stored
+			w.step(stored)
+		}
+	}
+	if w.m.AwaitsDiskEpoch() && !w.deviceDown {
+		w.step(rgmanager.DiskEpoch{Ring: w.m.Ring, Epoch: w.diskStamp.Epoch, Missed: w.diskStamp.Missed})
+	}
 }
 
 // loadEpochs gives a cluster that forms the latest epoch of its members.

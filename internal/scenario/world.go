@@ -38,7 +38,9 @@ type World struct {
 	backoff bool // see World.wait
 
 	deviceDown bool
-	diskEpoch  uint64
+	confirmed  map[cluster.NodeID]rgmanager.IntentStored
+	confirming bool
+	diskStamp  cluster.Stamp
 	epochs     map[cluster.NodeID]rgmanager.Epochs // as each node has stored them
 
 	hosts        *fake.World     // what runs by hand is what the cluster does not know yet
@@ -68,7 +70,7 @@ const maxSteps = 100_000
 // New returns a cluster of which no node is up. The text is a cluster.conf.
 func New(config string) (*World, error) {
 	w := &World{config: config, now: 1_000_000, hosts: fake.NewWorld(), sizes: newSizes(), known: map[string]bool{}, clockAhead: map[cluster.NodeID]rgmanager.Time{}, stuck: map[string]bool{}}
-	w.epochs = map[cluster.NodeID]rgmanager.Epochs{}
+	w.epochs, w.confirmed = map[cluster.NodeID]rgmanager.Epochs{}, map[cluster.NodeID]rgmanager.IntentStored{}
 	doc, err := conf.Parse("cluster.conf", []byte(config))
 	if err != nil {
 		return nil, err
@@ -140,6 +142,7 @@ func (w *World) step(ev rgmanager.Event) {
 	if stored := w.m.AwaitedStore(); stored != nil {
 		w.step(stored)
 	}
+	w.confirmStores()
 }
 
 // tick sends the members' clock readings, as often as real ones do.
@@ -242,8 +245,8 @@ func (w *World) repeatView() {
 	}
 	w.started = nil
 	w.step(ev)
-	if w.m.AwaitsDiskEpoch() && !w.deviceDown && w.broken == nil {
-		w.step(rgmanager.DiskEpoch{Ring: ev.Ring, Epoch: w.diskEpoch})
+	if !w.m.Quorate && w.m.AwaitsDiskEpoch() && !w.deviceDown && w.broken == nil {
+		w.step(rgmanager.DiskEpoch{Ring: ev.Ring, Epoch: w.diskStamp.Epoch, Missed: w.diskStamp.Missed})
 		w.repeatView()
 	}
 	if len(w.up) == 0 && w.broken == nil { // no replica is left

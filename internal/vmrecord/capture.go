@@ -1,6 +1,7 @@
 package vmrecord
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -17,6 +18,8 @@ type Change struct {
 	Running  bool // the VM runs on this node
 	Edit     bool // a stopped VM was defined or edited on a node other than the holder
 	Partial  bool // this node's libvirt lacks some of the state
+	// OnlyMoved is set if the record differs from its predecessor only in what describes the node.
+	OnlyMoved bool
 }
 
 // NextRefresh says when a node has to compare its libvirt with the record again, apart from notifications.
@@ -108,7 +111,27 @@ func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.Reco
 	if unchanged && !arrived && !firstRun || outdatedBase && !local.Exists {
 		return nil, unreadable
 	}
-	return &Change{Payload: payload, Modified: max(local.Modified, role.Version.Modified), Running: local.Running}, unreadable
+	stored := k.newest(&svc) // base is adapted to this node's file
+	onlyMoved := arrived && stored.Version == role.Version && r.sameExceptNode(stored.Record)
+	return &Change{Payload: payload, Modified: max(local.Modified, role.Version.Modified), Running: local.Running, OnlyMoved: onlyMoved}, unreadable
+}
+
+func (r Record) sameExceptNode(other Record) bool {
+	a, errA := r.withoutNode().Encode()
+	b, errB := other.withoutNode().Encode()
+	return errA == nil && errB == nil && bytes.Equal(a, b)
+}
+
+// withoutNode clears what depends on the node that runs the VM.
+func (r Record) withoutNode() Record {
+	r = r.withoutIdentity()
+	for _, s := range []*State{r.NVRAM, r.TPM} {
+		if s != nil {
+			s.Modified = 0
+		}
+	}
+	r.File.Node = 0
+	return r
 }
 
 func (r Record) hasTemporaryDisks() bool { return slices.ContainsFunc(r.Disks, Disk.temporary) }

@@ -98,3 +98,17 @@ func TestLeftoversOfAFencedNode(t *testing.T) {
 		}
 	}
 }
+
+func TestMoveIsNoChange(t *testing.T) {
+	for content, want := range map[string]bool{"keys": true, "new keys": false} {
+		local := withTPM("d", content)
+		local.TPM.Identity, local.TPM.Modified = "own disk", 7
+		k, host, svc := newKeeper(t, local)
+		host.local.Running = true
+		v := put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1, Holder: 2}, withTPM("d", "keys"))
+		change, _, err := k.Refresh(t.Context(), svc, cluster.RecordRole{Version: v, SoleOwner: true})
+		if err != nil || change == nil || change.OnlyMoved != want {
+			t.Errorf("%s: %+v, %v; want OnlyMoved %v", content, change, err, want)
+		}
+	}
+}

@@ -146,7 +146,7 @@ func TestArbiter(t *testing.T) {
 	must(host2.Mend(t.Context(), Cluster))
 	must(host2.PowerOn(t.Context()))
 	must(host2.Ensure(t.Context(), "cmand"))
-	awaitOnEach(t, `clustat 2>&1 | grep -q 'may have run the cluster more recently' && ! clustat -Q`, host2)
+	awaitOnEach(t, `! pgrep -x corosync-qdevic && corosync-quorumtool | grep -q 'Quorate: *No' && clustat 2>&1 | grep -q 'may have run the cluster more recently' && ! clustat -Q`, host2)
 	run(t, host2, "cman_tool", "expected", "-e", "1")
 	awaitOnEach(t, "clustat -Q", host2)
 

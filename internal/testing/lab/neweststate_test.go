@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"errors"
 	"regexp"
 	"strings"
 	"syscall"
@@ -71,6 +72,37 @@ func TestDiskMatrixOutdatedNode(t *testing.T) {
 	awaitMatch(t, stale, "leaves the votes to node 2", "cat", "/var/log/cluster/qdiskd.log")
 }
 
+// Two UPSs run out one after the other. The node that went first waits only if it has missed a change.
+func TestDiskMatrixMissedChange(t *testing.T) {
+	c := newMatrixCluster(t, 2)
+	c.formWith(t, `quorum_dev_poll="15000"`)
+	first, second := c.host1, c.host2
+	startAlone := func() {
+		first.SetSwitch(Switch{})
+		second.SetSwitch(Switch{Mute: true}) // so that the fencing does not power it on
+		must(t, first.PowerOn(t.Context()))
+		must(t, first.Ensure(t.Context(), "cmand"))
+	}
+	shell(t, first, "clusvcadm --sync vm:vm1; clusvcadm --sync vm:vm2")
+	must(t, first.PowerOff())
+	c.awaitTakeover(t, first, second)
+	shell(t, second, "clusvcadm --sync vm:vm1; cman_tool status | grep 'Nodes: 1'")
+	must(t, errors.Join(first.PowerOff(), second.PowerOff()))
+	startAlone()
+	awaitMatch(t, first, "Member Status: Quorate", "clustat")
+
+	second.SetSwitch(Switch{})
+	c.restore(t)
+	t.Log("the node fails to store a record")
+	shell(t, first, "mount --bind -o ro /var/lib/cmand/records /var/lib/cmand/records")
+	run(t, second, "virsh", "desc", "vm2", "--live", "changed")
+	awaitMatch(t, second, "store failed on 1", "cat", "/var/log/cmand.log")
+	time.Sleep(2 * time.Second)
+	must(t, errors.Join(second.PowerOff(), first.PowerOff()))
+	startAlone()
+	awaitMatch(t, first, "ran the cluster more recently", "clustat", "--history")
+}
+
 func TestDiskMatrixRepairedNode(t *testing.T)        { repairedNode(t, "disk") }
 func TestDiskMatrixRepairedNodeTwoNode(t *testing.T) { repairedNode(t, "two_node") }
 
@@ -91,7 +123,7 @@ func repairedNode(t *testing.T, quorum string) {
 	run(t, first, "clusvcadm", "--sync", "vm:vm1")
 	stopCmand(t, first)
 	awaitService(t, 2*time.Minute, "vm:vm1", "started "+second.ClusterName(), second)
-	run(t, second, "clusvcadm", "--sync", "vm:vm1")
+	shell(t, second, "clusvcadm -Z vm:vm1; clusvcadm -U vm:vm1; clusvcadm --sync vm:vm1")
 	stopCmand(t, second)
 
 	must(t, first.Start(t.Context(), "cmand"))

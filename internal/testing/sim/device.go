@@ -20,7 +20,7 @@ type quorumDevice struct {
 	mode    string // lost, late, both; anything else works
 	delay   int64  // late: the age of a ring at which it gets the vote
 	holder  *ring
-	epoch   uint64
+	stamp   cluster.Stamp
 	knowers cluster.NodeIDs // nodes that have read that epoch
 	shared  bool            // two rings have held the vote at once
 }
@@ -65,7 +65,7 @@ func (s *Sim) grantVote(r *ring) bool {
 	d := &s.quorumDevice
 	taken := d.holder != nil && d.holder != r && !d.holder.torn && d.holder.quorate && d.holder.hosts[0].ring == d.holder
 	switch {
-	case d.mode == "lost", d.mode == "late" && d.holder != r && s.now < r.formedAt+d.delay:
+	case d.mode == "lost", slices.ContainsFunc(r.hosts, (*host).isOutdated), d.mode == "late" && d.holder != r && s.now < r.formedAt+d.delay:
 		return false
 	case !taken && d.holder != r && s.missedEpoch(r):
 		return false
@@ -83,7 +83,7 @@ func (s *Sim) grantVote(r *ring) bool {
 func (s *Sim) missedEpoch(r *ring) bool {
 	d := &s.quorumDevice
 	knows := func(h *host) bool { return d.knowers.Has(h.ID) }
-	missed := r.hosts[0].listed.conf.QuorumDisk != nil && d.epoch > 0 && !slices.ContainsFunc(r.hosts, knows)
+	missed := r.hosts[0].listed.conf.QuorumDisk != nil && d.stamp.Epoch > 0 && !slices.ContainsFunc(r.hosts, knows)
 	for _, h := range r.hosts {
 		d.knowers = d.knowers.With(h.ID)
 	}
@@ -102,7 +102,7 @@ func (s *Sim) pollDevice() {
 func (s *Sim) recount() {
 	for _, h := range s.hosts {
 		if h.corosync {
-			_ = h.StoreEpoch(context.Background(), h.disk.record.Latest()) // as every heartbeat does
+			_ = h.StoreEpoch(context.Background(), h.disk.record.Stamp()) // as every heartbeat does
 		}
 		s.reportDevice(h)
 		h.recount()
@@ -121,26 +121,32 @@ func (s *Sim) mayLoseChanges() bool { return s.set.twoNode || s.quorumDevice.sha
 var errDeviceLost = errors.New("the quorum disk is not responding")
 
 // Epoch implements daemon.EpochStore.
-func (h *host) Epoch(context.Context) (uint64, error) {
+func (h *host) Epoch(context.Context) (cluster.Stamp, error) {
 	if h.s.quorumDevice.mode == "lost" {
-		return 0, errDeviceLost
+		return cluster.Stamp{}, errDeviceLost
 	}
-	return h.s.quorumDevice.epoch, nil
+	return h.s.quorumDevice.stamp, nil
 }
 
 // StoreEpoch implements daemon.EpochStore.
-func (h *host) StoreEpoch(ctx context.Context, epoch uint64) error {
+func (h *host) StoreEpoch(ctx context.Context, stamp cluster.Stamp) error {
 	stored, err := h.Epoch(ctx)
-	if d := &h.s.quorumDevice; err == nil && epoch > stored {
-		d.epoch, d.knowers = epoch, cluster.NodeIDs{h.ID}
+	if err != nil {
+		return err
+	}
+	d := &h.s.quorumDevice
+	if d.stamp = stored.Merge(stamp); stamp.Epoch > stored.Epoch {
+		d.knowers = cluster.NodeIDs{h.ID}
 		for _, o := range h.s.hosts {
 			if o.ring != nil && o.ring == h.ring {
 				d.knowers = d.knowers.With(o.ID)
 			}
 		}
 	}
-	return err
+	return nil
 }
 
-// SetOutdated implements daemon.EpochStore. Only the real daemon's device monitor calls it.
-func (h *host) SetOutdated(bool) {}
+// isOutdated reports whether cmand has stopped this node's client of the arbiter.
+func (h *host) isOutdated() bool {
+	return h.listed.conf.Arbiter != nil && h.proc != nil && h.proc.core.Manager() != nil && h.proc.core.Manager().Outdated()
+}

@@ -70,7 +70,7 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 	m := p.core.Manager()
 	for name := range report.Stored {
 		role, ok := m.RecordRole(name, p.h.ID)
-		if !ok || !m.RecordStatus(name).Current() {
+		if !ok || !m.RecordStatus(name).Current() || !m.StampDurable() {
 			continue
 		}
 		if c, err := p.records.Newest(name); err == nil && c.Version == role.Version {
