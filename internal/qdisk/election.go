@@ -362,7 +362,7 @@ func (e *Election) Decide(now time.Duration) Verdict {
 	return NoVote
 }
 
-// stalled reports whether the disk has failed to answer for several cycles.
+// stalled reports whether the disk has not answered for half a token timeout.
 func (e *Election) stalled(now time.Duration) bool {
 	return e.started && now-e.renewed > e.set.SyncTimeout/2
 }
