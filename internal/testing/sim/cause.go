@@ -79,6 +79,7 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 		ok = wanted("stop", "disable", "update") || c.Depend != ""
 	case job == "relocate", job == "migrate":
 		ok = wanted("relocate", "migrate", "drain", "undrain", "update") || c.Domain != "" || c.Exclusive > 0 || s.set.exclusive()
+		ok = ok || p.core.Manager().Nodes[h.ID].State == "leaving" // a node has come back in time to take it
 	case job == "restart":
 		ok = wanted("restart")
 	}

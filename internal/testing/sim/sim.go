@@ -218,6 +218,7 @@ func (s *Sim) heal() {
 // with that the cluster looks again at what is stopped.
 func (s *Sim) recoverServices() {
 	s.trace(0, "---- settling")
+	clear(s.planned.lingers) // a stop that begins now must end before the final check
 	for _, h := range s.hosts {
 		if h.proc == nil && s.settings(s.listed()[0].disk.conf).nodes.Has(h.ID) {
 			h.on()
