@@ -54,8 +54,8 @@ func changesIntent(ev rgmanager.Event) bool {
 func (c *Core) answer(request rgmanager.Event, r rgmanager.Reply) {
 	m := c.replica.Manager()
 	_, isUpdate := request.(rgmanager.Proposed)
-	waits := r.Result == cluster.Success && (changesIntent(request) && !m.Durable(m.Revision) || isUpdate && !m.StampDurable())
-	if !waits {
+	mustBeStored := changesIntent(request) || isUpdate && m.Conf().WaitsIfStale() // otherwise a majority has staged it
+	if r.Result != cluster.Success || !mustBeStored || m.Durable(m.Revision) {
 		c.emit(r)
 		return
 	}

@@ -61,6 +61,9 @@ func (m *Manager) membership(ev View) {
 		m.number(ev.Latest)
 		m.membersLeft(left)
 	}
+	if m.provesByRoster() && len(joined) > 0 {
+		m.intentChanged() // see joinStored
+	}
 	delay := m.conf.FenceDaemon.PostFailDelay
 	if len(joined) > 0 { // fenced: a join at the same time has its delay count
 		delay = m.conf.FenceDaemon.PostJoinDelay

@@ -107,12 +107,13 @@ func (m *Manager) updateRoster() {
 // because it may have had quorum too. failed is a node that could not store a change, or 0.
 func (m *Manager) setRoster(failed cluster.NodeID) {
 	var ids []string
+	keepsLeaver := m.leftBeforeJoinStored()
 	for _, id := range m.nodeIDs() {
 		n := m.node(id)
 		staysComplete := m.Roster.Complete(id) && n.Online && id != failed
-		switch listed := m.keepsRoster() && (n.takesPart() || !n.down() && m.Roster.Has(id)); {
+		switch listed := m.keepsRoster() && (n.takesPart() || (!n.down() || keepsLeaver) && m.Roster.Has(id)); {
 		case !listed:
-		case !m.staysSynced(id) && !m.hasAllRecords(id):
+		case !m.staysSynced(id) && !(m.hasAllRecords(id) && m.joinStored()):
 			ids = append(ids, id.String())
 		case staysComplete || !m.has(featureStamp) || m.hasStoredAll(id):
 			ids = append(ids, id.String()+completeMark)
@@ -123,6 +124,24 @@ func (m *Manager) setRoster(failed cluster.NodeID) {
 	if next := Roster(strings.Join(ids, " ")); next != m.Roster {
 		m.Roster, m.Promised = next, m.Latest()+1
 	}
+}
+
+// joinStored reports whether no node can still start alone on a roster that lacks the new members.
+// Each join begins a revision of the intent, which a node confirms only after it has stored the roster.
+func (m *Manager) joinStored() bool {
+	unconfirmed := func(id cluster.NodeID) bool {
+		return m.Roster.Complete(id) && m.node(id).Online && !m.hasStoredIntent(id)
+	}
+	return !m.provesByRoster() || !slices.ContainsFunc(m.nodeIDs(), unconfirmed)
+}
+
+// leftBeforeJoinStored reports whether only new members remain, of which a departed node may not know.
+func (m *Manager) leftBeforeJoinStored() bool {
+	return !m.joinStored() && !slices.ContainsFunc(m.nodesWhere((*node).takesPart), m.Roster.synced)
+}
+
+func (m *Manager) provesByRoster() bool {
+	return m.has(featureStamp) && m.keepsRoster() && m.conf.QuorumDisk == nil
 }
 
 // staysSynced relies on the rule that no record is acknowledged while an online node lacks it.

@@ -42,7 +42,8 @@ func (m *Manager) stampPending() bool { return m.StampsDisk() && m.DiskStamped <
 // StampDurable reports whether the absent nodes would learn that they have missed the changes so far.
 // No change is acknowledged before that.
 func (m *Manager) StampDurable() bool {
-	return !m.stampPending() || !m.conf.CouldFormQuorum(m.absent())
+	unnoticed := m.stampPending() || m.leftBeforeJoinStored()
+	return !unnoticed || !m.conf.CouldFormQuorum(m.absent())
 }
 
 // Outdated reports whether the members wait for newer state, and so have no use for the device's vote.
