@@ -4,7 +4,9 @@ import (
 	"maps"
 	"math/rand/v2"
 
+	"fangnetz/internal/fake"
 	"fangnetz/internal/scenario"
+	"fangnetz/internal/vmrecord"
 )
 
 // backup is an image of a host's system disk.
@@ -30,7 +32,20 @@ func (h *host) restore() {
 	if h.backup != nil && !h.powered {
 		b := h.backup.clone()
 		h.disk, h.Defined, h.TPM = b.disk, b.defined, b.tpm
+		for name, acknowledged := range h.s.acknowledgedTPM { // what only this disk had is gone
+			h.s.acknowledgedTPM[name] = min(acknowledged, h.s.newestStoredTPM(name))
+		}
 	}
+}
+
+// newestStoredTPM returns the newest TPM state of a VM that any host has in its records.
+func (s *Sim) newestStoredTPM(name string) (newest int) {
+	for _, h := range s.hosts {
+		if c, err := vmrecord.Read(fake.RecordFiles{Data: h.disk.vmRecords}, name, vmrecord.Current); err == nil {
+			newest = max(newest, fake.RecordedTPM(c.Record))
+		}
+	}
+	return newest
 }
 
 // NewHistory makes up a schedule in which a node returns with old or diverged state.

@@ -213,6 +213,14 @@ func (s *Sim) rested() {
 	}
 	m := p.core.Manager()
 	st := m.Status(p.h.ID)
+	var unfenced cluster.NodeIDs
+	for _, f := range st.Fencing {
+		unfenced = unfenced.With(f.Node)
+	}
+	if s.set.device != "" && m.Conf().CouldFormQuorum(unfenced) { // they might have the device's vote too
+		clear(s.idle)
+		return
+	}
 	fit := 0 // one alone does not start what has failed there
 	for _, n := range st.Members {
 		if n.Manager && !n.Drained && n.Problem == "" && s.host(n.ID).MutedUntil < s.now {

@@ -79,9 +79,9 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 	}
 }
 
-// recordLost reports whether the newest record of a VM exists only on nodes that will not return.
+// recordLost reports whether the newest record of a VM exists only on nodes that will not return, or was wiped.
 func (s *Sim) recordLost(m *rgmanager.Manager, name string) bool {
-	return s.recordAway(m, name) && s.host(m.VMRecords[name].Version.Holder).gone
+	return s.recordAway(m, name) && (s.host(m.VMRecords[name].Version.Holder).gone || s.wanted["wipe"])
 }
 
 // recordAway reports whether only nodes without a running cmand have the newest record of a VM.
