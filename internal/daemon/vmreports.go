@@ -51,6 +51,9 @@ func (c *Core) reportRecords(ev rgmanager.Event) {
 	}
 	for name, version := range report.Stored {
 		if version.Compare(c.records.stored[name]) > 0 {
+			if c.records.stored[name].Holder == c.local && version.Holder != c.local {
+				c.touch(name) // this node's state is now a leftover
+			}
 			c.records.stored[name] = version
 		}
 		next.Stored[name] = c.records.stored[name]

@@ -81,7 +81,9 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 
 // recordLost reports whether the newest record of a VM exists only on nodes that will not return, or was wiped.
 func (s *Sim) recordLost(m *rgmanager.Manager, name string) bool {
-	return s.recordAway(m, name) && (s.host(m.VMRecords[name].Version.Holder).gone || s.wanted["wipe"])
+	r := m.VMRecords[name]
+	tookItAlong := func(h *host) bool { return h.gone && (h.ID == r.Version.Holder || r.Stored.Has(h.ID)) }
+	return s.recordAway(m, name) && (slices.ContainsFunc(s.hosts, tookItAlong) || s.wanted["wipe"])
 }
 
 // recordAway reports whether only nodes without a running cmand have the newest record of a VM.
