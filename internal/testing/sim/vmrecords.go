@@ -82,8 +82,13 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 // recordLost reports whether the newest record of a VM exists only on nodes that will not return, or was wiped.
 func (s *Sim) recordLost(m *rgmanager.Manager, name string) bool {
 	r := m.VMRecords[name]
-	tookItAlong := func(h *host) bool { return h.gone && (h.ID == r.Version.Holder || r.Stored.Has(h.ID)) }
+	tookItAlong := func(h *host) bool { return h.gone && (h.ID == r.Version.Holder || s.storedOn(h, name, r.Version)) }
 	return s.recordAway(m, name) && (slices.ContainsFunc(s.hosts, tookItAlong) || s.wanted["wipe"])
+}
+
+func (s *Sim) storedOn(h *host, name string, v cluster.RecordVersion) bool {
+	c, err := vmrecord.Read(fake.RecordFiles{Data: h.disk.vmRecords}, name, vmrecord.Current)
+	return err == nil && c.Version.Hash == v.Hash
 }
 
 // recordAway reports whether only nodes without a running cmand have the newest record of a VM.
