@@ -85,8 +85,12 @@ func (c *vmCheck) active(ctx context.Context, kind, prefix, name string, lookup 
 	o, err := cached(c, kind, name, func() (Object, error) { return lookup(ctx, name) })
 	autostart := fmt.Sprintf("virsh %s-autostart %s", prefix, quote(name))
 	start := fmt.Sprintf("virsh %s-start %s; %s", prefix, quote(name), autostart)
+	define := "virsh " + prefix + "-define FILE; " + start
+	if prefix == "pool" && storage.HasVolumes(c.Root) {
+		define = "virsh pool-define FILE # then start and autostart it, unless its type is logical"
+	}
 	switch n := need(kind, name); {
-	case !c.require(err, n, "virsh "+prefix+"-define FILE; "+start):
+	case !c.require(err, n, define):
 	case !o.Active && o.Autostart: // see hypervisor.Host.startPools
 		c.add(n, cluster.Caution, start, "%s is not active; a start or migration will try to activate it", describe(n))
 	case !o.Active:

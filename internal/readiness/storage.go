@@ -117,7 +117,7 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.L
 		}
 	}
 	n := need(r.kind, cmp.Or(d.Path(), d.Source.Protocol))
-	if c.isOutage(l.Err) || r.missing == "" && l.Err != nil || !c.requireAs(r.missing, lookupError(l.Err), n, "ls -lL "+quote(d.Path())) {
+	if c.isOutage(l.Err) || r.missing == "" && l.Err != nil || !c.requireAs(r.missing, lookupError(l.Err), n, missingRemedy(d.Path())) {
 		return l
 	}
 	if l.Unshareable != nil {
@@ -131,6 +131,17 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.L
 		c.onStorage(ctx, func() { c.spareServers(ctx, servers) })
 	}
 	return l
+}
+
+// missingRemedy returns the command that shows why a disk is missing.
+func missingRemedy(path string) string {
+	switch dir := filepath.Dir(path); {
+	case strings.HasPrefix(path, "/dev/drbd"):
+		return "drbdadm status # then drbdadm up RESOURCE"
+	case filepath.Dir(dir) == "/dev":
+		return "lvs -o lv_path,lv_active; ls -lL " + quote(path)
+	}
+	return "ls -lL " + quote(path)
 }
 
 // unshared reports a writable disk on storage that only this node has.
