@@ -95,7 +95,7 @@ func (s *Sim) storedOn(h *host, name string, v cluster.RecordVersion) bool {
 func (s *Sim) recordAway(m *rgmanager.Manager, name string) bool {
 	newest := m.VMRecords[name].Version
 	available := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc != nil && h.proc.records.Has(name, newest) })
-	return s.host(newest.Holder) != nil && !available
+	return (s.host(newest.Holder) != nil || m.VMRecords[name].Renumbered) && !available
 }
 
 // checkRecordAtStart checks I13: a VM starts on its newest acknowledged record.
@@ -109,7 +109,9 @@ func (s *Sim) checkRecordAtStart(h *host, name string, r *fake.Run) {
 	unordered := func(o *host) bool {
 		return s.split || o.skew != 0 || h.proc == nil || h.proc.core.Manager() == nil || h.proc.core.Manager().Member(o.ID).Incarnation == 0
 	}
-	if s.set.twoNode && slices.ContainsFunc(s.hosts, unordered) {
+	// The running node has decided on this start before it had the records of the one that has just joined.
+	joinedLate := h.proc != nil && h.proc.viewAt > h.proc.quorateAt+brief && s.now-h.proc.viewAt < 5000
+	if s.set.twoNode && (joinedLate || slices.ContainsFunc(s.hosts, unordered)) {
 		s.acknowledgedTPM[name] = min(s.acknowledgedTPM[name], h.TPM[name])
 	}
 	if h.TPM[name] < s.acknowledgedTPM[name] {
