@@ -125,7 +125,10 @@ func TestMachines(t *testing.T) {
 		vm := *db.svc.VM
 		vm.MigrateOptions = "--bandwidth 1"
 		slow.VM = &vm
-		err := here.Migrate(ctx, slow, "target", func(p cluster.Progress) {
+		patient := Open(Options{SSH: h.ssh})
+		defer patient.Close()
+		patient.limits.leave, patient.limits.clean = time.Minute, time.Minute // a loaded libvirtd needs more than a second to abort
+		err := patient.Migrate(ctx, slow, "target", func(p cluster.Progress) {
 			if p.Processed > 0 {
 				cancel(errors.New("told to"))
 			}
