@@ -21,7 +21,7 @@ func TestDeviceSchedules(t *testing.T) {
 		{"only the device is lost", "60000 vote lost\n", "", "", "begins: destroy"},
 		{"the device and a node are lost", "50000 vote lost\n60000 down node1\n", "2 begins: destroy", "2 begins: destroy", starts},
 		{"the vote is late", "50000 vote late 5000\n60000 down node1\n", starts, waits, "1 begins: start"},
-		{"both sides hold the vote", "50000 vote both\n60000 cut node1\n", "2 begins: fence", "1 begins: fence", "begins: destroy"},
+		{"both sides hold the vote", "50000 vote both\n60000 cut node1\n", "is fenced by", "is fenced by", "begins: destroy"},
 		{"cmand restarts beside an unfenced node", "50000 agent node1 hangs\n55000 down node1\n70000 killed node2\n72000 up node2\n", "2 note: Quorum formed", "2 note: Quorum formed", waits},
 		{"a node that missed an update", missed, waits, waits, "2 begins: fence"},
 		{"a node that waits has no vote", missed + "70000 cut node1\n75000 up node1\n", waits, "1 note: Quorum formed", "2 begins: start"},

@@ -95,7 +95,8 @@ func (s *Sim) storedOn(h *host, name string, v cluster.RecordVersion) bool {
 func (s *Sim) recordAway(m *rgmanager.Manager, name string) bool {
 	newest := m.VMRecords[name].Version
 	available := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc != nil && h.proc.records.Has(name, newest) })
-	return (s.host(newest.Holder) != nil || m.VMRecords[name].Renumbered) && !available
+	holderless := m.VMRecords[name].Renumbered || s.wanted["wipe"] && !newest.IsZero()
+	return (s.host(newest.Holder) != nil || holderless) && !available
 }
 
 // checkRecordAtStart checks I13: a VM starts on its newest acknowledged record.
