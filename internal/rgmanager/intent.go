@@ -144,12 +144,14 @@ func (m *Manager) intentStored(ev IntentStored) {
 	}
 }
 
-// Durable reports whether every later quorum will include a node that has stored a revision.
-// Where votes cannot guarantee that, as with two_node or a quorum device, all members must have stored it.
+// Durable reports whether every later quorum will include a node that has stored a revision, or wait for one.
+// Where votes cannot guarantee that, as with two_node or a quorum device, all members must have stored it too.
 func (m *Manager) Durable(r Revision) bool {
 	has := func(n *node) bool { return n.Stored.Compare(r) >= 0 }
-	if m.conf.DisjointQuorums() || !m.tally(m.conf, m.online()).Enough() {
-		return m.StampDurable() && !m.anyNode(func(n *node) bool { return n.takesPart() && !has(n) })
+	byVotes := m.tally(m.conf, m.online()).Enough()
+	if byVotes && !m.tally(m.conf, m.nodesWhere(has)).Enough() {
+		return false
 	}
-	return m.tally(m.conf, m.nodesWhere(has)).Enough()
+	allMembers := !m.anyNode(func(n *node) bool { return n.takesPart() && !has(n) })
+	return byVotes && !m.conf.DisjointQuorums() || allMembers && m.StampDurable()
 }
