@@ -60,14 +60,18 @@ func (m *Manager) holder(name string) cluster.NodeID {
 }
 
 // RecordRole returns what a node may do with the record of a VM. It reports false while the
-// record cannot change: without quorum, and while a node that may run the VM has not reported
-// its records.
+// record cannot change: without quorum, while a node that may run the VM has not reported
+// its records, and for the holder while the VM starts elsewhere.
 func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole, bool) {
 	s := m.Services[name]
 	if s == nil || !m.Quorate {
 		return cluster.RecordRole{}, false
 	}
 	if !m.node(id).takesPart() || m.AwaitsInventory(id) || slices.ContainsFunc(s.MayRun, m.AwaitsInventory) {
+		return cluster.RecordRole{}, false
+	}
+	// A start has its record already. What the former holder finds now would be lost again, after it was acknowledged.
+	if startsElsewhere := s.Job != nil && s.Job.Phase == starting && s.Job.Node != id; startsElsewhere && m.holder(name) == id && m.has(featureRecordOrder) {
 		return cluster.RecordRole{}, false
 	}
 	version := m.VMRecords[name].Version
