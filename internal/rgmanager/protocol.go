@@ -25,6 +25,8 @@ const (
 	featureVMsUnknown feature = 11
 	// featureImpliedUnfence: a node registers with a fence_scsi device that its <unfence> does not list.
 	featureImpliedUnfence feature = 11
+	// featureSteadyClock: heartbeats that corosync has held back count once, also after a clock was stepped.
+	featureSteadyClock feature = 11
 )
 
 // has reports whether all members support a feature.

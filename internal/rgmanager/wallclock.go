@@ -26,7 +26,10 @@ func (m *Manager) readStamp(c *clock, at Time) {
 	regular := c.Stamp != 0 && interval >= 0 && interval <= stampGap
 	if passed := at - c.Base - m.Now; passed > 0 && passed <= trusted {
 		m.Now += passed
-		if !regular { // this clock may have been set forward, which puts the others behind
+		// An irregular clock may have been set forward, which puts the others behind.
+		// A forgotten stamp alone is no sign of that, or the nodes would forget each other's for ever.
+		onlyForgotten := c.Stamp == 0 && passed <= stampGap && m.has(featureSteadyClock)
+		if !regular && !onlyForgotten {
 			m.forgetStamps()
 		}
 	}

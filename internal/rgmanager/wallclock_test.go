@@ -27,6 +27,25 @@ func TestQueuedHeartbeatsShiftNothing(t *testing.T) {
 	}
 }
 
+// Heartbeats that are out of phase take turns in advancing the time.
+func TestQueuedHeartbeatsCountOnceAfterAStep(t *testing.T) {
+	k := newTicking(t, 3)
+	k.pass(9000)
+	beats := func(ids cluster.NodeIDs, from Time, count int) {
+		for i := range Time(count) {
+			for _, id := range ids {
+				k.m.Clock(id, from+i*3000+Time(id)*1000)
+			}
+		}
+	}
+	beats(k.m.nodeIDs(), k.true+8000, 10)
+	k.passed(60_000, func() {
+		for _, id := range k.m.nodeIDs() {
+			beats(cluster.NodeIDs{id}, k.true+38_000, 20)
+		}
+	})
+}
+
 func TestRecordedTimesNeverChange(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 0))
