@@ -36,7 +36,13 @@ func (s *Sim) vmStarted(h *host, name string, admin bool) {
 		a, ok := o.task.Action.(rgmanager.Start)
 		return ok && a.Service == name && o.began < h.cutAt
 	}
-	if by := h.cutBy; !admin && !s.split && h.cut && !h.deceived && by != nil && !by.dead && h.proc != nil && h.proc.ring == by.ring && by.hasQuorum() && s.formedAt < h.cutAt && !slices.ContainsFunc(h.proc.tasks, before) {
+	uncancelled := func(source *host) bool { // a stalled cmand cannot cancel its migration
+		return source.proc != nil && source.proc.stalledUntil > s.now && slices.ContainsFunc(source.proc.tasks, func(o *op) bool {
+			a, ok := o.task.Action.(rgmanager.Migrate)
+			return ok && a.Service == name && o.began < h.cutAt
+		})
+	}
+	if by := h.cutBy; !admin && !slices.ContainsFunc(s.hosts, uncancelled) && !s.split && h.cut && !h.deceived && by != nil && !by.dead && h.proc != nil && h.proc.ring == by.ring && by.hasQuorum() && s.formedAt < h.cutAt && !slices.ContainsFunc(h.proc.tasks, before) {
 		s.fail("unfence", "machine %s begins on node %d, which node %d has cut off from its storage", name, h.ID, by.h.ID)
 	}
 	for _, o := range s.hosts {
