@@ -95,7 +95,7 @@ func (m *Manager) accept(r Request, s *service) *job {
 		}
 		return nil
 	}
-	if why := m.lacksReplica(s, j); why != "" {
+	if why := m.lacksData(s, j); why != "" {
 		m.refuse(&r, cluster.TryAgain, s.Owner, why)
 		return nil
 	}
