@@ -49,7 +49,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	case err != nil, local.InTransition:
 		return nil, Soon, err
 	case role.Holder && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
-		change, err = k.capture(ctx, svc, role, local, base)
+		change, err = k.capture(ctx, svc, role, local, base, stored)
 	case local.Running, base.Version.Compare(role.Version) < 0:
 		// The cluster has yet to locate the VM, or this node has nothing to compare with.
 	case role.Editable && k.edited(svc, local, base):
@@ -71,8 +71,9 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	return change, next, err
 }
 
-// capture records the state on the node that runs the VM, or ran it last.
-func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.RecordRole, local Local, base Copy) (*Change, error) {
+// capture records the state on the node that runs the VM, or ran it last. base is the stored
+// record, adapted to this node's definition file.
+func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.RecordRole, local Local, base Copy, stored Record) (*Change, error) {
 	arrived := role.Version.Holder != k.Store.local
 	incomplete := !base.Empty() || local.Transient && !base.Transient
 	if arrived && local.Exists && domxml.SameUUID(local.UUID, base.UUID) && incomplete {
@@ -111,8 +112,7 @@ func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.Reco
 	if unchanged && !arrived && !firstRun || outdatedBase && !local.Exists {
 		return nil, unreadable
 	}
-	stored := k.newest(&svc) // base is adapted to this node's file
-	onlyMoved := arrived && stored.Version == role.Version && r.sameExceptNode(stored.Record)
+	onlyMoved := arrived && base.Version == role.Version && r.sameExceptNode(stored)
 	return &Change{Payload: payload, Modified: max(local.Modified, role.Version.Modified), Running: local.Running, OnlyMoved: onlyMoved}, unreadable
 }
 
