@@ -148,6 +148,8 @@ func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.
 			return wire.Answer{Result: cluster.Failure, Problem: "there is no record, because no node's libvirt knows the VM"}, nil
 		case status.Problem != "":
 			return wire.Answer{Result: cluster.Failure, Problem: status.Problem}, nil
+		case status.Current() && !stamped && c.QuorumDisk == nil:
+			behind = []string{"the node that has left"}
 		case status.Current() && !stamped:
 			behind = []string{"the quorum disk"}
 		case status.Current():
