@@ -17,6 +17,7 @@ var help = getopt.Help{
 		{"-Z SERVICE", "freeze: suspend status checks and recovery"},
 		{"-U SERVICE", "unfreeze the service"},
 		{"-c SERVICE", "convalesce: start the service's failed non-critical resources"},
+		{"--console VM", "open the VM's serial console on the node that runs it; leave with Ctrl+]"},
 		{"--sync VM", "wait until all members have stored the VM's definition, disk chain and TPM"},
 		{"--drain NODE", "move all services off the node for maintenance"},
 		{"--undrain NODE", "return the node to service and move the services back"},

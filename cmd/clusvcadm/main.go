@@ -28,7 +28,7 @@ import (
 var version = "unknown" // set by the linker
 
 // long are the options that the original did not have.
-var long = []string{"dry-run", "force", "drain:", "undrain:", "maintenance:", "rebalance", "sync:", "abort:"}
+var long = []string{"dry-run", "force", "drain:", "undrain:", "maintenance:", "rebalance", "sync:", "abort:", "console:"}
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
@@ -94,7 +94,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 			q.force = true
 		case "rebalance":
 			q.verb = cluster.Rebalance
-		case "sync", "abort":
+		case "sync", "abort", "console":
 			q.verb, q.service = cluster.Verb(opt.Long), opt.Arg
 		}
 		switch opt.Letter {
@@ -140,6 +140,8 @@ func (c *command) dispatch(ctx context.Context, q options, node *string) int {
 		return c.sync(ctx, q)
 	case q.verb == abortVerb:
 		return c.abort(ctx, q)
+	case q.verb == consoleVerb:
+		return c.console(ctx, q)
 	case q.verb == cluster.Rebalance:
 		return c.rebalance(ctx, q)
 	case q.verb.Info().Scope == cluster.ClusterScope:

@@ -27,10 +27,10 @@ _clusvcadm() {
 		--dry-run) printf '%s\n' -c -d -e -M -R -r -s -U -Z --drain --maintenance --rebalance --undrain ;;
 		--maintenance) printf '%s\n' on off ;;
 		--drain | --undrain) _clusvcadm_members ;;
-		-*M | --abort | --sync) _clusvcadm_services | grep ^vm: ;;
+		-*M | --abort | --console | --sync) _clusvcadm_services | grep ^vm: ;;
 		-*[mn]) _clusvcadm_members ;;
 		-*[cdeRrsUZ]) _clusvcadm_services ;;
-		*) printf '%s\n' -c -d -e -F -h -l -M -m -n -q -R -r -S -s -U -u -v -Z --abort --drain --dry-run --force --maintenance --rebalance --sync --undrain ;;
+		*) printf '%s\n' -c -d -e -F -h -l -M -m -n -q -R -r -S -s -U -u -v -Z --abort --console --drain --dry-run --force --maintenance --rebalance --sync --undrain ;;
 		esac
 	)
 }

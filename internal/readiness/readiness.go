@@ -88,13 +88,7 @@ type Node struct {
 }
 
 // quote makes a name one word of a suggested shell command.
-func quote(s string) string {
-	const plain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-+.,/:@="
-	if s != "" && strings.Trim(s, plain) == "" {
-		return s
-	}
-	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
-}
+func quote(s string) string { return cluster.ShellWord(s) }
 
 // HostUUIDCommand gives a node a host UUID of its own.
 const HostUUIDCommand = `echo "host_uuid = \"$(cat /proc/sys/kernel/random/uuid)\"" >>/etc/libvirt/libvirtd.conf; systemctl restart libvirtd` +
