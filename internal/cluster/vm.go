@@ -7,8 +7,8 @@ type VM struct {
 	Running bool   `json:"running"` // a QEMU process exists for it: running, paused, blocked, crashed but kept
 	State   string `json:"state"`   // as virsh domstate prints it: running, idle, paused, in shutdown, shut off, crashed, pmsuspended
 	Reason  string `json:"reason"`  // as virsh domstate --reason prints it, e.g. booted, migrated, shutdown, crashed, I/O error
-	// Definition is its persistent (inactive) XML; empty when it is not defined here.
-	Definition string `json:"definition,omitempty"`
+	// Defined is false for a transient domain.
+	Defined bool `json:"defined,omitempty"`
 	// Revision changes whenever the VM's state on this node may have changed. Only listings set it.
 	Revision uint64 `json:"-"`
 }

@@ -272,7 +272,7 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *Task) rgmanage
 				seen.Error = err.Error()
 				break
 			}
-			seen.Running, seen.Definition = m.Running, rgmanager.Definition{XML: m.Definition}
+			seen.Running, seen.Defined = m.Running, m.Defined
 			if incoming(m) {
 				seen.Running, seen.Error = false, "the VM is being migrated"
 			}

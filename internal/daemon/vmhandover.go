@@ -68,11 +68,11 @@ func (c *Core) answerAfterRefresh(t *Task, a rgmanager.Find, found rgmanager.Fou
 	for i, q := range a.Services {
 		seen := &found.Services[i]
 		role, _ := c.recordRole(q.Service)
-		mayHaveState := role.Holder || role.Version.IsZero() || seen.Definition.XML != "" || c.records.watched[q.Service] != nil
+		mayHaveState := role.Holder || role.Version.IsZero() || seen.Defined || c.records.watched[q.Service] != nil
 		if t.isVM(q.Service) && seen.Error == "" && !seen.Running && mayHaveState {
 			names = append(names, q.Service)
 		}
-		seen.Definition = rgmanager.Definition{}
+		seen.Defined = false
 	}
 	c.afterRefresh(names, func(failed map[string]error) {
 		for i, q := range a.Services {

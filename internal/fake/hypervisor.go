@@ -29,9 +29,7 @@ func (h *Host) silent(name string) bool { return h.Muted() && strings.HasPrefix(
 // Machine is a VM, by its full name, as virsh shows it.
 func (h *Host) Machine(name string) cluster.VM {
 	m := cluster.VM{Name: strings.TrimPrefix(name, machine), State: "shut off", Reason: "unknown", Revision: uint64(h.TPM[name]) + 1}
-	if h.Defined[name] {
-		m.Definition = definition(name)
-	}
+	m.Defined = h.Defined[name]
 	switch {
 	case h.Runs[name] != nil:
 		m.Running, m.State, m.Reason = true, "running", "booted"
@@ -39,6 +37,14 @@ func (h *Host) Machine(name string) cluster.VM {
 		m.Running, m.State, m.Reason = true, "paused", "migrating"
 	}
 	return m
+}
+
+// DefinitionOf returns the XML of a VM; it is empty if the VM is not defined on this host.
+func (h *Host) DefinitionOf(name string) string {
+	if !h.Defined[name] {
+		return ""
+	}
+	return definition(name)
 }
 
 // definition is a machine's, on all hosts.
@@ -74,7 +80,7 @@ func (h Hypervisor) VM(_ context.Context, name string) (cluster.VM, bool, error)
 		return cluster.VM{}, false, ErrMuted
 	}
 	m := h.Machine(machine + name)
-	return m, m.Definition != "" || m.Running, nil
+	return m, m.Defined || m.Running, nil
 }
 
 // Check is the status check.

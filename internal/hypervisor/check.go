@@ -72,7 +72,7 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 	default:
 		return cluster.Health{Detail: m.State + ", " + m.Reason + ": the QEMU process still exists"}, nil
 	}
-	if m.Definition != "" {
+	if m.Defined {
 		h.disableAutostart(ctx, at, svc.Name)
 	}
 	h.repairVolumes(ctx, at, svc)

@@ -82,7 +82,8 @@ func act(ctx context.Context, c *conn, limit time.Duration, name string, f func(
 	return err
 }
 
-// read asks libvirt what is to be known about d.
+// read returns the state of d. It makes no call that waits for the domain's job, as reading the
+// XML does from libvirt 11.0: an incoming migration holds that job from beginning to end.
 func read(d *libvirt.Domain) (cluster.VM, error) {
 	var m cluster.VM
 	var err error
@@ -102,12 +103,18 @@ func read(d *libvirt.Domain) (cluster.VM, error) {
 	if m.Running, err = d.IsActive(); err != nil {
 		return m, err
 	}
-	persistent, err := d.IsPersistent()
-	if err != nil || !persistent {
-		return m, err
-	}
-	m.Definition, err = d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE | libvirt.DOMAIN_XML_SECURE)
+	m.Defined, err = d.IsPersistent()
 	return m, err
+}
+
+// inTransition reports whether a VM is starting or is one end of a migration.
+func inTransition(m cluster.VM) bool {
+	return m.State == "paused" && (m.Reason == "migrating" || m.Reason == "starting up")
+}
+
+// persistentXML returns the definition of a domain, with secrets such as VNC passwords.
+func persistentXML(d *libvirt.Domain) (string, error) {
+	return d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE | libvirt.DOMAIN_XML_SECURE)
 }
 
 // isNoDomain reports whether libvirtd said that there is no such domain.

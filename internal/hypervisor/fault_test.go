@@ -383,6 +383,26 @@ func TestOneMachineHangs(t *testing.T) {
 	}
 }
 
+// From libvirt 11.0, a domain's XML waits for the domain's job: a start, an incoming migration, or
+// a command to a QEMU that hangs. Such a VM is still listed, checked and destroyed.
+func TestBusyDomain(t *testing.T) {
+	w := newWorld(t)
+	d := w.libvirtd(t, "source")
+	d.put("web", false)
+	w.always("source: get definition", hangs)
+	h := d.host(t)
+	h.limits = defaultLimits
+	if all, err := h.List(t.Context()); err != nil || len(all) != 1 || !all[0].Running {
+		t.Fatalf("List = %+v, %v; want web running", all, err)
+	}
+	if health, err := h.Check(t.Context(), vm("web"), false); err != nil || !health.OK {
+		t.Errorf("Check = %+v, %v", health, err)
+	}
+	if err := h.Destroy(t.Context(), "web"); err != nil || d.runs("web") {
+		t.Errorf("Destroy = %v; it runs: %v", err, d.runs("web"))
+	}
+}
+
 // A guest that ignores its power button is destroyed, and libvirtd is told to
 // press it once.
 func TestDeafGuest(t *testing.T) {

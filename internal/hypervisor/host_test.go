@@ -44,8 +44,8 @@ func vm(name string) conf.Service {
 func TestListStartStop(t *testing.T) {
 	h := driver(t)
 	ms, err := h.List(t.Context())
-	if err != nil || len(ms) != 1 || ms[0].Name != "test" || !ms[0].Running || !strings.Contains(ms[0].Definition, "<domain") {
-		t.Fatalf("List = %+v, %v; want test, running, with its definition", ms, err)
+	if err != nil || len(ms) != 1 || ms[0].Name != "test" || !ms[0].Running || !ms[0].Defined {
+		t.Fatalf("List = %+v, %v; want test, running and defined", ms, err)
 	}
 	if _, found, err := h.VM(t.Context(), "web"); found || err != nil {
 		t.Fatalf("Machine(web) = %v, %v; want not found", found, err)
@@ -64,7 +64,7 @@ func TestListStartStop(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := wantState(t, h, "web", "shut off")
-	if m.Running || m.Reason != "shutdown" || m.Definition == "" {
+	if m.Running || m.Reason != "shutdown" || !m.Defined {
 		t.Errorf("after Stop: %+v", m)
 	}
 	other := strings.Replace(definition, "11111111-", "22222222-", 1)
@@ -130,7 +130,7 @@ func TestStartFromFile(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if m := wantState(t, h, "web", "running"); m.Definition != "" {
+			if m := wantState(t, h, "web", "running"); m.Defined {
 				t.Error("it was defined")
 			}
 			if err := h.Stop(t.Context(), conf.Service{Type: "vm", Name: "web", VM: &conf.VM{StopTimeout: time.Second}}); err != nil {

@@ -75,7 +75,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if job, _ := blockingJob(ctx, here, svc.Name); job != "" { // libvirt would refuse only after 30 s
 		return StillHere, errors.New(job)
 	}
-	moveDefinition := m.Definition != ""
+	moveDefinition := m.Defined
 	if moveDefinition && svc.VM.XMLFile+svc.VM.Path != "" {
 		own, hung := onStorage(ctx, h, svc.FullName()+" definition", func() (bool, error) { return namesLibvirtFile(svc), nil })
 		moveDefinition = !own && hung == nil

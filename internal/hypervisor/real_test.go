@@ -38,7 +38,7 @@ func TestMachines(t *testing.T) {
 				t.Fatal(err)
 			}
 			m := wantState(t, here, g.svc.Name, "running")
-			if !m.Running || m.Reason != "booted" || !strings.Contains(m.Definition, m.UUID) {
+			if !m.Running || m.Reason != "booted" || !m.Defined {
 				t.Errorf("Machine(%q) = %+v", g.svc.Name, m)
 			}
 			seen.wait(t, g.svc.Name, "running", "booted")
@@ -81,7 +81,7 @@ func TestMachines(t *testing.T) {
 		}
 		t.Logf("longest gap %v, libvirt's downtime %v s", gap, last.Downtime)
 		wantState(t, here, "web", "")
-		if m := wantState(t, there, "web", "running"); m.Definition == "" || m.Reason != "migrated" {
+		if m := wantState(t, there, "web", "running"); !m.Defined || m.Reason != "migrated" {
 			t.Errorf("on the target: %+v", m)
 		}
 		seen.wait(t, "web", "shut off", "migrated")
@@ -246,7 +246,7 @@ func TestMachines(t *testing.T) {
 		if err := here.Start(t.Context(), tr.svc, ""); err != nil {
 			t.Fatal(err)
 		}
-		if m := wantState(t, here, "tr", "running"); m.Definition != "" {
+		if m := wantState(t, here, "tr", "running"); m.Defined {
 			t.Error("it was defined")
 		}
 		if err := here.Migrate(t.Context(), tr.svc, "target", nil); err != nil {
@@ -294,7 +294,7 @@ func (c *frozenConn) Close() error {
 func (h *hosts) stayed(t *testing.T, here, there *Host, g guest) {
 	t.Helper()
 	g.counts(t)
-	if m := wantState(t, here, g.svc.Name, "running"); m.Definition == "" {
+	if m := wantState(t, here, g.svc.Name, "running"); !m.Defined {
 		t.Error("its definition is gone")
 	}
 	wantState(t, there, g.svc.Name, "")

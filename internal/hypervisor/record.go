@@ -100,10 +100,14 @@ func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmr
 		return local, nil, err
 	}
 	local = vmrecord.Local{Exists: true, Running: m.Running, Modified: lastEdit(m.Name)}
-	if local.InTransition = m.State == "paused" && (m.Reason == "migrating" || m.Reason == "starting up"); local.InTransition {
+	if local.InTransition = inTransition(m); local.InTransition {
 		return local, nil, nil
 	}
-	local.UUID, local.Definition = m.UUID, m.Definition
+	if local.UUID = m.UUID; m.Defined {
+		if local.Definition, err = persistentXML(d); err != nil {
+			return local, nil, err
+		}
+	}
 	local.Metadata, err = h.completeMetadata(d, m)
 	if err != nil && (m.Reason == "saving" || m.Reason == "creating snapshot") { // libvirt cannot list an unfinished snapshot
 		return vmrecord.Local{Exists: true, Running: true, InTransition: true}, nil, nil
@@ -112,7 +116,7 @@ func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmr
 		return local, nil, err
 	}
 	local.Modified = time.Now().UnixMilli()
-	if local.Transient = m.Definition == ""; local.Transient {
+	if local.Transient = !m.Defined; local.Transient {
 		if local.Definition, err = d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE | libvirt.DOMAIN_XML_SECURE | libvirt.DOMAIN_XML_MIGRATABLE); err != nil {
 			return local, nil, err
 		}
@@ -208,7 +212,7 @@ func (h *Host) CompleteArrival(ctx context.Context, svc conf.Service, r vmrecord
 		if err != nil {
 			return err
 		}
-		if file, _ := readDefinition(svc); m.Definition == "" && !r.Transient && file == "" {
+		if file, _ := readDefinition(svc); !m.Defined && !r.Transient && file == "" {
 			d, err := define(l, svc.Name, source{xml: r.Definition})
 			if err != nil {
 				return err

@@ -89,7 +89,7 @@ func listGuests(_ context.Context, l *link) (guests []cluster.Guest, err error) 
 }
 
 // readGuest takes the larger of a running domain's present size, which a migration needs, and the
-// size in its definition, which a restart needs.
+// size in its definition, which a restart needs. The definition of a busy domain is skipped; see read.
 func readGuest(d *libvirt.Domain) (g cluster.Guest, err error) {
 	if g.Name, err = d.GetName(); err != nil {
 		return g, err
@@ -101,6 +101,9 @@ func readGuest(d *libvirt.Domain) (g cluster.Guest, err error) {
 	g.Size = cluster.Size{Memory: domxml.Memory(info.MaxMem, "KiB"), CPUs: int(info.NrVirtCpu)}
 	if g.Running = info.State != libvirt.DOMAIN_SHUTOFF; !g.Running {
 		return g, nil
+	}
+	if m, err := read(d); err != nil || !m.Defined || inTransition(m) || requireIdleMonitor(d) != nil {
+		return g, err
 	}
 	definition, err := d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE)
 	g.Size = g.Max(domxml.SizeOf(definition))

@@ -109,7 +109,7 @@ func TestSnapshot(t *testing.T) {
 		count := len(g.numbers())
 		run(t, there.Start(t.Context(), g.svc, g.definition))
 		files(t, "")
-		if m := wantState(t, there, "web", "running"); m.Definition == "" || m.Reason != "restored" {
+		if m := wantState(t, there, "web", "running"); !m.Defined || m.Reason != "restored" {
 			t.Errorf("after Start: %+v", m)
 		}
 		g.counts(t) // it continued where it was
@@ -166,7 +166,7 @@ func TestSnapshot(t *testing.T) {
 		svc.VM, vm.XMLFile = &vm, h.dir+"/web.xml"
 		write(t, vm.XMLFile, g.definition)
 		run(t, there.Start(t.Context(), svc, ""))
-		if m := wantState(t, there, "web", "running"); m.Definition != "" || m.Reason != "restored" {
+		if m := wantState(t, there, "web", "running"); m.Defined || m.Reason != "restored" {
 			t.Errorf("after Start: %+v", m)
 		}
 		g.counts(t)

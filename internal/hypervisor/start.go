@@ -112,7 +112,14 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 		return false, err
 	}
 	from.record = record
-	m, err := retryQuery(ctx, h.limits.again, func() (cluster.VM, error) { return h.startable(ctx, own, svc, from) })
+	definition := from.xml
+	m, err := retryQuery(ctx, h.limits.again, func() (cluster.VM, error) {
+		m, err := h.startable(ctx, own, svc, from)
+		if stopped := m.Defined && !m.Running; err == nil && stopped && from.xml == "" {
+			definition, err = query(ctx, own, svc.Name, withDomain(svc.Name, persistentXML))
+		}
+		return m, err
+	})
 	if err != nil {
 		return m.Running, err
 	}
@@ -120,7 +127,6 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 		return true, nil
 	}
 	h.recordStop(svc.Name, "") // the next end has a reason of its own
-	definition := cmp.Or(from.xml, m.Definition)
 	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(record.File.Detached, d.Image()) })
 	if from.devices = h.bypassPools(ctx, own, images); len(from.devices) > 0 {
 		from.xml = definition // startXML needs the text

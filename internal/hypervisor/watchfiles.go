@@ -86,7 +86,7 @@ func (f *stateFiles) revision(m cluster.VM) uint64 {
 	paths := f.paths[m.Name]
 	f.mu.Unlock()
 	sum := fnv.New64a()
-	fmt.Fprint(sum, m.State, m.Definition)
+	fmt.Fprint(sum, m.State, m.Defined)
 	for _, path := range paths {
 		// libvirt and swtpm replace files in directories by renaming, which changes the directory's time.
 		if info, err := os.Stat(path); err == nil {

@@ -249,6 +249,7 @@ type Sighting struct {
 	Running    bool
 	Definition Definition
 	Error      string `json:",omitempty"` // the node cannot tell
+	Defined    bool   `json:"-"`          // libvirt has a definition; only the sender's daemon uses this
 }
 
 // Definition is libvirt's XML of a VM, as one node knows it.

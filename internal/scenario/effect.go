@@ -157,7 +157,7 @@ func (w *World) definition(h *fake.Host, name string) rgmanager.Definition {
 	if !w.defined {
 		return rgmanager.Definition{}
 	}
-	return rgmanager.Definition{XML: h.Machine(name).Definition}
+	return rgmanager.Definition{XML: h.DefinitionOf(name)}
 }
 
 // fenced ends the fencing of a node: the agent fails, or reports success and
