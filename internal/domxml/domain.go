@@ -3,6 +3,7 @@
 package domxml
 
 import (
+	"cmp"
 	"encoding/xml"
 	"strings"
 )
@@ -26,7 +27,12 @@ type Domain struct {
 			Type string `xml:"type,attr"` // rom, pflash
 			Path string `xml:",chardata"`
 		} `xml:"loader"`
-		NVRAM NVRAM `xml:"nvram"`
+		NVRAM NVRAM `xml:"nvram"` // Parse also sets it from VarStore
+		// VarStore replaces NVRAM for QEMU's uefi-vars device, from libvirt 12.1.
+		VarStore *struct {
+			Path     string `xml:"path,attr"`
+			Template string `xml:"template,attr"`
+		} `xml:"varstore"`
 	} `xml:"os"`
 	CPU          cpu          `xml:"cpu"`
 	HugePages    *hugePages   `xml:"memoryBacking>hugepages"`
@@ -48,6 +54,9 @@ func Parse(definition string) (Domain, error) {
 		return Domain{}, err
 	}
 	d.Name, d.UUID = strings.TrimSpace(d.Name), strings.TrimSpace(d.UUID)
+	if v := d.OS.VarStore; v != nil {
+		d.OS.NVRAM = NVRAM{File: cmp.Or(v.Path, "/var/lib/libvirt/qemu/varstore/"+d.Name+".json"), Template: v.Template}
+	}
 	return d, nil
 }
 

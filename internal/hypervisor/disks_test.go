@@ -74,6 +74,8 @@ func TestStateFilePaths(t *testing.T) {
 		"<os><loader type='rom'>/rom</loader></os>":                                     "|",
 		"<os firmware='efi'/>":                                                          nvramDir + "/web_VARS.fd|",
 		"<os><loader type='pflash'>/code</loader><nvram template='/t'/></os>":           nvramDir + "/web_VARS.fd|",
+		"<os firmware='efi'><varstore template='/t' path='/vars.json'/></os>":           "/vars.json|",
+		"<name>web</name><os><varstore template='/t'/></os>":                            "/var/lib/libvirt/qemu/varstore/web.json|",
 		"<os><nvram> /vars </nvram></os>":                                               "/vars|",
 		"<os><nvram type='file'><source file='/vars'/></nvram></os>":                    "/vars|",
 		"<os firmware='efi'><nvram type='block'><source dev='/dev/vg/a'/></nvram></os>": "|",

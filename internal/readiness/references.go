@@ -29,6 +29,9 @@ var rules = map[string]rule{
 	"os/nvram":          {"disks", (*vmCheck).variableStore},
 	"os/nvram@template": {"disks", (*vmCheck).variableTemplate},
 
+	"os/varstore@path":     {"disks", (*vmCheck).variableStore},
+	"os/varstore@template": {"disks", (*vmCheck).variableTemplate},
+
 	"sysinfo/entry@file":    exists("devices", "fw_cfg file"),
 	"blkiotune/device/path": exists("disks", "throttled device"),
 	"lease/target@path":     exists("disks", "lease file"),

@@ -27,6 +27,8 @@ func TestReferences(t *testing.T) {
 		{"<sysinfo type='fwcfg'><entry name='opt/a' file='/x'/><entry name='opt/b'>/text</entry></sysinfo>", "blocker fw_cfg file /x does not exist"},
 		{"<os><nvram template='/t'>/run/new.fd</nvram></os>", "blocker UEFI variable template /t does not exist"},
 		{"<os><nvram template='/t'>/store.fd</nvram><cmdline>/init</cmdline></os>", ""},
+		{"<os><varstore template='/t' path='/run/new.json'/></os>", "blocker UEFI variable template /t does not exist"},
+		{"<os><varstore path='/x/store.json'/></os>", "blocker UEFI variable directory /x does not exist"},
 		{"<os><nvram>/x/store.fd</nvram></os>", "blocker UEFI variable directory /x does not exist"},
 		{"<os><nvram type='block'><source dev='/dev/x'/></nvram></os>", "blocker UEFI variable store /dev/x does not exist"},
 		{device("<interface type='user'><rom file='/x'/></interface>"), "blocker ROM file /x does not exist"},
