@@ -87,9 +87,9 @@ func (s *volumeState) resolve(ctx context.Context, devices []blockDevice) ([]vol
 	all, err := storage.Volumes(ctx, s.root, s.shell, paths)
 	var uses []volumeUse
 	for _, d := range devices {
-		switch v, ok := all[d.path]; {
+		switch v, ok := all.Find(d.path); {
 		case !ok:
-		case d.shared && v.Shareable():
+		case d.shared && v.CheckShareable() == nil:
 			uses = append(uses, volumeUse{v, storage.Shared})
 		default:
 			uses = append(uses, volumeUse{v, storage.Exclusive})
@@ -132,9 +132,9 @@ func (h *Host) acquireVolumes(ctx context.Context, svc conf.Service, vm *vmVolum
 	uses, err := h.volumes.resolve(ctx, devices)
 	for _, u := range uses {
 		if refresh {
-			err = errors.Join(err, u.Refresh(ctx, h.volumes.shell))
+			err = errors.Join(err, h.volumes.shell.Refresh(ctx, u.Volume))
 		}
-		err = errors.Join(err, u.Acquire(ctx, h.volumes.shell, u.mode, h.peerShells(svc)))
+		err = errors.Join(err, h.volumes.shell.Acquire(ctx, u.Volume, u.mode, h.peerShells(svc)))
 	}
 	vm.held.Store(err == nil)
 	return err
@@ -199,7 +199,7 @@ func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevi
 		vm.devices = nil
 		for i, u := range uses {
 			if u.mode == storage.Exclusive && slices.Index(uses, u) == i {
-				err = errors.Join(err, u.Deactivate(ctx, h.volumes.shell))
+				err = errors.Join(err, h.volumes.shell.Deactivate(ctx, u.Volume))
 			}
 		}
 		if err != nil {
@@ -241,16 +241,16 @@ func (h *Host) shareVolumes(ctx context.Context, here *conn, to remote, name str
 	uses, err := h.volumes.resolve(ctx, devices)
 	vm.held.Store(false)
 	for _, u := range uses {
-		if err := u.Activate(ctx, source, storage.Shared); err != nil {
+		if err := source.Activate(ctx, u.Volume, storage.Shared); err != nil {
 			return unshare, err
 		}
 		if u.mode == storage.Exclusive {
 			converted = append(converted, u.Volume)
 		}
-		if err := u.CheckShareable(ctx, source); err != nil { // a pvmove or snapshot can begin until the lock is shared
+		if err := storage.CheckShareable(ctx, source, u.Volume); err != nil { // a pvmove or snapshot can begin until the lock is shared
 			return unshare, err
 		}
-		if err := errors.Join(u.Refresh(ctx, target), u.Activate(ctx, target, storage.Shared)); err != nil {
+		if err := errors.Join(target.Refresh(ctx, u.Volume), target.Activate(ctx, u.Volume, storage.Shared)); err != nil {
 			return unshare, fmt.Errorf("on the target: %w", err)
 		}
 	}
@@ -263,7 +263,7 @@ func makeExclusive(ctx context.Context, volumes []storage.Volume, owner, other s
 	ctx, cancel := withLimit(ctx, volumeTimeout)
 	defer cancel()
 	for _, v := range volumes {
-		err = errors.Join(err, v.Deactivate(ctx, other), v.Activate(ctx, owner, storage.Exclusive))
+		err = errors.Join(err, other.Deactivate(ctx, v), owner.Activate(ctx, v, storage.Exclusive))
 	}
 	return err
 }

@@ -2,7 +2,6 @@ package storage
 
 import (
 	"context"
-	"fmt"
 	"slices"
 
 	"fangnetz/internal/cluster"
@@ -74,46 +73,4 @@ func (s *Survey) CheckReleasable(ctx context.Context, images []domxml.Disk) erro
 func (lvmDriver) probe(ctx context.Context, _ string, _ Target) error {
 	_, err := lvm.Local.List(ctx)
 	return err
-}
-
-func (lvmDriver) enabled(root string) bool { return lvm.Enabled(root) }
-
-func (lvmDriver) volumes(ctx context.Context, local Shell, paths []string) (map[string]Volume, error) {
-	all, err := local.List(ctx)
-	found := map[string]Volume{}
-	for _, path := range paths {
-		if v, ok := all.Find(path); ok {
-			found[path] = logicalVolume{v}
-		}
-	}
-	return found, err
-}
-
-type logicalVolume struct{ lvm.Volume }
-
-func (v logicalVolume) Shareable() bool { return v.Volume.CheckShareable() == nil }
-
-func (v logicalVolume) CheckShareable(ctx context.Context, local Shell) error {
-	all, err := local.List(ctx)
-	if err != nil {
-		return err
-	}
-	if now, ok := all.Find("/dev/" + v.String()); ok {
-		return now.CheckShareable()
-	}
-	return fmt.Errorf("LVM no longer lists the logical volume %s", v)
-}
-
-func (v logicalVolume) Activate(ctx context.Context, on Shell, mode Mode) error {
-	return on.Activate(ctx, v.Volume, mode)
-}
-
-func (v logicalVolume) Acquire(ctx context.Context, on Shell, mode Mode, peers map[string]Shell) error {
-	return on.Acquire(ctx, v.Volume, mode, peers)
-}
-
-func (v logicalVolume) Refresh(ctx context.Context, on Shell) error { return on.Refresh(ctx, v.Volume) }
-
-func (v logicalVolume) Deactivate(ctx context.Context, on Shell) error {
-	return on.Deactivate(ctx, v.Volume)
 }
