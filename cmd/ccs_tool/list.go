@@ -111,119 +111,77 @@ func firstDevice(node conf.Element) (conf.Element, bool) {
 	return method.First("device")
 }
 
-func lsFence(w io.Writer, root conf.Element, q options) error {
-	devices, err := section(root, "fencedevices", q.config, "in ")
-	if err != nil {
-		return err
-	}
-	fmt.Fprintln(w, "Name             Agent")
-	for _, d := range devices.All("fencedevice") {
-		fmt.Fprintf(w, "%s %s\n", left(text(d, "name"), 16), text(d, "agent"))
-		if q.has('v') {
-			properties(w, "  Properties: ", d, "name", "agent")
-		}
-	}
-	return nil
-}
-
-func lsService(w io.Writer, root conf.Element, q options) error {
-	clusterLine(w, root)
-	rm, err := section(root, "rm", q.config, "in ")
-	if err != nil {
-		return err
-	}
-	fmt.Fprintln(w, "Name                             Autostart Exclusive Recovery")
-	for _, s := range rm.All("service") {
-		serviceRow(w, s, "0") // the original's word for none, though the service does start
-	}
-	return nil
-}
-
 // serviceRow is one line; autostart is what counts when the service has none.
 func serviceRow(w io.Writer, s conf.Element, autostart string) {
 	fmt.Fprintf(w, "%s       %3d       %3d %s\n", left(text(s, "name"), 32), integer(s, "autostart", autostart),
 		integer(s, "exclusive", "0"), or(s, "recovery", "-"))
 }
 
+// table shows a row for each element at a path, such as rm/resources/ip.
+func table(path, heading string, row func(w io.Writer, e conf.Element, q options)) show {
+	return func(w io.Writer, parent conf.Element, q options) (err error) {
+		names := strings.Split(path, "/")
+		for _, name := range names[:len(names)-1] {
+			if parent, err = section(parent, name, q.config, "in "); err != nil {
+				return err
+			}
+		}
+		fmt.Fprintln(w, heading)
+		for _, e := range parent.All(names[len(names)-1]) {
+			row(w, e, q)
+		}
+		return nil
+	}
+}
+
+// serviceTable is the table of the services of one type, below the name of the cluster.
+func serviceTable(element string, row func(w io.Writer, e conf.Element, q options)) show {
+	return func(w io.Writer, root conf.Element, q options) error {
+		clusterLine(w, root)
+		return table("rm/"+element, "Name                             Autostart Exclusive Recovery", row)(w, root, q)
+	}
+}
+
+var lsFence = table("fencedevices/fencedevice", "Name             Agent", func(w io.Writer, d conf.Element, q options) {
+	fmt.Fprintf(w, "%s %s\n", left(text(d, "name"), 16), text(d, "agent"))
+	if q.has('v') {
+		properties(w, "  Properties: ", d, "name", "agent")
+	}
+})
+
+var lsService = serviceTable("service", func(w io.Writer, s conf.Element, _ options) {
+	serviceRow(w, s, "0") // the original's word for none, though the service does start
+})
+
 // lsVM lists the virtual machines as lsservice does the services; -v adds
 // what else they have.
-func lsVM(w io.Writer, root conf.Element, q options) error {
-	clusterLine(w, root)
-	rm, err := section(root, "rm", q.config, "in ")
-	if err != nil {
-		return err
+var lsVM = serviceTable("vm", func(w io.Writer, vm conf.Element, q options) {
+	serviceRow(w, vm, "1")
+	if q.has('v') {
+		properties(w, "  Properties: ", vm, "name", "autostart", "exclusive", "recovery")
 	}
-	fmt.Fprintln(w, "Name                             Autostart Exclusive Recovery")
-	for _, vm := range rm.All("vm") {
-		serviceRow(w, vm, "1")
-		if q.has('v') {
-			properties(w, "  Properties: ", vm, "name", "autostart", "exclusive", "recovery")
-		}
-	}
-	return nil
-}
+})
 
-// inRM is a section of <rm>.
-func inRM(root conf.Element, name string, q options) (conf.Element, error) {
-	rm, err := section(root, "rm", q.config, "in ")
-	if err != nil {
-		return rm, err
-	}
-	return section(rm, name, q.config, "in ")
-}
+var lsScript = table("rm/resources/script", "Name             Path", func(w io.Writer, s conf.Element, _ options) {
+	fmt.Fprintf(w, "%s %s\n", left(text(s, "name"), 16), text(s, "file"))
+})
 
-func lsScript(w io.Writer, root conf.Element, q options) error {
-	resources, err := inRM(root, "resources", q)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintln(w, "Name             Path")
-	for _, s := range resources.All("script") {
-		fmt.Fprintf(w, "%s %s\n", left(text(s, "name"), 16), text(s, "file"))
-	}
-	return nil
-}
+var lsIP = table("rm/resources/ip", "IP", func(w io.Writer, ip conf.Element, _ options) {
+	fmt.Fprintln(w, text(ip, "address"))
+})
 
-func lsIP(w io.Writer, root conf.Element, q options) error {
-	resources, err := inRM(root, "resources", q)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintln(w, "IP")
-	for _, ip := range resources.All("ip") {
-		fmt.Fprintln(w, text(ip, "address"))
-	}
-	return nil
-}
+var lsFS = table("rm/resources/fs", "Name             Type  FUS Device              Mountpoint", func(w io.Writer, fs conf.Element, _ options) {
+	fmt.Fprintf(w, "%s %s %s%s%s %s %s\n", cut(fs, "name", 16), cut(fs, "fstype", 5),
+		star(fs, "force_fsck"), star(fs, "force_unmount"), star(fs, "self_fence"), cut(fs, "device", 19), text(fs, "mountpoint"))
+})
 
-func lsFS(w io.Writer, root conf.Element, q options) error {
-	resources, err := inRM(root, "resources", q)
-	if err != nil {
-		return err
+var lsFDomains = table("rm/failoverdomains/failoverdomain", "Name             OR Nodes", func(w io.Writer, d conf.Element, _ options) {
+	var names []string
+	for _, n := range d.All("failoverdomainnode") {
+		names = append(names, text(n, "name"))
 	}
-	fmt.Fprintln(w, "Name             Type  FUS Device              Mountpoint")
-	for _, fs := range resources.All("fs") {
-		fmt.Fprintf(w, "%s %s %s%s%s %s %s\n", cut(fs, "name", 16), cut(fs, "fstype", 5),
-			star(fs, "force_fsck"), star(fs, "force_unmount"), star(fs, "self_fence"), cut(fs, "device", 19), text(fs, "mountpoint"))
-	}
-	return nil
-}
-
-func lsFDomains(w io.Writer, root conf.Element, q options) error {
-	domains, err := inRM(root, "failoverdomains", q)
-	if err != nil {
-		return err
-	}
-	fmt.Fprintln(w, "Name             OR Nodes")
-	for _, d := range domains.All("failoverdomain") {
-		var names []string
-		for _, n := range d.All("failoverdomainnode") {
-			names = append(names, text(n, "name"))
-		}
-		fmt.Fprintf(w, "%s %s%s %s\n", cut(d, "name", 16), star(d, "ordered"), star(d, "restricted"), strings.Join(names, ","))
-	}
-	return nil
-}
+	fmt.Fprintf(w, "%s %s%s %s\n", cut(d, "name", 16), star(d, "ordered"), star(d, "restricted"), strings.Join(names, ","))
+})
 
 // star is the flag of an attribute that is not 0.
 func star(e conf.Element, key string) string {
