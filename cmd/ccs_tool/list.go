@@ -66,14 +66,12 @@ func lsNode(w io.Writer, root conf.Element, q options) error {
 	if err != nil {
 		return err
 	}
-	if cman, ok := root.First("cman"); ok {
-		if multicast, ok := cman.First("multicast"); ok {
-			fmt.Fprintf(w, "Multicast address for cluster: %s\n\n", text(multicast, "addr"))
-		}
+	if multicast, ok := root.First("cman", "multicast"); ok {
+		fmt.Fprintf(w, "Multicast address for cluster: %s\n\n", text(multicast, "addr"))
 	}
 	fmt.Fprintln(w, "Nodename                        Votes Nodeid Fencetype")
 	for _, n := range nodes.All("clusternode") {
-		device, fenced := firstDevice(n)
+		device, fenced := n.First("fence", "method", "device")
 		name := ""
 		if fenced {
 			name = or(device, "name", "")
@@ -97,18 +95,6 @@ func lsNode(w io.Writer, root conf.Element, q options) error {
 		}
 	}
 	return nil
-}
-
-func firstDevice(node conf.Element) (conf.Element, bool) {
-	fence, ok := node.First("fence")
-	if !ok {
-		return conf.Element{}, false
-	}
-	method, ok := fence.First("method")
-	if !ok {
-		return conf.Element{}, false
-	}
-	return method.First("device")
 }
 
 // serviceRow is one line; autostart is what counts when the service has none.

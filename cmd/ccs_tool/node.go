@@ -115,11 +115,7 @@ func (c *command) addNodeIDs(q options) int {
 }
 
 func addNodeIDs(root conf.Element, q options, stderr io.Writer) error {
-	var multicast conf.Element
-	found := false
-	if cman, ok := root.First("cman"); ok {
-		multicast, found = cman.First("multicast")
-	}
+	multicast, found := root.First("cman", "multicast")
 	addr, given := q.options['m']
 	switch {
 	case given && found:

@@ -174,13 +174,17 @@ func (e Element) All(name string) []Element {
 	return all
 }
 
-// First is the first child element of that name, and whether there is one.
-func (e Element) First(name string) (Element, bool) {
-	all := e.All(name)
-	if len(all) == 0 {
-		return Element{}, false
+// First is the first child element of that name, and whether there is one. Each further
+// name leads to the first child of that element in turn.
+func (e Element) First(path ...string) (Element, bool) {
+	for _, name := range path {
+		all := e.All(name)
+		if len(all) == 0 {
+			return Element{}, false
+		}
+		e = all[0]
 	}
-	return all[0], true
+	return e, true
 }
 
 // Find is the first child element of that name whose attribute key is value.
