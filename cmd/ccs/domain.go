@@ -33,12 +33,7 @@ func removeDomain(_ request, root *etree.Element, name string) (string, error) {
 	if domains == nil {
 		return "", refuse(noDomains)
 	}
-	domain := named(domains, "failoverdomain", name)
-	if domain == nil {
-		return "", refuse("Unable to find failover domain '%s' in cluster.conf file.", name)
-	}
-	domains.RemoveChild(domain)
-	return "", nil
+	return removeNamed(domains, "failoverdomain", name, "Unable to find failover domain '%s' in cluster.conf file.")
 }
 
 // addDomainNode puts a node last in a domain, from where it was in it.
@@ -62,7 +57,7 @@ func addDomainNode(q request, root *etree.Element, name string) (string, error) 
 	if domain == nil {
 		return "", refuse("Unable to find failoverdomain '%s'", name)
 	}
-	leave(domain, q.operands[0])
+	removeEach(domain, "failoverdomainnode", q.operands[0])
 	return "", add(domain, "failoverdomainnode", nil, attributes...)
 }
 
@@ -71,21 +66,8 @@ func removeDomainNode(q request, root *etree.Element, name string) (string, erro
 	if domains == nil {
 		return "", refuse(noDomains)
 	}
-	if !leave(named(domains, "failoverdomain", name), q.operands[0]) {
+	if !removeEach(named(domains, "failoverdomain", name), "failoverdomainnode", q.operands[0]) {
 		return "", refuse("Unable to find node '%s' in failover domain '%s'.", q.operands[0], name)
 	}
 	return "", nil
-}
-
-// leave takes a node out of a domain, and reports whether it was in it; domain may
-// be nil.
-func leave(domain *etree.Element, name string) bool {
-	found := false
-	for _, n := range children(domain, "failoverdomainnode") {
-		if get(n, "name") == name {
-			domain.RemoveChild(n)
-			found = true
-		}
-	}
-	return found
 }

@@ -52,13 +52,7 @@ func addFenceDevice(q request, root *etree.Element, name string) (string, error)
 }
 
 func removeFenceDevice(_ request, root *etree.Element, name string) (string, error) {
-	devices := child(root, "fencedevices")
-	device := named(devices, "fencedevice", name)
-	if device == nil {
-		return "", refuse("Fence device '%s' does not exist in cluster.conf.", name)
-	}
-	devices.RemoveChild(device)
-	return "", nil
+	return removeNamed(child(root, "fencedevices"), "fencedevice", name, "Fence device '%s' does not exist in cluster.conf.")
 }
 
 // registering are agents that cut a node off only when it has registered before.
@@ -97,7 +91,7 @@ func (c *command) addFenceInstance(ctx context.Context, device string) error {
 func removeFenceInstance(q request, root *etree.Element, device string) (string, error) {
 	name, method := q.operands[0], q.operands[1]
 	m := named(child(named(child(root, "clusternodes"), "clusternode", name), "fence"), "method", method)
-	if !removeDevice(m, device) {
+	if !removeEach(m, "device", device) {
 		return "", refuse("Fence instance '%s' for node '%s' in method '%s' does not exist in cluster.conf.", device, name, method)
 	}
 	return "", nil
@@ -113,21 +107,8 @@ func addUnfenceInstance(q request, root *etree.Element, device string) (string, 
 
 func removeUnfenceInstance(q request, root *etree.Element, device string) (string, error) {
 	n := named(child(root, "clusternodes"), "clusternode", q.operands[0])
-	if !removeDevice(child(n, "unfence"), device) {
+	if !removeEach(child(n, "unfence"), "device", device) {
 		return "", refuse("Unfence instance '%s' for node '%s' does not exist in cluster.conf.", device, q.operands[0])
 	}
 	return "", nil
-}
-
-// removeDevice takes out all devices of that name, and reports whether there was
-// one; e may be nil.
-func removeDevice(e *etree.Element, name string) bool {
-	found := false
-	for _, d := range children(e, "device") {
-		if get(d, "name") == name {
-			e.RemoveChild(d)
-			found = true
-		}
-	}
-	return found
 }

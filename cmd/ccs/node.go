@@ -43,13 +43,7 @@ func addNode(q request, root *etree.Element, name string) (string, error) {
 }
 
 func removeNode(_ request, root *etree.Element, name string) (string, error) {
-	nodes := child(root, "clusternodes")
-	node := named(nodes, "clusternode", name)
-	if node == nil {
-		return "", refuse("Unable to find node %s", name)
-	}
-	nodes.RemoveChild(node)
-	return "", nil
+	return removeNamed(child(root, "clusternodes"), "clusternode", name, "Unable to find node %s")
 }
 
 // node is the node of that name.

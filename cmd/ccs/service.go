@@ -42,12 +42,7 @@ func removeService(_ request, root *etree.Element, name string) (string, error) 
 	if rm == nil {
 		return "", refuse(noServices)
 	}
-	service := named(rm, "service", name)
-	if service == nil {
-		return "", refuse("Unable to find service: %s", name)
-	}
-	rm.RemoveChild(service)
-	return "", nil
+	return removeNamed(rm, "service", name, "Unable to find service: %s")
 }
 
 func addSubservice(q request, root *etree.Element, name string) (string, error) {
@@ -93,12 +88,7 @@ func removeMachine(_ request, root *etree.Element, name string) (string, error) 
 	if rm == nil {
 		return "", refuse(noServices)
 	}
-	machine := named(rm, "vm", name)
-	if machine == nil {
-		return "", refuse("Unable to find virtual machine: %s", name)
-	}
-	rm.RemoveChild(machine)
-	return "", nil
+	return removeNamed(rm, "vm", name, "Unable to find virtual machine: %s")
 }
 
 // addElement is --exp: any element, at a place below <cluster>.

@@ -212,3 +212,24 @@ func fileText(e *etree.Element) string {
 	}
 	return b.String()
 }
+
+// removeNamed takes out the element that named finds, and refuses with the text missing when
+// there is none. The text has one verb, for value.
+func removeNamed(e *etree.Element, name, value, missing string) (said string, err error) {
+	c := named(e, name, value)
+	if c == nil {
+		return "", refuse(missing, value)
+	}
+	e.RemoveChild(c)
+	return "", nil
+}
+
+// removeEach takes out all child elements that named could find, and reports whether there was
+// one; e may be nil.
+func removeEach(e *etree.Element, name, value string) (found bool) {
+	for c := named(e, name, value); c != nil; c = named(e, name, value) {
+		e.RemoveChild(c)
+		found = true
+	}
+	return found
+}
