@@ -78,9 +78,7 @@ func (m *shellHost) lock(ctx context.Context) (func(), error) { return m.hold(ct
 func sum(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
 func (m *shellHost) read(ctx context.Context) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, fileTime)
-	defer cancel()
-	text, err := m.shell(ctx, "f="+ssh.Quote(m.conf)+`; if [ -e "$f" ] && [ ! -f "$f" ]; then echo "not a regular file" >&2; exit 1; elif [ -e "$f" ]; then echo there; cat "$f"; else echo none; fi`, "")
+	text, err := m.script(ctx, "f="+ssh.Quote(m.conf)+`; if [ -e "$f" ] && [ ! -f "$f" ]; then echo "not a regular file" >&2; exit 1; elif [ -e "$f" ]; then echo there; cat "$f"; else echo none; fi`, "")
 	if err != nil {
 		return "", fmt.Errorf("cannot read %s: %w", m.conf, err)
 	}
@@ -107,10 +105,8 @@ if [ -z "$w" ] && [ -e "$f" ] && now=$(sha256sum <"$f" | cut -d" " -f1) && [ "$n
 `
 
 func (m *shellHost) write(ctx context.Context, text, mark string) error {
-	ctx, cancel := context.WithTimeout(ctx, fileTime)
-	defer cancel()
 	names := fmt.Sprintf("n=%d; w=%s; l=%s; f=%s; e=%s; r=%s; ", len(text), m.was, *m.lastRead, ssh.Quote(m.conf), ssh.Quote(conf.PendingEditFile(m.conf)), ssh.Quote(conf.ReplacedEditFile(m.conf)))
-	said, err := m.shell(ctx, names+written+mark+`; mv -f "$t" "$f"; sync "$(dirname "$f")"`, text)
+	said, err := m.script(ctx, names+written+mark+`; mv -f "$t" "$f"; sync "$(dirname "$f")"`, text)
 	if err != nil {
 		return fmt.Errorf("cannot write %s: %w", m.conf, err)
 	}

@@ -103,10 +103,8 @@ for k in "$f" "$f` + conf.PendingKeySuffix + `"; do [ ! -e "$k" ] || base64 -w 0
 [ ! -d "$s/config" ] || printf yes`
 
 func (m *shellHost) readKeys(ctx context.Context, file string) (keyState, error) {
-	ctx, cancel := context.WithTimeout(ctx, fileTime)
-	defer cancel()
 	file = cmp.Or(file, filepath.Join(filepath.Dir(m.conf), "authkey"))
-	out, err := m.shell(ctx, "f="+ssh.Quote(file)+"; s="+ssh.Quote(m.stateDir)+"; "+readKeysScript, "")
+	out, err := m.script(ctx, "f="+ssh.Quote(file)+"; s="+ssh.Quote(m.stateDir)+"; "+readKeysScript, "")
 	first, out, _ := strings.Cut(out, "\n")
 	second, hasRun, _ := strings.Cut(out, "\n")
 	active, activeErr := base64.StdEncoding.DecodeString(first)

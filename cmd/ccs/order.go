@@ -2,6 +2,7 @@ package main
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/beevik/etree"
 )
@@ -83,20 +84,14 @@ func attrs(e *etree.Element, withName bool) string {
 	for _, a := range sorted(e) {
 		keys = append(keys, a.FullKey())
 	}
-	text := ""
-	add := func(key string) {
-		if text != "" {
-			text += ", "
-		}
-		text += key + "=" + get(e, key)
-	}
-	if _, ok := lookup(e, "name"); ok && withName {
-		add("name")
+	var shown []string
+	if name, ok := lookup(e, "name"); ok && withName {
+		shown = append(shown, "name="+name)
 	}
 	for _, key := range dictionary(keys) {
 		if key != "name" {
-			add(key)
+			shown = append(shown, key+"="+get(e, key))
 		}
 	}
-	return text
+	return strings.Join(shown, ", ")
 }

@@ -164,13 +164,7 @@ func (c *command) status(ctx context.Context, _ string) error {
 // statusTree is the status as ricci gave it; rm is that of cluster.conf.
 func statusTree(st cluster.Status, ring cluster.VoteTable, rm *etree.Element) *etree.Element {
 	flag := strconv.FormatBool
-	root := etree.NewElement("cluster")
-	put := func(e *etree.Element, attributes ...string) {
-		for i := 0; i < len(attributes); i += 2 {
-			set(e, attributes[i], attributes[i+1])
-		}
-	}
-	put(root, "alias", st.Cluster.Name, "name", st.Cluster.Name, "cluster_version", "5", "majorVersion", "5",
+	root := in(&etree.NewDocument().Element, "cluster", "alias", st.Cluster.Name, "name", st.Cluster.Name, "cluster_version", "5", "majorVersion", "5",
 		"config_version", strconv.Itoa(st.Cluster.ConfigVersion), "minQuorum", strconv.Itoa(ring.Quorum),
 		"quorate", flag(st.Quorate), "votes", strconv.Itoa(ring.Total))
 	voters := map[cluster.NodeID]cluster.Voter{}
@@ -184,13 +178,13 @@ func statusTree(st cluster.Status, ring cluster.VoteTable, rm *etree.Element) *e
 		if v.Joined > 0 {
 			uptime = time.Now().Unix() - v.Joined
 		}
-		put(root.CreateElement("node"), "name", m.Name, "nodeid", strconv.Itoa(int(m.ID)), "votes", strconv.Itoa(v.Votes),
+		in(root, "node", "name", m.Name, "nodeid", strconv.Itoa(int(m.ID)), "votes", strconv.Itoa(v.Votes),
 			"online", flag(m.Online), "clustered", flag(m.Online), "uptime", strconv.FormatInt(uptime, 10))
 	}
 	for _, s := range st.Services {
 		kind, name, _ := strings.Cut(s.Name, ":")
 		e := named(rm, kind, name)
-		put(root.CreateElement("service"), "name", name, "vm", flag(kind == "vm"), "nodename", names[s.Owner],
+		in(root, "service", "name", name, "vm", flag(kind == "vm"), "nodename", names[s.Owner],
 			"running", flag(s.State == cluster.Started), "failed", flag(s.State == cluster.Failed),
 			"autostart", flag(e == nil || get(e, "autostart") != "0"))
 	}
