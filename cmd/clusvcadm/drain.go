@@ -35,18 +35,9 @@ func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, n
 			fmt.Fprintf(f, "%.*s", columns-1, last)
 		}
 	}
-	watching, stop := context.WithCancel(ctx)
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		c.client.Watch(watching, func(ev wire.Event) error {
-			show(m.lines(ev), m.progress(ev))
-			return nil
-		}) // without it only the end is shown
-	}()
+	stop := c.watch(ctx, func(ev wire.Event) { show(m.lines(ev), m.progress(ev)) }) // without it only the end is shown
 	answer, err := c.client.Act(ctx, a)
 	stop()
-	<-ended
 	show(nil, "")
 	if err != nil {
 		return c.noAnswer(err)

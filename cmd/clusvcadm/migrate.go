@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"sync"
 
 	"golang.org/x/term"
 
@@ -20,31 +21,35 @@ func (c *command) follow(ctx context.Context, words, service string) (end func()
 	if !ok || c.form.release != cluster.Release318 {
 		return func() {}
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	ended := make(chan struct{})
 	shown := false
-	go func() {
-		defer close(ended)
-		c.client.Watch(ctx, func(ev wire.Event) error {
-			for _, m := range ev.Migrations {
-				if m.Service != service {
-					continue
-				}
-				if !shown {
-					fmt.Fprintln(f)
-					shown = true
-				}
-				fmt.Fprintf(f, "\r\x1b[K%.*s", columns-1, describe(m.Progress))
+	stop := c.watch(ctx, func(ev wire.Event) {
+		for _, m := range ev.Migrations {
+			if m.Service != service {
+				continue
 			}
-			return nil
-		}) // without it there is nothing to show, and nothing is lost
-	}()
+			if !shown {
+				fmt.Fprintln(f)
+				shown = true
+			}
+			fmt.Fprintf(f, "\r\x1b[K%.*s", columns-1, describe(m.Progress))
+		}
+	}) // without it there is nothing to show, and nothing is lost
 	return func() {
-		cancel()
-		<-ended
+		stop()
 		if shown { // back behind the words
 			fmt.Fprintf(f, "\r\x1b[K\x1b[A\x1b[%dG", len(words)%columns+1)
 		}
+	}
+}
+
+// watch calls show for each event in the background, until stop returns.
+func (c *command) watch(ctx context.Context, show func(wire.Event)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var wg sync.WaitGroup
+	wg.Go(func() { c.client.Watch(ctx, func(ev wire.Event) error { show(ev); return nil }) })
+	return func() {
+		cancel()
+		wg.Wait()
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"sync"
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/wire"
@@ -38,14 +37,9 @@ func (c *command) rebalance(ctx context.Context, q options) int {
 		}
 	}
 	showMoves(st)
-	watching, stop := context.WithCancel(ctx)
-	var watcher sync.WaitGroup
-	watcher.Go(func() { // if it fails, the moves are shown at the end
-		c.client.Watch(watching, func(ev wire.Event) error { showMoves(ev.Status); return nil })
-	})
+	stop := c.watch(ctx, func(ev wire.Event) { showMoves(ev.Status) }) // if it fails, the moves are shown at the end
 	answer, err := c.client.Act(ctx, a)
 	stop()
-	watcher.Wait()
 	if err != nil {
 		return c.noAnswer(err)
 	}
