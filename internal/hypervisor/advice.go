@@ -15,21 +15,21 @@ import (
 // manages. etc is /etc.
 func Advice(etc string) []string {
 	var advice []string
-	switch lock, err := lockManager(filepath.Join(etc, "libvirt/qemu.conf")); {
+	switch lock, err := LockManager(etc); {
 	case err != nil:
 		advice = append(advice, fmt.Sprintf("cannot determine whether libvirt disk locking is enabled: %v", err))
 	case lock == "" || lock == "nop":
 		advice = append(advice, "libvirt disk locking is disabled; set lock_manager in qemu.conf to lockd or sanlock to prevent two nodes from using the same disk")
 	}
-	if on, where := libvirtGuests(etc); on {
+	if on, where := LibvirtGuests(etc); on {
 		advice = append(advice, fmt.Sprintf("libvirt-guests is enabled (%s) and may start, stop or save VMs that the cluster manages; disable it", where))
 	}
 	return advice
 }
 
-// lockManager returns the lock_manager that qemu.conf sets; empty: none.
-func lockManager(file string) (string, error) {
-	b, err := os.ReadFile(file)
+// LockManager returns the lock_manager that qemu.conf sets; empty: none. etc is /etc.
+func LockManager(etc string) (string, error) {
+	b, err := os.ReadFile(filepath.Join(etc, "libvirt/qemu.conf"))
 	if errors.Is(err, os.ErrNotExist) {
 		return "", nil
 	}
@@ -46,11 +46,11 @@ func lockManager(file string) (string, error) {
 	return lock, nil
 }
 
-// libvirtGuests tells whether that service starts with the host, a unit that
+// LibvirtGuests tells whether that service starts with the host, a unit that
 // some target wants or a link of the older init, and may start machines then. When
 // the host stops, cmand has ended its own before (contrib/systemd): what is left is
 // that service's.
-func libvirtGuests(etc string) (on bool, where string) {
+func LibvirtGuests(etc string) (on bool, where string) {
 	if !startsGuests(etc) {
 		return false, ""
 	}

@@ -2,7 +2,6 @@ package hypervisor
 
 import (
 	"context"
-	"path/filepath"
 	"slices"
 
 	"fangnetz/internal/conf"
@@ -11,15 +10,6 @@ import (
 )
 
 // What `cmand doctor` asks about a host, beside what a running one notices.
-
-// LockManager returns what libvirt locks disks with; empty: nothing. etc is /etc.
-func LockManager(etc string) (string, error) {
-	return lockManager(filepath.Join(etc, "libvirt/qemu.conf"))
-}
-
-// LibvirtGuests tells whether libvirt-guests starts with the host, and by which
-// link.
-func LibvirtGuests(etc string) (on bool, where string) { return libvirtGuests(etc) }
 
 // FileDefinition returns the file that svc is created from. Its text is empty if there is none.
 func FileDefinition(svc conf.Service) (vmrecord.XMLFile, error) {

@@ -16,6 +16,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 
@@ -257,7 +258,7 @@ func (h *Host) look(ctx context.Context, name string) (m cluster.VM, at *conn, e
 func (h *Host) lookup(ctx context.Context, c *conn, name string) (m cluster.VM, found bool, err error) {
 	late := h.lateStarts() // before libvirt is asked
 	m, found, err = c.lookup(ctx, name)
-	if err == nil && !m.Running && late[name] {
+	if err == nil && !m.Running && late[name] > 0 {
 		return cluster.VM{}, false, errLate(name)
 	}
 	return m, found, err
@@ -269,14 +270,10 @@ func errLate(name string) error {
 
 // lateStarts are the machines that may yet be started by a call that was
 // given up.
-func (h *Host) lateStarts() map[string]bool {
+func (h *Host) lateStarts() map[string]int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	late := map[string]bool{}
-	for name := range h.late {
-		late[name] = true
-	}
-	return late
+	return maps.Clone(h.late)
 }
 
 // leave abandons a call that may start the VM called name.
