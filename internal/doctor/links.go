@@ -5,8 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
-
-	"fangnetz/internal/conf"
 )
 
 // bondModes are those that Red Hat supports for the network of a cluster: 0, 1, 2
@@ -90,17 +88,11 @@ func (h *host) snooping(say *notes, d device) {
 		Snooping int `json:"mcast_snooping"`
 		Querier  int `json:"mcast_querier"`
 	}
-	if d.Info.Kind != "bridge" || !multicasts(h.Conf) || json.Unmarshal(d.Info.Data, &how) != nil {
+	if d.Info.Kind != "bridge" || h.Conf.RingTransport() != "udp" || json.Unmarshal(d.Info.Data, &how) != nil {
 		return
 	}
 	if how.Snooping != 0 && how.Querier == 0 {
 		say.warn(fmt.Sprintf("ip link set %s type bridge mcast_querier 1", d.Name),
 			"corosync uses multicast over %s, which has IGMP snooping but no querier; the nodes will lose contact after a few minutes", d.Name)
 	}
-}
-
-// multicasts reports whether the ring does: not over knet, which is used whenever
-// packets are encrypted or there is a second link.
-func multicasts(c *conf.Config) bool {
-	return !c.Totem.SecAuth && c.Transport == "udp" && !slices.ContainsFunc(c.Nodes, func(n conf.Node) bool { return len(n.AltNames) > 0 })
 }
