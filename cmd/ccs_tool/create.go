@@ -87,7 +87,5 @@ func (c *command) skeleton(name string, q options) string {
 	return b.String()
 }
 
-// escape makes s an attribute's value; the original did not escape it.
-func escape(s string) string {
-	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;").Replace(s)
-}
+// escape makes a text an attribute's value; the original did not escape it.
+var escape = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;").Replace

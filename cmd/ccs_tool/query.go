@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/getopt"
 	"fangnetz/internal/wire"
 )
 
@@ -30,7 +31,7 @@ var (
 func (c *command) query(ctx context.Context, args []string) int {
 	lite := false
 	var paths []string
-	for opt, err := range parseQuery(args) {
+	for opt, err := range getopt.Parse(args, "n") {
 		switch {
 		case err != nil:
 			fmt.Fprintf(c.stderr, "query: %v\n", err)

@@ -18,7 +18,6 @@ import (
 // options is what the options and operands of a subcommand ask for.
 type options struct {
 	ctx     context.Context
-	form    form
 	config  string          // file to read
 	output  string          // file to write; - is stdout
 	options map[byte]string // argument by letter
@@ -49,7 +48,7 @@ func (q options) or(letter byte, otherwise string) string {
 // subcommand reads the options, which end the program as soon as one is wrong,
 // and does what they ask for.
 func (c *command) subcommand(ctx context.Context, s subcommand, args []string) int {
-	q := options{ctx: ctx, form: c.form, config: c.conf, options: map[byte]string{}}
+	q := options{ctx: ctx, config: c.conf, options: map[byte]string{}}
 	for opt, err := range getopt.ParseLong(args, s.letters, s.long) {
 		if err != nil {
 			fmt.Fprintf(c.stderr, "%s: %v\n", s.name, err)

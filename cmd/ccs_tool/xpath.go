@@ -1,17 +1,13 @@
 package main
 
 import (
-	"iter"
 	"regexp"
 	"strings"
 
 	"github.com/antchfx/xpath"
 
 	"fangnetz/internal/conf"
-	"fangnetz/internal/getopt"
 )
-
-func parseQuery(args []string) iter.Seq2[getopt.Option, error] { return getopt.Parse(args, "n") }
 
 // selectFull finds the first value that an XPath selects. An attribute gives
 // its value, an element its first text; @* and child::* in the path put the

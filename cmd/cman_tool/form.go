@@ -8,7 +8,6 @@ var operations = []string{"join", "leave", "kill", "expected", "votes", "version
 
 // form is what differs between the releases of the original.
 type form struct {
-	release  cluster.Release
 	letters  string // for getopt(3)
 	protocol string
 	votes    bool   // status shows this node's votes, and nodes -F knows them
@@ -19,7 +18,7 @@ type form struct {
 
 func formOf(r cluster.Release) form {
 	if r == cluster.Release2 {
-		return form{release: r, letters: "m:n:v:e:2p:c:i:N:t:o:k:F:VAwfqah?XDd::r:", protocol: "6.1.0", groups: true, fenced: true, daemon: "aisexec"}
+		return form{letters: "m:n:v:e:2p:c:i:N:t:o:k:F:VAwfqah?XDd::r:", protocol: "6.1.0", groups: true, fenced: true, daemon: "aisexec"}
 	}
-	return form{release: r, letters: "m:n:v:e:2p:c:i:N:t:o:k:F:C:VAPwfqazh?XD::Sd::r::", protocol: "6.2.0", votes: true, daemon: "corosync"}
+	return form{letters: "m:n:v:e:2p:c:i:N:t:o:k:F:C:VAPwfqazh?XD::Sd::r::", protocol: "6.2.0", votes: true, daemon: "corosync"}
 }
