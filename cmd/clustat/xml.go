@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -37,10 +38,7 @@ func xmlQuorum(w io.Writer, st cluster.Status, v view) {
 		fmt.Fprint(w, "  <quorum quorate=\"0\"\n groupmember=\"0\"/>\n")
 		return
 	}
-	group := false
-	for _, e := range v.entries {
-		group = group || e.Local && e.Manager
-	}
+	group := slices.ContainsFunc(v.entries, func(e entry) bool { return e.Local && e.Manager })
 	fmt.Fprintf(w, "  <quorum quorate=\"1\" groupmember=\"%d\"/>\n", bit(group))
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"fangnetz/internal/cluster"
@@ -84,12 +85,8 @@ func (c *command) oldJoin(ctx context.Context, l options) int {
 
 // everybody reports whether all nodes of cluster.conf are members.
 func everybody(st cluster.Status) bool {
-	for _, m := range st.Members {
-		if m.Configured && !m.Online && !m.QuorumDevice {
-			return false
-		}
-	}
-	return true
+	missing := func(m cluster.Member) bool { return m.Configured && !m.Online && !m.QuorumDevice }
+	return !slices.ContainsFunc(st.Members, missing)
 }
 
 // inDomain reports whether this node takes part in fencing.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -333,10 +334,7 @@ func (r fenceRun) run(method, index int, device conf.Device, result string) wire
 		return run
 	}
 	args := device.Attrs
-	named := false
-	for _, a := range args {
-		named = named || strings.Contains(a.Key+"="+a.Value, "nodename=")
-	}
+	named := slices.ContainsFunc(args, func(a conf.Attr) bool { return strings.Contains(a.Key+"="+a.Value, "nodename=") })
 	if !named {
 		args = append(args[:len(args):len(args)], conf.Attr{Key: "nodename", Value: r.node.Name})
 	}

@@ -1,6 +1,9 @@
 package daemon
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 const (
 	// lagTime is how far back the lag is remembered, in lagSlots parts.
@@ -26,11 +29,7 @@ func (l *lag) add(now time.Time, late time.Duration) {
 // longest is the longest of the last minute.
 func (l *lag) longest(now time.Time) time.Duration {
 	l.turn(now)
-	most := time.Duration(0)
-	for _, late := range l.slots {
-		most = max(most, late)
-	}
-	return most
+	return slices.Max(l.slots[:])
 }
 
 // turn makes room for a new part when the first is over.

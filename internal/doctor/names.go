@@ -1,7 +1,6 @@
 package doctor
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -92,7 +91,5 @@ func (h *host) locate(ctx context.Context, name string) (netip.Addr, error) {
 	if len(usable) == 0 {
 		return netip.Addr{}, errLoopback
 	}
-	return slices.MinFunc(usable, func(a, b netip.Addr) int {
-		return cmp.Or(cmp.Compare(a.BitLen(), b.BitLen()), a.Compare(b))
-	}), nil
+	return slices.MinFunc(usable, netip.Addr.Compare), nil
 }

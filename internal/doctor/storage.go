@@ -6,6 +6,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -64,11 +65,8 @@ func multipath(ctx context.Context, h *host, say *notes) error {
 			say.warn("apt-get install multipath-tools || dnf install device-mapper-multipath; multipath -v2", "%s are paths to the same disk, but multipath does not manage them, so a failed path does not fail over", strings.Join(paths, " and "))
 		}
 	}
-	maps := false
-	for _, dir := range h.glob("/sys/block/dm-*") {
-		maps = maps || strings.HasPrefix(h.read(dir, "dm/uuid"), "mpath-")
-	}
-	if !maps {
+	isMap := func(dir string) bool { return strings.HasPrefix(h.read(dir, "dm/uuid"), "mpath-") }
+	if !slices.ContainsFunc(h.glob("/sys/block/dm-*"), isMap) {
 		return nil
 	}
 	text, err := h.Run(ctx, "dmsetup", "status", "--target", "multipath")

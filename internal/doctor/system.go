@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -65,12 +66,7 @@ func (h *Host) glob(pattern string) []string {
 
 // runs reports whether there is a process of that name (proc(5), "comm").
 func (h *Host) runs(name string) bool {
-	for _, file := range h.glob("/proc/[0-9]*/comm") {
-		if h.read(file) == name {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(h.glob("/proc/[0-9]*/comm"), func(file string) bool { return h.read(file) == name })
 }
 
 // Space is what a file system has left.

@@ -152,9 +152,7 @@ func usable(name string, found []netip.Addr, last netip.Addr, alone bool) ([]net
 	case slices.Contains(all, last):
 		return []netip.Addr{last}, nil
 	}
-	slices.SortFunc(all, func(a, b netip.Addr) int {
-		return cmp.Or(cmp.Compare(a.BitLen(), b.BitLen()), a.Compare(b))
-	})
+	slices.SortFunc(all, netip.Addr.Compare)
 	return slices.Compact(all), nil
 }
 

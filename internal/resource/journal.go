@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"os"
 	"path/filepath"
@@ -89,12 +90,7 @@ func OpenJournal(folder string) (*Journal, error) {
 func (j *Journal) Groups() []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	var names []string
-	for name := range j.groups {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
+	return slices.Sorted(maps.Keys(j.groups))
 }
 
 // Records are what may run of a group, in an order in which it can be started.
