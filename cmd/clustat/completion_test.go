@@ -59,7 +59,7 @@ func TestCompletion(t *testing.T) {
 		{"clusvcadm -r web-front -n node2", "node2"},
 		{"sudo clusvcadm -Z vm:m", "mail"},
 		{"clusvcadm -F", "-F"},
-		{"clusvcadm --", "--abort|--drain|--dry-run|--force|--maintenance|--rebalance|--sync|--undrain"},
+		{"clusvcadm --", "--abort|--console|--drain|--dry-run|--force|--maintenance|--rebalance|--sync|--undrain"},
 		{"clusvcadm --drain no", "node1|node2"},
 		{"clusvcadm --undrain ", "node1|node2"},
 		{"clusvcadm --dry-run --", "--drain|--maintenance|--rebalance|--undrain"},
