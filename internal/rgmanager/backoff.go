@@ -103,7 +103,7 @@ func (m *Manager) supervise() {
 		return
 	}
 	anyProblems := m.anyProblems()
-	for _, s := range m.order {
+	for _, s := range m.awake() {
 		untroubled := s.State == cluster.Started && s.Impairment.Fault == "" && !anyProblems
 		if untroubled && s.Backoff == (backoff{}) && s.FaultTimer == (Op{}) && !s.Impairment.ProgramFails {
 			continue

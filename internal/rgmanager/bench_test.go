@@ -46,7 +46,7 @@ func large(b testing.TB, nodes, services int) *Manager {
 }
 
 func sizes(b *testing.B, bench func(b *testing.B, nodes, services int)) {
-	for _, n := range []struct{ nodes, services int }{{2, 10}, {8, 100}, {16, 1000}, {32, 1000}, {32, 10000}} {
+	for _, n := range []struct{ nodes, services int }{{2, 10}, {8, 100}, {16, 1000}, {16, 10000}, {32, 1000}, {32, 10000}} {
 		b.Run(fmt.Sprintf("nodes=%d/services=%d", n.nodes, n.services), func(b *testing.B) { bench(b, n.nodes, n.services) })
 	}
 }

@@ -32,6 +32,7 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 		m.answer(q, r, owner)
 	}
 	m.recordJob(s, j, r, owner)
+	m.wake(s)
 	s.Job = nil
 	m.freeSlot()
 	if r != cluster.Success {
@@ -93,6 +94,7 @@ func (m *Manager) nextRequests(s *service) (unwanted bool) {
 func (m *Manager) abandon(s *service, r cluster.Result) {
 	queue := s.Queue
 	s.Queue = nil
+	m.wake(s)
 	s.SlotWait = nil
 	if s.Job != nil {
 		m.closeJob(s, r, 0)

@@ -95,7 +95,7 @@ func (m *Manager) LoadState(st cluster.Status) {
 		}
 		m.Nodes[member.ID] = n
 	}
-	m.ids, m.ledger = nil, nil
+	m.ids, m.ledger, m.agenda = nil, nil, nil
 	for _, svc := range st.Services {
 		s := m.Services[svc.Name]
 		if s == nil {

@@ -125,6 +125,7 @@ func (m *Manager) begin(s *service, j *job) {
 		placed[s.location()]--
 		defer func() { placed[s.location()]++ }()
 	}
+	m.wake(s)
 	s.Job, s.SlotWait = j, nil
 	defer m.book(s)
 	if j.Kind != look {

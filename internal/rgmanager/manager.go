@@ -26,6 +26,8 @@ type Manager struct {
 	groups                              []*group
 	// ids are the keys of state.Nodes, sorted; nil: they have changed.
 	ids []cluster.NodeID
+	// agenda is nil unless the latest event has kept it.
+	agenda *agenda
 
 	// What follows is of one Step.
 
@@ -97,13 +99,18 @@ func (m *Manager) index() {
 			if domains[config.Domain] == nil {
 				domains[config.Domain] = resolveDomain(m.conf, config.Domain)
 			}
-			s.domain = domains[config.Domain]
+			s.domain, s.index = domains[config.Domain], len(m.order)
 			m.order = append(m.order, s)
 		}
 	}
 	m.exclusive = filter(m.order, func(s *service) bool { return s.conf.Exclusive > 0 })
 	m.dependent = filter(m.order, func(s *service) bool { return s.conf.Depend != "" })
-	m.ledger = nil
+	for _, name := range m.Queued {
+		if s := m.Services[name]; s != nil {
+			s.mayBeQueued = true
+		}
+	}
+	m.ledger, m.agenda = nil, nil
 	m.indexGroups()
 	m.markRetried()
 	m.rank()
@@ -145,6 +152,7 @@ func (m *Manager) Step(ev Event) []Action {
 	if !current {
 		return nil
 	}
+	m.prepareAgenda(ev)
 	m.apply(ev)
 	m.finishStep()
 	if _, searched := ev.(Found); !searched || m.slotFreed { // most events of a failover change no timer

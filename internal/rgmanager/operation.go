@@ -12,7 +12,7 @@ func (m *Manager) done(ev Done) {
 	if ev.Op == (Op{}) || m.updateDone(ev) { // Resume has stopped something that no job is about
 		return
 	}
-	for _, s := range m.order {
+	for _, s := range m.awake() {
 		if s.Job != nil && s.Job.Op == ev.Op {
 			m.jobDone(s, ev)
 			return

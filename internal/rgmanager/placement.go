@@ -2,6 +2,7 @@ package rgmanager
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"fangnetz/internal/cluster"
@@ -147,8 +148,11 @@ func (m *Manager) noneFree(ids, willing cluster.NodeIDs) bool {
 func (m *Manager) serviceCount(id cluster.NodeID) int {
 	if m.placed == nil {
 		m.placed = map[cluster.NodeID]int{}
+		if m.agenda != nil {
+			maps.Copy(m.placed, m.agenda.resting)
+		}
 		var low [64]int // this runs for most events, and a map is much slower for the usual IDs
-		for _, s := range m.order {
+		for _, s := range m.awake() {
 			if at := s.location(); int(at) < len(low) {
 				low[at]++
 			} else {
@@ -157,7 +161,7 @@ func (m *Manager) serviceCount(id cluster.NodeID) int {
 		}
 		for at, n := range low {
 			if n > 0 {
-				m.placed[cluster.NodeID(at)] = n
+				m.placed[cluster.NodeID(at)] += n
 			}
 		}
 	}

@@ -191,7 +191,11 @@ func (m *Manager) found(ev Found) {
 	for _, s := range ev.Services {
 		asked[s.Op] = s
 	}
-	for _, s := range m.placementOrder() {
+	services := m.placementOrder()
+	if !m.constrains() { // that is the order of the agenda
+		services = slices.Clone(m.awake())
+	}
+	for _, s := range services {
 		j := s.Job
 		if j == nil || j.Phase != finding && j.Phase != settling || !j.Awaiting.Has(ev.Node) {
 			continue

@@ -21,11 +21,14 @@ type service struct {
 	Demand demand `json:",omitzero"`
 	// booked are the nodes on which Manager.ledger counts the service.
 	booked cluster.NodeIDs
+	// mayBeQueued spares a search of Manager.Queued while it is false.
+	mayBeQueued bool
 }
 
 // configured is derived from cluster.conf by Manager.index, and is not part of a snapshot.
 type configured struct {
 	name    string
+	index   int // in Manager.order
 	conf    *conf.Service
 	domain  *domain
 	group   *group // nil: no anti-affinity

@@ -40,7 +40,7 @@ func (m *Manager) hasSlot(k slot, id cluster.NodeID) bool {
 	}
 	if m.slotUse == nil {
 		m.slotUse = slotUse{}
-		for _, s := range m.order {
+		for _, s := range m.awake() {
 			if s.Job != nil {
 				m.acquire(s.Job)
 			}
@@ -69,71 +69,6 @@ func (m *Manager) acquire(j *job) {
 	case migrating, settling:
 		m.slotUse.add(moveSlot, j.Node)
 		m.slotUse.add(moveSlot, j.Target)
-	}
-}
-
-// awaitSlot lets a service wait until one of the nodes has a slot of that kind, or
-// for a migration all of them.
-func (m *Manager) awaitSlot(s *service, k slot, ids ...cluster.NodeID) {
-	s.SlotWait = &slotWait{Slot: k, On: ids}
-	if slices.Contains(m.Queued, s.name) {
-		return
-	}
-	at := len(m.Queued)
-	for ; at > 0; at-- { // from the end: most have the same priority, and there may be thousands
-		if o := m.Services[m.Queued[at-1]]; o == nil || o.conf.Priority <= s.conf.Priority {
-			break
-		}
-	}
-	m.Queued = slices.Insert(m.Queued, at, s.name)
-}
-
-// slotWait is what a service waits for.
-type slotWait struct {
-	Slot slot
-	On   []cluster.NodeID
-}
-
-// dispatchQueue continues what waits, the lowest priority number first, as far as
-// there are slots.
-func (m *Manager) dispatchQueue() {
-	if len(m.Queued) == 0 || !m.Quorate || !m.slotFreed {
-		return
-	}
-	willing := m.eligible()
-	var blocked *service // the last one that must keep waiting, unless one has resumed since
-	for _, name := range slices.Clone(m.Queued) {
-		s := m.Services[name]
-		if s == nil || s.SlotWait == nil {
-			m.unqueue(name)
-			continue
-		}
-		if blocked != nil && s.waitsLike(blocked) {
-			continue
-		}
-		blocked = s
-		free := func(id cluster.NodeID) bool { return m.hasSlot(s.SlotWait.Slot, id) }
-		if s.SlotWait.Slot == moveSlot && !all(s.SlotWait.On, free) || !slices.ContainsFunc(s.SlotWait.On, free) {
-			continue
-		}
-		if s.Job == nil && m.noneFree(s.SlotWait.On, willing) {
-			continue // it would only wait again, and at the cost of the whole queue
-		}
-		m.unqueue(name)
-		s.SlotWait, blocked = nil, nil
-		m.resume(s)
-	}
-}
-
-// waitsLike reports whether two queued services wait for the same condition.
-func (s *service) waitsLike(o *service) bool {
-	return s.SlotWait.Slot == o.SlotWait.Slot && slices.Equal(s.SlotWait.On, o.SlotWait.On) && (s.Job == nil) == (o.Job == nil)
-}
-
-// unqueue takes a service out of the queue for slots.
-func (m *Manager) unqueue(name string) {
-	if i := slices.Index(m.Queued, name); i >= 0 {
-		m.Queued = slices.Delete(m.Queued, i, i+1)
 	}
 }
 

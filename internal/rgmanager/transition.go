@@ -30,6 +30,7 @@ func (m *Manager) transition(s *service, to cluster.State) {
 	if !listed && m.unlisted == nil {
 		m.unlisted = fmt.Errorf("%s: unexpected transition from %s to %s", s.name, s.State, to)
 	}
+	m.wake(s)
 	if to != s.State {
 		s.Impairment = impairment{}
 	}

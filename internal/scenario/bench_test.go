@@ -6,14 +6,16 @@ import (
 	"testing"
 )
 
-// BenchmarkFailover starts a cluster and fails one node, as cmand simulate does.
+// BenchmarkFailover starts a cluster of 16 nodes and fails one node, as cmand simulate does.
 func BenchmarkFailover(b *testing.B) {
-	for _, services := range []int{750, 3000} {
+	for _, services := range []int{1000, 10000} {
 		b.Run(fmt.Sprint("services=", services), func(b *testing.B) {
 			var text strings.Builder
 			text.WriteString(`<cluster name="a" config_version="1"><fencedevices><fencedevice name="d" agent="fence_x"/></fencedevices><clusternodes>`)
-			for id := 1; id <= 3; id++ {
+			var nodes []string
+			for id := 1; id <= 16; id++ {
 				fmt.Fprintf(&text, `<clusternode name="n%d" nodeid="%[1]d"><fence><method name="1"><device name="d"/></method></fence></clusternode>`, id)
+				nodes = append(nodes, fmt.Sprint("n", id))
 			}
 			text.WriteString("</clusternodes><rm>")
 			for i := range services {
@@ -26,7 +28,7 @@ func BenchmarkFailover(b *testing.B) {
 					b.Fatal(err)
 				}
 				w.Auto = true
-				for _, c := range []Command{{Verb: "up", Args: []string{"n1", "n2", "n3"}}, {Verb: "down", Args: []string{"n3"}}} {
+				for _, c := range []Command{{Verb: "up", Args: nodes}, {Verb: "down", Args: []string{"n3"}}} {
 					if _, err := w.Do(c, ""); err != nil {
 						b.Fatal(err)
 					}
