@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"strconv"
 	"time"
@@ -19,11 +20,7 @@ func (c *command) history(q options) int {
 	fmt.Fprintln(c.stdout, "Version  Active since          Node              Bytes Nodes Services")
 	for _, e := range entries {
 		since := time.Unix(e.Since, 0).Format("2006-01-02 15:04:05")
-		node := e.Node
-		if node == "" {
-			node = "-"
-		}
-		fmt.Fprintf(c.stdout, "%7d  %s  %s %6d %5d %8d\n", e.Version, since, left(node, 16), e.Size, e.Nodes, e.Services)
+		fmt.Fprintf(c.stdout, "%7d  %s  %s %6d %5d %8d\n", e.Version, since, left(cmp.Or(e.Node, "-"), 16), e.Size, e.Nodes, e.Services)
 		for _, change := range e.Changes {
 			fmt.Fprintf(c.stdout, "           %s\n", change)
 		}

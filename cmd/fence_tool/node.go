@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -83,11 +84,7 @@ func (c *command) node(ctx context.Context, args []string) int {
 	}
 	if l.has('v') {
 		for _, r := range a.Runs {
-			agent := r.Agent
-			if agent == "" {
-				agent = "none"
-			}
-			fmt.Fprintf(c.stderr, "%s %s dev %d.%d agent %s result: %s\n", q.Action, a.Node, r.Method, r.Device, agent, r.Result)
+			fmt.Fprintf(c.stderr, "%s %s dev %d.%d agent %s result: %s\n", q.Action, a.Node, r.Method, r.Device, cmp.Or(r.Agent, "none"), r.Result)
 			if l.times['v'] > 1 {
 				fmt.Fprintf(c.stderr, "agent args: %s\n", r.Args)
 			}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -45,10 +46,7 @@ func (c *command) domains(cluster, rm conf.Element) {
 		fmt.Fprintln(c.stdout, "=== Failover Domains ===")
 	}
 	for _, d := range all {
-		if d.flags == "" {
-			d.flags = "none"
-		}
-		fmt.Fprintf(c.stdout, "Failover domain: %s\nFlags: %s\n", d.name, d.flags)
+		fmt.Fprintf(c.stdout, "Failover domain: %s\nFlags: %s\n", d.name, cmp.Or(d.flags, "none"))
 		for _, n := range d.nodes {
 			fmt.Fprintf(c.stdout, "  Node %s (id %d, priority %d)\n", n.name, n.id, n.priority)
 		}

@@ -15,6 +15,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -97,11 +98,7 @@ func (c *command) count() { c.say("Loaded %d resource rules", len(c.agents)) }
 // they are those that are installed, and for all other types the metadata that
 // we have ourselves. It reports whether that worked.
 func (c *command) load(ctx context.Context) bool {
-	folder := c.folder
-	if folder == "" {
-		folder = c.installed
-	}
-	agents, notes, err := resource.Installed(ctx, folder)
+	agents, notes, err := resource.Installed(ctx, cmp.Or(c.folder, c.installed))
 	if err != nil && (c.folder != "" || !os.IsNotExist(err)) {
 		c.say("rg_test: cannot read agents: %v", err)
 		return false

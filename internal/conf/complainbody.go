@@ -1,6 +1,9 @@
 package conf
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 func (x *xmlReader) element() {
 	if !x.startTag() {
@@ -228,10 +231,7 @@ func (x *xmlReader) endTag() {
 		x.skip(1)
 	}
 	if name != t.name {
-		if name == "" {
-			name = "unparsable"
-		}
-		x.complain("Opening and ending tag mismatch: %s line %d and %s", t.name, t.line, name)
+		x.complain("Opening and ending tag mismatch: %s line %d and %s", t.name, t.line, cmp.Or(name, "unparsable"))
 	}
 	x.open = x.open[:len(x.open)-1]
 }

@@ -1,6 +1,7 @@
 package conf
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -73,10 +74,7 @@ func Diff(before, after *Document) []Change {
 		}
 		for _, key := range keys(was.properties, o.properties) {
 			if text := change(key, find(was.properties, key), find(o.properties, key)); text != "" {
-				effect := effects[key]
-				if effect == 0 {
-					effect = Immediate
-				}
+				effect := cmp.Or(effects[key], Immediate)
 				changes = append(changes, Change{o.subject, text, o.service, o.effect(effect)})
 			}
 		}
@@ -124,22 +122,10 @@ func keys(a, b []property) []string {
 
 // change tells how a property changed; empty: not at all.
 func change(key string, was, is *property) string {
-	none := &property{}
-	if was == nil {
-		was = none
-	}
-	if is == nil {
-		is = none
-	}
-	or := func(s string) string {
-		if s == "" {
-			return "(none)"
-		}
-		return s
-	}
+	was, is = cmp.Or(was, &property{}), cmp.Or(is, &property{})
 	switch {
 	case was.value != is.value:
-		return key + " " + or(was.value) + " -> " + or(is.value)
+		return key + " " + cmp.Or(was.value, "(none)") + " -> " + cmp.Or(is.value, "(none)")
 	case was.hidden == is.hidden:
 		return ""
 	case was.hidden == "":

@@ -47,13 +47,7 @@ func (d *Document) NeedsFullStop(now *Config) Faults {
 		if was == is {
 			return
 		}
-		e := root.FindElement("cman/" + element)
-		if e == nil {
-			e = root.SelectElement(element)
-		}
-		if e == nil {
-			e = root
-		}
+		e := cmp.Or(root.FindElement("cman/"+element), root.SelectElement(element), root)
 		r.fault(Unpushable, e, key, "<%s>: using %v instead of %v %s", strings.TrimSpace(element+" "+key), is, was, cluster.NeedsFullStop)
 	}
 	for _, n := range next.Nodes {

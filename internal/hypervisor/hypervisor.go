@@ -13,6 +13,7 @@
 package hypervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -78,10 +79,7 @@ type Host struct {
 func Open(o Options) *Host {
 	h := newHost(o.URI)
 	h.node = o.Node
-	dialer := o.SSH
-	if dialer == nil {
-		dialer = new(ssh.Dialer)
-	}
+	dialer := cmp.Or(o.SSH, new(ssh.Dialer))
 	h.dial = func(ctx context.Context, to ssh.Destination) (remote, error) {
 		c, err := dialer.Dial(ctx, to)
 		if err != nil {
@@ -89,12 +87,7 @@ func Open(o Options) *Host {
 		}
 		return c, nil
 	}
-	if o.SocketDir != "" {
-		h.socketDir = o.SocketDir
-	}
-	if o.StateDir != "" {
-		h.stateDir = o.StateDir
-	}
+	h.socketDir, h.stateDir = cmp.Or(o.SocketDir, h.socketDir), cmp.Or(o.StateDir, h.stateDir)
 	if o.Note != nil {
 		h.note = o.Note
 	}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -45,10 +46,7 @@ func reportCommand(p *paths, stdout, stderr io.Writer) *cli.Command {
 			}
 			now := time.Now()
 			dir := "fangnetz-report-" + now.Format("20060102-150405")
-			name := c.String("output")
-			if name == "" {
-				name = dir + ".tar.gz"
-			}
+			name := cmp.Or(c.String("output"), dir+".tar.gz")
 			f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 			if err != nil {
 				return fmt.Errorf("cannot create the archive: %w", err)

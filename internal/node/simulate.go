@@ -200,8 +200,5 @@ func (s *simulation) show(answer string) {
 }
 
 func (s *simulation) at(script string, err error) error {
-	if script == "" {
-		script = "standard input"
-	}
-	return fmt.Errorf("%s: %w", script, err)
+	return fmt.Errorf("%s: %w", cmp.Or(script, "standard input"), err)
 }

@@ -216,10 +216,7 @@ const notRunning = 7 // of a monitor
 
 // ocf runs an action of an OCF agent.
 func (t *task) ocf(h heartbeat, action string) error {
-	root := t.OCFRoot
-	if root == "" {
-		root = heartbeatRoot
-	}
+	root := cmp.Or(t.OCFRoot, heartbeatRoot)
 	provider := cmp.Or(h.provider, "heartbeat")
 	agent := filepath.Join(root, "resource.d", provider, h.agent)
 	if _, err := os.Stat(agent); err != nil {

@@ -44,10 +44,7 @@ const replyTimeout = 30 * time.Second
 // Serve answers on l until ctx ends. Requests under way then have their own
 // context cancelled and a short while to answer. l is closed when it returns.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
-	log := s.Log
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log := cmp.Or(s.Log, slog.New(slog.DiscardHandler))
 	if socket, ok := l.(*Listener); ok {
 		warn := log.Warn
 		socket.warn.Store(&warn)
@@ -107,10 +104,7 @@ func (s *Server) handler(door *connLimiter) http.Handler {
 func (s *Server) answer(w http.ResponseWriter, r *http.Request, q route) (any, error) {
 	// A server-wide read time-out would end a long Act as well; this one is
 	// lifted as soon as the body is in.
-	limit := s.bodyTimeout
-	if limit == 0 {
-		limit = 30 * time.Second
-	}
+	limit := cmp.Or(s.bodyTimeout, 30*time.Second)
 	rc := http.NewResponseController(w)
 	if r.ContentLength != 0 { // else nothing is read, and nothing lifts it: at its end the server would cancel the request
 		if err := rc.SetReadDeadline(time.Now().Add(limit)); err != nil {

@@ -1,6 +1,7 @@
 package ssh
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -84,10 +85,7 @@ func (d *Dialer) options(ctx context.Context, to Destination) (options, error) {
 }
 
 func (d *Dialer) program() string {
-	if d.ssh != "" {
-		return d.ssh
-	}
-	return "ssh"
+	return cmp.Or(d.ssh, "ssh")
 }
 
 // understood are the keywords that options.resolve looks at.

@@ -1,6 +1,7 @@
 package ssh
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -17,10 +18,7 @@ import (
 func (d *Dialer) connect(ctx context.Context, s sshOptions) (net.Conn, error) {
 	switch {
 	case s.proxy != "":
-		shell := os.Getenv("SHELL")
-		if shell == "" {
-			shell = "/bin/sh"
-		}
+		shell := cmp.Or(os.Getenv("SHELL"), "/bin/sh")
 		return startProxy("ProxyCommand", exec.Command(shell, "-c", "exec "+s.proxy))
 	case s.jump != "":
 		return startProxy("ProxyJump", exec.Command(d.program(), d.jumpArgs(s)...))
