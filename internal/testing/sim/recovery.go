@@ -108,7 +108,9 @@ func (s *Sim) checkEviction(p *process, a rgmanager.Evict) {
 	}
 }
 
-// delayed reports whether a stopped VM may wait for its storage or for the end of a crash loop delay.
+// delayed reports whether a stopped VM may wait for its storage, for the end of a crash loop delay,
+// or for earlier starts that a slow system disk holds up.
 func (s *Sim) delayed(m *rgmanager.Manager, name string) bool {
-	return m.Services[name].Backoff.Crashes > 1 || slices.ContainsFunc(s.hosts, func(h *host) bool { return h.suffered(name) })
+	behindSlowDisk := slices.Contains(m.Queued, name) && slices.ContainsFunc(s.hosts, func(h *host) bool { return h.slow > 1000 })
+	return m.Services[name].Backoff.Crashes > 1 || behindSlowDisk || slices.ContainsFunc(s.hosts, func(h *host) bool { return h.suffered(name) })
 }
