@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/readiness"
 )
 
 // libvirt asks libvirtd for its release and QEMU's, and looks at the service that
@@ -29,7 +30,7 @@ func libvirt(ctx context.Context, h *host, say *notes) error {
 		return err // it may be busy: when it has just been started it asks each QEMU what it can do
 	}
 	if err != nil {
-		say.fault("systemctl restart libvirtd || systemctl restart virtqemud", "libvirtd is not responding, so no VM can start on this node: %v", err)
+		say.fault(readiness.RestartLibvirt(h.Root), "libvirtd is not responding, so no VM can start on this node: %v", err)
 		return nil
 	}
 	for line := range strings.Lines(text) {

@@ -166,7 +166,7 @@ func (c *vmCheck) connect(ctx context.Context) bool {
 		return false
 	}
 	uuid, err := cached(c, "host UUID", "", func() (string, error) { return c.libvirt.HostUUID(ctx) })
-	if c.note(libvirtProblem(t, err)); err != nil {
+	if c.note(libvirtProblem(c.Root, t, err)); err != nil {
 		return false
 	}
 	c.mu.Lock()

@@ -51,7 +51,7 @@ func Probe(ctx context.Context, n Node, t Target) *Problem {
 		if err == nil {
 			err = l.Ping(ctx)
 		}
-		return libvirtProblem(t, err)
+		return libvirtProblem(n.Root, t, err)
 	case cluster.NeedSystemDisk:
 		return probeSystemDisk(n.Root, t)
 	case cluster.NeedUplink:
@@ -68,9 +68,9 @@ func unchecked(t Target, check string, err error) *Problem {
 	return &Problem{t.Need, cluster.Unknown, check, fmt.Sprintf("cannot check %s: %v", t, err), ""}
 }
 
-func libvirtProblem(t Target, err error) *Problem {
+func libvirtProblem(root string, t Target, err error) *Problem {
 	if unmet, ok := errors.AsType[Unmet](err); ok {
-		return &Problem{t.Need, cluster.Blocker, "libvirt", "libvirtd " + string(unmet), "systemctl restart libvirtd || systemctl restart virtqemud"}
+		return &Problem{t.Need, cluster.Blocker, "libvirt", "libvirtd " + string(unmet), RestartLibvirt(root)}
 	} else if err != nil {
 		return unchecked(t, "libvirt", err)
 	}

@@ -90,15 +90,11 @@ type Node struct {
 // quote makes a name one word of a suggested shell command.
 func quote(s string) string { return cluster.ShellWord(s) }
 
-// HostUUIDCommand gives a node a host UUID of its own.
-const HostUUIDCommand = `echo "host_uuid = \"$(cat /proc/sys/kernel/random/uuid)\"" >>/etc/libvirt/libvirtd.conf; systemctl restart libvirtd` +
-	" # remove an existing host_uuid line first; with modular daemons use virtqemud.conf"
-
 // MigrationProblem returns why a VM cannot be live-migrated between the nodes of two
 // reports, or the empty string.
 func MigrationProblem(service string, source, target Report) string {
 	if source.HostUUID != "" && source.HostUUID == target.HostUUID {
-		return "both nodes have the host UUID " + source.HostUUID + "; set a unique host_uuid in /etc/libvirt/libvirtd.conf"
+		return "both nodes have the host UUID " + source.HostUUID + "; set a unique host_uuid in /etc/libvirt/libvirtd.conf or virtqemud.conf"
 	}
 	if text := source.Problems[service].Summary(cluster.MigrationBlocker); text != "" {
 		return text

@@ -144,7 +144,7 @@ func (c *vmCheck) pageSize(size uint64) bool {
 	if err == nil && !mounted && c.domain.MemorySource.Type != "memfd" {
 		err = Unmet("has no hugetlbfs mount")
 	}
-	return c.require(err, n, fmt.Sprintf("mount -m -t hugetlbfs -o pagesize=%dK none /dev/hugepages%[1]dK; systemctl restart libvirtd", size))
+	return c.require(err, n, fmt.Sprintf("mount -m -t hugetlbfs -o pagesize=%dK none /dev/hugepages%[1]dK; %s", size, RestartLibvirt(c.Root)))
 }
 
 func (c *vmCheck) devicePages(_ context.Context, v domxml.Value) {

@@ -41,7 +41,7 @@ var commands = map[string][]string{
 		"fence_ipmilan --version", "ssh -V"},
 	"host.txt":         {"date -R", "uptime", "free -m", "ip address", "ip route", "virsh list --all"},
 	"storage.txt":      {"lsblk", "dlm_tool ls", "lvmlockctl --info"},
-	"logs/journal.log": {"journalctl --no-pager -o short-iso-precise -n 20000 -u cmand -u luci -u libvirtd -u virtqemud"},
+	"logs/journal.log": {"journalctl --no-pager -o short-iso-precise -n 20000 -u cmand -u luci -u libvirtd -u virt*d.service"},
 	"logs/kernel.log":  {"journalctl --no-pager -o short-iso-precise -n 5000 -p notice _TRANSPORT=kernel"},
 }
 
