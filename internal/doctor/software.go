@@ -22,7 +22,7 @@ func missingSoftware(ctx context.Context, h *host, say *notes, doc *conf.Documen
 			continue
 		}
 		for _, m := range tree.Missing(h.Root, svc.FullName()) {
-			remedy := "apt-get install resource-agents || dnf install resource-agents"
+			remedy := "apt-get install resource-agents || apt-get install resource-agents-base resource-agents-extra || dnf install resource-agents"
 			if m.Script != "" {
 				remedy = "install -m 755 SCRIPT " + m.Script
 			}

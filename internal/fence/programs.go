@@ -36,9 +36,9 @@ func install(program string) string {
 	switch {
 	case ok:
 	case strings.HasPrefix(program, "fence_"):
-		// Debian 13 has one package per agent, and fence-agents-all lacks several agents.
+		// Debian 13 has one package per agent, Ubuntu has two, and fence-agents-all lacks several agents.
 		single := strings.ReplaceAll(strings.Replace(program, "fence_", "fence-agents-", 1), "_", "-")
-		p = [2]string{single + " || apt-get install fence-agents", "/usr/sbin/" + program}
+		p = [2]string{single + " || apt-get install fence-agents || apt-get install fence-agents-base fence-agents-extra", "/usr/sbin/" + program}
 	default:
 		return "apt-cache search " + program + " || dnf provides '*/" + program + "'"
 	}
