@@ -53,6 +53,11 @@ test:
 	$(MAKE) -s daemons
 	go run ./internal/testing/suite $(if $(JOBS),-jobs $(JOBS)) $(if $(RECORD),-record)
 
+# rpm-test: install, upgrade and remove the .rpm in a disposable copy of this host.
+.PHONY: rpm-test
+rpm-test: deps-packages packages
+	go test -count 1 -run '^TestRPMPackage$$' -v ./internal/testing/repo -rpm
+
 # test-unit: run the tests that need neither root nor daemons. Needs only deps-build.
 .PHONY: test-unit
 test-unit:
@@ -225,6 +230,7 @@ install: build
 	for l in cman rgmanager; do ln -sf cmand.service $(SYSTEMD)/$$l.service; done
 	install -D -m 644 contrib/systemd/cmand.sysusers $(DESTDIR)/usr/lib/sysusers.d/cmand.conf
 	install -D -m 644 contrib/systemd/cmand.tmpfiles $(DESTDIR)/usr/lib/tmpfiles.d/cmand.conf
+	install -D -m 644 -t $(DESTDIR)/usr/lib/firewalld/services contrib/firewalld/*
 	install -D -m 755 -t $(DESTDIR)/usr/lib/fangnetz contrib/etc/init contrib/etc/fence-peer
 	install -d $(DESTDIR)$(INITD)
 	for l in cman qdiskd rgmanager clvmd gfs2 luci; do ln -sf /usr/lib/fangnetz/init $(DESTDIR)$(INITD)/$$l; done

@@ -17,6 +17,8 @@ Requires: corosync, fence-agents-all, iproute, iputils, libvirt-daemon-kvm
 Requires: openssh-clients, qemu-kvm, systemd
 # systemctl needs chkconfig to enable a unit that also has an init script.
 Requires: chkconfig
+Requires(post): (policycoreutils if selinux-policy)
+OrderWithRequires(post): selinux-policy-targeted
 Recommends: initscripts-service, logrotate, openssh-server, psmisc, resource-agents
 Suggests: bash-completion, corosync-qdevice, device-mapper-multipath, dlm, gfs2-utils, iscsi-initiator-utils, lvm2-lockd
 Conflicts: cman, rgmanager
@@ -29,6 +31,7 @@ fence-agents collection, with live migration through SSH.
 %install
 make -s -o build install DESTDIR=%{buildroot} DEFAULTS=/etc/sysconfig PAM=password-auth \
 	INITD=/etc/rc.d/init.d ZSH=/usr/share/zsh/site-functions LOGS='[fqr]*.log'
+install -D -m 644 -t %{buildroot}/usr/share/selinux/packages contrib/packages/rpm/fangnetz.cil
 
 %pre
 # Release 0.2 shares no protocol version with this one. A restart would take the node out of its cluster.
@@ -44,6 +47,10 @@ fi
 # started here; one that runs is restarted by an upgrade, its machines running.
 systemd-sysusers cmand.conf
 systemd-tmpfiles --create cmand.conf
+if [ -e /etc/selinux/config ] && command -v semodule >/dev/null; then
+	semodule -X 200 -i /usr/share/selinux/packages/fangnetz.cil && restorecon -R /usr/sbin/cmand /var/lib/cmand ||
+		echo "fangnetz: cannot set the SELinux labels; cmand will run as unconfined_service_t" >&2
+fi
 if [ -d /run/systemd/system ]; then
 	systemctl daemon-reload
 	# libvirt's packages enable these sockets without starting them. A Wants= in cmand.service
@@ -66,6 +73,9 @@ fi
 exit 0
 
 %postun
+if [ "$1" = 0 ] && [ -e /etc/selinux/config ] && command -v semodule >/dev/null; then
+	semodule -X 200 -r fangnetz
+fi
 [ ! -d /run/systemd/system ] || systemctl daemon-reload
 exit 0
 
@@ -78,6 +88,7 @@ exit 0
 /etc/rc.d/init.d/*
 /usr/bin/ccs_sync
 /usr/lib/fangnetz
+/usr/lib/firewalld/services/*
 /usr/lib/systemd/system/*
 /usr/lib/sysusers.d/*
 /usr/lib/tmpfiles.d/*
@@ -86,5 +97,6 @@ exit 0
 /usr/share/cluster/ocf-shellfuncs
 /usr/share/doc/fangnetz
 /usr/share/man/man*/*
+/usr/share/selinux/packages/*
 /usr/share/snmp/mibs/*
 /usr/share/zsh/site-functions/*

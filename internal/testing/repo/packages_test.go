@@ -22,7 +22,7 @@ mount --make-rprivate /
 mount -t tmpfs tmpfs "$1"
 mkdir "$1/upper" "$1/work" "$1/root"
 mount -t overlay -o "lowerdir=/,upperdir=$1/upper,workdir=$1/work" overlay "$1/root"
-cp "$2" "$1/root/fangnetz.deb"
+cp "$2" "$1/root/fangnetz.${2##*.}"
 cd "$1/root"
 mount -t proc proc proc
 mount --rbind /dev dev
@@ -45,9 +45,9 @@ exec chroot . sh -c 'echo ready; exec sleep infinity'
 
 // inOwnRoot returns a function that runs a script there, and gives its output and
 // what systemctl was asked.
-func inOwnRoot(t *testing.T, deb string) func(script string) (said, asked string) {
+func inOwnRoot(t *testing.T, pkg string) func(script string) (said, asked string) {
 	t.Helper()
-	host := exec.Command("sh", "-c", own, "sh", t.TempDir(), deb)
+	host := exec.Command("sh", "-c", own, "sh", t.TempDir(), pkg)
 	host.Stderr = os.Stderr
 	host.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNS | syscall.CLONE_NEWPID, Pdeathsig: syscall.SIGKILL}
 	out, err := host.StdoutPipe()
@@ -87,11 +87,7 @@ func TestDebianPackage(t *testing.T) {
 	}
 	run := inOwnRoot(t, debs[0])
 	const install = "dpkg --no-triggers --force-unsafe-io --install /fangnetz.deb\n"
-	for _, step := range []struct {
-		name, script string
-		said, asked  string // regular expressions
-		never        string // what systemctl must not have been asked
-	}{
+	runSteps(t, run, []packageStep{
 		{"it is installed, and starts nothing", install, `masked corosync.service`,
 			`(?m)^stop corosync.service$(.|\n)*^--quiet mask corosync.service`, `start|enable cman`},
 		{"fence-agents' command steps aside", `fence_ack_manual | head -2; dpkg-divert --list fangnetz; ls /usr/sbin/fence_ack_manual.fence-agents`,
@@ -139,7 +135,18 @@ END`, `^403\n303\n$`, ``, ``},
 		{"a purge takes all but the administrator's", `dpkg --no-triggers --purge fangnetz; find /etc /run /var -path /var/tmp -prune -o \( -path '*clust*' -newer /fangnetz.deb -o -name '*cman*' \) -print`,
 			`\n/etc/cluster\n/etc/cluster/cluster.conf\n$`, ``, ``},
 		{"a ring that somebody has configured is left alone", `echo '# ours' >>/etc/corosync/corosync.conf; ` + install, `has local changes`, ``, `stop|mask`},
-	} {
+	})
+}
+
+type packageStep struct {
+	name, script string
+	said, asked  string // regular expressions
+	never        string // what systemctl must not have been asked
+}
+
+func runSteps(t *testing.T, run func(script string) (said, asked string), steps []packageStep) {
+	t.Helper()
+	for _, step := range steps {
 		said, asked := run(step.script)
 		if !regexp.MustCompile(step.said).MatchString(said) {
 			t.Errorf("%s: said\n%s\nwant %s", step.name, said, step.said)
