@@ -2,12 +2,12 @@ package main
 
 import (
 	"bufio"
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"net"
 	"os"
 	"os/exec"
@@ -20,6 +20,7 @@ import (
 	gossh "golang.org/x/crypto/ssh"
 
 	"fangnetz/internal/disk"
+	"fangnetz/internal/proc"
 	"fangnetz/internal/ssh"
 	"fangnetz/internal/wire"
 )
@@ -35,14 +36,13 @@ func here(conf string) *shellHost {
 		client:   wire.New(""),
 		down:     func(err error) bool { return errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED) },
 		shell: func(ctx context.Context, script, stdin string) (string, error) {
-			cmd := exec.CommandContext(ctx, "sh", "-c", script)
-			var stderr bytes.Buffer
-			cmd.Stdin, cmd.Stderr, cmd.WaitDelay = strings.NewReader(stdin), &stderr, time.Second
-			out, err := cmd.Output()
-			if err != nil && stderr.Len() > 0 {
+			cmd, out, stderr := exec.Command("sh", "-c", script), proc.Head(math.MaxInt), proc.Head(64<<10)
+			cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), out, stderr
+			err := proc.Run(ctx, cmd)
+			if err != nil && stderr.String() != "" {
 				err = fmt.Errorf("%w: %s", err, strings.TrimSpace(stderr.String()))
 			}
-			return string(out), err
+			return out.String(), err
 		},
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/proc"
 )
 
 const (
@@ -251,21 +252,22 @@ func (s RingConfig) differs(v cluster.Tally) bool {
 func cfgtool(ctx context.Context, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, toolTime)
 	defer cancel()
-	run := func() ([]byte, error) {
-		cmd := exec.CommandContext(ctx, "corosync-cfgtool", args...)
-		cmd.WaitDelay = time.Second
-		return cmd.CombinedOutput()
+	run := func() (string, error) {
+		cmd, out := exec.Command("corosync-cfgtool", args...), proc.Head(4<<10)
+		cmd.Stdout, cmd.Stderr = out, out
+		err := proc.Run(ctx, cmd)
+		return out.String(), err
 	}
 	out, err := run()
 	// corosync refuses requests while a membership is forming.
-	for strings.Contains(string(out), "CS_ERR_TRY_AGAIN") && sleep(ctx, 200*time.Millisecond) == nil {
+	for strings.Contains(out, "CS_ERR_TRY_AGAIN") && sleep(ctx, 200*time.Millisecond) == nil {
 		out, err = run()
 	}
-	if ctx.Err() != nil {
+	if err != nil && ctx.Err() != nil {
 		err = errors.New("corosync did not respond in time")
 	}
 	if err != nil {
-		return fmt.Errorf("%w: %s", err, strings.TrimSpace(string(out)))
+		return fmt.Errorf("%w: %s", err, strings.TrimSpace(out))
 	}
 	return nil
 }

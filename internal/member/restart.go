@@ -11,10 +11,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
-	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/proc"
 )
 
 // NeedsRestart says what of s this node's corosync cannot be told while it runs,
@@ -77,10 +76,7 @@ func (c *Corosync) NeedsRestart(ctx context.Context, s RingConfig) (against []st
 	return against
 }
 
-// testTimeout bounds corosync's look at a file.
-const testTimeout = 10 * time.Second
-
-// testConfig asks corosync whether it would start with s.
+// testConfig asks corosync whether it would start with s. Only its exit status is a verdict.
 func (c *Corosync) testConfig(ctx context.Context, s RingConfig, at Addresses) error {
 	conf, err := c.conf(s, at, logNowhere)
 	if err != nil {
@@ -95,18 +91,15 @@ func (c *Corosync) testConfig(ctx context.Context, s RingConfig, at Addresses) e
 	if err := os.WriteFile(file, conf, 0o600); err != nil {
 		return fmt.Errorf("cannot validate the configuration with corosync: %v", err)
 	}
-	ctx, cancel := context.WithTimeout(ctx, testTimeout)
-	defer cancel()
-	cmd := exec.CommandContext(ctx, c.opts.Corosync, "-t", "-c", file)
+	cmd, out := exec.Command(c.opts.Corosync, "-t", "-c", file), proc.Head(4<<10)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), resolverBounds()}
-	cmd.WaitDelay = time.Second
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // corosync applies "priority: max" to its whole process group
-	out, err := cmd.CombinedOutput()
-	switch {
-	case ctx.Err() != nil:
-		return errors.New("cannot validate the configuration with corosync: timed out")
+	cmd.Stdout, cmd.Stderr = out, out
+	// corosync applies "priority: max" to its whole process group, so it needs the one that proc gives it.
+	switch err := proc.Run(ctx, cmd); {
+	case proc.ExitCode(err) > 0:
+		return fmt.Errorf("corosync rejects the configuration: %v: %s", err, strings.TrimSpace(out.String()))
 	case err != nil:
-		return fmt.Errorf("corosync rejects the configuration: %v: %s", err, strings.TrimSpace(string(out)))
+		return fmt.Errorf("cannot validate the configuration with corosync: %v", err)
 	}
 	return nil
 }

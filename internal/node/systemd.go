@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/proc"
 	"fangnetz/internal/replica"
 
 	sd "github.com/coreos/go-systemd/v22/daemon"
@@ -154,13 +155,13 @@ func askPurpose(ctx context.Context) (purpose, error) {
 }
 
 func systemctl(ctx context.Context, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, "systemctl", args...)
-	cmd.WaitDelay = time.Second
-	out, err := cmd.Output()
+	cmd, out := exec.Command("systemctl", args...), proc.Head(1<<20)
+	cmd.Stdout = out
+	err := proc.Run(ctx, cmd)
 	if err != nil {
 		err = fmt.Errorf("systemctl %s: %w", args[0], err)
 	}
-	return string(out), err
+	return out.String(), err
 }
 
 // stateOfRelease ends what --version prints, as in "state 6" or "state 6-7":

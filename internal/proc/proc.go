@@ -17,7 +17,8 @@ import (
 const KillTimeout = time.Second
 
 // outputTimeout is the default for exec.Cmd.WaitDelay: how long output is still read after
-// the child has exited, if a daemon that it started keeps the pipes open.
+// the child has exited, if a daemon that it started keeps the pipes open. The child's own
+// output is never lost.
 const outputTimeout = time.Second
 
 // ErrUnkillable means that a process survived SIGKILL, usually because of blocked I/O.
@@ -60,7 +61,14 @@ func Run(ctx context.Context, cmd *exec.Cmd) error {
 func Start(cmd *exec.Cmd) (*Process, error) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.WaitDelay = cmp.Or(cmd.WaitDelay, outputTimeout)
-	if err := cmd.Start(); err != nil {
+	outputs, err := redirect(cmd)
+	if err == nil {
+		err = cmd.Start()
+	}
+	for _, o := range outputs {
+		o.to.Close()
+	}
+	if err != nil {
 		return nil, err
 	}
 	p := &Process{cmd: cmd, done: make(chan struct{})}
@@ -69,6 +77,7 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 		if err := cmd.Wait(); !errors.Is(err, exec.ErrWaitDelay) {
 			p.err = err
 		}
+		p.err = cmp.Or(p.err, finish(outputs, cmd.WaitDelay))
 	}()
 	return p, nil
 }

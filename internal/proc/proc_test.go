@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -86,5 +87,25 @@ func TestBuffers(t *testing.T) {
 				t.Fatalf("limit %d of %q: head %q, tail %q", limit, all, head, tail)
 			}
 		}
+	}
+}
+
+// slowWriter stalls in its first write, like a reader on an overloaded host.
+type slowWriter struct {
+	*Buffer
+	stall func()
+}
+
+func (w slowWriter) Write(p []byte) (int, error) {
+	w.stall()
+	return w.Buffer.Write(p)
+}
+
+func TestSlowReaderLosesNothing(t *testing.T) {
+	cmd := exec.Command("head", "-c", "60000", "/dev/zero") // more than one read, and less than a pipe holds
+	out := &slowWriter{Head(1 << 20), sync.OnceFunc(func() { time.Sleep(200 * time.Millisecond) })}
+	cmd.Stdout, cmd.WaitDelay = out, time.Millisecond
+	if err := Run(t.Context(), cmd); err != nil || len(out.String()) != 60000 {
+		t.Errorf("Run = %v with %d bytes; want all 60000", err, len(out.String()))
 	}
 }
