@@ -41,8 +41,9 @@ func (c *command) compare(q options, doc *conf.Document) int {
 	config, _ := doc.Config()
 	agents, _, _ := resource.Known(q.ctx, c.host.Resources) // without those of this host, if they cannot be read: check says so
 	changes := resource.Diff(agents, running, doc)
+	consequence := conf.Consequences(config, st)
 	for _, change := range changes {
-		if words := change.Consequence(config, st); words != "" {
+		if words := consequence(change); words != "" {
 			fmt.Fprintf(c.stdout, "%s (%s)\n", change, words)
 		} else {
 			fmt.Fprintln(c.stdout, change)

@@ -30,6 +30,7 @@ func (d *Document) Beside(running *Document, changes []Change, st *cluster.Statu
 	if st == nil {
 		return faults
 	}
+	consequence := Consequences(config, *st)
 	for _, change := range changes {
 		if change.Service == "" {
 			continue
@@ -39,20 +40,22 @@ func (d *Document) Beside(running *Document, changes []Change, st *cluster.Statu
 			severity = Warning
 		}
 		element, name, _ := strings.Cut(change.Service, ":")
-		say(severity, element, "name", name, "%s (%s)", change, change.Consequence(config, *st))
+		say(severity, element, "name", name, "%s (%s)", change, consequence(change))
 	}
 	return faults
 }
 
-// Consequence says what a change does to its service, as it is now; empty when it is
-// about none. After is the configuration with the change.
-func (c Change) Consequence(after *Config, st cluster.Status) string {
-	var now cluster.Service
+// Consequences returns a function that says what a change does to its service, as that is now.
+// The text is empty if the change is about no service. after is the configuration with the changes.
+func Consequences(after *Config, st cluster.Status) func(Change) string {
+	configured, states := after.ServicesByName(), make(map[string]cluster.Service, len(st.Services))
 	for _, s := range st.Services {
-		if s.Name == c.Service {
-			now = s
-		}
+		states[s.Name] = s
 	}
+	return func(c Change) string { return c.consequence(configured[c.Service], states[c.Service], st) }
+}
+
+func (c Change) consequence(s *Service, now cluster.Service, st cluster.Status) string {
 	owner := ""
 	for _, m := range st.Members {
 		if now.Owner != 0 && m.ID == now.Owner && runs(now.State) {
@@ -65,7 +68,6 @@ func (c Change) Consequence(after *Config, st cluster.Status) string {
 	}
 	switch c.Effect {
 	case Added:
-		s := after.Service(c.Service)
 		switch {
 		case s == nil:
 		case s.VM == nil && s.Autostart:

@@ -252,6 +252,16 @@ func (c *Config) NodeByName(name string) *Node {
 	return nil
 }
 
+// ServicesByName indexes the services by full name, for a caller that needs many. Like Service, it
+// prefers the first of two with one name.
+func (c *Config) ServicesByName() map[string]*Service {
+	index := make(map[string]*Service, len(c.Services))
+	for i := len(c.Services) - 1; i >= 0; i-- {
+		index[c.Services[i].FullName()] = &c.Services[i]
+	}
+	return index
+}
+
 // Service returns the service of that full name, or nil.
 func (c *Config) Service(full string) *Service {
 	for i := range c.Services {

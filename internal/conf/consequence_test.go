@@ -8,7 +8,7 @@ import (
 
 func TestServiceOfAnUnfencedNodeMayStillBeRunning(t *testing.T) {
 	st := cluster.Status{Members: []cluster.Member{{Name: "node2", ID: 2}}, Services: []cluster.Service{{Name: "vm:a", State: cluster.Recoverable, LastOwner: 2}}}
-	if got := (Change{Service: "vm:a", Effect: Removed}).Consequence(&Config{}, st); got != "may still be running on node2" {
+	if got := Consequences(&Config{}, st)(Change{Service: "vm:a", Effect: Removed}); got != "may still be running on node2" {
 		t.Errorf("the preview says %q", got)
 	}
 }

@@ -137,8 +137,9 @@ func (p picture) review(d draft, types resource.Agents) (review, error) {
 	}
 	r.text = next.Bytes()
 	config, _ := next.Config()
+	effect := conf.Consequences(config, p.Status)
 	for _, c := range resource.Diff(types, before, next) {
-		does := c.Consequence(config, p.Status)
+		does := effect(c)
 		r.Changes = append(r.Changes, consequence{c, does, strings.Contains(does, "STOPPED") || strings.Contains(does, "RESTARTED")})
 	}
 	if len(r.Changes) == 0 {

@@ -33,8 +33,9 @@ func (m *Manager) reconfigure(text string) {
 		}
 	}
 	m.ids = nil
+	listed := m.conf.ServicesByName()
 	for _, s := range m.order {
-		if m.conf.Service(s.name) == nil {
+		if listed[s.name] == nil {
 			m.lose(s)
 		}
 	}

@@ -114,9 +114,10 @@ func (h *Host) undefined(ctx context.Context, p Proposal, c, now *conf.Config) (
 	if !complete {
 		message = "%s is not defined in libvirt on this node or on any node that has reported; it can start only if another node defines it (see virsh list --all)"
 	}
+	active := now.ServicesByName()
 	for _, s := range c.Services {
 		needsDefinition := s.VM != nil && s.VM.XMLFile == "" && s.VM.Path == ""
-		if !needsDefinition || now.Service(s.FullName()) != nil || domains[s.Name] {
+		if !needsDefinition || active[s.FullName()] != nil || domains[s.Name] {
 			continue
 		}
 		found, err := h.Defined(ctx, s.Name)
