@@ -72,6 +72,9 @@ func (l *live) act(ctx context.Context, a wire.Action) error {
 // It returns the warnings about the file.
 func (l *live) precheck(ctx context.Context, next []byte) (warnings []string, err error) {
 	answer, err := l.client.Check(ctx, next)
+	if errors.Is(err, &wire.Refusal{Code: wire.Busy}) {
+		return nil, err
+	}
 	if err != nil {
 		return nil, l.unanswered(err)
 	}

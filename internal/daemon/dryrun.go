@@ -143,7 +143,7 @@ func (d *Daemon) Objections(ctx context.Context, text []byte) ([]string, error) 
 			return []string{r.Problem}, nil
 		}
 	}
-	return d.objections(ctx, now, string(text)), nil
+	return d.findObjections(ctx, now, string(text))
 }
 
 // Candidates says how well each node suits a service, or each of all.

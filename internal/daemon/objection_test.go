@@ -2,6 +2,7 @@ package daemon_test
 
 import (
 	"context"
+	"errors"
 	"os"
 	"strings"
 	"testing"
@@ -11,7 +12,10 @@ import (
 	"fangnetz/internal/conf"
 	"fangnetz/internal/daemon"
 	"fangnetz/internal/testing/daemontest"
+	"fangnetz/internal/wire"
 )
+
+const unchecked = "the node could not check the file within 30s; try again, or check its load, disks and agents"
 
 // Every member is asked whether it can follow a configuration before one of them
 // takes it; who cannot, or does not say, is named, and nothing has changed.
@@ -37,11 +41,8 @@ func TestMembersObject(t *testing.T) {
 			began := time.Now()
 			a, err := c.Node(1).Update(t.Context(), "c", []byte(config(3, 2, "")))
 			want := answer + "; and more"
-			switch answer {
-			case "silent":
-				want = "nobody knows"
-			case "hung":
-				want = "the agents on this node did not respond: context deadline exceeded"
+			if answer == "silent" || answer == "hung" {
+				want = unchecked
 			}
 			if err != nil || len(a.Nodes) != 1 || a.Nodes[0].Node != "node3" || a.Nodes[0].Problem != want || !strings.Contains(a.Problem, "nothing was changed") {
 				t.Errorf("%s: %+v, %v; want node3's words", answer, a, err)
@@ -83,5 +84,31 @@ func TestUpdateThatTheRingCannotFollow(t *testing.T) {
 			t.Errorf("update = %+v, %v", a, err)
 		}
 		push(t, c, 2, 2, "")
+	})
+}
+
+func TestSlownessIsNoFaultOfTheFile(t *testing.T) {
+	adjust := func(_ cluster.NodeID, o *daemon.Options) {
+		o.Validate = func(context.Context, *conf.Document, *conf.Document, *cluster.Status, bool) (_, _ conf.Faults) {
+			time.Sleep(time.Minute)
+			return nil, nil
+		}
+		o.Objections = func(ctx context.Context, _ *conf.Document) []string {
+			<-ctx.Done()
+			return []string{"no agent"}
+		}
+	}
+	bubbleWith(t, 3, 2, adjust, func(t *testing.T, c *daemontest.Cluster) {
+		text, busy := []byte(config(3, 2, "")), &wire.Refusal{Code: wire.Busy}
+		if a, err := c.Node(1).Update(t.Context(), "c", text); err != nil || a.Faults != nil || a.From != 1 || a.To != 2 || !strings.Contains(a.Problem, unchecked) {
+			t.Errorf("Update = %+v, %v; want a problem of the node", a, err)
+		}
+		if a, err := c.Node(1).Check(t.Context(), text); !errors.Is(err, busy) || a.Findings != nil {
+			t.Errorf("Check = %+v, %v; want busy", a, err)
+		}
+		if against, err := c.Node(1).Objections(t.Context(), text); !errors.Is(err, busy) || against != nil {
+			t.Errorf("Objections = %q, %v; want busy", against, err)
+		}
+		c.Pass(time.Minute)
 	})
 }

@@ -2,6 +2,7 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -22,10 +23,13 @@ func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.Upd
 		return wire.UpdateAnswer{Faults: strings.Split(err.Error(), "\n")}, nil
 	}
 	v, err := d.validate(ctx, doc, true)
-	if err != nil {
+	c, _ := doc.Config()
+	switch {
+	case errors.Is(err, errUnchecked):
+		return wire.UpdateAnswer{From: v.active.Version, To: c.Version, Problem: "Nothing was changed: " + errUnchecked.Message + "."}, nil
+	case err != nil:
 		return wire.UpdateAnswer{}, err
 	}
-	c, _ := doc.Config()
 	faults := v.findings
 	if c.Name == v.active.Name && c.Version > v.active.Version { // otherwise the manager refuses it with the RHCS message
 		faults = append(faults, v.effects...)
@@ -57,7 +61,7 @@ func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.Upd
 	case r.Result == cluster.InvalidOperation:
 		answer.Problem = wire.VersionNotGreater(r.From, c.Version)
 	case r.Result == cluster.Failure && r.Problem == "":
-		answer.Problem = "A member rejected the new configuration or could not store it; nothing was changed."
+		answer.Problem = "A member rejected the new configuration, or could not check or store it; nothing was changed."
 	}
 	names := map[cluster.NodeID]string{}
 	for _, n := range c.Nodes {
@@ -72,27 +76,35 @@ func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.Upd
 // hostCheckTime bounds what is asked of the host's own programs.
 const hostCheckTime = 30 * time.Second
 
-// objections say why this node cannot follow the text of a configuration while it runs.
-func (d *Daemon) objections(ctx context.Context, now *conf.Config, text string) (against []string) {
+// objections is what keeps this node from staging a configuration, including an unfinished check.
+func (d *Daemon) objections(ctx context.Context, now *conf.Config, text string) []string {
+	against, err := d.findObjections(ctx, now, text)
+	if err != nil {
+		return []string{errUnchecked.Message}
+	}
+	return against
+}
+
+// findObjections says why this node cannot follow the text of a configuration while it runs.
+// The only error is errUnchecked.
+func (d *Daemon) findObjections(ctx context.Context, now *conf.Config, text string) (against []string, err error) {
 	doc, err := conf.Parse("cluster.conf", []byte(text))
 	if err != nil {
-		return nil // it was parsed when it was proposed
+		return nil, nil // it was parsed when it was proposed
 	}
 	for _, f := range doc.NeedsFullStop(now) {
 		against = append(against, f.Message)
 	}
 	if len(against) > 0 || d.o.Objections == nil {
-		return against
+		return against, nil
 	}
-	end, cancel := context.WithTimeout(ctx, hostCheckTime+time.Second) // it may have words for its own limit
+	ctx, cancel := context.WithTimeout(ctx, hostCheckTime)
 	defer cancel()
-	found, err := within(end, func(ctx context.Context) ([]string, error) {
-		ctx, cancel := context.WithTimeout(ctx, hostCheckTime)
-		defer cancel()
-		return d.o.Objections(ctx, doc), nil
+	against, err = within(ctx, func(ctx context.Context) ([]string, error) {
+		return d.o.Objections(ctx, doc), ctx.Err() // an interrupted check may mistake silence for a fault
 	})
 	if err != nil {
-		return []string{"the agents on this node did not respond: " + err.Error()}
+		return nil, errUnchecked
 	}
-	return found
+	return against, nil
 }

@@ -30,8 +30,11 @@ func (d *Daemon) Check(ctx context.Context, text []byte) (wire.CheckAnswer, erro
 	return wire.CheckAnswer{Findings: toWire(v.findings), Effects: toWire(v.effects)}, err
 }
 
-// validate runs the Validator outside the loop. If it hangs, as on a failed disk, the
-// update is refused: the file has not been checked.
+// errUnchecked says that this node was too slow to check a cluster.conf. That is no fault of the file.
+var errUnchecked = &wire.Refusal{Code: wire.Busy,
+	Message: fmt.Sprintf("the node could not check the file within %v; try again, or check its load, disks and agents", hostCheckTime)}
+
+// validate runs the Validator outside the loop. If it hangs, as on a failed disk, the error is errUnchecked.
 func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying bool) (verdict, error) {
 	text, err := d.Config(ctx, 0)
 	if err != nil {
@@ -58,8 +61,7 @@ func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying boo
 		return verdict{findings, effects, config}, nil
 	})
 	if err != nil {
-		message := fmt.Sprintf("validation did not finish within %v on this node; check its disks and agents, or use another node", hostCheckTime)
-		v = verdict{findings: conf.Faults{{File: next.File(), Message: message}}, active: config}
+		return verdict{active: config}, errUnchecked
 	}
 	return v, nil
 }

@@ -215,15 +215,25 @@ func askAll(ctx context.Context, folder string, files []string) []answer {
 	return answers
 }
 
-// ask runs an agent for its metadata; what it says counts whatever its exit
-// status is. Without env, the agent inherits the caller's environment.
+// lastMetadata has the latest complete output of each agent, by path.
+var lastMetadata sync.Map
+
+// ask runs an agent for its metadata; what it says counts whatever its exit status is. An agent
+// that times out keeps its previous metadata, so that its resources do not become unknown on a busy host.
+// Without env, the agent inherits the caller's environment.
 func ask(ctx context.Context, path string, env ...string) answer {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	cmd, out := exec.Command(path, "meta-data"), proc.Head(maxMetadata)
 	cmd.Stdout, cmd.Env = untilFull{out}, env
-	_ = proc.Run(ctx, cmd)
-	return answer{[]byte(out.String()), ctx.Err() != nil || out.Truncated()}
+	timedOut := proc.ExitCode(proc.Run(ctx, cmd)) < 0 && ctx.Err() != nil
+	a := answer{[]byte(out.String()), timedOut || out.Truncated()}
+	if !a.hung {
+		lastMetadata.Store(path, a.text)
+	} else if last, ok := lastMetadata.Load(path); ok && timedOut {
+		a.text = last.([]byte)
+	}
+	return a
 }
 
 // untilFull closes the pipe of a program that prints without end, instead of awaiting its timeout.

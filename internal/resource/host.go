@@ -311,7 +311,7 @@ func (h *Host) Objections(ctx context.Context, next *conf.Document) (against []s
 		case len(p.lacks) > 0:
 			why = p.lacks[0]
 		case len(p.unserved) > 0:
-			why = fmt.Sprintf("this node has no agent for <%s>", p.unserved[0])
+			why = fmt.Sprintf("this node has no agent for <%s>, or the agent did not print its metadata in time", p.unserved[0])
 		default:
 			why = preflight(p)
 		}

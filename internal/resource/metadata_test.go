@@ -147,3 +147,16 @@ func FuzzParseMetadata(f *testing.F) {
 		}
 	})
 }
+
+func TestSlowAgentKeepsItsMetadata(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "a")
+	if err := os.WriteFile(path, []byte("#!/bin/sh\necho metadata\n"), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	expired, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	ask(t.Context(), path)
+	if a := ask(expired, path); !a.hung || string(a.text) != "metadata\n" {
+		t.Errorf("after a timeout: %q, hung %v; want the earlier metadata", a.text, a.hung)
+	}
+}

@@ -2,6 +2,7 @@ package validate
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"fangnetz/internal/conf"
@@ -19,7 +20,8 @@ func (h *Host) Ask(ctx context.Context, cmand *wire.Client, file string, text []
 		return err.(conf.Faults)
 	}
 	var findings, effects conf.Faults
-	if answer, err := cmand.Check(ctx, text); err == nil {
+	answer, unchecked := cmand.Check(ctx, text)
+	if unchecked == nil {
 		findings, effects = fromWire(file, answer.Findings), fromWire(file, answer.Effects)
 	} else {
 		findings, effects = h.Check(ctx, proposal(ctx, cmand, doc))
@@ -28,15 +30,24 @@ func (h *Host) Ask(ctx context.Context, cmand *wire.Client, file string, text []
 		findings = slices.DeleteFunc(findings, func(f conf.Fault) bool { return f.Severity == conf.Advice })
 	}
 	findings = append(findings, effects...)
-	if findings.Pushable() {
+	if findings.Pushable() && !timedOut(unchecked) {
 		config, _ := doc.Config()
-		against, _ := cmand.Objections(ctx, text) // if cmand does not answer, the update reports them
+		var against []string
+		against, unchecked = cmand.Objections(ctx, text) // if cmand does not answer, the update reports them
 		for _, why := range against {
 			findings = append(findings, conf.Fault{File: file, Message: "an update would be refused now: " + config.Secrets.Redact(why)})
 		}
 	}
+	if timedOut(unchecked) {
+		findings = append(findings, conf.Fault{File: file, Severity: conf.Warning, Message: "cmand did not finish its checks in time, so an update may still be refused"})
+	}
 	findings.Sort()
 	return findings
+}
+
+// timedOut reports whether cmand was too slow to check a file.
+func timedOut(err error) bool {
+	return errors.Is(err, &wire.Refusal{Code: wire.Busy}) || errors.Is(err, context.DeadlineExceeded)
 }
 
 // proposal adds to doc what cmand lets this user see of the cluster.
