@@ -16,18 +16,18 @@ import (
 // aside is what daemons tell each other and no manager hears. A daemon that joins later
 // does not hear it either.
 type aside struct {
-	Removal  *removal       `json:",omitempty"`
-	Rehearse *question      `json:",omitempty"`          // have all fence devices tell their state
-	Examine  *question      `json:",omitempty"`          // look for what is wrong with yourself
-	Check    *checkQuestion `json:",omitempty"`          // check VMs now
-	Abort    *abort         `json:",omitempty"`          // give a migration up
-	Sync     *recordSync    `json:",omitempty"`          // multicast your changes to a VM
-	Answer   *answer        `json:"Rehearsed,omitempty"` // to each of these
-	KeyStep  *keyStep       `json:",omitempty"`
-	KeyDone  *keyDone       `json:",omitempty"`
-	KeyLeft  *keyLeft       `json:",omitempty"`
-	KeyFound *keyFound      `json:",omitempty"`
-	PowerOff *powerOff      `json:",omitempty"`
+	Removal  *removal          `json:",omitempty"`
+	Rehearse *rehearseQuestion `json:",omitempty"`          // have all fence devices tell their state
+	Examine  *question         `json:",omitempty"`          // look for what is wrong with yourself
+	Check    *checkQuestion    `json:",omitempty"`          // check VMs now
+	Abort    *abort            `json:",omitempty"`          // give a migration up
+	Sync     *recordSync       `json:",omitempty"`          // multicast your changes to a VM
+	Answer   *answer           `json:"Rehearsed,omitempty"` // to each of these
+	KeyStep  *keyStep          `json:",omitempty"`
+	KeyDone  *keyDone          `json:",omitempty"`
+	KeyLeft  *keyLeft          `json:",omitempty"`
+	KeyFound *keyFound         `json:",omitempty"`
+	PowerOff *powerOff         `json:",omitempty"`
 }
 
 // removal says that the sender is about to leave, and that its votes are to be

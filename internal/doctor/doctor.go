@@ -48,6 +48,8 @@ type Host struct {
 	// Folders of cmand's own, and the file of the ring's key.
 	RunDir, StateDir, KeyFile string
 	Home                      string // root's, with its SSH keys
+	// SamplePeers is set if the other nodes are examined too; see peers.
+	SamplePeers bool
 
 	// Run returns what a command printed. The error is exec.ErrNotFound where it
 	// is not installed.

@@ -42,8 +42,8 @@ func packets(ctx context.Context, h *host, say *notes) error {
 		if h.Conf.Totem.NetMTU > d.MTU {
 			say.warn(fmt.Sprintf("ip link set %s mtu %d", d.Name, h.Conf.Totem.NetMTU), "netmtu of <totem> is %d, but the MTU of %s is %d", h.Conf.Totem.NetMTU, d.Name, d.MTU)
 		}
-		for _, n := range h.Conf.Nodes {
-			if n.Name != h.Node.Name && link < len(addressNames(n)) {
+		for _, n := range h.peers() {
+			if link < len(addressNames(n)) {
 				wg.Go(func() { h.ping(ctx, say, addressNames(n)[link], d.MTU) })
 			}
 		}

@@ -26,9 +26,10 @@ import (
 // that mends each. Exit status: 0 when there is nothing but advice, 1 when there
 // are warnings or errors, or nothing could be looked at; 64 for wrong usage.
 type visit struct {
-	paths  paths
-	client *wire.Client
-	local  bool
+	paths    paths
+	client   *wire.Client
+	local    bool
+	progress *progress
 
 	nodes    []string          // that were examined
 	findings []cluster.Finding // of one each
@@ -59,7 +60,7 @@ func doctorCommand(p *paths, stdout io.Writer) *cli.Command {
 			if c.IsSet("socket") {
 				socket = p.socket
 			}
-			v := visit{paths: *p, client: wire.New(socket), local: local}
+			v := visit{paths: *p, client: wire.New(socket), local: local, progress: progressOn(c.App.ErrWriter)}
 			if err := v.look(c.Context); err != nil {
 				return err
 			}
@@ -88,7 +89,9 @@ func (v *visit) look(ctx context.Context) error {
 			other.devices(ctx)
 		}
 	})
-	found, err := examineHost(ctx, v.paths)
+	done := v.progress.step("this node")
+	found, err := examineHost(ctx, v.paths, false)
+	done()
 	asked := asking()
 	if err != nil {
 		return fmt.Errorf("cannot run any checks until this error is fixed: %w", err)
@@ -107,6 +110,7 @@ func (v *visit) beside(do func(other *visit)) func() []cluster.Finding {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
+		defer v.progress.step("the fence devices")()
 		do(other)
 	}()
 	return func() []cluster.Finding {
@@ -118,7 +122,9 @@ func (v *visit) beside(do func(other *visit)) func() []cluster.Finding {
 // all has every member look at itself, and its fence devices asked meanwhile.
 func (v *visit) all(ctx context.Context, st cluster.Status) error {
 	asking := v.beside(func(other *visit) { other.rehearse(ctx) })
+	done := v.progress.step(cluster.Plural(len(st.Members), "node"))
 	a, err := v.client.Examine(ctx)
+	done()
 	asked := asking()
 	switch {
 	case errors.Is(err, &wire.Refusal{Code: wire.Denied}):
@@ -126,6 +132,7 @@ func (v *visit) all(ctx context.Context, st cluster.Status) error {
 	case err != nil:
 		return err
 	}
+	defer v.progress.step("the failure of each node")()
 	if now, err := v.client.Status(ctx); err == nil { // the nodes have published what they found
 		st = now
 	}
@@ -154,7 +161,10 @@ func (v *visit) say(severity, node, check, command, text string) {
 func (v *visit) rehearse(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, devicesTime)
 	defer cancel()
-	a, err := v.client.Rehearse(ctx, wire.Rehearsal{All: !v.local})
+	a, err := v.client.Rehearse(ctx, wire.Rehearsal{All: !v.local, Sample: !v.local})
+	if errors.Is(err, &wire.Refusal{Code: wire.BadRequest}) { // cmand is of an earlier release
+		a, err = v.client.Rehearse(ctx, wire.Rehearsal{All: !v.local})
+	}
 	if err != nil {
 		v.say(cluster.FoundWarning, "", "fence devices", "fence_check --all -v", "cannot query the fence devices: "+err.Error())
 		return
@@ -162,6 +172,11 @@ func (v *visit) rehearse(ctx context.Context) {
 	for _, r := range a.Runs {
 		if r.Name != "" && !r.OK() { // a node without a device is a finding about cluster.conf
 			v.mute(r.From, r.Node, r.Name, r.Agent, r.Error)
+		}
+	}
+	for _, n := range a.Silent {
+		if n.Problem != wire.NotMember { // that is an error already
+			v.say(cluster.FoundWarning, n.Node, "fence devices", "fence_check --all -v", "cannot query the fence devices: "+n.Problem)
 		}
 	}
 }
@@ -204,14 +219,17 @@ func (v *visit) verdict() error {
 	return nil
 }
 
-// text prints a finding that several nodes have once.
+// text prints a finding that several nodes have once, and abbreviates a series of similar ones.
 func (v *visit) text(w io.Writer) error {
 	count := map[string]int{}
-	for _, f := range doctor.Merge(v.findings) {
-		count[f.Severity]++
+	for _, f := range doctor.Condense(doctor.Merge(v.findings)) {
+		count[f.Severity] += 1 + len(f.Others)
 		fmt.Fprintf(w, "%s: %s: %s\n", f.Severity, cmp.Or(f.Node, "all nodes"), f.Text)
 		if f.Command != "" {
 			fmt.Fprintf(w, "    # %s\n", f.Command)
+		}
+		if len(f.Others) > 0 {
+			fmt.Fprintf(w, "    likewise: %s\n", strings.Join(f.Others, "; "))
 		}
 	}
 	fmt.Fprintf(w, "%s: %s, %s, %d advice\n", strings.Join(v.nodes, ", "),

@@ -27,8 +27,8 @@ func (e examined) Examine(context.Context) (wire.ExamineAnswer, error) {
 	return wire.ExamineAnswer{Nodes: e.nodes, Silent: e.silent}, nil
 }
 func (e examined) Rehearse(_ context.Context, q wire.Rehearsal) (wire.RehearsalAnswer, error) {
-	if !q.All {
-		return wire.RehearsalAnswer{}, errors.New("want all")
+	if !q.All || !q.Sample {
+		return wire.RehearsalAnswer{}, errors.New("want a sample of all")
 	}
 	return wire.RehearsalAnswer{Runs: e.runs}, nil
 }

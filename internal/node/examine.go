@@ -21,12 +21,14 @@ import (
 
 // examineHost looks for what is wrong with this host, as the file of its
 // configuration has it.
-func examineHost(ctx context.Context, p paths) (cluster.Examination, error) {
+func examineHost(ctx context.Context, p paths, samplePeers bool) (cluster.Examination, error) {
 	c, me, err := whoIsHere(ctx, p)
 	if err != nil {
 		return cluster.Examination{}, err
 	}
-	return doctor.Examine(ctx, view(ctx, p, c, me)), nil
+	h := view(ctx, p, c, me)
+	h.SamplePeers = samplePeers
+	return doctor.Examine(ctx, h), nil
 }
 
 // whoIsHere reads the configuration, and finds this host in it.

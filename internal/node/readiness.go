@@ -68,7 +68,7 @@ func probeCommand(p *paths, stdout io.Writer) *cli.Command {
 			local := health.Local{
 				CheckVMs:    func(ctx context.Context, req readiness.Request) readiness.Report { return checkReadiness(ctx, *p, req) },
 				ProbeTarget: func(ctx context.Context, t readiness.Target) *readiness.Problem { return readiness.Probe(ctx, n, t) },
-				Examine:     func(ctx context.Context) (cluster.Examination, error) { return examineHost(ctx, *p) },
+				Examine:     func(ctx context.Context) (cluster.Examination, error) { return examineHost(ctx, *p, true) },
 			}
 			return local.Serve(c.Context, os.Stdin, stdout)
 		},

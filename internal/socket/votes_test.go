@@ -65,7 +65,7 @@ func TestVotesAndFencingReachTheBackend(t *testing.T) {
 		t.Errorf("Fence: %v, %q, differs:\n%s", err, a.got, diff)
 	}
 	rehearsed, err := c.Rehearse(ctx, wire.Rehearsal{All: true})
-	if err != nil || len(rehearsed.Runs) != 1 || len(rehearsed.Silent) != 1 || a.got[6] != "rehearse {true false}" {
+	if err != nil || len(rehearsed.Runs) != 1 || len(rehearsed.Silent) != 1 || a.got[6] != "rehearse {true false false}" {
 		t.Errorf("Rehearse = %+v, %v; %q", rehearsed, err, a.got)
 	}
 	examined, err := c.Examine(ctx)

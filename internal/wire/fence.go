@@ -81,7 +81,12 @@ func Untested(runs []FenceRun) bool {
 type Rehearsal struct {
 	All   bool `json:"all,omitempty"`   // by every member, not by this node alone
 	Force bool `json:"force,omitempty"` // also while another one is under way here
+	// Sample restricts All: the devices of each node are queried by two other members.
+	Sample bool `json:"sample,omitempty"`
 }
+
+// NotMember is the problem of a node in RehearsalAnswer.Silent that is not a member.
+const NotMember = "the node is not a member"
 
 // RehearsalAnswer is how a rehearsal went.
 type RehearsalAnswer struct {
