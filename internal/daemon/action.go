@@ -81,7 +81,8 @@ func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
 func (d *Daemon) begin(ctx context.Context, t *Task) {
 	inner, cancel := context.WithCancelCause(ctx)
 	d.cancels[t] = cancel
-	if _, fences := t.Action.(rgmanager.Fence); fences {
+	switch t.Action.(type) {
+	case rgmanager.Fence, rgmanager.PowerOn:
 		d.monitor.YieldFenceDevices()
 	}
 	d.wg.Go(func() {

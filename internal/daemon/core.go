@@ -63,6 +63,8 @@ type Core struct {
 	hadQuorum bool      // since this daemon began
 	expected  int       // votes, as in the latest ConfigActivated
 
+	absentSinceFence bool // out of contact since the latest Fence of any member, see watchAbsence
+
 	work    map[string][]*Task     // by what they touch: the first is under way, the others wait for it
 	fencing map[rgmanager.Op]*Task // under way
 	probing *Task                  // the latest probe: under way or waiting
@@ -195,6 +197,7 @@ func (c *Core) stamp() rgmanager.Time {
 // Deliver takes the channel's next delivery.
 func (c *Core) Deliver(now time.Time, d cluster.Delivery) []Effect {
 	c.begin(now)
+	c.watchAbsence()
 	if d.Message != nil {
 		if d.Message.From == c.local {
 			c.isolation.stopping = false

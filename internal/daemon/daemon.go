@@ -44,6 +44,10 @@ type Fencer interface {
 	// device; an error unless all of them report success, which is or wraps
 	// cluster.ErrManual when it is a person's turn. Cancelling ctx kills the agent.
 	Fence(ctx context.Context, c *conf.Config, a rgmanager.Fence) ([]cluster.Attempt, error)
+	// Splits reports whether a method ends with a reboot that consists of off and on.
+	Splits(ctx context.Context, c *conf.Config, node cluster.NodeID, method int) bool
+	// PowerOn runs the on of a method that Splits, and reports whether it did.
+	PowerOn(ctx context.Context, c *conf.Config, node cluster.NodeID, method int) (ran bool, err error)
 	// Unfence runs all devices of this node's <unfence>.
 	Unfence(ctx context.Context, c *conf.Config, node cluster.NodeID) ([]cluster.Attempt, error)
 	// Evict has a node's corosync end, if it is in the ring.

@@ -88,6 +88,8 @@ func (x *Executor) Execute(ctx context.Context, t *Task) rgmanager.Event {
 		return ended(x.Services.Convalesce(ctx, t.Text, a.Service), a.Service, "start")
 	case rgmanager.Fence:
 		return x.fence(ctx, a, t.Conf)
+	case rgmanager.PowerOn:
+		return x.powerOn(ctx, a, t.Conf)
 	case ReadDiskEpoch:
 		return x.readDiskEpoch(ctx, a)
 	case Listen:
@@ -339,9 +341,10 @@ func (x *Executor) awaitVMs(ctx context.Context, c *conf.Config) {
 }
 
 func (x *Executor) fence(ctx context.Context, a rgmanager.Fence, c *conf.Config) rgmanager.Event {
+	a.Split = a.Split && x.Fencer.Splits(ctx, c, a.Victim, a.Method)
 	tried, err := x.Fencer.Fence(ctx, c, a)
 	x.attempts("fence "+c.NodeName(a.Victim), a.Method, tried)
-	ev := rgmanager.Fenced{Op: a.Op, Victim: a.Victim, Attempts: tried}
+	ev := rgmanager.Fenced{Op: a.Op, Victim: a.Victim, Attempts: tried, LeftOff: a.Split && err == nil}
 	switch {
 	case ctx.Err() != nil && !a.Fabric:
 		return nil // not wanted any more

@@ -45,6 +45,9 @@ func (c *Core) applyOutput(out replica.Output) {
 		c.emit(Applied{ev})
 	}
 	for _, a := range out.Actions {
+		if _, fences := a.(rgmanager.Fence); fences {
+			c.absentSinceFence = false
+		}
 		if note, _ := a.(rgmanager.Note); a.Node() == c.local || a.Node() == 0 || note.Everywhere {
 			c.execute(a)
 		}

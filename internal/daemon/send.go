@@ -77,6 +77,9 @@ func hidden(ev rgmanager.Event, secrets *conf.Secrets) rgmanager.Event {
 			e.Attempts[i].Error = secrets.Redact(e.Attempts[i].Error)
 		}
 		return e
+	case rgmanager.PoweredOn:
+		e.Error = secrets.Redact(e.Error)
+		return e
 	case rgmanager.Unfenced:
 		e.Error = secrets.Redact(e.Error)
 		return e

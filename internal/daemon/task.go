@@ -87,6 +87,8 @@ func (c *Core) execute(a rgmanager.Action) {
 		c.queue(c.task(a, a.Service))
 	case rgmanager.Fence:
 		c.beginFence(a)
+	case rgmanager.PowerOn:
+		c.beginPowerOn(a)
 	case rgmanager.Unfence:
 		c.queue(c.task(a, unfenceKey))
 	case rgmanager.Evict:
@@ -192,6 +194,9 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 		if ev == nil { // ended before its time, else it would count as under way for ever
 			ev = rgmanager.Fenced{Op: a.Op, Victim: a.Victim, Error: "the fence agent was aborted"}
 		}
+	case rgmanager.PowerOn:
+		c.endPowerOn(t, a, ev)
+		return
 	case rgmanager.Unfence:
 		if u, ok := ev.(rgmanager.Unfenced); ok && u.Error == "" {
 			c.replica.SetUnfenced()

@@ -65,6 +65,10 @@ type Fencer struct {
 // It may take minutes; cancel ctx to kill the agent. The error is or wraps
 // ErrUndefined (no such method), ErrManual, or mostly an *AgentError.
 func (f *Fencer) Method(ctx context.Context, cfg *conf.Config, node cluster.NodeID, index int, selfFence time.Duration) ([]cluster.Attempt, error) {
+	return f.method(ctx, cfg, node, index, selfFence, false)
+}
+
+func (f *Fencer) method(ctx context.Context, cfg *conf.Config, node cluster.NodeID, index int, selfFence time.Duration, leaveOff bool) ([]cluster.Attempt, error) {
 	n, m, err := methodOf(cfg, node, index)
 	if err != nil {
 		return nil, err
@@ -78,6 +82,8 @@ func (f *Fencer) Method(ctx context.Context, cfg *conf.Config, node cluster.Node
 	}
 	if err != nil {
 		lines = lines[at : at+1]
+	} else if last := len(lines) - 1; leaveOff {
+		lines[last] = lines[last].asking("off")
 	}
 	var attempts []cluster.Attempt
 	for _, l := range lines {

@@ -90,6 +90,11 @@ func TestRealMetadata(t *testing.T) {
 				t.Errorf("%s: it knows %s: %v, %s: %v", agent, lost, known(lost), c.now, known(c.now))
 			}
 		}
+		cfg := config(method("a", device("real")))
+		cfg.FenceDevices = []conf.FenceDevice{{Name: "real", Agent: agent}}
+		if got, want := f.Splits(t.Context(), cfg, 1, 0), !c.fabric && agent != "fence_kdump"; got != want {
+			t.Errorf("%s: Splits = %v; want %v", agent, got, want)
+		}
 		if m.Fabric() != c.fabric {
 			t.Errorf("%s: Fabric = %v; want %v", agent, m.Fabric(), c.fabric)
 		}

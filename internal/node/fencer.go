@@ -22,6 +22,9 @@ type fencer struct {
 
 // Fence runs a method. The daemon verifies a reported success.
 func (f fencer) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fence) ([]cluster.Attempt, error) {
+	if a.Split {
+		return f.PowerOff(ctx, c, a.Victim, a.Method)
+	}
 	tried, err := f.Method(ctx, c, a.Victim, a.Method, a.SelfFence)
 	if err != nil && a.Fabric && f.CutOff(ctx, c, f.local) {
 		return tried, fmt.Errorf("%w: %v", cluster.ErrCutOff, err)

@@ -92,6 +92,8 @@ type (
 		// Fabric: it cuts the victim off from its storage, and leaves its power on.
 		Fabric    bool
 		SelfFence time.Duration
+		// Split: a reboot may end after its power-off, because a PowerOn follows.
+		Split bool
 	}
 
 	// Unfence runs all devices of a node's <unfence>. Answer: Unfenced.
@@ -106,7 +108,7 @@ type (
 		Victim cluster.NodeID
 	}
 
-	// StopFencing ends a Fence whose result is not wanted any more.
+	// StopFencing ends a Fence or PowerOn whose result is not wanted any more.
 	StopFencing struct {
 		Op     Op
 		On     cluster.NodeID

@@ -121,6 +121,8 @@ type (
 		Manual bool `json:",omitempty"`
 		// CutOff: the member that was to fence has itself been cut off from its storage.
 		CutOff bool `json:",omitempty"`
+		// LeftOff: the agent has run only the first half of a reboot, see Fence.Split.
+		LeftOff bool `json:",omitempty" since:"11"`
 		// ByHand: it was fence_node, and Op is zero.
 		ByHand *ByHand `json:",omitempty"`
 	}
@@ -403,7 +405,7 @@ var eventTypes = []Event{
 	Request{}, Done{}, Found{}, Fenced{}, Unfenced{}, Expected{}, Probed{}, Broken{},
 	Sighted{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Proposed{}, Acknowledged{},
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
-	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{}, StoreFailed{},
+	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{},
 }
 
 // DecodeEvent undoes EncodeEvent. A kind that this release does not know is

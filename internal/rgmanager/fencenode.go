@@ -34,6 +34,7 @@ func (m *Manager) fenceNode(id cluster.NodeID, h ByHand) {
 		n.apply(onAgentStarted)
 	}
 	m.do(Reply{On: h.From, ID: h.ID, Result: cluster.Success})
+	m.leavePowerAlone(id)
 	n.ByHand = hand
 	if n.victim() {
 		m.fencedByHand(id)

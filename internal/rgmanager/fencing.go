@@ -181,6 +181,7 @@ func (m *Manager) acknowledged(ev Acknowledged) {
 	}
 	m.record(e)
 	m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.Success})
+	m.leavePowerAlone(ev.Node)
 	m.confirmDown(ev.Node)
 }
 

@@ -155,6 +155,7 @@ func (m *Manager) Step(ev Event) []Action {
 	m.prepareAgenda(ev)
 	m.apply(ev)
 	m.finishStep()
+	m.completeReboots()
 	if _, searched := ev.(Found); !searched || m.slotFreed { // most events of a failover change no timer
 		m.supervise()
 	}
@@ -176,6 +177,8 @@ func (m *Manager) apply(ev Event) {
 		m.found(ev)
 	case Fenced:
 		m.fenced(ev)
+	case PoweredOn:
+		m.poweredOn(ev)
 	case Expected:
 		m.ExpectedByHand, m.Stale.Overridden = ev.Votes, !m.Quorate && m.keepsRoster()
 		m.note(0, "warning", "expected votes set to %d by %s", ev.Votes, ev.By)

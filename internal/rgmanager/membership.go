@@ -137,6 +137,7 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 	}
 	m.move(id, dormant)
 	m.forgetByHand(id)
+	m.leavePowerAlone(id)
 	n.Incarnation, n.Stored = m.nextOp().N, Revision{}
 	n.rejoin(member)
 	n.Shared.Evicted = false
@@ -334,6 +335,11 @@ func (m *Manager) reassignWork(left cluster.NodeIDs) {
 		}
 		w.On = by
 		m.do(w.wait())
+	}
+	for _, r := range m.Reboots {
+		if !continues(r.By) {
+			r.By, r.On = by, Op{}
+		}
 	}
 	for _, id := range m.nodeIDs() {
 		n := m.node(id)

@@ -89,6 +89,7 @@ func (m *Manager) tryMethod(id cluster.NodeID) {
 		if v.Fabric {
 			n.apply(onAgentStarted)
 		}
+		m.beginReboot(id)
 		m.do(m.fenceAction(id))
 		return
 	}
@@ -98,7 +99,8 @@ func (m *Manager) tryMethod(id cluster.NodeID) {
 // fenceAction is the method under way.
 func (m *Manager) fenceAction(id cluster.NodeID) Fence {
 	v := &m.node(id).Victim
-	return Fence{Op: v.Op, On: v.By, Victim: id, Method: v.Method, SelfFence: m.selfFence(m.node(id)), Fabric: v.Fabric}
+	split := slices.ContainsFunc(m.Reboots, func(r *reboot) bool { return r.Off == v.Op })
+	return Fence{Op: v.Op, On: v.By, Victim: id, Method: v.Method, SelfFence: m.selfFence(m.node(id)), Fabric: v.Fabric, Split: split}
 }
 
 // selfFencing reports whether a method waits for the victim's own watchdog.
@@ -159,6 +161,7 @@ func (m *Manager) fenced(ev Fenced) {
 		}
 		return
 	}
+	m.poweredOff(ev)
 	v := &n.Victim
 	v.Op = Op{}
 	for _, a := range ev.Attempts {

@@ -27,6 +27,8 @@ const (
 	featureImpliedUnfence feature = 11
 	// featureSteadyClock: heartbeats that corosync has held back count once, also after a clock was stepped.
 	featureSteadyClock feature = 11
+	// featureSplitReboot: recovery begins between the power-off and the power-on of a reboot.
+	featureSplitReboot feature = 11
 )
 
 // has reports whether all members support a feature.
@@ -65,6 +67,9 @@ func (st *state) forget(protocol int) {
 	}
 	if protocol < int(featureStamp) {
 		st.forgetStamp()
+	}
+	if protocol < int(featureSplitReboot) {
+		st.Reboots = nil
 	}
 	if protocol < int(featureVMsUnknown) {
 		for _, n := range st.Nodes {

@@ -61,6 +61,11 @@ func (m *Manager) Resume(local cluster.NodeID) []Action {
 			m.do(m.fenceAction(id))
 		}
 	}
+	for _, r := range m.Reboots {
+		if r.By == local && r.On != (Op{}) {
+			m.do(r.powerOn())
+		}
+	}
 	if n := m.node(local); n.takesPart() && n.Unfence != (Op{}) {
 		m.do(Unfence{Op: n.Unfence, On: local})
 	}

@@ -75,6 +75,8 @@ type state struct {
 	// RemovedCutOff has the nodes that Config lost while they may have been cut off from
 	// their storage. One that is added again is still cut off, unless its host was booted.
 	RemovedCutOff map[cluster.NodeID]storage `json:",omitempty"`
+	// Reboots are the fence methods after which a node may have to be switched on.
+	Reboots []*reboot `json:",omitempty"`
 	// VMRecords has the newest version of each VM record, by service name.
 	VMRecords map[string]vmRecord `json:",omitempty"`
 	// RecordKeys has the keys with which records are encrypted for the members.

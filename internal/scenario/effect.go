@@ -24,6 +24,8 @@ func (w *World) carryOut(a rgmanager.Action) {
 	switch a := a.(type) {
 	case rgmanager.Fence:
 		w.fences = append(w.fences, a)
+	case rgmanager.PowerOn: // a fenced node stays off until the scenario starts it
+		w.step(rgmanager.PoweredOn{Op: a.Op})
 	case rgmanager.StopFencing:
 		w.fences = slices.DeleteFunc(w.fences, func(f rgmanager.Fence) bool { return f.Op == a.Op })
 	case rgmanager.Wait:

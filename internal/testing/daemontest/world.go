@@ -157,6 +157,14 @@ func (w *World) Fence(ctx context.Context, cfg *conf.Config, a rgmanager.Fence) 
 	return tried, err
 }
 
+// Splits is false: fenced nodes stay off.
+func (w *World) Splits(context.Context, *conf.Config, cluster.NodeID, int) bool { return false }
+
+// PowerOn has nothing to do, because no method Splits.
+func (w *World) PowerOn(context.Context, *conf.Config, cluster.NodeID, int) (bool, error) {
+	return false, nil
+}
+
 // Unfence always succeeds.
 func (w *World) Unfence(context.Context, *conf.Config, cluster.NodeID) ([]cluster.Attempt, error) {
 	return nil, nil

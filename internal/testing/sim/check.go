@@ -38,6 +38,7 @@ type checks struct {
 
 	maintenance maintenance
 	planned     plannedStops
+	reboots     reboots
 
 	rules
 	causes
@@ -57,7 +58,7 @@ func newChecks() checks {
 	return checks{exits: map[member]cluster.Reason{}, inForce: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
 		lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, tampered: map[string]bool{}, stuck: map[string]bool{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
 		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*fake.Run]*asks{}, rules: newRules(), causes: newCauses(),
-		planned: plannedStops{lingers: map[string]int64{}}}
+		planned: plannedStops{lingers: map[string]int64{}}, reboots: reboots{owed: map[cluster.NodeID]int64{}, overridden: map[override]bool{}}}
 }
 
 func (s *Sim) fail(invariant, format string, args ...any) {

@@ -42,6 +42,8 @@ func (s *Sim) do(c scenario.Command) {
 		s.recount()
 	case "planned":
 		s.planned.promised = true
+	case "reboots":
+		s.reboots.split, s.reboots.always = true, len(o.words) > 0
 	case "lingers":
 		s.planned.lingers[o.svc] = int64(o.number)
 	case "deaf":

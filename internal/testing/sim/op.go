@@ -66,6 +66,7 @@ func (p *process) begin(t *daemon.Task) {
 		}
 	case rgmanager.Fence:
 		s.fenceBegun(p, a)
+		s.reboots.fencedAgain(a.Victim)
 		s.noteAudibleVictim(p, a)
 		if d = between(h.rng, 500, 5000); s.device(a) == "watchdog" {
 			d = max(d, a.SelfFence.Milliseconds())
@@ -75,7 +76,7 @@ func (p *process) begin(t *daemon.Task) {
 		d = between(h.rng, 1, 50)
 	case daemon.Listen:
 		d = timing.KnetTick.Milliseconds()
-	case rgmanager.Unfence:
+	case rgmanager.Unfence, rgmanager.PowerOn:
 		d = between(h.rng, 100, 3000)
 	case daemon.Persist, daemon.Compute:
 		d = h.writes(between(h.rng, 1, pick[int64](h.rng, 50, 50, 50, 5000)))
@@ -125,6 +126,9 @@ func (o *op) effect() {
 	}
 	end := o.perform(context.Background())
 	tell := between(h.rng, 0, 20)
+	if f, ok := end.(rgmanager.Fenced); ok && f.LeftOff {
+		tell = between(h.rng, 0, 3000) // power_wait
+	}
 	if h.MutedUntil > s.now {
 		tell = between(h.rng, 1000, 10000) // until it gave up
 	}
@@ -261,7 +265,7 @@ func (o *op) orphan() {
 			})
 			return
 		}
-	case rgmanager.Start, rgmanager.Migrate, rgmanager.Fence, rgmanager.Unfence, rgmanager.Stage, rgmanager.Activate:
+	case rgmanager.Start, rgmanager.Migrate, rgmanager.Fence, rgmanager.PowerOn, rgmanager.Unfence, rgmanager.Stage, rgmanager.Activate:
 	default:
 		o.taken = true
 		return

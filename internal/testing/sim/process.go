@@ -268,6 +268,8 @@ func (p *process) carryOut(effects []daemon.Effect) {
 					o.cancel()
 				}
 			}
+		case rgmanager.History:
+			s.noteOverride(p, e.Entry)
 		case rgmanager.Reply:
 			s.replied(p, e)
 		case daemon.ConfigActivated:

@@ -59,7 +59,7 @@ func (h powerSwitch) cutOff(device string, victim *host, a rgmanager.Fence) erro
 	if !victim.gone {
 		h.s.fences = append(h.s.fences, h.s.now)
 	}
-	act := func(victim *host) { victim.lose(h.host, device) }
+	act := func(victim *host) { victim.lose(h.host, device, a.Split) }
 	how := victim.how(device)
 	if how == fake.Outcome("from"+h.ID.String()) {
 		how = fake.Works
@@ -142,7 +142,7 @@ func (h *host) belied(by *host) {
 // lose cuts a host off by a device that works. The fabric refuses a host that no
 // other has registered: then nothing is there to be taken away, which counts as a
 // success.
-func (h *host) lose(by *host, device string) {
+func (h *host) lose(by *host, device string, leaveOff bool) {
 	switch {
 	case device == "fabric" && h.powered && !h.registered:
 		h.belied(by)
@@ -152,7 +152,9 @@ func (h *host) lose(by *host, device string) {
 	default:
 		h.s.trace(h.ID, "is fenced by %d", by.ID)
 		h.off()
-		if h.rng.IntN(2) == 0 {
+		if leaveOff {
+			h.s.leftOff(h)
+		} else if h.rng.IntN(2) == 0 {
 			h.s.after(between(h.rng, 5000, 40000), h.boot)
 		}
 	}
