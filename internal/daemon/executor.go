@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -136,16 +137,17 @@ func (x *Executor) machines(ctx context.Context, c *conf.Config) (map[string]clu
 		machines[m.Name] = m
 	}
 	if err != nil { // one machine whose disk hangs holds up the list of all
-		x.askEach(ctx, c, machines)
+		_ = x.askEach(ctx, c.Services, machines) // err already says that some may be missing
 	}
 	return machines, err
 }
 
-// askEach asks libvirt about each machine by its name, and adds those that it tells of.
-func (x *Executor) askEach(ctx context.Context, c *conf.Config, machines map[string]cluster.VM) {
+// askEach asks libvirt about each VM by its name, and adds those that it tells of.
+func (x *Executor) askEach(ctx context.Context, services []conf.Service, machines map[string]cluster.VM) error {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
-	for _, svc := range c.Services {
+	errs := make([]error, len(services))
+	for i, svc := range services {
 		if svc.VM == nil {
 			continue
 		}
@@ -153,12 +155,33 @@ func (x *Executor) askEach(ctx context.Context, c *conf.Config, machines map[str
 			m, _, err := x.Hypervisor.VM(ctx, svc.Name)
 			mu.Lock()
 			defer mu.Unlock()
-			if err == nil {
+			if errs[i] = err; err == nil {
 				machines[svc.Name] = m
 			}
 		})
 	}
 	wg.Wait()
+	return cmp.Or(errs...)
+}
+
+// fewSought is the number of services up to which a search asks by name. Each such question
+// needs its own connection to libvirtd.
+const fewSought = 4
+
+// soughtMachines is machines for a search. Every start has its own search, and a listing
+// makes several calls for each VM of the node and waits for those that are starting.
+func (x *Executor) soughtMachines(ctx context.Context, a rgmanager.Find, c *conf.Config) (map[string]cluster.VM, error) {
+	if len(a.Services) > fewSought {
+		return x.machines(ctx, c)
+	}
+	var sought []conf.Service
+	for _, q := range a.Services {
+		if svc := c.Service(q.Service); svc != nil {
+			sought = append(sought, *svc)
+		}
+	}
+	machines := map[string]cluster.VM{}
+	return machines, x.askEach(ctx, sought, machines)
 }
 
 // services are the full names of those of which something may run here, machines
@@ -242,7 +265,7 @@ func (x *Executor) look(ctx context.Context, a Look, c *conf.Config) rgmanager.E
 	return seen
 }
 
-// find looks for services here. One look at all machines answers for all.
+// find looks for services here.
 func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *Task) rgmanager.Event {
 	c := t.Conf
 	var unsettled error
@@ -251,7 +274,7 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *Task) rgmanage
 	}
 	ctx, cancel := context.WithTimeout(ctx, findTime)
 	defer cancel()
-	machines, err := x.machines(ctx, c)
+	machines, err := x.soughtMachines(ctx, a, c)
 	var ev rgmanager.Found
 	ev.Measurement = x.measureForStart(ctx, c, func(service string) bool {
 		return slices.ContainsFunc(a.Services, func(q rgmanager.Sought) bool { return q.Service == service })
