@@ -101,6 +101,9 @@ type Self struct {
 	Versions replica.Versions              // of the protocol that another release speaks, for tests; zero: replica.Spoken
 	Watchdog time.Duration                 // after which an armed watchdog resets this host when it is not fed; 0: there is none
 
+	// AlignHeartbeats: see Core.nextHeartbeat. Simulations leave it unset, to cover all phases of the nodes.
+	AlignHeartbeats bool
+
 	Storage *cluster.Storage // the latest report of the storage supervisor; nil: there is no supervisor
 
 	Records     map[string]cluster.RecordVersion // the VM records on this node's disk, by service
@@ -309,7 +312,7 @@ func (c *Core) Tick(now time.Time) []Effect {
 		c.syncHealth()
 		c.syncDevice()
 		c.confirmStops()
-		c.heartbeatAt = now.Add(replica.HeartbeatInterval)
+		c.heartbeatAt = c.nextHeartbeat()
 	}
 	if due(&c.checkAt) {
 		c.look("")

@@ -208,6 +208,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 		},
 	}
 	o.Storage, o.Self.Storage = b.storage, &b.storageReport
+	o.Self.AlignHeartbeats = true
 	if n.watchdog != nil {
 		o.Watchdog, o.SetDisarmed = n.watchdog, n.watchdog.setDisarmed
 		o.Self.Disarmed = isDisarmed(n.watchdog.disarmedFile)
