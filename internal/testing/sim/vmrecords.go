@@ -111,7 +111,11 @@ func (s *Sim) checkRecordAtStart(h *host, name string, r *fake.Run) {
 		return s.split || o.skew != 0 || h.proc == nil || h.proc.core.Manager() == nil || h.proc.core.Manager().Member(o.ID).Incarnation == 0
 	}
 	// The running node has decided on this start before it had the records of the one that has just joined.
-	joinedLate := h.proc != nil && h.proc.viewAt > h.proc.quorateAt+brief && s.now-h.proc.viewAt < 5000
+	orderedAlone := func(o *op) bool {
+		a, ok := o.task.Action.(rgmanager.Start)
+		return ok && a.Service == name && o.began < h.proc.viewAt
+	}
+	joinedLate := h.proc != nil && (h.proc.viewAt > h.proc.quorateAt+brief && s.now-h.proc.viewAt < 5000 || slices.ContainsFunc(h.proc.tasks, orderedAlone))
 	if s.set.twoNode && (joinedLate || slices.ContainsFunc(s.hosts, unordered)) {
 		s.acknowledgedTPM[name] = min(s.acknowledgedTPM[name], h.TPM[name])
 	}
