@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -58,10 +59,7 @@ func (c *command) show(st cluster.Status, opts options, interval time.Duration) 
 		if ctx.Err() != nil {
 			return status
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(interval):
-		}
+		wait.Sleep(ctx, interval)
 		name := st.Cluster.Name
 		if st, err = c.ask(); err != nil {
 			c.noAnswer(err)

@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"fangnetz/internal/wait"
 )
 
 // join starts cmand, which takes this node into the cluster (cman, "cman_tool
@@ -52,7 +54,7 @@ func (c *command) join(ctx context.Context, q options) int {
 			}
 			return c.die("%s daemon didn't start", c.form.daemon)
 		default:
-			pause(ctx)
+			wait.Sleep(ctx, pause)
 		}
 	}
 	return c.die("%s daemon didn't start", c.form.daemon)

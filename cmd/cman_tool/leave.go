@@ -11,6 +11,7 @@ import (
 	"golang.org/x/term"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -40,7 +41,7 @@ func (c *command) leave(ctx context.Context, q options) int {
 		case ctx.Err() != nil:
 			return c.late()
 		case errors.Is(err, &wire.Refusal{Code: wire.Busy}) && q.has('w') && !c.form.groups:
-			pause(ctx)
+			wait.Sleep(ctx, pause)
 			continue
 		}
 		if status, ok := c.unasked(err); ok {
@@ -81,15 +82,10 @@ func (c *command) left(ctx context.Context, q options) int {
 		case ctx.Err() != nil:
 			return c.late()
 		}
-		pause(ctx)
+		wait.Sleep(ctx, pause)
 	}
 	return 0
 }
 
 // pause is what lies between two questions.
-func pause(ctx context.Context) {
-	select {
-	case <-time.After(200 * time.Millisecond):
-	case <-ctx.Done():
-	}
-}
+const pause = 200 * time.Millisecond

@@ -19,6 +19,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/getopt"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -135,9 +136,6 @@ func (d *daemon) follow(ctx context.Context) {
 			d.log.Warn("cmand is not responding; reconnecting", "err", err)
 			silent = true
 		}
-		select {
-		case <-time.After(d.pause):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, d.pause)
 	}
 }

@@ -4,9 +4,9 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 )
 
 // sayEvery is how often a wait is reported, in seconds.
@@ -108,9 +108,6 @@ func (c *command) wait(ctx context.Context, limit int, ask func() (done, asked b
 		case i > 0 && i%sayEvery == 0:
 			say()
 		}
-		select {
-		case <-time.After(c.second):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, c.second)
 	}
 }

@@ -19,6 +19,7 @@ import (
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
 	"fangnetz/internal/proc"
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -115,10 +116,8 @@ func (s *Supervisor) supervise(ctx context.Context, a conf.Arbiter) {
 			terminate()
 			p = process{settings: a}
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, pollInterval) != nil {
 			return
-		case <-time.After(pollInterval):
 		}
 	}
 }

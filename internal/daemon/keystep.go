@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/wait"
 )
 
 // newKey is a key on its way. The loop's.
@@ -168,12 +169,7 @@ func (r *keyRotation) mindKeys(ctx context.Context) {
 		return
 	}
 	var quorate time.Time // since then; zero: it is not
-	for {
-		select {
-		case <-time.After(keyLook):
-		case <-ctx.Done():
-			return
-		}
+	for wait.Sleep(ctx, keyLook) == nil {
 		_, waiting, err := r.keyring.Sums()
 		if waiting == "" || err != nil {
 			continue

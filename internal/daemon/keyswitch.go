@@ -10,6 +10,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -124,12 +125,7 @@ func (r *keyRotation) reloadMembers(ctx context.Context, s keyStep, members clus
 
 // retryUntil pauses, and reports whether there is time for another attempt.
 func retryUntil(ctx context.Context, deadline time.Time) bool {
-	select {
-	case <-time.After(keyPause):
-		return time.Now().Before(deadline)
-	case <-ctx.Done():
-		return false
-	}
+	return wait.Sleep(ctx, keyPause) == nil && time.Now().Before(deadline)
 }
 
 func (r *keyRotation) steps(ctx context.Context, members cluster.NodeIDs, s keyStep, names ...string) error {

@@ -14,6 +14,7 @@ import (
 	"fangnetz/internal/conf"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/socket"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -257,9 +258,7 @@ func (q *voting) lower(ctx context.Context, gone cluster.NodeID, votes int) {
 				return
 			}
 		}
-		select {
-		case <-time.After(lowerPause):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, lowerPause) != nil {
 			return
 		}
 	}

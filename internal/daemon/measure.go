@@ -12,6 +12,7 @@ import (
 	"fangnetz/internal/domxml"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/vmrecord"
+	"fangnetz/internal/wait"
 )
 
 // Sizer measures this node (package hypervisor).
@@ -116,12 +117,7 @@ func (d *Daemon) remeasure() {
 // monitorSizes keeps the cluster's knowledge of this node current until ctx ends. It sends
 // nothing while the replicated state agrees with the measurement.
 func (d *Daemon) monitorSizes(ctx context.Context) {
-	for d.executor.meter != nil {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(measureDelay):
-		}
+	for d.executor.meter != nil && wait.Sleep(ctx, measureDelay) == nil {
 		if !d.reportSizes(ctx) {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -136,10 +137,7 @@ func (o *overrider) run(ctx context.Context, wanted <-chan pipeFor) {
 		case line, ok := <-lines:
 			if !ok { // it cannot be read any more
 				shut()
-				select {
-				case <-time.After(overridePause):
-				case <-ctx.Done():
-				}
+				wait.Sleep(ctx, overridePause)
 				continue
 			}
 			o.take(ctx, line, now.victims)

@@ -12,6 +12,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/wait"
 )
 
 // Persist writes cluster.conf, and then the record of the quorum that has formed.
@@ -188,10 +189,7 @@ func (s *stateFiles) persist(ctx context.Context, a Persist) error {
 		if !said {
 			s.o.Log.Warn("cannot save cluster state; operations are suspended until the write succeeds", "for", time.Until(deadline).Round(time.Second), "err", err)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(persistPause):
-		}
+		wait.Sleep(ctx, persistPause)
 	}
 }
 

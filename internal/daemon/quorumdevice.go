@@ -9,6 +9,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -36,10 +37,8 @@ func (d *Daemon) monitorDevice(ctx context.Context) {
 			last = device
 			d.query(ctx, func() { d.setDevice(device) })
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, deviceInterval) != nil {
 			return
-		case <-time.After(deviceInterval):
 		}
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/wait"
 )
 
 // LockTime is how long Lock waits for another editor.
@@ -38,10 +40,8 @@ func Lock(ctx context.Context, path string) (unlock func(), err error) {
 			return func() { f.Close() }, nil
 		}
 		f.Close()
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 20*time.Millisecond) != nil {
 			return nil, fmt.Errorf("another program is editing %s: %w", path, ctx.Err())
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 }

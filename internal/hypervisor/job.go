@@ -10,6 +10,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 )
 
 // job is one migration under way in libvirt.
@@ -83,12 +84,7 @@ func (j *job) run(ctx, after context.Context, uri string, flags libvirt.DomainMi
 // poll delivers the job's statistics until ctx ends. It waits for each answer, because
 // abandoned calls would occupy all workers of a slow libvirtd.
 func (j *job) poll(ctx context.Context, readings chan<- cluster.Progress) {
-	for {
-		select {
-		case <-time.After(j.limits.job):
-		case <-ctx.Done():
-			return
-		}
+	for wait.Sleep(ctx, j.limits.job) == nil {
 		if info, err := j.stats(ctx, j.conn, 0, 0); err == nil && info.Type != libvirt.DOMAIN_JOB_NONE {
 			select {
 			case readings <- reading(info):

@@ -14,6 +14,7 @@ import (
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
 	"fangnetz/internal/domxml"
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -194,9 +195,7 @@ func (h *Host) locateAfterMigration(ctx context.Context, here, there *conn, m cl
 		if final {
 			return arrived, outcome
 		}
-		select {
-		case <-time.After(2 * h.limits.again):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 2*h.limits.again) != nil {
 			return arrived, outcome
 		}
 	}

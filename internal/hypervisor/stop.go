@@ -13,6 +13,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/wait"
 )
 
 const stopTimeout = 120 * time.Second // the vm agent's
@@ -154,13 +155,8 @@ func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Du
 // repeatShutdown repeats a shutdown request until ctx ends, because a guest that is
 // still booting misses it. Errors are ignored: the guest may be shutting down already.
 func repeatShutdown(ctx context.Context, c *conn, request func(context.Context, *link) error) {
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(c.limits.button):
-			do(ctx, c, 0, func(ctx context.Context, l *link) (struct{}, error) { return struct{}{}, request(ctx, l) })
-		}
+	for wait.Sleep(ctx, c.limits.button) == nil {
+		do(ctx, c, 0, func(ctx context.Context, l *link) (struct{}, error) { return struct{}{}, request(ctx, l) })
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/ssh"
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -125,9 +126,7 @@ func (t *tunnel) reapTarget(there *conn, name string) {
 	t.begin(func() {
 		for overdue := false; !overdue; {
 			overdue = t.discarded.Load()
-			select {
-			case <-time.After(there.limits.job):
-			case <-t.ctx.Done():
+			if wait.Sleep(t.ctx, there.limits.job) != nil {
 				return
 			}
 		}

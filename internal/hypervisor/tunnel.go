@@ -15,6 +15,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/ssh"
+	"fangnetz/internal/wait"
 )
 
 // libvirtSockets are the places where libvirtd, or the daemon for QEMU alone,
@@ -174,9 +175,7 @@ func (t *tunnel) accept(l net.Listener, far string) {
 			return
 		}
 		t.fail(fmt.Errorf("cannot accept a connection: %w", err)) // as when descriptors have run out
-		select {
-		case <-time.After(acceptAgain):
-		case <-t.ctx.Done():
+		if wait.Sleep(t.ctx, acceptAgain) != nil {
 			return
 		}
 	}

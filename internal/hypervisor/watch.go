@@ -11,6 +11,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 )
 
 // Watch calls f for every change of a machine's state on this host, with the
@@ -61,10 +62,7 @@ func (h *Host) watch(ctx context.Context, c *conn, emit func(cluster.VMEvent)) {
 	slots := make(chan struct{}, 2) // connections that hang while they are opened
 	for ctx.Err() == nil {
 		h.watchOnce(ctx, c, slots, emit) // whatever ended it, the answer is to connect again
-		select {
-		case <-time.After(time.Second):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, time.Second)
 	}
 }
 

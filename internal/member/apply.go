@@ -12,6 +12,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/proc"
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -260,7 +261,7 @@ func cfgtool(ctx context.Context, args ...string) error {
 	}
 	out, err := run()
 	// corosync refuses requests while a membership is forming.
-	for strings.Contains(out, "CS_ERR_TRY_AGAIN") && sleep(ctx, 200*time.Millisecond) == nil {
+	for strings.Contains(out, "CS_ERR_TRY_AGAIN") && wait.Sleep(ctx, 200*time.Millisecond) == nil {
 		out, err = run()
 	}
 	if err != nil && ctx.Err() != nil {

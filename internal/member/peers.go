@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 )
 
 // SplitRingError says that a node can be heard that does not join this node's ring,
@@ -29,7 +30,7 @@ func (c *Corosync) Peers(ctx context.Context) (inRing, heard cluster.NodeIDs, er
 	}
 	before, err := look()
 	if err == nil {
-		err = sleep(ctx, set.timeouts().Probe)
+		err = wait.Sleep(ctx, set.timeouts().Probe)
 	}
 	var now []peerStatus
 	if err == nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 )
 
 // silences measures for how long no packet has arrived from each node. The measurement runs all
@@ -47,7 +48,7 @@ func (c *Corosync) watchSilence(ctx context.Context) {
 	for {
 		set := c.ringConfig()
 		ping := set.timeouts().Ping
-		if set.transport() != "knet" || sleep(ctx, ping) != nil {
+		if set.transport() != "knet" || wait.Sleep(ctx, ping) != nil {
 			return
 		}
 		for _, n := range set.Nodes {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 )
 
 // Votes says how corosync counts now.
@@ -108,19 +109,9 @@ func (c *Corosync) reaches(ctx context.Context, node cluster.NodeID, countPast b
 		case time.Since(began) > t.Probe, countPast && c.silences.sample(node, now.packets, time.Now(), 2*t.Ping) > t.Probe:
 			return now.joined, false, nil
 		}
-		if before = now; sleep(ctx, t.Ping/4) != nil {
+		if before = now; wait.Sleep(ctx, t.Ping/4) != nil {
 			return false, false, fmt.Errorf("cannot read the state of node %d from corosync: %w", node, context.Cause(ctx))
 		}
-	}
-}
-
-// sleep returns early, with the cause, when ctx ends.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	case <-time.After(d):
-		return nil
 	}
 }
 

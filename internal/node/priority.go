@@ -9,6 +9,7 @@ import (
 
 	"fangnetz/internal/member"
 	"fangnetz/internal/proc"
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -31,10 +32,8 @@ func keepPriority(ctx context.Context, log *slog.Logger) {
 			log.Warn("cannot raise the priority of cmand; a busy corosync could delay it", "err", err)
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if wait.Sleep(ctx, priorityInterval) != nil {
 			return
-		case <-time.After(priorityInterval):
 		}
 	}
 }

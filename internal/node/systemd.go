@@ -12,11 +12,12 @@ import (
 	"syscall"
 	"time"
 
+	sd "github.com/coreos/go-systemd/v22/daemon"
+
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/proc"
 	"fangnetz/internal/replica"
-
-	sd "github.com/coreos/go-systemd/v22/daemon"
+	"fangnetz/internal/wait"
 )
 
 // unit is cmand's, in contrib/systemd.
@@ -77,10 +78,7 @@ func report(ctx context.Context, ask func(context.Context) (cluster.Status, erro
 		default:
 			notify(sd.SdNotifyWatchdog, status(summary(st)))
 		}
-		select {
-		case <-time.After(every):
-		case <-ctx.Done():
-		}
+		wait.Sleep(ctx, every)
 	}
 }
 
@@ -204,9 +202,7 @@ func versionOf(ctx context.Context, program string) (string, error) {
 		if !errors.Is(err, syscall.ETXTBSY) {
 			return strings.TrimSpace(string(out)), err
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 100*time.Millisecond) != nil {
 			return "", err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"fangnetz/internal/conf"
 	"fangnetz/internal/member"
+	"fangnetz/internal/wait"
 )
 
 // Times for names, and for the names of this host's addresses.
@@ -166,9 +167,7 @@ func findMyself(ctx context.Context, p paths, c *conf.Config, log *slog.Logger) 
 			log.Warn("waiting for node names to resolve", "err", err)
 			said = text
 		}
-		select {
-		case <-time.After(nameAgain):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, nameAgain) != nil {
 			return nil, context.Cause(ctx)
 		}
 	}

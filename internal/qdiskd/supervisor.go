@@ -17,6 +17,7 @@ import (
 	"fangnetz/internal/conf"
 	"fangnetz/internal/disk"
 	"fangnetz/internal/qdisk"
+	"fangnetz/internal/wait"
 )
 
 // restartInterval is the minimum time between two starts of the process.
@@ -127,9 +128,7 @@ func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
 		if err == nil || a.Error != "" || s.conf.Load() == nil {
 			return a, err
 		}
-		select {
-		case <-time.After(contentionInterval):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, contentionInterval) != nil {
 			return a, err
 		}
 	}

@@ -2,7 +2,6 @@ package resource
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -16,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/wait"
 )
 
 // address does the work of the ip agent (services, "What the agents do"). It
@@ -203,7 +203,7 @@ func (t *task) unique(ip netip.Addr, at *net.Interface) error {
 		case !strings.Contains(out, "tentative"), time.Since(began) > detection && !linked(at):
 			return nil
 		}
-		if err := pause(t.ctx, 200*time.Millisecond); err != nil {
+		if err := wait.Sleep(t.ctx, 200*time.Millisecond); err != nil {
 			return t.fail(1, "%v", err)
 		}
 	}
@@ -272,7 +272,7 @@ func (t *task) announce(ip netip.Addr, at *net.Interface) error {
 			return t.fail(1, "cannot announce %s on %s: %v", ip, at.Name, err)
 		}
 		if n+1 < announcements {
-			if err := pause(t.ctx, announceEvery); err != nil {
+			if err := wait.Sleep(t.ctx, announceEvery); err != nil {
 				return t.fail(1, "%v", err)
 			}
 		}
@@ -296,20 +296,8 @@ func gratuitous(ip netip.Addr, mac net.HardwareAddr) []byte {
 func htons(n uint16) uint16 { return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, n)) }
 
 func (t *task) sleep(seconds int) error {
-	if err := pause(t.ctx, time.Duration(seconds)*time.Second); err != nil {
+	if err := wait.Sleep(t.ctx, time.Duration(seconds)*time.Second); err != nil {
 		return t.fail(1, "%v", err)
 	}
 	return nil
-}
-
-// pause waits, unless ctx ends.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
 }

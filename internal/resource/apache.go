@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/wait"
 )
 
 const serverPause = 200 * time.Millisecond // between two looks at a server's processes
@@ -48,7 +49,7 @@ func (t *task) server(name, file, mark string, command func() []string) error {
 			return t.fail(1, "%s failed to start: %s", name, out)
 		}
 		for !serverRuns(file, mark) {
-			if err := pause(t.ctx, serverPause); err != nil || len(having(mark)) == 0 {
+			if err := wait.Sleep(t.ctx, serverPause); err != nil || len(having(mark)) == 0 {
 				return t.fail(1, "%s exited during startup; see its error log", name)
 			}
 		}
@@ -82,11 +83,8 @@ func (t *task) apacheCommand(mark string) []string {
 
 // endServer ends a server, and what one that was killed has left: that keeps its port.
 func (t *task) endServer(file, mark string) error {
-	wait := conf.Seconds(t.attr("shutdown_wait"))
-	if wait == 0 {
-		wait = 20
-	}
-	kill := time.Now().Add(time.Duration(wait) * time.Second)
+	grace := cmp.Or(conf.Seconds(t.attr("shutdown_wait")), 20)
+	kill := time.Now().Add(time.Duration(grace) * time.Second)
 	asked := false
 	for {
 		pids := having(mark)
@@ -106,7 +104,7 @@ func (t *task) endServer(file, mark string) error {
 		for _, pid := range pids {
 			_ = syscall.Kill(pid, signal) // it may have ended
 		}
-		if err := pause(t.ctx, serverPause); err != nil {
+		if err := wait.Sleep(t.ctx, serverPause); err != nil {
 			return t.fail(1, "the server is still running: %v", err)
 		}
 	}

@@ -9,6 +9,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"fangnetz/internal/wait"
 )
 
 // What the fs agent takes, and what it has checked before each mount; the others
@@ -377,7 +379,7 @@ func (t *task) free(v volume, n int) error {
 			_, _ = t.run("systemctl", "try-restart", "nfs-server.service")
 		}
 	}
-	return pause(t.ctx, unmountPause)
+	return wait.Sleep(t.ctx, unmountPause)
 }
 
 // fence ends this host when a stop with self_fence has failed, for whatever reason, and the volume is

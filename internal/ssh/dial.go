@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"fangnetz/internal/wait"
 )
 
 const tryAgain = time.Second // after a host has turned a connection away
@@ -92,9 +94,7 @@ func (d *Dialer) dial(ctx context.Context, s sshOptions) (*Conn, error) {
 		case last == nil || time.Now().Before(until):
 			return nil, err
 		}
-		select {
-		case <-time.After(tryAgain):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, tryAgain) != nil {
 			return nil, last
 		}
 	}

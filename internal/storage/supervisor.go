@@ -16,6 +16,7 @@ import (
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
 	"fangnetz/internal/disk"
+	"fangnetz/internal/wait"
 )
 
 // Service is a part of the storage that an administrator can start and stop, by its RHCS name.
@@ -122,7 +123,7 @@ func (s *Supervisor) Run(ctx context.Context, c Cluster) {
 			}
 			return nil
 		})
-		if err != nil || sleep(ctx, interval) != nil {
+		if err != nil || wait.Sleep(ctx, interval) != nil {
 			return
 		}
 	}
@@ -207,15 +208,6 @@ func (s *Supervisor) publish(state cluster.StorageState, reason string) {
 	}
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
 var errTimeout = errors.New("timed out")
 
 // await polls until done returns true.
@@ -223,7 +215,7 @@ func await(ctx context.Context, timeout time.Duration, done func() bool) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errTimeout)
 	defer cancel()
 	for !done() {
-		if err := sleep(ctx, waitInterval); err != nil {
+		if err := wait.Sleep(ctx, waitInterval); err != nil {
 			return err
 		}
 	}

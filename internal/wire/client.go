@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 )
 
 // Client asks the cmand of this node. Each request has its own connection. An
@@ -55,9 +56,7 @@ func dial(ctx context.Context, path string) (net.Conn, error) {
 		case !errors.Is(err, syscall.EAGAIN) || time.Now().After(end):
 			return nil, err
 		}
-		select {
-		case <-time.After(10 * time.Millisecond):
-		case <-ctx.Done():
+		if wait.Sleep(ctx, 10*time.Millisecond) != nil {
 			return nil, err
 		}
 	}
