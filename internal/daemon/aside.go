@@ -192,23 +192,3 @@ func (l *link) askMember(ctx context.Context, on cluster.NodeID, limit time.Dura
 		return answer{Problem: context.Cause(ctx).Error()}
 	}
 }
-
-// within runs f and gives it up when ctx ends, even if f does not return then. Nothing
-// waits for such a call, not even the end of the daemon.
-func within[T any](ctx context.Context, f func(ctx context.Context) (T, error)) (T, error) {
-	type result struct {
-		value T
-		err   error
-	}
-	ch := make(chan result, 1)
-	go func() {
-		value, err := f(ctx)
-		ch <- result{value, err}
-	}()
-	select {
-	case r := <-ch:
-		return r.value, r.err
-	case <-ctx.Done():
-		return *new(T), context.Cause(ctx)
-	}
-}

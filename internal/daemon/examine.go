@@ -11,6 +11,7 @@ import (
 	"fangnetz/internal/conf"
 	"fangnetz/internal/health"
 	"fangnetz/internal/socket"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -89,7 +90,7 @@ func (e *examiner) examine(ctx context.Context) answer {
 	defer e.examining.Store(false)
 	ctx, cancel := context.WithTimeoutCause(ctx, examineTime, errLate)
 	defer cancel()
-	found, err := within(ctx, e.examineHost)
+	found, err := wait.Call(ctx, e.examineHost)
 	if err != nil {
 		return answer{Problem: err.Error()}
 	}

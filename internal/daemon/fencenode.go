@@ -14,6 +14,7 @@ import (
 	"fangnetz/internal/conf"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/socket"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -198,7 +199,7 @@ func (r fenceRun) fence(ctx context.Context) (wire.FenceAnswer, int) {
 			a.Runs = append(a.Runs, r.run(i, 0, conf.Device{}, "error no device"))
 			continue
 		}
-		tried, err := within(ctx, func(ctx context.Context) ([]cluster.Attempt, error) {
+		tried, err := wait.Call(ctx, func(ctx context.Context) ([]cluster.Attempt, error) {
 			return r.runner.Method(ctx, r.conf, r.node.ID, i, 0)
 		})
 		a.Runs = append(a.Runs, r.runs(i, m.Devices, tried)...)
@@ -221,7 +222,7 @@ func (r fenceRun) unfence(ctx context.Context) wire.FenceAnswer {
 		a.Result = wire.FenceUndefined
 		return a
 	}
-	tried, err := within(ctx, func(ctx context.Context) ([]cluster.Attempt, error) {
+	tried, err := wait.Call(ctx, func(ctx context.Context) ([]cluster.Attempt, error) {
 		return r.runner.Unfence(ctx, r.conf, r.node.ID)
 	})
 	a.Runs = append(a.Runs, r.runs(0, r.node.Unfence, tried)...)
@@ -266,7 +267,7 @@ func (r fenceRun) ask(ctx context.Context, method int) []wire.FenceRun {
 	if len(devices) == 0 {
 		return []wire.FenceRun{r.run(method, 0, conf.Device{}, "error no device")}
 	}
-	states, err := within(ctx, func(ctx context.Context) ([]cluster.DeviceState, error) {
+	states, err := wait.Call(ctx, func(ctx context.Context) ([]cluster.DeviceState, error) {
 		return r.runner.Status(ctx, r.conf, r.node.ID, method)
 	})
 	var runs []wire.FenceRun

@@ -11,6 +11,7 @@ import (
 
 	"fangnetz/internal/conf"
 	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/wait"
 )
 
 const intentFormat = 1
@@ -60,7 +61,7 @@ func (s *stateFiles) writeIntent(ctx context.Context, saved SavedIntent) error {
 	if err != nil {
 		return err
 	}
-	_, err = within(ctx, func(context.Context) (struct{}, error) {
+	_, err = wait.Call(ctx, func(context.Context) (struct{}, error) {
 		return struct{}{}, s.o.Disk.WriteFile(intentFile(*s.o), append(text, '\n'), 0o644)
 	})
 	return err

@@ -82,7 +82,7 @@ func (m *meter) vmSize(ctx context.Context, k vmrecord.Keeper, svc conf.Service,
 	if fromLibvirt || ctx.Err() != nil || m.readers.Load() >= maxSizeReaders {
 		return local.Size
 	}
-	size, _ := within(ctx, func(ctx context.Context) (cluster.Size, error) {
+	size, _ := wait.Call(ctx, func(ctx context.Context) (cluster.Size, error) {
 		m.readers.Add(1)
 		defer m.readers.Add(-1)
 		file, _ := k.Host.DefinitionFile(context.WithoutCancel(ctx), svc) // the readiness check reports errors

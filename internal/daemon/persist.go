@@ -171,7 +171,7 @@ func (s *stateFiles) writeInOrder(ctx context.Context, limit time.Duration, f fu
 func inTime(ctx context.Context, limit time.Duration, f func(ctx context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the disk did not respond within %v", limit))
 	defer cancel()
-	_, err := within(ctx, func(ctx context.Context) (struct{}, error) { return struct{}{}, f(ctx) })
+	_, err := wait.Call(ctx, func(ctx context.Context) (struct{}, error) { return struct{}{}, f(ctx) })
 	return err
 }
 

@@ -11,6 +11,7 @@ import (
 	"fangnetz/internal/conf"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/timing"
+	"fangnetz/internal/wait"
 )
 
 // Ring tells which nodes are heard on the network of the ring, also when no ring forms
@@ -160,7 +161,7 @@ func (d *Daemon) watchRing(ctx context.Context) {
 		}
 		type sight struct{ inRing, heard cluster.NodeIDs }
 		ask, cancel := context.WithTimeout(ctx, probe+peersMargin)
-		seen, err := within(ask, func(ctx context.Context) (v sight, err error) {
+		seen, err := wait.Call(ask, func(ctx context.Context) (v sight, err error) {
 			v.inRing, v.heard, err = d.o.Ring.Peers(ctx)
 			return v, err
 		})

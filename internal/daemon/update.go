@@ -12,6 +12,7 @@ import (
 	"fangnetz/internal/conf"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/socket"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -100,7 +101,7 @@ func (d *Daemon) findObjections(ctx context.Context, now *conf.Config, text stri
 	}
 	ctx, cancel := context.WithTimeout(ctx, hostCheckTime)
 	defer cancel()
-	against, err = within(ctx, func(ctx context.Context) ([]string, error) {
+	against, err = wait.Call(ctx, func(ctx context.Context) ([]string, error) {
 		return d.o.Objections(ctx, doc), ctx.Err() // an interrupted check may mistake silence for a fault
 	})
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -54,7 +55,7 @@ func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying boo
 	}
 	end, cancel := context.WithTimeout(ctx, hostCheckTime+time.Second) // it may report its own timeout
 	defer cancel()
-	v, err := within(end, func(ctx context.Context) (verdict, error) {
+	v, err := wait.Call(end, func(ctx context.Context) (verdict, error) {
 		ctx, cancel := context.WithTimeout(ctx, hostCheckTime)
 		defer cancel()
 		findings, effects := d.o.Validate(ctx, next, active, &st, applying)

@@ -10,6 +10,7 @@ import (
 	"fangnetz/internal/conf"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/vmrecord"
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -63,7 +64,7 @@ func (x *Executor) keeper(c *conf.Config) vmrecord.Keeper {
 func (x *Executor) refreshRecord(ctx context.Context, a RefreshRecord, t *Task) rgmanager.Event {
 	ctx, cancel := context.WithTimeoutCause(ctx, refreshTime, fmt.Errorf("libvirt or the disk did not respond within %v", refreshTime))
 	defer cancel()
-	result, err := within(ctx, func(ctx context.Context) (r Refreshed, err error) {
+	result, err := wait.Call(ctx, func(ctx context.Context) (r Refreshed, err error) {
 		var change *vmrecord.Change
 		if change, r.Next, r.Err = x.keeper(t.Conf).Refresh(ctx, *t.Conf.Service(a.Service), a.Role); change != nil {
 			r.Change, err = x.proposal(*change, t.recipients)
@@ -160,7 +161,7 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 	}
 	limited, cancel := context.WithTimeoutCause(ctx, installTime, fmt.Errorf("libvirt or the disk did not respond within %v", installTime))
 	defer cancel()
-	record, err := within(limited, func(ctx context.Context) (vmrecord.Record, error) {
+	record, err := wait.Call(limited, func(ctx context.Context) (vmrecord.Record, error) {
 		return x.keeper(c).Prepare(ctx, svc, a.Record.Version, a.Definition)
 	})
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/rgmanager"
 	"fangnetz/internal/socket"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -53,7 +54,7 @@ func (q *voting) tally(ctx context.Context) (cluster.Tally, bool) {
 	case <-ctx.Done():
 		return cluster.Tally{}, false
 	}
-	t, err := within(ctx, func(ctx context.Context) (cluster.Tally, error) {
+	t, err := wait.Call(ctx, func(ctx context.Context) (cluster.Tally, error) {
 		defer func() { <-q.counting }()
 		return q.quorum.Votes(ctx)
 	})
@@ -85,7 +86,7 @@ func (q *voting) change(ctx context.Context, what string, f func(ctx context.Con
 	}
 	ctx, cancel := context.WithTimeout(ctx, voteTime)
 	defer cancel()
-	_, err := within(ctx, func(ctx context.Context) (struct{}, error) { return struct{}{}, f(ctx) })
+	_, err := wait.Call(ctx, func(ctx context.Context) (struct{}, error) { return struct{}{}, f(ctx) })
 	if err == nil {
 		return nil
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"fangnetz/internal/conf"
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -54,15 +55,9 @@ func (h *host) name(ctx context.Context, say *notes, name string) {
 	}
 	say.fact("address", name, at.String())
 	began = time.Now()
-	asked := make(chan bool, 1)
-	go func() { // a resolver may not heed ctx
-		h.Reverse(ctx, at.String()) // that there is none is an answer too
-		asked <- true
-	}()
-	select {
-	case <-asked:
-	case <-ctx.Done():
-	}
+	wait.Call(ctx, func(ctx context.Context) ([]string, error) { // a resolver may not heed ctx
+		return h.Reverse(ctx, at.String()) // that there is none is an answer too
+	})
 	if took := time.Since(began); took > slowAddr && !h.listed(at.String()) {
 		say.warn(hosts, "reverse DNS lookup takes more than %v for %s (%s), which delays SSH logins and the start of cmand; add the address to /etc/hosts", slowAddr, at, name)
 	}

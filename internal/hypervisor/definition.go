@@ -14,6 +14,7 @@ import (
 	"fangnetz/internal/conf"
 	"fangnetz/internal/domxml"
 	"fangnetz/internal/vmrecord"
+	"fangnetz/internal/wait"
 )
 
 // maxDefinition is more than any definition takes: what is longer is an image.
@@ -155,22 +156,11 @@ func readXML(file string) (string, error) {
 // withDeadline runs f, which looks at files and may hang where their server does:
 // when ctx ends it is left behind.
 func withDeadline[T any](ctx context.Context, f func() (T, error)) (T, error) {
-	type answer struct {
-		v   T
-		err error
+	v, err := wait.Call(ctx, func(context.Context) (T, error) { return f() })
+	if err != nil && errors.Is(err, context.Cause(ctx)) {
+		err = errStorageHangs(err)
 	}
-	done := make(chan answer, 1)
-	go func() {
-		v, err := f()
-		done <- answer{v, err}
-	}()
-	select {
-	case a := <-done:
-		return a.v, a.err
-	case <-ctx.Done():
-		var none T
-		return none, errStorageHangs(context.Cause(ctx))
-	}
+	return v, err
 }
 
 func errStorageHangs(cause error) error {

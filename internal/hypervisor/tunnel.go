@@ -111,24 +111,12 @@ func (t *tunnel) listen() error {
 
 // findLibvirtd returns the first of libvirt's sockets that answers.
 func findLibvirtd(ctx context.Context, r remote) (string, error) {
-	type found struct {
-		path string
-		err  error
-	}
-	done := make(chan found, 1)
-	go func() {
-		var f found
-		if fault := recovered(func() { f.path, f.err = firstSocket(r) }); fault != nil {
-			f.err = fault
+	return wait.Call(ctx, func(context.Context) (path string, err error) {
+		if fault := recovered(func() { path, err = firstSocket(r) }); fault != nil {
+			return "", fault
 		}
-		done <- f
-	}()
-	select {
-	case f := <-done:
-		return f.path, f.err
-	case <-ctx.Done():
-		return "", context.Cause(ctx)
-	}
+		return path, err
+	})
 }
 
 // bourne is a command for any login shell that has script run by sh.

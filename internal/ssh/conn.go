@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -96,16 +98,10 @@ func (c *Conn) Run(ctx context.Context, command string) error {
 
 // Output is Run with stdin for the command, and returns what it printed to stdout.
 func (c *Conn) Output(ctx context.Context, command, stdin string) (string, error) {
-	type end struct {
-		stdout string
-		err    error
-	}
-	done := make(chan end, 1)
-	go func() {
+	return wait.Call(ctx, func(ctx context.Context) (string, error) {
 		s, _, err := c.session()
 		if err != nil {
-			done <- end{err: err}
-			return
+			return "", err
 		}
 		stop := context.AfterFunc(ctx, func() { s.Close() })
 		defer stop()
@@ -115,14 +111,8 @@ func (c *Conn) Output(ctx context.Context, command, stdin string) (string, error
 		if err = s.Run(command); err != nil && stderr.Len() > 0 {
 			err = fmt.Errorf("%w: %s", err, strings.TrimSpace(stderr.String()))
 		}
-		done <- end{stdout.String(), err}
-	}()
-	select {
-	case e := <-done:
-		return e.stdout, e.err
-	case <-ctx.Done():
-		return "", context.Cause(ctx)
-	}
+		return stdout.String(), err
+	})
 }
 
 // Quote makes one shell word of s.

@@ -45,7 +45,7 @@ var mayImport = map[string]string{
 	"internal/watchdog":               "",
 	"internal/readiness":              "cluster conf lvm domxml mounts storage proc",
 	"internal/support":                "conf proc",
-	"internal/doctor":                 "drbd cluster conf fence readiness proc storage resource dlm domxml mounts lvm",
+	"internal/doctor":                 "drbd cluster conf fence readiness proc storage resource dlm domxml mounts lvm wait",
 	"internal/setup":                  "conf vmrecord",
 	"internal/validate":               "cluster conf fence resource wire",
 	"internal/replica":                "timing cluster conf rgmanager",
