@@ -6,10 +6,10 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"sync"
 
 	"fangnetz/internal/conf"
 	"fangnetz/internal/resource"
+	"fangnetz/internal/wait"
 )
 
 // described is what an agent, or a kind of service, says of itself.
@@ -55,10 +55,10 @@ func (c *command) listFenceOptions(ctx context.Context, _ string) error {
 	if len(c.q.operands) > 0 {
 		names = slices.DeleteFunc(names, func(n string) bool { return n != c.q.operands[0] })
 	}
-	c.describe(together(names, func(name string) (described, bool) {
+	all := wait.Map(names, 2*runtime.NumCPU(), func(name string) described {
 		m, err := c.fence.Metadata(ctx, name)
 		if err != nil { // a program that is no agent, such as fence_node
-			return described{}, false
+			return described{}
 		}
 		d := described{name: name, about: m.About}
 		for _, p := range m.Parameters {
@@ -66,32 +66,10 @@ func (c *command) listFenceOptions(ctx context.Context, _ string) error {
 				d.options = append(d.options, option{p.Name, p.About, p.Required})
 			}
 		}
-		return d, true
-	}))
+		return d
+	})
+	c.describe(slices.DeleteFunc(all, func(d described) bool { return d.name == "" }))
 	return nil
-}
-
-// together asks several programs at a time, and keeps the order of names.
-func together(names []string, ask func(name string) (described, bool)) []described {
-	answers := make([]described, len(names))
-	found := make([]bool, len(names))
-	turns := make(chan struct{}, 2*runtime.NumCPU())
-	var wg sync.WaitGroup
-	for i, name := range names {
-		wg.Go(func() {
-			turns <- struct{}{}
-			defer func() { <-turns }()
-			answers[i], found[i] = ask(name)
-		})
-	}
-	wg.Wait()
-	var all []described
-	for i, d := range answers {
-		if found[i] {
-			all = append(all, d)
-		}
-	}
-	return all
 }
 
 // listServiceOptions describes every resource type: service first, vm last.

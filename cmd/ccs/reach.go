@@ -13,7 +13,6 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"fangnetz/internal/disk"
 	"fangnetz/internal/proc"
 	"fangnetz/internal/ssh"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -183,12 +183,10 @@ func (c *command) dial(ctx context.Context, names ...string) {
 		_, known := c.hosts[name]
 		return known
 	})
-	found := make([]reached, len(names))
-	var wg sync.WaitGroup
-	for i, name := range names {
-		wg.Go(func() { found[i].host, found[i].err = c.host(ctx, name) })
-	}
-	wg.Wait()
+	found := wait.Map(names, len(names), func(name string) reached {
+		h, err := c.host(ctx, name)
+		return reached{h, err}
+	})
 	for i, name := range names {
 		if u, ok := errors.AsType[*unreachable](found[i].err); ok {
 			fmt.Fprintf(c.stderr, "ccs: %v\n", u)

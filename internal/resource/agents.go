@@ -16,6 +16,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/proc"
+	"fangnetz/internal/wait"
 )
 
 // Agents are the types that are known on a node, sorted by name without regard
@@ -201,18 +202,7 @@ type answer struct {
 
 // askAll asks agents side by side: one that hangs holds up no other.
 func askAll(ctx context.Context, folder string, files []string) []answer {
-	answers := make([]answer, len(files))
-	slots := make(chan struct{}, askAtOnce)
-	var wg sync.WaitGroup
-	for i, name := range files {
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			answers[i] = ask(ctx, filepath.Join(folder, name))
-		})
-	}
-	wg.Wait()
-	return answers
+	return wait.Map(files, askAtOnce, func(name string) answer { return ask(ctx, filepath.Join(folder, name)) })
 }
 
 // lastMetadata has the latest complete output of each agent, by path.

@@ -3,6 +3,7 @@ package wait
 
 import (
 	"context"
+	"sync"
 	"time"
 )
 
@@ -34,4 +35,20 @@ func Call[T any](ctx context.Context, f func(ctx context.Context) (T, error)) (T
 	case <-ctx.Done():
 		return *new(T), context.Cause(ctx)
 	}
+}
+
+// Map calls f for all items, at most limit at a time, and returns the results in their order.
+func Map[T, R any](items []T, limit int, f func(T) R) []R {
+	results := make([]R, len(items))
+	slots := make(chan struct{}, limit)
+	var wg sync.WaitGroup
+	for i, item := range items {
+		slots <- struct{}{}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			results[i] = f(item)
+		})
+	}
+	wg.Wait()
+	return results
 }

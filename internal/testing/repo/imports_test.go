@@ -65,7 +65,7 @@ var mayImport = map[string]string{
 	"internal/node":                   "drbd arbiter qdiskd support timing cluster conf rgmanager scenario socket wire member fence hypervisor ssh watchdog doctor daemon replica disk resource validate vmrecord readiness proc storage health domxml wait",
 	"cmd/clustat":                     "cluster wire getopt wait",
 	"cmd/clusvcadm":                   "cluster wire getopt",
-	"cmd/ccs":                         "cluster conf fence resource ssh wire getopt disk validate setup proc",
+	"cmd/ccs":                         "cluster conf fence resource ssh wire getopt disk validate setup proc wait",
 	"cmd/ccs_tool":                    "cluster conf fence wire getopt resource disk validate",
 	"cmd/cmannotifyd":                 "cluster wire getopt proc wait",
 	"cmd/cman_tool":                   "cluster conf wire getopt dlm wait",
