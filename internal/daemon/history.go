@@ -16,6 +16,7 @@ import (
 	"fangnetz/internal/conf"
 	"fangnetz/internal/disk"
 	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/wait"
 )
 
 // historyMode is the mode of the file: cmand answers every user.
@@ -93,10 +94,7 @@ func (h *history) add(e cluster.Entry) {
 	}
 	h.unsaved++
 	h.mu.Unlock()
-	select {
-	case h.more <- struct{}{}:
-	default:
-	}
+	wait.Wake(h.more)
 }
 
 // count counts an entry; h is locked.

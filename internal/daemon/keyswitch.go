@@ -155,10 +155,7 @@ func (r *keyRotation) takeSwitchStep(ctx context.Context, from cluster.NodeID, s
 		r.wg.Go(func() { done(nil, nil) })
 	case keyKeep:
 		if current {
-			select {
-			case r.change.confirmed <- struct{}{}:
-			default:
-			}
+			wait.Wake(r.change.confirmed)
 		}
 		r.wg.Go(func() { done(nil, r.keepKey(s.Sum)) })
 	case keyEnd:

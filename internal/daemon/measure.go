@@ -108,10 +108,7 @@ func (x *Executor) measureForStart(ctx context.Context, c *conf.Config, wanted f
 
 // remeasure schedules a measurement. It does not block, and any goroutine may call it.
 func (d *Daemon) remeasure() {
-	select {
-	case d.resized <- struct{}{}:
-	default:
-	}
+	wait.Wake(d.resized)
 }
 
 // monitorSizes keeps the cluster's knowledge of this node current until ctx ends. It sends

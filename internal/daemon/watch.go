@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -69,9 +70,6 @@ func (d *Daemon) changed() {
 		return !ok || record.Started || record.Owner != m.From
 	})
 	for notify := range d.watchers {
-		select {
-		case notify <- struct{}{}:
-		default:
-		}
+		wait.Wake(notify)
 	}
 }

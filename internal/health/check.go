@@ -9,6 +9,7 @@ import (
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
 	"fangnetz/internal/readiness"
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -35,7 +36,7 @@ func (m *Monitor) Recheck(service string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.due[service] = true
-	signal(m.wake)
+	wait.Wake(m.wake)
 }
 
 // RecheckAll schedules a check of all VMs. It does not block.
@@ -43,7 +44,7 @@ func (m *Monitor) RecheckAll() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.checkAll = true
-	signal(m.wake)
+	wait.Wake(m.wake)
 }
 
 func (m *Monitor) recheckWhere(wanted func(*vm) bool) {
@@ -174,7 +175,7 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 				v.retry = true
 			case damped && v.beginsToFail(found) && !v.suspected:
 				v.suspected, m.due[svc.FullName()] = true, true
-				signal(m.wake)
+				wait.Wake(m.wake)
 			default:
 				v.check, v.suspected = number, false
 				v.take(found, report.Uses[svc.FullName()])

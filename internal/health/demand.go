@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/readiness"
+	"fangnetz/internal/wait"
 )
 
 // gateTimeout is how long an operation on a VM waits for the VM's storage to respond.
@@ -71,7 +72,7 @@ func (m *Monitor) probeNow(ctx context.Context, needs []*need, counts func(found
 		wg.Go(func() {
 			if found, known := m.probe(ctx, n, gateTimeout); known && counts(found) && severityOf(found) != m.severity(n) {
 				m.record(ctx, n, found)
-				signal(n.wake)
+				wait.Wake(n.wake)
 			}
 		})
 	}

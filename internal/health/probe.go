@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/readiness"
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -131,7 +132,7 @@ func (m *Monitor) record(ctx context.Context, n *need, found *readiness.Problem)
 			if _, uses := slices.BinarySearch(n.services, service); uses || v.retry && len(n.services) == 0 {
 				v.problems = slices.DeleteFunc(v.problems, outdated)
 				m.due[service] = true
-				signal(m.wake)
+				wait.Wake(m.wake)
 			}
 		}
 	})

@@ -275,10 +275,7 @@ func cfgtool(ctx context.Context, args ...string) error {
 
 // notify has tend look at once.
 func (c *Corosync) notify() {
-	select {
-	case c.changed <- struct{}{}:
-	default:
-	}
+	wait.Wake(c.changed)
 }
 
 // retryReloads tries again what could not be done: at first after ten seconds,

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 )
 
 // join enters the group.
@@ -36,10 +37,7 @@ func (c *Corosync) join(ctx context.Context) error {
 func (c *Corosync) deliver(d cluster.Delivery) {
 	c.queue.put(d)
 	if d.View != nil {
-		select {
-		case c.newView <- struct{}{}:
-		default:
-		}
+		wait.Wake(c.newView)
 	}
 }
 

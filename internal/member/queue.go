@@ -1,6 +1,10 @@
 package member
 
-import "sync"
+import (
+	"sync"
+
+	"fangnetz/internal/wait"
+)
 
 // queue is a channel whose sender never waits.
 type queue[T any] struct {
@@ -19,7 +23,7 @@ func (q *queue[T]) put(items ...T) {
 	q.mu.Lock()
 	q.items = append(q.items, items...)
 	q.mu.Unlock()
-	q.wake()
+	wait.Wake(q.ready)
 }
 
 // end closes out once everything put has been taken.
@@ -27,14 +31,7 @@ func (q *queue[T]) end() {
 	q.mu.Lock()
 	q.ended = true
 	q.mu.Unlock()
-	q.wake()
-}
-
-func (q *queue[T]) wake() {
-	select {
-	case q.ready <- struct{}{}:
-	default:
-	}
+	wait.Wake(q.ready)
 }
 
 // run moves what is put to out until the end, or until stop is closed. It

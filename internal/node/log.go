@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/coreos/go-systemd/v22/journal"
+
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -92,14 +94,7 @@ func (s *sink) add(l line) {
 		s.lost++
 	}
 	s.mu.Unlock()
-	s.wake()
-}
-
-func (s *sink) wake() {
-	select {
-	case s.more <- struct{}{}:
-	default:
-	}
+	wait.Wake(s.more)
 }
 
 // run hands lines on.
@@ -159,7 +154,7 @@ func (s *sink) flush(limit time.Duration) {
 	s.mu.Lock()
 	s.ended = true
 	s.mu.Unlock()
-	s.wake()
+	wait.Wake(s.more)
 	select {
 	case <-s.done:
 	case <-time.After(limit):

@@ -52,3 +52,11 @@ func Map[T, R any](items []T, limit int, f func(T) R) []R {
 	wg.Wait()
 	return results
 }
+
+// Wake sends to a channel that holds one value, unless a value is there already. It does not block.
+func Wake(ch chan<- struct{}) {
+	select {
+	case ch <- struct{}{}:
+	default:
+	}
+}

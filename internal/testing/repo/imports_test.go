@@ -28,7 +28,7 @@ var mayImport = map[string]string{
 	"internal/ssh":                    "proc wait",
 	"internal/domxml":                 "cluster",
 	"internal/mounts":                 "",
-	"internal/health":                 "cluster conf proc readiness",
+	"internal/health":                 "cluster conf proc readiness wait",
 	"internal/drbd":                   "proc",
 	"internal/lvm":                    "proc",
 	"internal/hypervisor":             "drbd cluster conf ssh vmrecord disk readiness proc lvm domxml storage wait",
