@@ -47,6 +47,8 @@ type Manager struct {
 	Maintenance Maintenance `json:"maintenance,omitempty"`
 	// Stopping: nodes are leaving, and the others would have no quorum without them.
 	Stopping bool `json:"stopping,omitempty"`
+	// MixedReleases: a member runs an older release than this node.
+	MixedReleases bool `json:"mixed_releases,omitempty"`
 }
 
 // NodeName returns a member's name, or unknown.
@@ -116,6 +118,8 @@ type Service struct {
 	Retrying bool `json:"retrying,omitempty"`
 	// Size is that of the VM, or of all VMs inside the service.
 	Size Size `json:"size,omitzero"`
+	// VMs names the VMs inside a <service>.
+	VMs []string `json:"vms,omitempty"`
 }
 
 // NotReady is the reason why a VM cannot start on a node.

@@ -22,6 +22,7 @@ type aside struct {
 	Check    *checkQuestion    `json:",omitempty"`          // check VMs now
 	Abort    *abort            `json:",omitempty"`          // give a migration up
 	Sync     *recordSync       `json:",omitempty"`          // multicast your changes to a VM
+	Observe  *observation      `json:",omitempty"`          // measure your load, or take a screenshot
 	Answer   *answer           `json:"Rehearsed,omitempty"` // to each of these
 	KeyStep  *keyStep          `json:",omitempty"`
 	KeyDone  *keyDone          `json:",omitempty"`
@@ -47,6 +48,8 @@ type answer struct {
 	Runs    []wire.FenceRun      `json:",omitempty"` // to Rehearse
 	Found   *cluster.Examination `json:",omitempty"` // to Examine
 	Ready   *readiness.Report    `json:",omitempty"` // to Check
+	Usage   *cluster.Usage       `json:",omitempty"` // to Observe
+	Image   []byte               `json:",omitempty"` // to Observe
 	Problem string               `json:",omitempty"` // why there is nothing
 }
 
@@ -134,6 +137,9 @@ func (d *Daemon) heard(ctx context.Context, a Aside) {
 	}
 	if q := a.what.Check; q != nil && q.On == d.local {
 		d.wg.Go(func() { d.answerCheck(ctx, *q) })
+	}
+	if q := a.what.Observe; q != nil && q.On == d.local {
+		d.wg.Go(func() { d.answerObservation(ctx, *q) })
 	}
 	if q := a.what.Abort; q != nil && q.On == d.local {
 		end := answer{ID: q.ID, Problem: d.abortHere(q.Service, q.By)}

@@ -161,6 +161,8 @@ type Options struct {
 	HostTargets []readiness.Target
 	// Sizer measures this node and its VMs; nil: their sizes stay unknown.
 	Sizer Sizer
+	// Observer measures the load and takes screenshots; nil: both are refused.
+	Observer Observer
 	// Override opens the pipe of fence_ack_manual (OpenPipe); nil: there is none.
 	Override func(path string) (Pipe, error)
 	Log      *slog.Logger
@@ -178,6 +180,7 @@ type Daemon struct {
 	stateFiles
 	healthChecks
 	examiner
+	observer
 
 	o         Options
 	executor  Executor
@@ -238,6 +241,7 @@ func New(o Options, config string) *Daemon {
 	d.fenceCommands = fenceCommands{link: l, runner: o.FenceRunner}
 	d.configHistory = configHistory{link: l, o: &o}
 	d.recordSyncer = recordSyncer{link: l, executor: &d.executor, redefined: d.RecheckVM, definitions: &definitions{filepath.Join(o.StateDir, "definitions"), o.Log.Warn}}
+	d.observer = observer{link: l, host: o.Observer}
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine}
 	d.healthChecks = healthChecks{link: l, monitor: health.New(health.Options{
 		Node: local, Cluster: &d.healthChecks, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}

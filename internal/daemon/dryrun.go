@@ -15,54 +15,79 @@ import (
 	"fangnetz/internal/wire"
 )
 
-// dryRun says what an action would lead to. The members first check the VMs that it may move, so
-// that the simulation starts from fresh health reports. A drain may take thousands of steps.
-func (h *healthChecks) dryRun(ctx context.Context, a wire.Action) (wire.Answer, error) {
-	var questions map[cluster.NodeID]health.Question
-	h.query(ctx, func() { questions = dryRunQuestions(h.replica.Manager(), h.replica.View().Members, a) })
-	p := preview{answers: h.askChecks(ctx, checkTime, questions)}
-	var request rgmanager.Request
-	by := socket.Caller(ctx)
-	m, err := h.managerCopy(ctx, func() { request = h.toRequest("dry run", by, a) })
-	switch {
-	case err != nil:
-		return wire.Answer{}, err
-	case m == nil:
-		return wire.Answer{Result: cluster.NoQuorum}, nil
+// Preview is dryRuns for a client. It leaves out the actions for which Act has further checks.
+func (h *healthChecks) Preview(ctx context.Context, actions []wire.Action) ([]wire.Answer, error) {
+	unsupported := func(a wire.Action) bool {
+		return a.Verb.Info().Scope != cluster.ServiceScope || a.Verb == cluster.Relocate
 	}
-	p.conf = m.Conf()
-	result, owner, t := m.Try(request, p.refuse)
-	t.Warnings = append(t.Warnings, p.warnings...)
-	return wire.Answer{Result: result, Owner: owner, Problem: t.Problem, DryRun: &t}, nil
+	if len(actions) > wire.MaxPreview || slices.ContainsFunc(actions, unsupported) {
+		return nil, &wire.Refusal{Code: wire.Invalid, Message: fmt.Sprintf("a preview takes at most %d service actions, and no relocation", wire.MaxPreview)}
+	}
+	return h.dryRuns(ctx, actions)
 }
 
-// dryRunQuestions returns what each member has to check for an action; nil if it starts and moves no VM.
-func dryRunQuestions(m *rgmanager.Manager, members cluster.NodeIDs, a wire.Action) map[cluster.NodeID]health.Question {
+// dryRuns says what consecutive actions would lead to. The members first check the VMs that these
+// may move, so that the simulation starts from fresh health reports. A drain may take thousands of steps.
+func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wire.Answer, error) {
+	questions := map[cluster.NodeID]health.Question{}
+	for _, a := range actions {
+		h.query(ctx, func() { addQuestions(questions, h.replica.Manager(), h.replica.View().Members, a) })
+	}
+	p := preview{answers: h.askChecks(ctx, checkTime, questions)}
+	var requests []rgmanager.Request
+	by := socket.Caller(ctx)
+	m, err := h.managerCopy(ctx, func() {
+		for i, a := range actions {
+			requests = append(requests, h.toRequest(fmt.Sprint("dry run ", i), by, a))
+		}
+	})
+	answers := slices.Repeat([]wire.Answer{{Result: cluster.NoQuorum}}, len(actions))
 	if m == nil {
-		return nil
+		return answers, err
+	}
+	p.conf = m.Conf()
+	try := m.TryInTurn(p.refuse)
+	for i, request := range requests {
+		p.warnings = nil
+		result, owner, t := try(request)
+		t.Warnings = append(t.Warnings, p.warnings...)
+		answers[i] = wire.Answer{Result: result, Owner: owner, Problem: t.Problem, DryRun: &t}
+	}
+	return answers, nil
+}
+
+// addQuestions adds what each member has to check for an action; nothing if it starts and moves no VM.
+func addQuestions(questions map[cluster.NodeID]health.Question, m *rgmanager.Manager, members cluster.NodeIDs, a wire.Action) {
+	if m == nil {
+		return
 	}
 	services := movedBy(m, a)
 	if len(services) == 0 {
-		return nil
+		return
 	}
-	questions := map[cluster.NodeID]health.Question{}
 	for _, id := range members {
-		q := health.Question{Services: services, MigrateTo: map[string][]string{}}
-		questions[id] = q
+		q := questions[id]
+		if q.MigrateTo == nil {
+			q.MigrateTo = map[string][]string{}
+		}
 		var targets []string
 		for _, other := range members {
 			if named := a.Verb == cluster.Migrate && a.Target != 0; other != id && (!named || other == a.Target) {
 				targets = append(targets, m.Conf().NodeName(other))
 			}
 		}
+		earlier := q.Services
 		for _, service := range services {
+			if !slices.Contains(earlier, service) {
+				q.Services = append(q.Services, service)
+			}
 			mayMigrate := a.Verb == cluster.Migrate || a.Verb.Info().Scope != cluster.ServiceScope
 			if r, _ := m.Record(service); r.Owner == id && mayMigrate {
 				q.MigrateTo[service] = targets
 			}
 		}
+		questions[id] = q
 	}
-	return questions
 }
 
 // movedBy returns the VMs that an action may start or migrate.

@@ -91,7 +91,8 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 		return answer, nil
 	}
 	if a.DryRun {
-		return d.dryRun(ctx, a)
+		answers, err := d.dryRuns(ctx, []wire.Action{a})
+		return answers[0], err
 	}
 	by := socket.Caller(ctx)
 	if refusal := ""; a.Verb == cluster.Relocate {

@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/conf"
 	"fangnetz/internal/replica"
+	"fangnetz/internal/rgmanager"
 )
 
 // Status is what clustat shows, from this node's replica.
@@ -22,7 +24,8 @@ func (d *Daemon) Status(ctx context.Context) (cluster.Status, error) {
 func (d *Daemon) status() cluster.Status {
 	if m := d.replica.Manager(); m != nil {
 		st := m.Status(d.local)
-		st.Device = d.device
+		st.Device, st.Manager.MixedReleases = d.device, d.mixedReleases()
+		listNestedVMs(st.Services, m.Conf())
 		if !st.Quorate && d.core.Disarmed() {
 			st.Manager.Maintenance = cluster.InMaintenance
 		}
@@ -40,6 +43,24 @@ func (d *Daemon) status() cluster.Status {
 			Online: v.Online.Has(n.ID), Local: n.ID == d.local})
 	}
 	return st
+}
+
+// mixedReleases reports whether a member runs an older release. It runs on the loop.
+func (l *link) mixedReleases() bool {
+	protocol := l.replica.Protocol()
+	return protocol != 0 && protocol < rgmanager.NewestProtocol
+}
+
+func listNestedVMs(services []cluster.Service, c *conf.Config) {
+	nested := map[string][]string{}
+	for i := range c.Services {
+		if svc := &c.Services[i]; len(svc.Machines) > 0 {
+			nested[svc.FullName()] = svc.Machines
+		}
+	}
+	for i := range services {
+		services[i].VMs = nested[services[i].Name]
+	}
 }
 
 // date says how old a picture of the cluster is. One that is older than a change

@@ -17,22 +17,34 @@ const maxSteps = 100_000
 // manager itself does not change. A Start or Migrate fails if the reported problems predict
 // that, or if refuse returns a reason.
 func (m *Manager) Try(r Request, refuse func(Action) string) (cluster.Result, cluster.NodeID, cluster.DryRun) {
-	t := &trial{request: r, refuse: refuse, DryRun: cluster.DryRun{Steps: []string{}, Candidates: m.Candidates(r.Service)}}
+	return m.TryInTurn(refuse)(r)
+}
+
+// TryInTurn returns a Try for consecutive requests: each one meets the state that the previous
+// one has left.
+func (m *Manager) TryInTurn(refuse func(Action) string) func(Request) (cluster.Result, cluster.NodeID, cluster.DryRun) {
+	t, first := &trial{refuse: refuse}, true
 	state, err := m.Snapshot()
 	if err == nil {
 		t.m, err = Restore(state)
 	}
-	if err != nil {
-		return cluster.Failure, 0, cluster.DryRun{Steps: []string{err.Error()}}
+	return func(r Request) (cluster.Result, cluster.NodeID, cluster.DryRun) {
+		if err != nil {
+			return cluster.Failure, 0, cluster.DryRun{Steps: []string{err.Error()}}
+		}
+		t.request, t.reply, t.DryRun = r, nil, cluster.DryRun{Steps: []string{}, Candidates: t.m.Candidates(r.Service)}
+		if first {
+			t.underWay()
+			first = false
+		}
+		t.step(t.request)
+		t.run()
+		if t.reply == nil {
+			return cluster.TryAgain, 0, t.DryRun
+		}
+		t.Problem = t.reply.Problem
+		return t.reply.Result, t.reply.Owner, t.DryRun
 	}
-	t.underWay()
-	t.step(t.request)
-	t.run()
-	if t.reply == nil {
-		return cluster.TryAgain, 0, t.DryRun
-	}
-	t.Problem = t.reply.Problem
-	return t.reply.Result, t.reply.Owner, t.DryRun
 }
 
 // trial is a world in which every operation succeeds unless it is predicted to fail.

@@ -6,10 +6,10 @@ import (
 	"fangnetz/internal/wire"
 )
 
-// inspecting adapts a handler that needs a wire.Inspector.
-func inspecting(serve func(wire.Inspector, *http.Request) (any, error)) func(wire.Backend, *http.Request) (any, error) {
+// inspecting adapts a handler that needs an optional interface, such as wire.Inspector.
+func inspecting[T any](serve func(T, *http.Request) (any, error)) func(wire.Backend, *http.Request) (any, error) {
 	return func(b wire.Backend, r *http.Request) (any, error) {
-		if i, ok := b.(wire.Inspector); ok {
+		if i, ok := b.(T); ok {
 			return serve(i, r)
 		}
 		return nil, &wire.Refusal{Code: wire.Unsupported, Message: "this server does not support " + r.URL.Path}
