@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"fangnetz/internal/cluster"
@@ -37,7 +36,7 @@ func (c *command) release(ctx context.Context, l *live, name string) error {
 		return err
 	}
 	thaw := func(cause error) error { return cause }
-	if serviceOf(l.state, service).Flags&cluster.Frozen == 0 {
+	if l.state.Service(service).Flags&cluster.Frozen == 0 {
 		if err := l.act(ctx, wire.Action{Verb: cluster.Freeze, Service: service}); err != nil {
 			return fmt.Errorf("cannot freeze it: %w", err)
 		}
@@ -65,13 +64,6 @@ func (c *command) release(ctx context.Context, l *live, name string) error {
 	return nil
 }
 
-func serviceOf(st cluster.Status, name string) cluster.Service {
-	if i := slices.IndexFunc(st.Services, func(s cluster.Service) bool { return s.Name == name }); i >= 0 {
-		return st.Services[i]
-	}
-	return cluster.Service{}
-}
-
 // persistScript defines the running domain $d if it is transient. Its XML can contain passwords.
 const persistScript = `set -e; export LIBVIRT_DEFAULT_URI=qemu:///system; defined=$(virsh list --all --persistent --name)
 if ! printf '%s\n' "$defined" | grep -qxF -e "$d"; then
@@ -85,7 +77,7 @@ func (c *command) makePersistent(ctx context.Context, l *live, name string) (own
 	if err != nil {
 		return "", err
 	}
-	s := serviceOf(st, "vm:"+name)
+	s := st.Service("vm:" + name)
 	switch {
 	case s.Flags&cluster.Frozen == 0:
 		return "", errors.New("it was unfrozen meanwhile")

@@ -56,7 +56,7 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) error
 	if err != nil {
 		return err
 	}
-	if m := memberOf(l.state, node.ID); m.Online {
+	if m := l.state.Member(node.ID); m.Online {
 		if err := c.evacuate(ctx, l, m); err != nil {
 			return err
 		}
@@ -72,13 +72,6 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) error
 		c.warn("%s", text)
 	}
 	return nil
-}
-
-func memberOf(st cluster.Status, id cluster.NodeID) cluster.Member {
-	if i := slices.IndexFunc(st.Members, func(m cluster.Member) bool { return m.ID == id }); i >= 0 {
-		return st.Members[i]
-	}
-	return cluster.Member{}
 }
 
 // spareVotes refuses to stop a node whose votes the others need.
@@ -117,7 +110,7 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member) error
 	if err != nil {
 		return err
 	}
-	if capacity := memberOf(l.state, m.ID).Capacity; capacity != nil {
+	if capacity := l.state.Member(m.ID).Capacity; capacity != nil {
 		for _, g := range capacity.Unmanaged {
 			if g.Running {
 				c.warn("the unmanaged guest %s keeps running on %s", g.Name, m.Name)
@@ -127,7 +120,7 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member) error
 	if err := h.stop(ctx, true); err != nil {
 		return fmt.Errorf("cannot stop cmand: %w", err)
 	}
-	for deadline := time.Now().Add(departureTime); memberOf(l.state, m.ID).Online; time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(departureTime); l.state.Member(m.ID).Online; time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			return fmt.Errorf("it is still online %v after cmand was stopped", departureTime)
 		}

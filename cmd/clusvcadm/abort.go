@@ -37,7 +37,7 @@ func (c *command) abort(ctx context.Context, q options) int {
 		return r.ExitStatus()
 	}
 	st, err := c.status(ctx)
-	source := serviceOf(st, q.service).Owner
+	source := st.Service(q.service).Owner
 	if err == nil {
 		err = c.client.AbortMigration(ctx, q.service)
 	}
@@ -45,7 +45,7 @@ func (c *command) abort(ctx context.Context, q options) int {
 		st, err = c.awaitMigrationEnd(ctx, q.service)
 	}
 	refusal, refused := errors.AsType[*wire.Refusal](err)
-	switch s := serviceOf(st, q.service); {
+	switch s := st.Service(q.service); {
 	case refused:
 		return end(cluster.Failure, c.stderr, "%s", refusal.Message)
 	case err != nil:
@@ -70,13 +70,4 @@ func (c *command) awaitMigrationEnd(ctx context.Context, service string) (st clu
 		err = nil
 	}
 	return st, err
-}
-
-func serviceOf(st cluster.Status, name string) cluster.Service {
-	for _, s := range st.Services {
-		if s.Name == name {
-			return s
-		}
-	}
-	return cluster.Service{Name: name}
 }

@@ -31,7 +31,7 @@ func (c *command) console(ctx context.Context, q options) int {
 		fmt.Fprintf(c.stderr, "Cannot open the console of %s: %s\n", q.service, why)
 		return status
 	}
-	s := serviceOf(st, "vm:"+name)
+	s := st.Service("vm:" + name)
 	switch {
 	case !st.Quorate:
 		return fail(cluster.NoQuorum.ExitStatus(), "this node has no quorum and does not know where the VM runs")

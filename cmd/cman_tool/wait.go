@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"fangnetz/internal/cluster"
 	"fangnetz/internal/wire"
 )
 
@@ -45,7 +44,7 @@ func (c *command) late() int {
 // await is wait, as long as ctx lets it.
 func (c *command) await(ctx context.Context, q options) int {
 	err := c.client.Watch(ctx, func(ev wire.Event) error {
-		if q.has('q') && ev.Status.Quorate || !q.has('q') && isMember(ev.Status) {
+		if q.has('q') && ev.Status.Quorate || !q.has('q') && ev.Status.Member(ev.Status.Local).Online {
 			return errReached
 		}
 		return nil
@@ -57,14 +56,4 @@ func (c *command) await(ctx context.Context, q options) int {
 		return c.late()
 	}
 	return c.noAnswer()
-}
-
-// isMember reports whether the local node is in the ring.
-func isMember(st cluster.Status) bool {
-	for _, m := range st.Members {
-		if m.ID == st.Local && m.Online {
-			return true
-		}
-	}
-	return false
 }

@@ -1,5 +1,7 @@
 package cluster
 
+import "slices"
+
 // Status is all that clustat shows, as one node's cmand sees it. It travels
 // as the answer to GET /v1/status.
 type Status struct {
@@ -59,6 +61,22 @@ func (st Status) NodeName(id NodeID, unknown string) string {
 		}
 	}
 	return unknown
+}
+
+// Member returns the member with an ID, or the zero value.
+func (st Status) Member(id NodeID) Member {
+	if i := slices.IndexFunc(st.Members, func(m Member) bool { return m.ID == id }); i >= 0 {
+		return st.Members[i]
+	}
+	return Member{}
+}
+
+// Service returns the service of that full name. One that is not there has only its name.
+func (st Status) Service(name string) Service {
+	if i := slices.IndexFunc(st.Services, func(s Service) bool { return s.Name == name }); i >= 0 {
+		return st.Services[i]
+	}
+	return Service{Name: name}
 }
 
 // Member is one line of clustat's member table.
