@@ -135,22 +135,9 @@ func now() rgmanager.Time { return time.Now().UnixMilli() }
 
 // Turns reports whether the loop answers within limit.
 func (d *Daemon) Turns(limit time.Duration) bool {
-	turned := make(chan struct{})
-	go func() {
-		select {
-		case d.asks <- func() []Effect { return nil }:
-		case <-d.stopped:
-		case <-time.After(limit):
-			return
-		}
-		close(turned)
-	}()
-	select {
-	case <-turned:
-		return true
-	case <-time.After(limit):
-		return false
-	}
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	return d.query(ctx, func() {}) || ctx.Err() == nil // a loop that has ended does not hang
 }
 
 // Stopped is closed when the loop has ended: Run is about to return.

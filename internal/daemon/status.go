@@ -83,12 +83,7 @@ func (c *Core) date(st *cluster.Status, now time.Time) {
 func (d *Daemon) Spoken(ctx context.Context) replica.Versions {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	spoken := make(chan replica.Versions, 1)
-	d.query(ctx, func() { spoken <- d.replica.Common() })
-	select {
-	case v := <-spoken:
-		return cmp.Or(v, replica.Spoken())
-	default:
-		return replica.Spoken()
-	}
+	var spoken replica.Versions
+	d.query(ctx, func() { spoken = d.replica.Common() })
+	return cmp.Or(spoken, replica.Spoken())
 }
