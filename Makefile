@@ -164,10 +164,10 @@ simulate:
 	go test -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -seeds $(SEEDS) -from $(FROM)
 
 # bench: measure the figures of docs/performance.md, one benchmark at a time; needs root.
-.PHONY: bench-status bench-migration bench-failover bench-scale bench-records bench-dlm bench-micro
+.PHONY: bench-status bench-migration bench-failover bench-scale bench-token bench-records bench-dlm bench-micro
 LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 20m -bench
 bench:
-	@$(MAKE) -s -j1 bench-status bench-migration bench-failover bench-scale bench-records bench-dlm
+	@$(MAKE) -s -j1 bench-status bench-migration bench-failover bench-scale bench-token bench-records bench-dlm
 bench-status: deps-bench build
 	$(LAB_BENCH) '^BenchmarkStatus$$' -benchtime 31x
 bench-migration: deps-demo build
@@ -185,6 +185,9 @@ bench-dlm: deps-demo build
 	$(LAB_BENCH) '^BenchmarkDLMAnswer$$' -benchtime 5x
 bench-scale:
 	go test ./internal/rgmanager -run '^$$' -bench '^Benchmark(NodeDeath|Recovery|Replica|Placement|Protection)$$' -benchtime 5x
+	go test -p 1 ./internal/validate ./internal/scenario -run '^$$' -bench '^Benchmark(Check|Failover)$$' -benchtime 3x
+bench-token: deps-demo build
+	$(LAB_BENCH) '^BenchmarkToken$$' -benchtime 3x
 
 # bench-micro: run the benchmarks of all packages except the lab.
 bench-micro:
