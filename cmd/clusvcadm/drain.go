@@ -11,7 +11,7 @@ import (
 
 // drain empties a node, or fills it again, and shows each service that moves
 // while it runs: a line when a migration begins, and one when the service has
-// arrived. On a terminal a last line tells how far the migrations have come.
+// arrived. On a terminal a last line tells how far the whole drain has come.
 func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, name string) int {
 	if !st.Manager.Running {
 		fmt.Fprintln(c.stdout, "Could not connect to resource group manager")
@@ -35,7 +35,7 @@ func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, n
 			fmt.Fprintf(f, "%.*s", columns-1, last)
 		}
 	}
-	stop := c.watch(ctx, func(ev wire.Event) { show(m.lines(ev), m.progress(ev)) }) // without it only the end is shown
+	stop := c.watch(ctx, func(ev wire.Event) { show(m.lines(ev), m.count()+m.progress(ev)) }) // without it only the end is shown
 	answer, err := c.client.Act(ctx, a)
 	stop()
 	show(nil, "")
@@ -85,6 +85,7 @@ type moves struct {
 	node   cluster.NodeID
 	back   bool // to it
 	before cluster.Status
+	total  int                       // services on the node at the beginning
 	owner  map[string]cluster.NodeID // where each service ran last
 	size   map[string]uint64         // memory of the VMs whose migration was shown
 }
@@ -96,6 +97,7 @@ func newMoves(st cluster.Status, node cluster.NodeID, back bool) *moves {
 			m.owner[s.Name] = s.Owner
 		}
 	}
+	m.total = m.left()
 	return m
 }
 
@@ -139,6 +141,15 @@ func (m *moves) lines(ev wire.Event) []string {
 }
 
 func (m *moves) concerns(g wire.Migration) bool { return g.From == m.node || m.back && g.To == m.node }
+
+// count says how many services have left a node that is drained. Unlike progress, it covers
+// relocations, and migrations that end before their first reading.
+func (m *moves) count() string {
+	if m.back || m.total == 0 {
+		return ""
+	}
+	return fmt.Sprintf("[%d/%d moved] ", max(0, m.total-m.left()), m.total)
+}
 
 // progress describes all migrations together, followed by the running ones. A VM that
 // still waits to leave counts with the mean size of the others.

@@ -141,7 +141,7 @@ func TestDrainIsFollowedOnATerminal(t *testing.T) {
 	slave.Close()
 	const clear = "\r\x1b[K"
 	want := "Draining node1: 1 service running\r\n" +
-		clear + "vm:web is migrating from node1 to (null)\r\n 75 %, 50 MiB/s, dirty 25 MiB/s, 4s left (vm:web 75 %)" + clear +
+		clear + "vm:web is migrating from node1 to (null)\r\n[0/1 moved]  75 %, 50 MiB/s, dirty 25 MiB/s, 4s left (vm:web 75 %)" + clear +
 		clear + "vm:web is now running on (null), 0 left\r\n" + clear +
 		"node1 is drained: no service will start on it until you run clusvcadm --undrain\r\n"
 	if got := <-seen; got != want {
@@ -184,6 +184,16 @@ func TestRefusalIsExplainedOnATerminal(t *testing.T) {
 func TestProgressWords(t *testing.T) {
 	if got := describe(cluster.Progress{}); !strings.HasPrefix(got, "  0 %,") {
 		t.Errorf("before the first reading: %q", got)
+	}
+}
+
+func TestDrainCountsWithoutMigrations(t *testing.T) {
+	st := cluster.Status{Services: []cluster.Service{{Name: "service:a", State: cluster.Started, Owner: 1}, {Name: "vm:b", State: cluster.Started, Owner: 1}}}
+	m := newMoves(st, 1, false)
+	st.Services[0].Owner = 2
+	m.lines(wire.Event{Status: st})
+	if got, want := m.count(), "[1/2 moved] "; got != want {
+		t.Errorf("count = %q; want %q", got, want)
 	}
 }
 
