@@ -78,6 +78,11 @@ func (h powerSwitch) Splits(_ context.Context, _ *conf.Config, _ cluster.NodeID,
 // leftOff notes the first half of a reboot.
 func (s *Sim) leftOff(victim *host) {
 	at, boots := s.now, victim.Boots
+	for o := range s.reboots.overridden {
+		if o.victim == victim.ID && o.boots == boots { // the agent outlived its cancellation
+			return
+		}
+	}
 	s.reboots.owed[victim.ID] = at
 	s.after(latePowerOn, func() {
 		stillOwed := s.reboots.owed[victim.ID] == at && victim.Boots == boots
