@@ -141,6 +141,13 @@ rebuild-test: deps build
 quorum-test: deps build
 	go test -run '^TestDiskMatrix' -v -timeout 0 ./internal/testing/lab -qdisk
 
+# luci-test: the VMs page and the cluster shutdown in Chromium, then the console, screenshot and
+# usage of a real guest. SHOTS=DIRECTORY saves pictures of the pages.
+.PHONY: luci-test
+luci-test: deps build
+	go test -count 1 -run '^TestManyVMsInABrowser$$' ./internal/luci -many-vms $(if $(SHOTS),-shots $(abspath $(SHOTS)))
+	go test -run '^TestGuestAccess$$' -v ./internal/testing/lab -guest-access
+
 # check: run the formatter and the linters. -race shares compiled packages with the tests.
 check:
 	@! gofmt -l cmd internal | grep . >&2
@@ -164,10 +171,10 @@ simulate:
 	go test -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -seeds $(SEEDS) -from $(FROM)
 
 # bench: measure the figures of docs/performance.md, one benchmark at a time; needs root.
-.PHONY: bench-status bench-migration bench-failover bench-scale bench-token bench-records bench-dlm bench-micro
+.PHONY: bench-status bench-migration bench-failover bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
 LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 20m -bench
 bench:
-	@$(MAKE) -s -j1 bench-status bench-migration bench-failover bench-scale bench-token bench-records bench-dlm
+	@$(MAKE) -s -j1 bench-status bench-migration bench-failover bench-scale bench-token bench-records bench-dlm bench-luci
 bench-status: deps-bench build
 	$(LAB_BENCH) '^BenchmarkStatus$$' -benchtime 31x
 bench-migration: deps-demo build
@@ -183,6 +190,8 @@ bench-records: deps-demo build
 	$(LAB_BENCH) '^BenchmarkIdle$$' -benchtime 3x
 bench-dlm: deps-demo build
 	$(LAB_BENCH) '^BenchmarkDLMAnswer$$' -benchtime 5x
+bench-luci:
+	go test ./internal/luci -run '^$$' -bench '^BenchmarkStatusPage$$' -benchtime 20x
 bench-scale:
 	go test ./internal/rgmanager -run '^$$' -bench '^Benchmark(NodeDeath|Recovery|Replica|Placement|Protection)$$' -benchtime 5x
 	go test -p 1 ./internal/validate ./internal/scenario -run '^$$' -bench '^Benchmark(Check|Failover)$$' -benchtime 3x
@@ -201,7 +210,7 @@ startup:
 # pictures: regenerate the documentation's screenshots with Chromium and an in-memory cluster.
 .PHONY: pictures
 pictures:
-	go test -count 1 -run '^TestPictures$$' ./internal/luci -shots $(CURDIR)/docs/pictures -only trouble,trouble-phone,service,drain,review,unfenced
+	go test -count 1 -run '^TestPictures$$' ./internal/luci -shots $(CURDIR)/docs/pictures -only trouble,trouble-phone,vms,service,drain,review,unfenced
 
 # install: install the packages' contents on this host or under DESTDIR. Existing
 # configuration is kept. Debian's fence_ack_manual is renamed.

@@ -46,17 +46,21 @@ type action struct {
 	Means string // what that is
 	Node  string
 	Next  string // the page to go to
+	List  bool   // the form came from the VMs page
 }
 
-// formAction reads a form.
-func (q *request) formAction(p picture) (action, error) {
-	verb, service, node := cluster.Verb(q.FormValue("verb")), q.FormValue("service"), q.FormValue("node")
+// formAction reads a form, for one of the services that it names.
+func (q *request) formAction(p picture, service string) (action, error) {
+	verb, node := cluster.Verb(q.FormValue("verb")), q.FormValue("node")
 	o := verb.Info()
 	if o.Verb == "" {
 		return action{}, problem{http.StatusBadRequest, fmt.Sprintf("Unknown action %q.", verb)}
 	}
 	w := action{Action: wire.Action{Verb: verb}, What: strings.ReplaceAll(string(verb), "-", " "), Means: o.Help, Next: "/"}
 	if o.Scope == cluster.ServiceScope {
+		if service == "" {
+			return action{}, problem{http.StatusBadRequest, "Select at least one managed VM or service."}
+		}
 		s, err := p.find(service)
 		if err != nil {
 			return action{}, err
@@ -77,6 +81,9 @@ func (q *request) formAction(p picture) (action, error) {
 		}
 		w.Service, w.Next = service, link("/service", "name", service)
 		w.What += " " + service
+		if w.List = q.FormValue("list") != ""; w.List {
+			w.Next, w.ByDomain = "/vms", verb == cluster.Enable && node == "" // otherwise all would start on luci's node
+		}
 	}
 	if o.Scope == cluster.NodeScope || o.Target && node != "" {
 		m, err := p.member(node)
@@ -121,15 +128,33 @@ func (p picture) migrationTarget(s cluster.Service, candidates []cluster.Candida
 // Title is What as a title.
 func (w action) Title() string { return strings.ToUpper(w.What[:1]) + w.What[1:] }
 
+// previewTime includes the readiness check on all nodes.
+const previewTime = replyTime - patience
+
+// preview is an action with the answer of its dry run.
+type preview struct {
+	action
+	wire.Answer
+}
+
+// Possible reports whether the action is expected to succeed.
+func (p preview) Possible() bool {
+	return p.Result == cluster.Success || p.Result == cluster.AlreadyRunning
+}
+
 // try shows what an action would lead to, and for each node why, before the button
 // that has it done. It changes nothing.
 func (q *request) try() error {
 	p, _ := q.site.feed.now(q.Context())
-	w, err := q.formAction(p)
+	service := q.FormValue("service")
+	if len(q.Form["service"]) > 1 {
+		return q.trySeveral(p)
+	}
+	w, err := q.formAction(p, service)
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(q.Context(), replyTime-patience) // includes the readiness check on all nodes
+	ctx, cancel := context.WithTimeout(q.Context(), previewTime)
 	defer cancel()
 	a := w.Action
 	a.DryRun = true
@@ -140,34 +165,35 @@ func (q *request) try() error {
 	if answer.Result == cluster.Denied {
 		return problem{http.StatusForbidden, "You have read-only access. To operate services, join the group cluster and log in again."}
 	}
-	return q.show("try", w.Title(), false, p, struct {
-		action
-		wire.Answer
-		Possible bool
-	}{w, answer, answer.Result == cluster.Success || answer.Result == cluster.AlreadyRunning})
+	return q.show("try", w.Title(), false, p, preview{w, answer})
 }
 
 // act has it done.
 func (q *request) act() error {
 	p, _ := q.site.feed.now(q.Context())
-	w, err := q.formAction(p)
+	if len(q.Form["service"]) > 1 {
+		return q.actOnSeveral(p)
+	}
+	w, err := q.formAction(p, q.FormValue("service"))
 	if err != nil {
 		return err
 	}
-	return q.begin(w.What, w.Next, func(ctx context.Context, c *wire.Client) (outcome, error) {
-		answer, err := c.Act(ctx, w.Action)
-		if err != nil {
-			return outcome{}, err
-		}
-		end := outcome{failed: answer.Result.ExitStatus() != 0, words: answer.Result.String()}
-		if answer.Problem != "" {
-			end.lines = strings.Split(answer.Problem, "\n")
-		}
-		if answer.Owner != 0 && !end.failed {
-			end.words += ", now running on " + p.NodeName(answer.Owner)
-		}
-		return end, nil
-	})
+	return q.begin(w.What, w.Next, func(ctx context.Context, c *wire.Client) (outcome, error) { return w.run(ctx, c, p) })
+}
+
+func (w action) run(ctx context.Context, c *wire.Client, p picture) (outcome, error) {
+	answer, err := c.Act(ctx, w.Action)
+	if err != nil {
+		return outcome{}, err
+	}
+	end := outcome{failed: answer.Result.ExitStatus() != 0, words: answer.Result.String()}
+	if answer.Problem != "" {
+		end.lines = strings.Split(answer.Problem, "\n")
+	}
+	if answer.Owner != 0 && !end.failed {
+		end.words += ", now running on " + p.NodeName(answer.Owner)
+	}
+	return end, nil
 }
 
 // abort has a migration given up.
@@ -255,10 +281,10 @@ func (q *request) fence() error {
 	})
 }
 
-// typed wants the name of a node to have been typed, for what cannot be taken back.
-func (q *request) typed(node string) error {
-	if typed := strings.TrimSpace(q.PostFormValue("typed")); typed != node {
-		return problem{http.StatusBadRequest, fmt.Sprintf("Nothing was changed because you typed %q. To confirm, type the node name %s.", typed, node)}
+// typed wants the name of a node or the cluster to have been typed, for what cannot be taken back.
+func (q *request) typed(name string) error {
+	if typed := strings.TrimSpace(q.PostFormValue("typed")); typed != name {
+		return problem{http.StatusBadRequest, fmt.Sprintf("Nothing was changed because you typed %q. To confirm, type the name %s.", typed, name)}
 	}
 	return nil
 }

@@ -2,6 +2,7 @@ package luci
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/daemon"
+	"fangnetz/internal/testing/daemontest"
 	"fangnetz/internal/wire"
 )
 
@@ -49,13 +52,69 @@ func TestListIsDrawnOnce(t *testing.T) {
 	}
 }
 
-// At the server the page takes 100 ms at most.
+// BenchmarkStatusPage loads the Status and VMs pages over HTTPS from a luci in front of three
+// daemons with 1,000 running VMs. Every request meets a new status, so no list is cached. In the
+// second half, one node neither receives nor sends, and cannot be fenced.
 func BenchmarkStatusPage(b *testing.B) {
-	for b.Loop() {
-		var page bytes.Buffer
-		if err := render(&page, "status", large()); err != nil {
-			b.Fatal(err)
-		}
-		b.SetBytes(int64(page.Len()))
+	const vms, limit = 1000, 300 * time.Millisecond
+	c := daemontest.New(b, 2)
+	c.World.Takes = func() {}
+	c.Adjust = func(id cluster.NodeID, o *daemon.Options) {
+		o.Sizer, o.Observer = manyGuests(vms), sceneObserver{c.World, id}
 	}
+	config, _, _ := strings.Cut(scene, "<rm>")
+	config += "<rm>"
+	for i := range vms {
+		config += fmt.Sprintf(`<vm name="guest%d"/>`, i)
+		for id := range cluster.NodeID(3) {
+			c.World.Define(fmt.Sprint("guest", i), id+1)
+		}
+	}
+	c.Write(strings.Replace(config, `token="3000"`, `token="30000"`, 1)+"</rm></cluster>", 1, 2, 3)
+	c.Start(1, 2, 3)
+	l := inFrontOf(b, c, wire.Configure)
+	user := l.as(b, "root")
+	measure := func(state, sign string, times int) {
+		waitFor(b, func() bool {
+			time.Sleep(time.Second)
+			_, text := user.get("/vms")
+			return strings.Count(text, sign) == times
+		})
+		for _, page := range [][2]string{{"status", "/"}, {"vms", "/vms"}} {
+			b.Run(state+"/"+page[0], func(b *testing.B) {
+				var slowest time.Duration
+				for b.Loop() {
+					b.StopTimer()
+					l.site.feed.check(b.Context())
+					b.StartTimer()
+					began := time.Now()
+					_, text := user.get(page[1])
+					slowest = max(slowest, time.Since(began))
+					if rows := strings.Count(text, `<tr id="vm:`); rows != vms {
+						b.Fatalf("the page has %d rows", rows)
+					}
+					b.ReportMetric(float64(len(text)>>10), "KiB")
+				}
+				if b.ReportMetric(float64(slowest.Milliseconds()), "max-ms"); slowest > limit {
+					b.Errorf("the slowest request took %v; want at most %v", slowest, limit)
+				}
+			})
+		}
+	}
+	measure("healthy", "% of 2 vCPUs", vms)
+	c.World.Break(3, true)
+	c.Net.Hang(3, true)
+	measure("silent-node", "did not answer in time", 1)
+}
+
+// manyGuests is a large host on which so many domains are defined.
+type manyGuests int
+
+func (manyGuests) HostSize() cluster.Size { return cluster.Size{Memory: 8 << 20, CPUs: 1024} }
+
+func (n manyGuests) Guests(context.Context) (guests []cluster.Guest, _ error) {
+	for i := range int(n) {
+		guests = append(guests, cluster.Guest{Name: fmt.Sprint("guest", i), Size: cluster.Size{Memory: 8 << 10, CPUs: 2}})
+	}
+	return guests, nil
 }

@@ -76,10 +76,10 @@ type cell struct {
 	Words string
 }
 
-// matches reports whether every word of a filter occurs in the name, state, flags or node of a row.
-func (r row) matches(words []string) bool {
+// hasWords reports whether every word of a filter occurs in the fields of a row.
+func hasWords(words []string, fields ...any) bool {
 	return !slices.ContainsFunc(words, func(word string) bool {
-		return !strings.Contains(strings.ToLower(fmt.Sprintln(r.Name, r.State, r.Flags, r.Node)), word)
+		return !strings.Contains(strings.ToLower(fmt.Sprintln(fields...)), word)
 	})
 }
 
@@ -87,7 +87,7 @@ func (r row) matches(words []string) bool {
 func (p picture) board(filter string, suits func() map[string][]cluster.Candidate) board {
 	b := board{picture: p, Columns: p.columns(), Filter: filter}
 	words := strings.Fields(strings.ToLower(filter))
-	rows := slices.DeleteFunc(p.rows(func(cluster.Service) bool { return true }), func(r row) bool { return !r.matches(words) })
+	rows := slices.DeleteFunc(p.rows(func(cluster.Service) bool { return true }), func(r row) bool { return !hasWords(words, r.Name, r.State, r.Flags, r.Node) })
 	common := ""
 	if len(b.Columns) > 0 {
 		common = strings.TrimPrefix(b.Columns[0].Name, b.Columns[0].Short)

@@ -191,7 +191,7 @@ func (q *request) element() error {
 		return err
 	}
 	if f.New == "vm" {
-		f.Unmanaged = p.unmanaged(root)
+		f.Unmanaged = p.unmanaged(names(root, "rm", "vm"))
 	}
 	title := strings.TrimSpace(word(f.Tag) + " " + f.Name)
 	if f.New != "" {

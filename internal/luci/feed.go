@@ -28,12 +28,16 @@ type feed struct {
 	changes uint64        // how many there were
 	// protection is nil while cmand gives no report.
 	protection *cluster.Protection
+	usage      measurement
 
-	candidates suits
-	drawn      list
+	usageWanted chan struct{} // holds one while a page waits for new figures
+	candidates  suits
+	drawn       list
 }
 
-func newFeed(c *wire.Client) *feed { return &feed{cmand: c, changed: make(chan struct{})} }
+func newFeed(c *wire.Client) *feed {
+	return &feed{cmand: c, changed: make(chan struct{}), usageWanted: make(chan struct{}, 1)}
+}
 
 // run follows cmand until ctx ends.
 func (f *feed) run(ctx context.Context) {
@@ -54,6 +58,7 @@ func (f *feed) run(ctx context.Context) {
 		}
 	})
 	wg.Go(func() { f.followProtection(ctx) })
+	wg.Go(func() { f.followUsage(ctx) })
 	wg.Wait()
 }
 
@@ -96,6 +101,7 @@ type picture struct {
 	Seen  uint64 // how many changes it has
 
 	Protection *cluster.Protection
+	usage      measurement // see withUsage
 }
 
 // now is the latest picture, for which it waits a moment when there is none, and
@@ -105,7 +111,7 @@ func (f *feed) now(ctx context.Context) (picture, <-chan struct{}) {
 	defer cancel()
 	for {
 		f.mu.Lock()
-		p, changed := picture{f.latest, f.heard, f.err, f.changes, f.protection}, f.changed
+		p, changed := picture{Event: f.latest, heard: f.heard, err: f.err, Seen: f.changes, Protection: f.protection}, f.changed
 		f.mu.Unlock()
 		if !p.heard.IsZero() || p.err != nil || ctx.Err() != nil {
 			return p, changed

@@ -69,7 +69,7 @@ type entry struct {
 
 // menu is what the user may see; the pages below an entry are named after it.
 func menu(here string, right wire.Right, wrong []banner) []entry {
-	all := []entry{{Path: "/", Name: "Status"}, {Path: "/history", Name: "History"}, {Path: "/fencing", Name: "Fencing"}}
+	all := []entry{{Path: "/", Name: "Status"}, {Path: "/vms", Name: "VMs"}, {Path: "/history", Name: "History"}, {Path: "/fencing", Name: "Fencing"}}
 	if right >= wire.Operate {
 		all = append(all, entry{Path: "/whatif", Name: "What if"})
 	}
@@ -106,7 +106,7 @@ func (q *request) show(name, title string, live bool, p picture, page any) error
 		v.Recent = &v.Tasks[0]
 	}
 	v.Busy = slices.ContainsFunc(v.Tasks, func(t task) bool { return t.Ended.IsZero() })
-	v.Live = live || v.Busy
+	v.Live = (live || v.Busy) && q.Method == http.MethodGet // an update would lose the form of a POST
 	return render(q.w, name, v)
 }
 

@@ -19,11 +19,11 @@ func TestNamesAreText(t *testing.T) {
 	b.post("/act", "token", b.token(), "verb", "restart", "service", name("vm:web"))
 	b.post("/rehearse", "token", b.token())
 	seen := map[string]bool{}
-	todo := []string{"/", link("/try", "verb", "migrate", "service", name("vm:web"), "node", name("node3")), link("/service", "name", "<b>"), link("/try", "verb", "<b>")}
+	todo := []string{"/", "/shutdown", link("/try", "verb", "restart", "service", "service:a") + "&service=" + url.QueryEscape(name("vm:web")), link("/try", "verb", "migrate", "service", name("vm:web"), "node", name("node3")), link("/service", "name", "<b>"), link("/try", "verb", "<b>")}
 	for len(todo) > 0 {
 		path := todo[0]
 		todo = todo[1:]
-		if seen[path] {
+		if seen[path] || strings.HasPrefix(path, "/screenshot") {
 			continue
 		}
 		seen[path] = true
@@ -40,7 +40,7 @@ func TestNamesAreText(t *testing.T) {
 		}
 		todo = append(todo, links(text)...)
 	}
-	for _, path := range []string{link("/service", "name", name("vm:db")), link("/node", "name", name("node2")), "/fencing", "/history", "/tasks", "/assets/luci.css"} {
+	for _, path := range []string{link("/service", "name", name("vm:db")), link("/node", "name", name("node2")), "/vms", "/fencing", "/history", "/tasks", "/assets/luci.css"} {
 		if !seen[path] {
 			t.Errorf("nothing leads to %s", path)
 		}
@@ -77,6 +77,7 @@ func TestRolesAndButtons(t *testing.T) {
 		{link("/service", "name", "service:a"), `value="enable"`, "/act", []string{"verb", "enable", "service", "service:a"}, "enable service:a 0", "operate"},
 		{link("/node", "name", node), `value="drain"`, "/act", []string{"verb", "drain", "node", node}, "drain 1", "operate"},
 		{link("/node", "name", victim), `value="undrain"`, "/act", []string{"verb", "undrain", "node", victim}, "undrain 2", "operate"},
+		{"/vms", `name="service"`, "/act", []string{"verb", "freeze", "service", web, "service", "service:a"}, "freeze " + web + " 0; freeze service:a 0", "operate"},
 		{"/", `value="lock"`, "/act", []string{"verb", "lock"}, "lock 0", "operate"},
 		{"/fencing", `action="/rehearse"`, "/rehearse", nil, "rehearse", "operate"},
 		{link("/node", "name", node), `action="/leave"`, "/leave", []string{"node", node, "typed", node}, "leave {false false false}", "configure"},

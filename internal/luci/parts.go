@@ -82,22 +82,25 @@ func resourceRows(parent conf.Element, state, class string, failed []string) (ro
 // unmanagedGuest is a libvirt domain that could be added to cluster.conf.
 type unmanagedGuest struct {
 	cluster.Guest
-	Node string
+	Node   string
+	NodeID cluster.NodeID
 }
 
-// unmanaged lists each domain once that a draft does not have, with the node that runs it if any does.
-func (p picture) unmanaged(draft conf.Element) (guests []unmanagedGuest) {
-	drafted := names(draft, "rm", "vm")
+// unmanaged lists the domains that are not among the known ones, sorted by name. A domain is
+// listed for each node that runs it, or once if none does.
+func (p picture) unmanaged(known []string) (guests []unmanagedGuest) {
 	for _, m := range p.Status.Members {
 		if m.Capacity == nil {
 			continue
 		}
 		for _, g := range m.Capacity.Unmanaged {
 			i, listed := slices.BinarySearchFunc(guests, g.Name, func(o unmanagedGuest, name string) int { return strings.Compare(o.Name, name) })
-			if !listed && !slices.Contains(drafted, g.Name) {
-				guests = slices.Insert(guests, i, unmanagedGuest{g, m.Name})
-			} else if listed && g.Running {
-				guests[i] = unmanagedGuest{g, m.Name}
+			switch {
+			case listed && !g.Running, slices.Contains(known, g.Name):
+			case listed && !guests[i].Running:
+				guests[i] = unmanagedGuest{g, m.Name, m.ID}
+			default:
+				guests = slices.Insert(guests, i, unmanagedGuest{g, m.Name, m.ID})
 			}
 		}
 	}

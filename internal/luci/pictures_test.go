@@ -40,7 +40,9 @@ func TestPictures(t *testing.T) {
 			p.shoot(pages[name], name)
 		}
 	}
-	all(map[string]string{"status": "/", "service": "/service?name=vm:web", "node": "/node?name=node1.example.com", "history": "/history", "fencing": "/fencing",
+	p.open("/vms")
+	p.await(`document.body.innerText.includes("In use")`)
+	all(map[string]string{"status": "/", "vms": "/vms", "service": "/service?name=vm:web", "node": "/node?name=node1.example.com", "history": "/history", "fencing": "/fencing",
 		"whatif": "/whatif?asked=1&up=node2.example.com&up=node3.example.com", "doctor": "/doctor", "configuration": "/configuration", "text": "/configuration/text",
 		"element": "/configuration/element?at=rm/vm=web", "device": "/configuration/element?at=fencedevices/fencedevice=bmc1", "drain": "/try?verb=drain&node=node1.example.com"})
 

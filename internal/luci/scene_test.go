@@ -1,8 +1,11 @@
 package luci
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"image"
+	"image/png"
 	"log/slog"
 	"path/filepath"
 	"strings"
@@ -64,7 +67,7 @@ const scene = `<?xml version="1.0"?>
 `
 
 // inFrontOf starts luci on a cluster's node1, where everybody has that right, and ends both.
-func inFrontOf(t *testing.T, c *daemontest.Cluster, right wire.Right) *lab {
+func inFrontOf(t testing.TB, c *daemontest.Cluster, right wire.Right) *lab {
 	t.Helper()
 	l, err := socket.Listen(filepath.Join(t.TempDir(), "s"))
 	if err != nil {
@@ -114,11 +117,45 @@ func (h sceneHost) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fence)
 	return tried, err
 }
 
+// sceneObserver reports 1.5 busy CPUs and 6 GiB for each VM that runs on a node. The width of a
+// screenshot is 640 plus the node's ID.
+type sceneObserver struct {
+	*daemontest.World
+	id cluster.NodeID
+}
+
+func (o sceneObserver) Usage(context.Context) (cluster.Usage, error) {
+	o.Lock()
+	defer o.Unlock()
+	if o.Host(o.id).Muted() {
+		return cluster.Usage{}, errors.New("libvirtd is not responding")
+	}
+	u := cluster.Usage{Load: cluster.Load{Memory: 2 << 10}, Guests: map[string]cluster.Load{}}
+	for service := range o.Host(o.id).Runs {
+		if name, isVM := strings.CutPrefix(service, "vm:"); isVM {
+			u.Guests[name] = cluster.Load{CPUs: 1.5, Memory: 6 << 10}
+			u.CPUs, u.Memory = u.CPUs+1.5, u.Memory+6<<10
+		}
+	}
+	return u, nil
+}
+
+func (o sceneObserver) Screenshot(context.Context, string) ([]byte, error) {
+	var screen bytes.Buffer
+	err := png.Encode(&screen, image.NewGray(image.Rect(0, 0, 640+int(o.id), 400)))
+	return screen.Bytes(), err
+}
+
 // playConfig is playScene for a variant of the scene.
-func playConfig(t *testing.T, config string) (*daemontest.Cluster, *lab) {
+func playConfig(t *testing.T, config string, adjust ...func(*daemontest.Cluster, cluster.NodeID, *daemon.Options)) (*daemontest.Cluster, *lab) {
 	t.Helper()
 	c := daemontest.New(t, 2)
-	c.Adjust = func(_ cluster.NodeID, o *daemon.Options) { o.Sizer, o.Fencer = sceneHost{c.World}, sceneHost{c.World} }
+	c.Adjust = func(id cluster.NodeID, o *daemon.Options) {
+		o.Sizer, o.Fencer, o.Observer = sceneHost{c.World}, sceneHost{c.World}, sceneObserver{c.World, id}
+		for _, f := range adjust {
+			f(c, id, o)
+		}
+	}
 	for _, name := range []string{"web", "mail", "wiki", "build"} {
 		for id := range cluster.NodeID(3) {
 			c.World.Define(name, id+1)

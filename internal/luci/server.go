@@ -71,6 +71,13 @@ func (s *site) handler() http.Handler {
 		"GET /tasks":   (*request).tasks,
 		"GET /doctor":  (*request).doctor,
 
+		"GET /vms":        (*request).guests,
+		"GET /screenshot": (*request).screenshot,
+		"GET /shutdown":   (*request).shutdownGuide,
+		"POST /try":       (*request).try, // a selection of VMs is too long for a URL
+		"POST /protect":   (*request).protect,
+		"POST /shutdown":  (*request).shutdown,
+
 		"GET /configuration":          (*request).configuration,
 		"GET /configuration/element":  (*request).element,
 		"GET /configuration/text":     (*request).text,
@@ -125,7 +132,7 @@ func (s *site) guard(next http.Handler) http.Handler {
 // page serves who is logged in; others are sent to the login first.
 func (s *site) page(show func(*request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		found := s.sessions.of(r, r.Header.Get("Luci-Refresh") == "")
+		found := s.sessions.of(r, r.Header.Get("Luci-Refresh") == "" && r.Header.Get("Sec-Fetch-Dest") != "image")
 		if found == nil {
 			back := ""
 			if r.Method == http.MethodGet {

@@ -66,7 +66,7 @@ func (q *request) status() error {
 
 // service shows one service, why it is where it is, and what can be done with it.
 func (q *request) service() error {
-	p, _ := q.site.feed.now(q.Context())
+	p := q.site.feed.withUsage(q.Context())
 	s, err := p.find(q.FormValue("name"))
 	if err != nil {
 		return err
@@ -132,7 +132,7 @@ func (p picture) advice(s cluster.Service) []string {
 
 // node shows one node: what runs there, and draining it.
 func (q *request) node() error {
-	p, _ := q.site.feed.now(q.Context())
+	p := q.site.feed.withUsage(q.Context())
 	m, err := p.member(q.FormValue("name"))
 	if err != nil {
 		return err

@@ -158,7 +158,8 @@ func sample() cluster.Status {
 	return cluster.Status{
 		Cluster: cluster.Info{Name: name("alpha"), ConfigVersion: 7}, Local: 1, Quorate: true, ConfigReadable: true, Manager: cluster.Manager{Running: true},
 		Members: []cluster.Member{
-			{Name: name("node1"), ID: 1, Configured: true, Known: true, Online: true, Local: true, Manager: true},
+			{Name: name("node1"), ID: 1, Configured: true, Known: true, Online: true, Local: true, Manager: true,
+				Capacity: &cluster.Capacity{Unmanaged: []cluster.Guest{{Name: name("guest"), Running: true}}}},
 			{Name: name("node2"), ID: 2, Configured: true, Known: true, Problem: name("unfencing"), Drained: true},
 			{Name: name("node3"), ID: 3, Configured: true, Known: true, Online: true, Manager: true, Problem: name("unfencing")},
 			{Name: name("/dev/sdb"), Online: true, QuorumDevice: true}},
@@ -298,7 +299,7 @@ func (b *browser) post(path string, pairs ...string) (int, string) {
 	b.t.Helper()
 	form := url.Values{}
 	for i := 0; i < len(pairs); i += 2 {
-		form.Set(pairs[i], pairs[i+1])
+		form.Add(pairs[i], pairs[i+1])
 	}
 	return b.read(b.PostForm(b.url+path, form))
 }
