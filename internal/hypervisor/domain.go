@@ -23,9 +23,14 @@ func (c *conn) list(ctx context.Context, which libvirt.ConnectListAllDomainsFlag
 				doms[i].Free()
 			}
 		}()
+		transient, err := transientUUIDs(l)
+		if err != nil {
+			return nil, err
+		}
 		var machines []cluster.VM
 		for i := range doms {
-			m, err := read(&doms[i])
+			m, err := readState(&doms[i])
+			m.Defined = !transient[m.UUID]
 			if isNoDomain(err) {
 				continue // gone since it was listed
 			}
@@ -40,6 +45,18 @@ func (c *conn) list(ctx context.Context, which libvirt.ConnectListAllDomainsFlag
 		return nil, fmt.Errorf("cannot list VMs: %w", err)
 	}
 	return machines, nil
+}
+
+// transientUUIDs returns the domains that have no definition, with one call to libvirtd.
+func transientUUIDs(l *link) (map[string]bool, error) {
+	domains, err := l.ListAllDomains(libvirt.CONNECT_LIST_DOMAINS_TRANSIENT)
+	uuids := map[string]bool{}
+	for i := range domains {
+		uuid, uuidErr := domains[i].GetUUIDString()
+		uuids[uuid], err = true, errors.Join(err, uuidErr)
+		domains[i].Free()
+	}
+	return uuids, err
 }
 
 // lookup returns the machine called name, and whether this libvirtd knows
@@ -85,6 +102,15 @@ func act(ctx context.Context, c *conn, limit time.Duration, name string, f func(
 // read returns the state of d. It makes no call that waits for the domain's job, as reading the
 // XML does from libvirt 11.0: an incoming migration holds that job from beginning to end.
 func read(d *libvirt.Domain) (cluster.VM, error) {
+	m, err := readState(d)
+	if err == nil {
+		m.Defined, err = d.IsPersistent()
+	}
+	return m, err
+}
+
+// readState is read without Defined. A running domain costs one call to libvirtd.
+func readState(d *libvirt.Domain) (cluster.VM, error) {
 	var m cluster.VM
 	var err error
 	if m.Name, err = d.GetName(); err != nil {
@@ -100,10 +126,9 @@ func read(d *libvirt.Domain) (cluster.VM, error) {
 	m.State, m.Reason = stateWord(state), reasonWord(state, reason)
 	// A crashed domain may or may not have been kept: active means that a
 	// QEMU is there.
-	if m.Running, err = d.IsActive(); err != nil {
-		return m, err
+	if m.Running = state == libvirt.DOMAIN_RUNNING; !m.Running {
+		m.Running, err = d.IsActive()
 	}
-	m.Defined, err = d.IsPersistent()
 	return m, err
 }
 
