@@ -37,7 +37,7 @@ func (d *Daemon) monitorDevice(ctx context.Context) {
 			last = device
 			d.query(ctx, func() { d.setDevice(device) })
 		}
-		if wait.Sleep(ctx, deviceInterval) != nil {
+		if wait.Sleep(ctx, wait.Aligned(deviceInterval)) != nil {
 			return
 		}
 	}

@@ -143,13 +143,11 @@ func (d *Daemon) watchRing(ctx context.Context) {
 	if d.o.Ring == nil {
 		return
 	}
-	ticker := time.NewTicker(timing.PeerPoll)
-	defer ticker.Stop()
 	for said := false; ; {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-time.After(wait.Aligned(timing.PeerPoll)):
 		}
 		var stalled bool
 		var probe time.Duration

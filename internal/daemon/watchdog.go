@@ -6,6 +6,7 @@ import (
 
 	"fangnetz/internal/conf"
 	"fangnetz/internal/timing"
+	"fangnetz/internal/wait"
 )
 
 // feed feeds the watchdog as long as the loop answers, and this node is well or runs
@@ -14,8 +15,6 @@ func (d *Daemon) feed(ctx context.Context) {
 	if d.o.Watchdog == nil {
 		return
 	}
-	ticker := time.NewTicker(timing.Feed)
-	defer ticker.Stop()
 	for unfed := 0; ; { // times in a row: a clock would count when this process slept
 		var well bool
 		var machines []string
@@ -38,7 +37,7 @@ func (d *Daemon) feed(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-ticker.C:
+		case <-time.After(wait.Aligned(timing.Feed)):
 		}
 	}
 }

@@ -38,8 +38,6 @@ func (h *Host) Watch(ctx context.Context, f func(cluster.VMEvent)) error {
 		}
 	})
 	watched := map[*conn]bool{}
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	for ctx.Err() == nil {
 		for _, c := range h.all() {
 			if !watched[c] {
@@ -50,7 +48,7 @@ func (h *Host) Watch(ctx context.Context, f func(cluster.VMEvent)) error {
 		select {
 		case ev := <-events:
 			f(ev)
-		case <-tick.C: // a new configuration may have brought another libvirtd
+		case <-time.After(wait.Aligned(time.Second)): // a new configuration may have brought another libvirtd
 		case <-ctx.Done():
 		}
 	}
@@ -108,13 +106,11 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 	reading := map[string]chan struct{}{} // by VM name; closed when its latest event has been delivered
 	var readers sync.WaitGroup
 	defer readers.Wait()
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-tick.C:
+		case <-time.After(wait.Aligned(time.Second)):
 			if !watcher.alive() {
 				return fmt.Errorf("lost the connection to libvirtd at %s", from.uri)
 			}

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -243,13 +244,11 @@ func (d *connLimiter) countRefusal(id uint32) {
 // report logs the users that were refused, and how often, each once in a
 // while.
 func (d *connLimiter) report() {
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
 	for {
 		select {
 		case <-d.closed:
 			return
-		case now := <-ticker.C:
+		case now := <-time.After(wait.Aligned(time.Second)):
 			for id, n := range d.due(now) {
 				d.log.Warn("too many connections: some were refused", "user", userName(id), "refused", n)
 			}

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"fangnetz/internal/wait"
 )
 
 // checkInterval is how often a Listener looks whether its socket is still there.
@@ -128,15 +130,13 @@ func (l *Listener) say(text string, args ...any) bool {
 // watch restores the socket when it has gone, until ctx ends.
 func (l *Listener) watch(ctx context.Context) {
 	said := ""
-	ticker := time.NewTicker(checkInterval)
-	defer ticker.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-l.closed:
 			return
-		case <-ticker.C:
+		case <-time.After(wait.Aligned(checkInterval)):
 		}
 		if l.there() {
 			said = ""

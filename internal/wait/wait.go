@@ -60,3 +60,9 @@ func Wake(ch chan<- struct{}) {
 	default:
 	}
 }
+
+// Aligned returns the time until the next multiple of period. Loops that poll at such times share
+// one wake-up, which is most of what they cost an idle process.
+func Aligned(period time.Duration) time.Duration {
+	return period - time.Duration(time.Now().UnixNano())%period
+}

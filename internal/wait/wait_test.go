@@ -62,3 +62,16 @@ func TestWake(t *testing.T) {
 		t.Errorf("the channel holds %d values; want 1", len(ch))
 	}
 }
+
+func TestAligned(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(300 * time.Millisecond)
+		for _, want := range []time.Duration{700 * time.Millisecond, time.Second} {
+			left := Aligned(time.Second)
+			if left != want {
+				t.Errorf("%v remain, want %v", left, want)
+			}
+			time.Sleep(left)
+		}
+	})
+}

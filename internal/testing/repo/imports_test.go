@@ -21,7 +21,7 @@ var mayImport = map[string]string{
 	"internal/fake":                   "cluster conf vmrecord",
 	"internal/scenario":               "cluster conf fake getopt rgmanager",
 	"internal/wire":                   "cluster wait",
-	"internal/socket":                 "cluster wire",
+	"internal/socket":                 "cluster wire wait",
 	"internal/member":                 "timing cluster disk proc wait",
 	"internal/arbiter":                "cluster conf proc wait",
 	"internal/fence":                  "cluster conf disk proc",
