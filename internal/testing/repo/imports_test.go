@@ -136,9 +136,10 @@ func list(t *testing.T, format string) []string {
 		cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
 		cmd.Args = []string{"go", "list", "-f", format, "./cmd/clustat", "./cmd/clusvcadm", "./cmd/ccs", "./cmd/ccs_tool", "./cmd/cman_tool", "./cmd/cmannotifyd", "./cmd/fence_ack_manual", "./cmd/fence_tool", "./cmd/rg_test"}
 	}
-	out, err := cmd.CombinedOutput()
+	cmd.Stderr = t.Output() // not part of the list: "go: downloading"
+	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		t.Fatal(err)
 	}
 	return strings.Split(strings.TrimSpace(string(out)), "\n")
 }
