@@ -184,8 +184,7 @@ func (h *Host) Close() {
 }
 
 // List returns all machines of this host, running or defined, in no
-// particular order; of several with one name, one that runs. Definitions are
-// complete: they hold secrets such as VNC passwords. Autostart is switched off for
+// particular order; of several with one name, one that runs. Autostart is switched off for
 // machines of the configuration, running or not.
 func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 	var list []cluster.VM

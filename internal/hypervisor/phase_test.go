@@ -68,7 +68,8 @@ func TestDeathAfterTheSwitch(t *testing.T) {
 				}
 				wantState(t, there, g.svc.Name, "")
 			} else {
-				if m := wantState(t, here, g.svc.Name, "paused"); m.Reason != "migrating" {
+				// The target's image lock makes the resume fail. libvirt 11 then changes the reason.
+				if m := wantState(t, here, g.svc.Name, "paused"); m.Reason != "migrating" && m.Reason != "API error" {
 					t.Errorf("here: %+v", m)
 				}
 				if m := wantState(t, there, g.svc.Name, "running"); m.Reason != "migrated" {
