@@ -47,11 +47,18 @@ demo: deps-demo
 	@go run ./internal/testing/lab/demo $(if $(KEEP),-keep)
 
 # test: run every test once, and the linters; needs root. JOBS=N limits the lab tests that run
-# at a time. RECORD=1 updates the list of slow tests, which start first.
+# at a time. RECORD=1 updates the list of slow tests, which start first. PKG=./internal/member
+# and RUN=REGEXP select tests.
 test:
 	$(MAKE) -s -j2 deps clients # the clients need no Debian package
 	$(MAKE) -s daemons
-	go run ./internal/testing/suite $(if $(JOBS),-jobs $(JOBS)) $(if $(RECORD),-record)
+	go run ./internal/testing/suite $(if $(JOBS),-jobs $(JOBS)) $(if $(RECORD),-record) -run '$(value RUN)' $(PKG)
+
+# debian13-test: run `make test`, or TARGET, in a Debian 13 root; PKG, RUN and JOBS apply.
+.PHONY: debian13-test
+debian13-test:
+	@./internal/testing/lab/deps.sh debian13
+	./internal/testing/lab/debian13.sh make $(or $(TARGET),test)
 
 # rpm-test: install, upgrade and remove the .rpm in a disposable copy of this host.
 .PHONY: rpm-test

@@ -2,7 +2,7 @@
 //
 // Every test runs once. A failed test, a package that crashes or does not compile, and a
 // failed linter each make the exit status 1. The summary lists the slowest, the skipped and
-// the failed tests.
+// the failed tests. Packages as arguments, or -run, select tests and leave out the linters.
 package main
 
 import (
@@ -11,6 +11,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -39,15 +40,22 @@ func run(args []string, out io.Writer) int {
 	unit := flags.Bool("unit", false, "run only the tests that need neither root nor daemons")
 	jobs := flags.Int("jobs", min(2*runtime.GOMAXPROCS(0), 6), "run `N` lab tests, and half as many other real-stack tests, at a time")
 	record := flags.Bool("record", false, "after a successful run, rewrite "+slowFile)
+	pattern := flags.String("run", "", "run only the top-level tests that match `REGEXP`")
 	flags.Parse(args)
 
 	r := newReport(out)
-	listed, ok := r.step("go list", exec.Command("go", "list", "./..."))
+	selected := flags.Args()
+	if len(selected) == 0 {
+		selected = []string{"./..."}
+	}
+	listed, ok := r.step("go list", exec.Command("go", append([]string{"list"}, selected...)...))
 	packages := without(strings.Fields(listed), labPackages)
 	switch {
 	case !ok:
 	case *unit:
-		r.test(goTest(packages, "-short"), packages...)
+		r.test(goTest(packages, "-short", "-run="+*pattern), packages...)
+	case flags.NArg() > 0 || *pattern != "":
+		runSelected(r, strings.Fields(listed), *pattern, max(*jobs, 1))
 	default:
 		runAll(r, without(packages, componentPackages), max(*jobs, 1))
 		if *record && len(r.failed) == 0 {
@@ -60,12 +68,11 @@ func run(args []string, out io.Writer) int {
 // runAll runs three lanes concurrently. Real-stack tests mostly wait, but corosync must get
 // the CPU promptly, so the CPU-bound lane runs at a lower priority.
 func runAll(r *report, units []string, jobs int) {
-	dir, err := os.MkdirTemp("", "fangnetz-suite-")
-	if !r.check("create a temporary directory", err) {
+	dir, ok := binaryDir(r)
+	if !ok {
 		return
 	}
 	defer os.RemoveAll(dir)
-	r.check("open the temporary directory to tests that drop root", os.Chmod(dir, 0o755))
 
 	var lanes sync.WaitGroup
 	defer lanes.Wait()
@@ -92,8 +99,39 @@ func runAll(r *report, units []string, jobs int) {
 	r.test(nice(5, goTest(concurrent, "-race")), concurrent...)
 }
 
-func goTest(packages []string, mode string) *exec.Cmd {
-	return exec.Command("go", append([]string{"test", "-json", "-vet=off", "-shuffle=on", "-timeout=20m", "-p=4", mode}, packages...)...)
+// runSelected runs some tests, without the race detector.
+func runSelected(r *report, packages []string, pattern string, jobs int) {
+	matching, err := regexp.Compile(pattern)
+	if !r.check("parse -run", err) {
+		return
+	}
+	dir, ok := binaryDir(r)
+	if !ok {
+		return
+	}
+	defer os.RemoveAll(dir)
+	units := without(packages, slices.Concat(labPackages, componentPackages))
+	queue := compile(r, dir, without(packages, units))
+	drain(r, slices.DeleteFunc(queue, func(j job) bool { return !matching.MatchString(j.test) }), jobs)
+	if slices.Contains(units, module+"internal/testing/repo") {
+		r.step("make packages", exec.Command("make", "-s", "-o", "build", "packages"))
+	}
+	if len(units) > 0 {
+		r.test(goTest(units, "-run="+pattern), units...)
+	}
+}
+
+// binaryDir creates the directory for the test binaries, open to tests that drop root.
+func binaryDir(r *report) (dir string, ok bool) {
+	dir, err := os.MkdirTemp("", "fangnetz-suite-")
+	if err == nil {
+		err = os.Chmod(dir, 0o755)
+	}
+	return dir, r.check("create a temporary directory", err)
+}
+
+func goTest(packages []string, flags ...string) *exec.Cmd {
+	return exec.Command("go", slices.Concat([]string{"test", "-json", "-vet=off", "-shuffle=on", "-timeout=20m", "-p=4"}, flags, packages)...)
 }
 
 func nice(level int, cmd *exec.Cmd) *exec.Cmd {

@@ -83,3 +83,16 @@ func TestUnitRunsNoQueueAndNoLinter(t *testing.T) {
 		t.Errorf("exit status %d, calls %q:\n%s", status, calls, out)
 	}
 }
+
+func TestSelection(t *testing.T) {
+	status, out, calls := stubbed(t, "check", "-run", "Story|B$")
+	if started := strings.Count(calls, "start "); status != 0 || started != 6 || strings.Contains(calls, "TestA") {
+		t.Errorf("exit status %d; want 0, no linter, and two tests in each of three packages:\n%s%s", status, calls, out)
+	}
+}
+
+func TestInvalidSelection(t *testing.T) {
+	if status, out, _ := stubbed(t, "", "-run", "("); status != 1 || !strings.Contains(out, "missing closing )") {
+		t.Errorf("exit status %d; want 1 and the syntax error in:\n%s", status, out)
+	}
+}
