@@ -80,6 +80,8 @@ type Limits struct {
 	Starts     int // 4
 	Stops      int // 8
 	Migrations int // 2; a migration counts at both ends
+
+	MigrationsSet bool // cluster.conf has max_migrations
 }
 
 // Totem holds corosync's own settings.

@@ -113,7 +113,7 @@ func TestEverySettingIsRead(t *testing.T) {
 			Fence:   []FenceMethod{{Name: "1", Devices: []Device{{Name: "f", Attrs: []Attr{{"port", "1"}}}}}},
 			Unfence: []Device{{Name: "f", Attrs: []Attr{{"port", "1"}, {"action", "on"}}}}}},
 		StatusPollInterval: 3 * time.Second,
-		Limits:             Limits{Starts: 1, Stops: 2, Migrations: 3},
+		Limits:             Limits{Starts: 1, Stops: 2, Migrations: 3, MigrationsSet: true},
 		InquorateTimeout:   30 * time.Second,
 		ShutdownPolicy:     "migrate",
 		ShutdownTimeout:    90 * time.Second,

@@ -40,6 +40,7 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 			*to = n
 		}
 	}
+	c.Limits.MigrationsSet = rm.SelectAttr("max_migrations") != nil
 	r.faultRecovery(rm, c)
 	r.centralProcessing(rm, c)
 	r.domains(r.one(rm, "failoverdomains"), c)

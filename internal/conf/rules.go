@@ -158,7 +158,7 @@ var rmRules = []Rule{
 			{"inquorate_timeout", Number, "s", "60", "Time after quorum loss at which a node that still runs a VM resets itself. VMs that libvirt has not stopped are killed after half of this time.", Extension},
 			{"max_starts", Number, "VMs", "4", "Maximum concurrent starts per node.", Extension},
 			{"max_stops", Number, "VMs", "8", "Maximum concurrent stops per node.", Extension},
-			{"max_migrations", Number, "VMs", "2", "Maximum concurrent migrations to or from a node.", Extension},
+			{"max_migrations", Number, "VMs", "", "Maximum concurrent migrations to or from a node. By default the limit is 2, and a VM with at most 1 GiB of memory counts as half.", Extension},
 			{"placement", "count|memory", "", "count", "How a node is chosen within the failover domain. With count, it is the node with the fewest services. " +
 				"With memory, it is the node whose memory will be least full, and a VM that fits on no node waits until there is room.", Extension},
 			{"memory_reserve", Number, "MiB", "", "Memory of each node that is not available to VMs. The default is 10% of the node's memory, at most 4096.", Extension},

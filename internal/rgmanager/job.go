@@ -225,7 +225,7 @@ func (m *Manager) stopOn(s *service, id cluster.NodeID, st cluster.State) {
 func (m *Manager) stopNow(s *service) {
 	j := s.Job
 	j.Phase = stopping
-	m.acquire(j)
+	m.acquire(s)
 	op := m.opOf(s)
 	if n := m.node(j.Node); n.down() || !n.answers() && !s.MayRun.Has(j.Node) {
 		m.laterFor(s, func(s *service) { m.jobDone(s, Done{Op: op, Node: j.Node}) })

@@ -25,7 +25,7 @@ func (m *Manager) migrateOn(s *service) {
 		return
 	}
 	j.Phase = migrating
-	m.acquire(j)
+	m.acquire(s)
 	s.MayRun = s.MayRun.With(j.Target)
 	m.note(s.Owner, "notice", "Migrating %s to %s", s.name, m.nodeName(j.Target))
 	s.PendingMigration = &pendingMigration{Op: m.opOf(s), From: j.Node, To: j.Target}

@@ -29,6 +29,8 @@ const (
 	featureSteadyClock feature = 11
 	// featureSplitReboot: recovery begins between the power-off and the power-on of a reboot.
 	featureSplitReboot feature = 11
+	// featureSmallMigrations: without max_migrations, the migration of a small VM takes half a slot.
+	featureSmallMigrations feature = 11
 )
 
 // has reports whether all members support a feature.

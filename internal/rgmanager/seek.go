@@ -20,7 +20,7 @@ func (m *Manager) startOn(s *service, id cluster.NodeID) {
 		return
 	}
 	m.locate(s, finding, m.answering())
-	m.acquire(j)
+	m.acquire(s)
 }
 
 // locate asks nodes whether they run a service; located acts on their answers. A

@@ -21,15 +21,23 @@ const (
 	slots
 )
 
-// slotUse counts the slots of each node that are in use.
+// slotUse counts the slots of each node that are in use, in halves.
 type slotUse map[cluster.NodeID]*[slots]int
 
-// add counts one more slot in use.
-func (t slotUse) add(k slot, id cluster.NodeID) {
+const (
+	halfSlot  = 1
+	wholeSlot = 2
+
+	// smallVM is the memory up to which a migration mostly waits for QEMU to start and to end.
+	smallVM cluster.MiB = 1024
+)
+
+// add counts more halves in use.
+func (t slotUse) add(k slot, id cluster.NodeID, halves int) {
 	if t[id] == nil {
 		t[id] = new([slots]int)
 	}
-	t[id][k]++
+	t[id][k] += halves
 }
 
 // hasSlot reports whether a node has a slot left. A node that is gone always has
@@ -41,35 +49,47 @@ func (m *Manager) hasSlot(k slot, id cluster.NodeID) bool {
 	if m.slotUse == nil {
 		m.slotUse = slotUse{}
 		for _, s := range m.awake() {
-			if s.Job != nil {
-				m.acquire(s.Job)
-			}
+			m.acquire(s)
 		}
 	}
 	limit := [slots]int{m.conf.Limits.Starts, m.conf.Limits.Stops, m.conf.Limits.Migrations}[k]
 	use := m.slotUse[id]
-	return use == nil || use[k] < limit
+	return use == nil || use[k]/wholeSlot < limit
 }
 
 // freeSlot notes that a slot, or room on a node, may be free again.
 func (m *Manager) freeSlot() { m.slotUse, m.placed, m.ledger, m.slotFreed = nil, nil, nil, true }
 
-// acquire counts the slots that a job holds.
-func (m *Manager) acquire(j *job) {
+// acquire counts the slots that the job of a service holds.
+func (m *Manager) acquire(s *service) {
 	if m.slotUse == nil {
 		return // counted when it is asked for
 	}
-	switch j.Phase {
+	if s.Job == nil {
+		return
+	}
+	switch j := s.Job; j.Phase {
 	case finding, starting, cleaning:
 		if j.Kind != look {
-			m.slotUse.add(startSlot, j.Node)
+			m.slotUse.add(startSlot, j.Node, wholeSlot)
 		}
 	case stopping:
-		m.slotUse.add(stopSlot, j.Node)
+		m.slotUse.add(stopSlot, j.Node, wholeSlot)
 	case migrating, settling:
-		m.slotUse.add(moveSlot, j.Node)
-		m.slotUse.add(moveSlot, j.Target)
+		m.slotUse.add(moveSlot, j.Node, m.moveShare(s))
+		m.slotUse.add(moveSlot, j.Target, m.moveShare(s))
 	}
+}
+
+// moveShare is how much of a slot the migration of a VM takes. The default limit leaves large VMs
+// enough bandwidth to converge, which small ones do not need. A free half admits a VM of any
+// size, so small VMs overtake none.
+func (m *Manager) moveShare(s *service) int {
+	small := s.Demand.Memory > 0 && s.Demand.Memory <= smallVM
+	if small && !m.conf.Limits.MigrationsSet && m.has(featureSmallMigrations) {
+		return halfSlot
+	}
+	return wholeSlot
 }
 
 // resume does what a service waited for, if that still makes sense.
