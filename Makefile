@@ -178,10 +178,10 @@ simulate:
 	go test -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -seeds $(SEEDS) -from $(FROM)
 
 # bench: measure the figures of docs/performance.md, one benchmark at a time; needs root.
-.PHONY: bench-status bench-migration bench-failover bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
+.PHONY: bench-status bench-migration bench-failover bench-fullhost bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
 LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 20m -bench
 bench:
-	@$(MAKE) -s -j1 bench-status bench-migration bench-failover bench-scale bench-token bench-records bench-dlm bench-luci
+	@$(MAKE) -s -j1 bench-status bench-migration bench-failover bench-fullhost bench-scale bench-token bench-records bench-dlm bench-luci
 bench-status: deps-bench build
 	$(LAB_BENCH) '^BenchmarkStatus$$' -benchtime 31x
 bench-migration: deps-demo build
@@ -189,6 +189,8 @@ bench-migration: deps-demo build
 	$(LAB_BENCH) '^BenchmarkMigrationLatency$$' -benchtime 3x
 bench-failover: deps-bench build
 	$(LAB_BENCH) '^BenchmarkFailover$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),1)
+bench-fullhost: deps-bench build
+	$(LAB_BENCH) '^BenchmarkFullHost$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
 .PHONY: token-hold
 token-hold: deps-demo build
 	$(LAB_BENCH) '^BenchmarkTokenHold$$' -benchtime 1x -timeout 0 $(TOKEN:%=-hold-token %) $(HOLD:%=-hold %)

@@ -47,7 +47,7 @@ func startPacemaker(b *testing.B, hosts []*Host, n int) {
 	pacemaker{options: nvpairs("stonith-enabled=false"), resources: resources.String()}.start(b, hosts, n)
 }
 
-// pacemaker is a two-node cluster: lines of corosync.conf's totem section, and sections of the CIB.
+// pacemaker is a cluster: lines of corosync.conf's totem section, and sections of the CIB.
 type pacemaker struct{ totem, options, resources, constraints string }
 
 // nvpairs converts settings of the form name=value.
@@ -69,7 +69,11 @@ func (p pacemaker) start(b *testing.B, hosts []*Host, n int) {
 	cib := `<cib validate-with="pacemaker-3.0" admin_epoch="1" epoch="1" num_updates="0"><configuration>
 <crm_config><cluster_property_set id="cib-bootstrap-options">` + p.options + quickSetup + `</cluster_property_set></crm_config>
 <nodes/><resources>` + p.resources + `</resources><constraints>` + p.constraints + `</constraints></configuration><status/></cib>`
-	corosync := "totem {\nversion: 2\ncluster_name: peer\n" + p.totem + "}\nquorum {\nprovider: corosync_votequorum\ntwo_node: 1\n}\n" +
+	votes := "provider: corosync_votequorum\n"
+	if len(hosts) == 2 {
+		votes += "two_node: 1\n"
+	}
+	corosync := "totem {\nversion: 2\ncluster_name: peer\n" + p.totem + "}\nquorum {\n" + votes + "}\n" +
 		"nodelist {\n" + nodes.String() + "}\n"
 	for _, h := range hosts {
 		must(b, h.WriteFile("/etc/corosync/corosync.conf", corosync, 0o644))

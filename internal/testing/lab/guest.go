@@ -104,6 +104,11 @@ func (h *Host) Define(ctx context.Context, g Guest) error {
 // boot or to take it over from another host; zero when it never did. It reads
 // lines of QEMU's log as "2026-01-02 03:04:05.678+0000: starting up libvirt version: ...".
 func (h *Host) Started(guest string) (time.Time, error) {
+	return h.lastLogged(guest, "starting up libvirt")
+}
+
+// lastLogged is the time of the last line of a guest's QEMU log that begins with what.
+func (h *Host) lastLogged(guest, what string) (time.Time, error) {
 	var last time.Time
 	log, err := os.ReadFile(filepath.Join(h.Logs(), "libvirt/qemu", guest+".log"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -113,7 +118,7 @@ func (h *Host) Started(guest string) (time.Time, error) {
 		return last, err
 	}
 	for line := range strings.Lines(string(log)) {
-		stamp, _, found := strings.Cut(line, ": starting up libvirt")
+		stamp, _, found := strings.Cut(line, ": "+what)
 		if !found {
 			continue
 		}

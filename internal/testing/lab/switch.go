@@ -15,6 +15,8 @@ type Switch struct {
 	Mute bool  // it answers nothing of use
 	Lies bool  // it reports success, and does nothing
 	Cuts *Host // it was wired to this host by mistake; nil: to its own
+
+	OnDelay time.Duration // from the request to switch on until the host has power
 }
 
 // supply is one of a host's power supplies, or what its switch claims of it.
@@ -74,7 +76,7 @@ func (h *Host) switched(number int, asked string) string {
 		}
 		return "power:0"
 	case "set power 1":
-		h.supply(number)
+		h.supplyAfter(wiring.OnDelay, number)
 		return "power:1"
 	}
 	return "unknown"
@@ -123,6 +125,21 @@ func (h *Host) supply(number int) {
 		}
 	})
 	h.awaitPower(l.ctx, 5*time.Second)
+}
+
+// supplyAfter is supply, but returns at once if there is a delay.
+func (h *Host) supplyAfter(delay time.Duration, number int) {
+	if delay == 0 {
+		h.supply(number)
+		return
+	}
+	h.lab.wg.Go(func() {
+		select {
+		case <-h.lab.ctx.Done():
+		case <-time.After(delay):
+			h.supply(number)
+		}
+	})
 }
 
 // HearOnly has the host's power switches answer only one host from now on,
