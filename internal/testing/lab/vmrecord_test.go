@@ -129,7 +129,8 @@ func installStatefulGuest(t *testing.T, h *Host) *statefulGuest {
 	run(t, h, "qemu-img", "create", "-f", "qcow2", SharedDir+"/win.qcow2", "4M")
 	run(t, h, "virt-install", "--name", "win", "--memory", "192", "--osinfo", "linux2020", "--virt-type", "qemu", "--machine", "pc", "--cpu", "qemu64", "--vcpus", "1",
 		"--import", "--disk", SharedDir+"/win.qcow2", "--network", "none", "--graphics", "none", "--channel", "none", "--rng", "none", "--controller", "usb,model=none",
-		"--tpm", "emulator,model=tpm-tis,backend.version=2.0,active_pcr_banks.sha256=on", "--serial", "file,path="+consoleFile("win"), "--xml", "./devices/serial/source/@append=on",
+		"--tpm", "emulator,model=tpm-tis,backend.version=2.0", "--xml", "xpath.create=./devices/tpm/backend/active_pcr_banks/sha256",
+		"--serial", "file,path="+consoleFile("win"), "--xml", "./devices/serial/source/@append=on",
 		"--boot", "uefi,kernel="+guestDir+"/vmlinuz,initrd="+guestDir+`/initrd,kernel_args="console=ttyS0 quiet no_timer_check mitigations=off cryptomgr.notests"`,
 		"--noautoconsole")
 	guest := &statefulGuest{name: "win", seen: map[*Host]int{}}
