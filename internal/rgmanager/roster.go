@@ -18,6 +18,9 @@ type Roster string
 const (
 	completeMark = "*" // the node has stored the state
 	laggingMark  = "+" // the node has some of it only in memory
+	// shrinkMark follows the IDs during an update that lowers the quorum. A node that misses
+	// the activation cannot tell from its cluster.conf which nodes can run without it.
+	shrinkMark = " -"
 )
 
 func (r Roster) marks(id cluster.NodeID, mark string) bool {
@@ -35,6 +38,8 @@ func (r Roster) HasComplete() bool { return strings.Contains(string(r), complete
 
 // Lags reports whether a node would lose some durable state in a restart.
 func (r Roster) Lags(id cluster.NodeID) bool { return r.marks(id, laggingMark) }
+
+func (r Roster) shrinks() bool { return strings.HasSuffix(string(r), shrinkMark) }
 
 func (r Roster) synced(id cluster.NodeID) bool { return r.Complete(id) || r.Lags(id) }
 
@@ -121,7 +126,11 @@ func (m *Manager) setRoster(failed cluster.NodeID) {
 			ids = append(ids, id.String()+laggingMark)
 		}
 	}
-	if next := Roster(strings.Join(ids, " ")); next != m.Roster {
+	next := Roster(strings.Join(ids, " "))
+	if next != "" && m.Update != nil && m.Update.LowersQuorum {
+		next += shrinkMark
+	}
+	if next != m.Roster {
 		m.Roster, m.Promised = next, m.Latest()+1
 	}
 }
@@ -180,6 +189,9 @@ func (m *Manager) lostSyncedNodes() bool {
 // forgetStamp returns to the roster and the epochs of release 0.3.
 func (st *state) forgetStamp() {
 	st.QuorateIn, st.Missed, st.DiskStamped = cluster.RingID{}, 0, 0
-	st.Roster = Roster(strings.ReplaceAll(string(st.Roster), laggingMark, completeMark))
+	st.Roster = Roster(strings.NewReplacer(laggingMark, completeMark, shrinkMark, "").Replace(string(st.Roster)))
+	if st.Update != nil {
+		st.Update.LowersQuorum = false
+	}
 	st.Stale.DiskMissed = 0
 }

@@ -100,7 +100,8 @@ func (m *Manager) possibleRivals() cluster.NodeIDs {
 // latest is the highest epoch that a member has stored.
 func (m *Manager) mayBeStale(latest uint64) bool {
 	absent := m.absent()
-	if !m.conf.DisjointQuorums() || !m.conf.CouldFormQuorum(absent) {
+	couldRunAlone := m.conf.CouldFormQuorum(absent) || m.Roster.shrinks() && slices.ContainsFunc(absent, m.Roster.Has)
+	if !m.conf.DisjointQuorums() || !couldRunAlone {
 		return false
 	}
 	if m.keepsRoster() && m.provenCurrent(absent, latest) {

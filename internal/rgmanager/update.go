@@ -33,6 +33,8 @@ type update struct {
 	// Stored are the members that have stored it. One that joins meanwhile has not, and is
 	// not waited for: it may fail again and again.
 	Stored cluster.NodeIDs `json:",omitempty"`
+	// LowersQuorum: by the new file, fewer votes can run the cluster. See shrinkMark.
+	LowersQuorum bool `json:",omitempty"`
 }
 
 // proposed begins to distribute a configuration that has a higher version.
@@ -66,7 +68,7 @@ func (m *Manager) proposed(ev Proposed) {
 		return
 	}
 	m.Update = &update{ID: ev.ID, From: ev.From, By: ev.By, Began: m.Now, Text: ev.Text, Version: c.Version, Old: m.conf.Version,
-		Errors: map[cluster.NodeID]reason{}}
+		Errors: map[cluster.NodeID]reason{}, LowersQuorum: m.has(featureStamp) && m.lowersQuorum(c)}
 	m.updatePhase(func(op Op, id cluster.NodeID) Action { return Stage{Op: op, On: id, Text: ev.Text} })
 }
 

@@ -2,6 +2,7 @@ package rgmanager
 
 import (
 	"fmt"
+	"slices"
 
 	"fangnetz/internal/cluster"
 	"fangnetz/internal/conf"
@@ -36,4 +37,11 @@ func (m *Manager) deviceChangeProblem(next *conf.Config) string {
 		}
 	}
 	return ""
+}
+
+// lowersQuorum reports whether some nodes could have quorum by a new configuration, but not by the present one.
+func (m *Manager) lowersQuorum(next *conf.Config) bool {
+	gainsVotes := func(n conf.Node) bool { return n.Votes > m.conf.VotesOf(cluster.NodeIDs{n.ID}) }
+	needed := func(c *conf.Config) int { return c.Majority() - c.Device().Votes }
+	return needed(next) < needed(m.conf) || next.TwoNode && !m.conf.TwoNode || slices.ContainsFunc(next.Nodes, gainsVotes)
 }
