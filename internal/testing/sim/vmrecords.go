@@ -70,7 +70,9 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 	m := p.core.Manager()
 	for name := range report.Stored {
 		role, ok := m.RecordRole(name, p.h.ID)
-		if !ok || !m.RecordStatus(name).Current() || !m.StampDurable() {
+		// A lone two_node member cannot know whether its peer has continued from an earlier state.
+		diverged := s.set.twoNode && slices.ContainsFunc(m.MayRunOn(name), func(id cluster.NodeID) bool { return m.Member(id).Incarnation == 0 })
+		if !ok || diverged || !m.RecordStatus(name).Current() || !m.StampDurable() {
 			continue
 		}
 		if c, err := p.records.Newest(name); err == nil && c.Version == role.Version {
