@@ -97,7 +97,8 @@ func (s *Sim) storedOn(h *host, name string, v cluster.RecordVersion) bool {
 func (s *Sim) recordAway(m *rgmanager.Manager, name string) bool {
 	newest := m.VMRecords[name].Version
 	available := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc != nil && h.proc.records.Has(name, newest) })
-	holderless := m.VMRecords[name].Renumbered || s.wanted["wipe"] && !newest.IsZero()
+	contentKept := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc == nil && s.storedOn(h, name, newest) })
+	holderless := m.VMRecords[name].Renumbered || !newest.IsZero() && (contentKept || s.wanted["wipe"])
 	return (s.host(newest.Holder) != nil || holderless) && !available
 }
 
