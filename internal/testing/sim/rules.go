@@ -128,7 +128,8 @@ func (s *Sim) emptied(p *process, w *request) {
 	for i := range m.Conf().Services {
 		c := &m.Conf().Services[i]
 		addedSince := m.Services[c.FullName()].State == cluster.Uninitialized // while the reply waited for the disks
-		if m.MayRunOn(c.FullName()).Has(h.ID) && !addedSince {
+		foundSince := s.tampered[c.FullName()] && h.Runs[c.FullName()] != nil && m.Activity(c.FullName()) != "" && s.now-w.at < brief
+		if m.MayRunOn(c.FullName()).Has(h.ID) && !addedSince && !foundSince {
 			s.fail("rule", "node %d was drained with success, and may run %s", h.ID, c.FullName())
 		}
 		if h.Runs[c.FullName()] != nil && !s.tampered[c.FullName()] && !s.stuck[c.FullName()] {
