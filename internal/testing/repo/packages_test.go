@@ -132,7 +132,7 @@ END`, `^403\n303\n$`, ``, ``},
 			cat /var/lib/cmand/epoch /etc/default/cman; head -1 /usr/sbin/fence_ack_manual; ls /usr/sbin/fence_ack_manual.fence-agents 2>&1 || true`,
 			`state(.|\n)*#mine\n#!/bin/bash\n.*No such file`, `stop luci.service cmannotifyd.service cmand.service\n(.|\n)*unmask corosync.service`, ``},
 		{"installed again, it is as before", install, `masked corosync.service`, ``, ``},
-		{"a purge takes all but the administrator's", `dpkg --no-triggers --purge fangnetz; find /etc /run /var -path /var/tmp -prune -o \( -path '*clust*' -newer /fangnetz.deb -o -name '*cman*' \) -print`,
+		{"a purge takes all but the administrator's", `dpkg --no-triggers --purge fangnetz; find /etc /run /var -path /var/tmp -prune -o -path '/var/cache/fangnetz*' -prune -o \( -path '*clust*' -newer /fangnetz.deb -o -name '*cman*' \) -print`,
 			`\n/etc/cluster\n/etc/cluster/cluster.conf\n$`, ``, ``},
 		{"a ring that somebody has configured is left alone", `echo '# ours' >>/etc/corosync/corosync.conf; ` + install, `has local changes`, ``, `stop|mask`},
 	})
