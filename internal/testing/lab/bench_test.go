@@ -36,7 +36,7 @@ func benchCluster(b *testing.B, hosts []*Host, services string) {
 }
 
 // awaitOutput waits until the command prints text at least n times.
-func awaitOutput(b *testing.B, h *Host, text string, n int, argv ...string) {
+func awaitOutput(b testing.TB, h *Host, text string, n int, argv ...string) {
 	b.Helper()
 	eventually(b, 4*time.Minute, argv[0]+" prints "+text, func() string {
 		out := try(b, h, argv...)

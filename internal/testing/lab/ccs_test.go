@@ -90,6 +90,10 @@ func TestCcs(t *testing.T) {
 	})
 	s.sameFile(t, s.Hosts)
 
+	// A removed service stays in the status while it may run on a host without cmand.
+	awaitOutput(t, host3, `"state": "started"`, 1, "clustat", "--json", "-s", "service:later")
+	run(t, host3, "clusvcadm", "-d", "later")
+
 	// cmand is gone on a host, and the cluster runs on.
 	s.host1.Signal(syscall.SIGKILL, Named("cmand"))
 	out := try(t, s.host1, "ccs", "-i", "--rmservice", "later", "--activate")
