@@ -33,11 +33,13 @@ type limits struct {
 	resolve time.Duration // to learn afterwards which node has the VM
 	clean   time.Duration // to remove the target's socket
 	leave   time.Duration // for all of the last three once the caller has given up
+	login   time.Duration // for which an SSH connection waits for the next migration
 }
 
 var defaultLimits = limits{ask: 10 * time.Second, storage: 10 * time.Second, monitor: 2 * time.Second, cleanup: 2 * time.Second,
 	again: 500 * time.Millisecond, button: 10 * time.Second, destroy: 60 * time.Second, job: 250 * time.Millisecond,
-	prepare: 2 * time.Minute, stall: 30 * time.Second, abort: 60 * time.Second, resolve: 30 * time.Second, clean: 5 * time.Second, leave: 800 * time.Millisecond}
+	prepare: 2 * time.Minute, stall: 30 * time.Second, abort: 60 * time.Second, resolve: 30 * time.Second, clean: 5 * time.Second, leave: 800 * time.Millisecond,
+	login: 2 * time.Second}
 
 // conn is what a host knows of one libvirtd. Its methods may be called from
 // several goroutines at once.

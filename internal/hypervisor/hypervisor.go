@@ -53,6 +53,7 @@ type Host struct {
 	files      stateFiles
 	migrating  sync.Map                                                      // names of VMs with an outgoing migration
 	dial       func(ctx context.Context, to ssh.Destination) (remote, error) // SSH to a node
+	logins     logins
 	limits     limits
 	note       func(machine, text string)
 	startNotes sync.Map // by VM name: the set of texts that were noted since its last successful start
@@ -172,12 +173,13 @@ func (h *Host) at(name string) []*conn {
 	return places
 }
 
-// Close gives up the connections to libvirtd. Calls under way end by their
+// Close gives up the connections to libvirtd and to other nodes. Calls under way end by their
 // own contexts; later ones fail.
 func (h *Host) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.closed = true
+	h.logins.close()
 	for _, c := range h.conns {
 		c.Close()
 	}

@@ -41,6 +41,7 @@ const acceptAgain = 100 * time.Millisecond
 // continues here.
 type tunnel struct {
 	ssh        remote
+	keep       func()   // offers ssh to the next migration
 	streams    []remote // one for each parallel stream; none for a single stream
 	main       net.Conn // QEMU's first connection
 	arrived    bool     // the target's QEMU has removed its socket
@@ -69,12 +70,21 @@ func (h *Host) openTunnel(ctx, after context.Context, to ssh.Destination, name s
 	}
 	t := new(tunnel)
 	t.virt, t.mig = socketPaths(h.socketDir, name)
-	var err error
-	if t.ssh, err = h.dial(ctx, to); err != nil {
-		return nil, err
+	t.keep = func() { h.logins.keep(to, t.ssh, h.limits.login) }
+	dial := func() (remote, error) { return h.dial(ctx, to) }
+	reused := t.reuse(ctx, h.logins.take(to), h.limits.monitor)
+	if !reused {
+		var err error
+		if t.ssh, err = dial(); err != nil {
+			return nil, err
+		}
 	}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
-	if err := t.open(ctx, h.socketDir, streams, func() (remote, error) { return h.dial(ctx, to) }); err != nil {
+	steps := []func() error{func() error { return t.openStreams(streams, dial) }}
+	if !reused {
+		steps = append(t.firstSteps(ctx, h.socketDir), steps...)
+	}
+	if err := concurrently(steps...); err != nil {
 		t.close(after, h.limits.clean)
 		return nil, fmt.Errorf("on %s: %w", to.Host, err)
 	}
@@ -85,18 +95,32 @@ func (h *Host) openTunnel(ctx, after context.Context, to ssh.Destination, name s
 	return t, nil
 }
 
-// open finds libvirtd on the target, creates the socket directory there, and logs in for
-// the parallel streams.
-func (t *tunnel) open(ctx context.Context, socketDir string, streams int, dial func() (remote, error)) error {
-	return concurrently(
+// reuse adopts the connection of an earlier migration, if there is one and it still reaches libvirtd.
+func (t *tunnel) reuse(ctx context.Context, kept remote, limit time.Duration) bool {
+	if kept == nil {
+		return false
+	}
+	ctx, cancel := withLimit(ctx, limit)
+	defer cancel()
+	path, err := findLibvirtd(ctx, kept)
+	if err != nil {
+		kept.Close()
+		return false
+	}
+	t.ssh, t.libvirtd = kept, path
+	return true
+}
+
+// firstSteps find libvirtd and create the socket directory through a new connection.
+func (t *tunnel) firstSteps(ctx context.Context, socketDir string) []func() error {
+	return []func() error{
 		func() (err error) { t.libvirtd, err = findLibvirtd(ctx, t.ssh); return err },
 		func() error {
 			if err := t.ssh.Run(ctx, bourne(socketFolder(socketDir))); err != nil {
 				return fmt.Errorf("cannot create the migration socket directory: %w", err)
 			}
 			return nil
-		},
-		func() error { return t.openStreams(streams, dial) })
+		}}
 }
 
 func (t *tunnel) listen() error {
@@ -263,7 +287,17 @@ func (t *tunnel) close(ctx context.Context, limit time.Duration) {
 	for _, r := range t.streams {
 		r.Close()
 	}
-	t.ssh.Close()
 	t.cancel()
+	if t.arrived && t.drained(ctx) && t.cause() == nil {
+		t.keep()
+		return
+	}
+	t.ssh.Close()
 	t.wg.Wait()
+}
+
+// drained waits until the target has closed all channels, and reports whether it did so in time.
+func (t *tunnel) drained(ctx context.Context) bool {
+	_, err := wait.Call(ctx, func(context.Context) (struct{}, error) { t.wg.Wait(); return struct{}{}, nil })
+	return err == nil
 }

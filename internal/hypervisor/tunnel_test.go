@@ -4,12 +4,14 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"os"
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"fangnetz/internal/ssh"
@@ -180,4 +182,61 @@ func TestAcceptFails(t *testing.T) {
 	if err := tun.cause(); !errors.Is(err, syscall.EMFILE) {
 		t.Errorf("cause = %v", err)
 	}
+}
+
+// A drain logs in once. A connection that has broken or carried a failure is replaced.
+func TestMigrationsShareALogin(t *testing.T) {
+	p := newPair(t)
+	p.host.limits = defaultLimits
+	p.host.limits.login = time.Hour
+	var connections []remote
+	dial := p.host.dial
+	p.host.dial = func(ctx context.Context, to ssh.Destination) (remote, error) {
+		r, err := dial(ctx, to)
+		connections = append(connections, r)
+		return r, err
+	}
+	for i, step := range []struct {
+		what, node string
+		before     func(name string)
+		fails      bool
+		logins     int
+	}{
+		{what: "the first migration", node: "host2", logins: 1},
+		{what: "the second", node: "host2", logins: 1},
+		{what: "another node", node: "host3", logins: 2},
+		{what: "a broken connection", node: "host2", before: func(string) { connections[0].Close() }, logins: 3},
+		{what: "a refusal", node: "host2", before: func(name string) { p.target.put(name, false) }, fails: true, logins: 3},
+		{what: "the migration after it", node: "host2", logins: 4},
+	} {
+		name := fmt.Sprint("web", i)
+		p.source.put(name, false)
+		if step.before != nil {
+			step.before(name)
+		}
+		if err := p.host.Migrate(t.Context(), vm(name), step.node, nil); (err != nil) != step.fails || len(connections) != step.logins {
+			t.Fatalf("%s: Migrate = %v after %d logins; want %d", step.what, err, len(connections), step.logins)
+		}
+	}
+}
+
+func TestUnusedLoginIsClosed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l logins
+		to := ssh.Destination{Host: "host2"}
+		taken, unused := &far{closed: make(chan struct{})}, &far{closed: make(chan struct{})}
+		l.keep(to, taken, time.Second)
+		l.keep(to, unused, 2*time.Second)
+		if got := l.take(to); got != taken {
+			t.Fatalf("take = %v, want the first connection", got)
+		}
+		select {
+		case <-taken.closed:
+			t.Error("a connection was closed while in use")
+		case <-unused.closed:
+		}
+		if got := l.take(to); got != nil {
+			t.Errorf("take = %v after the limit", got)
+		}
+	})
 }
