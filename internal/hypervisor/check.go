@@ -44,7 +44,6 @@ var stopReasons = map[string]string{
 // so is a QEMU process whose end libvirtd does not confirm.
 //
 // An error means that there was no answer: it says nothing about the machine.
-// Autostart is switched off for a machine that has it on.
 func (h *Host) Check(ctx context.Context, svc conf.Service, deep bool) (cluster.Health, error) {
 	health, err := h.check(ctx, svc, deep)
 	if err != nil {
@@ -71,9 +70,6 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 	case m.State == "running" || m.State == "idle" || m.State == "no state" || m.State == "paused":
 	default:
 		return cluster.Health{Detail: m.State + ", " + m.Reason + ": the QEMU process still exists"}, nil
-	}
-	if m.Defined {
-		h.disableAutostart(ctx, at, svc.Name)
 	}
 	h.repairVolumes(ctx, at, svc)
 	health := h.runningHealth(ctx, at, m)

@@ -69,6 +69,10 @@ func TestStatus(t *testing.T) {
 		start(t, g)
 		sh(t, "virsh autostart one")
 		check(t, g, true, "")
+		here.Configure(&conf.Config{Services: []conf.Service{g.svc}})
+		if _, err := here.List(t.Context()); err != nil {
+			t.Fatal(err)
+		}
 		said.want(t, "one: disabled libvirt autostart")
 		if out := sh(t, "virsh dominfo one"); !strings.Contains(out, "Autostart:      disable") {
 			t.Errorf("autostart is on: %s", out)
