@@ -11,6 +11,7 @@ import (
 	"libvirt.org/go/libvirt"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -30,16 +31,18 @@ type counters struct {
 // no command to QEMU, so a guest that hangs does not hold it up.
 func (h *Host) Usage(ctx context.Context) (usage cluster.Usage, err error) {
 	usage.Guests = map[string]cluster.Load{}
-	for _, c := range h.all() {
-		before, err := query(ctx, c, usageQuery, readCounters)
-		if err != nil {
+	conns := h.all()
+	first := make([]counters, len(conns))
+	for i, c := range conns {
+		if first[i], err = query(ctx, c, usageQuery, readCounters); err != nil {
 			return usage, err
 		}
-		select {
-		case <-time.After(usageWindow):
-		case <-ctx.Done():
-			return usage, context.Cause(ctx)
-		}
+	}
+	if err := wait.Sleep(ctx, usageWindow); err != nil {
+		return usage, err
+	}
+	for i, c := range conns {
+		before := first[i]
 		after, err := query(ctx, c, usageQuery, readCounters)
 		if err != nil {
 			return usage, err
