@@ -15,6 +15,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 )
 
 const (
@@ -95,6 +96,9 @@ func (s *State) Supersedes(recorded *State) bool {
 // String keeps the content out of logs and error messages.
 func (r Record) String() string { return "VM record " + r.UUID }
 
+// A new compressor allocates 800 KiB, and every refresh of a record needs one.
+var compressors = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
+
 // Encode returns the payload that is hashed, stored and sent. Equal records have equal payloads.
 func (r Record) Encode() ([]byte, error) {
 	plain, err := json.Marshal(r)
@@ -102,7 +106,9 @@ func (r Record) Encode() ([]byte, error) {
 		return plain, err
 	}
 	var packed bytes.Buffer
-	w := gzip.NewWriter(&packed)
+	w := compressors.Get().(*gzip.Writer)
+	defer compressors.Put(w)
+	w.Reset(&packed)
 	_, err = w.Write(plain)
 	if err = errors.Join(err, w.Close()); err != nil {
 		return nil, err
