@@ -13,7 +13,6 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	gossh "golang.org/x/crypto/ssh"
@@ -34,7 +33,7 @@ func here(conf string) *shellHost {
 		lastRead: new(string),
 		hold:     disk.Lock,
 		client:   wire.New(""),
-		down:     func(err error) bool { return errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED) },
+		down:     wire.Absent,
 		shell: func(ctx context.Context, script, stdin string) (string, error) {
 			cmd, out, stderr := exec.Command("sh", "-c", script), proc.Head(math.MaxInt), proc.Head(64<<10)
 			cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(stdin), out, stderr

@@ -107,7 +107,7 @@ func (c *command) status(ctx context.Context) (cluster.Status, error) {
 // noAnswer says that there is no answer, and why. The operation may continue.
 func (c *command) noAnswer(err error) int {
 	switch {
-	case errors.Is(err, syscall.ENOENT), errors.Is(err, syscall.ECONNREFUSED):
+	case wire.Absent(err):
 		fmt.Fprintln(c.stdout, "Could not connect to resource group manager")
 	case errors.Is(err, syscall.EPIPE):
 		fmt.Fprintf(c.stderr, "msg_send: %s\nError sending message to resource group manager.\n", wire.SystemError(err))

@@ -44,8 +44,8 @@ type tab struct {
 	url string
 }
 
-// wait bounds a step in a browser, on a machine with much else to do.
-const wait = time.Minute
+// stepLimit bounds a step in a browser, on a machine with much else to do.
+const stepLimit = time.Minute
 
 func (l *lab) tab(t *testing.T, chromium context.Context, user string, scripts bool) *tab {
 	t.Helper()
@@ -82,7 +82,7 @@ func (p *tab) check(err error) {
 // do takes steps that lead to another page, or to the same one again.
 func (p *tab) do(steps ...chromedp.Action[chromedp.Void]) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, wait)
+	ctx, cancel := context.WithTimeout(p.ctx, stepLimit)
 	defer cancel()
 	_, err := chromedp.RunResponse(ctx, steps...)
 	if err != nil {
@@ -111,7 +111,7 @@ func eval[T any](p *tab, expression string) T {
 func (p *tab) await(expression string) {
 	p.t.Helper()
 	for began := time.Now(); !eval[bool](p, expression); time.Sleep(20 * time.Millisecond) {
-		if time.Since(began) > wait {
+		if time.Since(began) > stepLimit {
 			p.t.Fatalf("it does not become true that %s on\n%s", expression, p.text())
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -49,11 +50,11 @@ func (f *feed) run(ctx context.Context) {
 				return nil
 			})
 			f.set(func() { f.err = err })
-			sleep(ctx, 2*time.Second)
+			wait.Sleep(ctx, 2*time.Second)
 		}
 	})
 	wg.Go(func() {
-		for sleep(ctx, pulse); ctx.Err() == nil; sleep(ctx, pulse) {
+		for wait.Sleep(ctx, pulse); ctx.Err() == nil; wait.Sleep(ctx, pulse) {
 			f.check(ctx)
 		}
 	})
@@ -120,14 +121,5 @@ func (f *feed) now(ctx context.Context) (picture, <-chan struct{}) {
 		case <-changed:
 		case <-ctx.Done():
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
 	}
 }

@@ -113,7 +113,7 @@ func TestRolesAndButtons(t *testing.T) {
 func waitFor(t testing.TB, so func() bool) {
 	t.Helper()
 	for began := time.Now(); !so(); {
-		if time.Since(began) > 2*wait {
+		if time.Since(began) > 2*stepLimit {
 			t.Fatal("the condition did not become true")
 		}
 		time.Sleep(20 * time.Millisecond)

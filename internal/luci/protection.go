@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 )
 
 // followProtection keeps the protection report current until ctx ends, so that no page waits for it.
@@ -15,7 +16,7 @@ func (f *feed) followProtection(ctx context.Context) {
 		_, changed := f.now(ctx)
 		began := time.Now()
 		f.fetchProtection(ctx)
-		sleep(ctx, min(pulse, max(patience, share*time.Since(began))))
+		wait.Sleep(ctx, min(pulse, max(patience, share*time.Since(began))))
 		select {
 		case <-changed:
 		case <-time.After(pulse):

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"fangnetz/internal/login"
+	"fangnetz/internal/wait"
 )
 
 //go:embed assets
@@ -260,7 +261,7 @@ func (s *site) events(w http.ResponseWriter, r *http.Request) {
 		if _, err := fmt.Fprint(w, said); err != nil || rc.Flush() != nil {
 			return
 		}
-		sleep(r.Context(), time.Second) // changes that follow each other are drawn together
+		wait.Sleep(r.Context(), time.Second) // changes that follow each other are drawn together
 		select {
 		case <-changed:
 		case <-time.After(20 * time.Second):

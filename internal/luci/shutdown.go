@@ -6,10 +6,10 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 	"fangnetz/internal/wire"
 )
 
@@ -71,10 +71,9 @@ func (q *request) shutdown() error {
 		if err := c.LeaveCluster(ctx, wire.Leaving{All: true, Force: true}); err != nil {
 			return outcome{}, err
 		}
-		for ; ctx.Err() == nil; sleep(ctx, time.Second) {
+		for ; ctx.Err() == nil; wait.Sleep(ctx, time.Second) {
 			_, err := q.site.feed.cmand.Status(ctx)
-			absent := errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)
-			if absent || errors.Is(err, &wire.Refusal{Code: wire.Internal}) {
+			if wire.Absent(err) || errors.Is(err, &wire.Refusal{Code: wire.Internal}) {
 				return outcome{words: "cmand has stopped on " + p.NodeName(p.Status.Local)}, nil
 			}
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"fangnetz/internal/cluster"
+	"fangnetz/internal/wait"
 )
 
 const (
@@ -23,10 +24,7 @@ type measurement struct {
 // withUsage is now for a page that shows the load. No page waits for a measurement: its result
 // updates the open pages, which thereby ask for the next one.
 func (f *feed) withUsage(ctx context.Context) picture {
-	select {
-	case f.usageWanted <- struct{}{}:
-	default:
-	}
+	wait.Wake(f.usageWanted)
 	p, _ := f.now(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -50,7 +48,7 @@ func (f *feed) followUsage(ctx context.Context) {
 			m.nodes[u.Node] = u
 		}
 		f.set(func() { f.usage = m })
-		sleep(ctx, usageInterval)
+		wait.Sleep(ctx, usageInterval)
 	}
 }
 

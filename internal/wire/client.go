@@ -20,10 +20,15 @@ import (
 
 // Client asks the cmand of this node. Each request has its own connection. An
 // error is a *[Refusal] when cmand answered with one; else it wraps the
-// system's error (syscall.ENOENT: no socket, ECONNREFUSED: no cmand listens).
+// system's error; see [Absent].
 type Client struct {
 	dial    func(ctx context.Context) (net.Conn, error)
 	browser string // address; empty: there is none
+}
+
+// Absent reports whether a client's error means that cmand is not running: its socket is missing, or nothing listens.
+func Absent(err error) bool {
+	return errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)
 }
 
 // New returns a client of the socket at path; empty: $CMAND_SOCKET, or [Socket].

@@ -33,7 +33,7 @@ var mayImport = map[string]string{
 	"internal/lvm":                    "proc",
 	"internal/hypervisor":             "drbd cluster conf ssh vmrecord disk readiness proc lvm domxml storage wait",
 	"internal/resource":               "cluster conf disk proc lvm mounts wait",
-	"internal/luci":                   "cluster conf disk doctor fence login metrics resource rgmanager scenario wire validate",
+	"internal/luci":                   "cluster conf disk doctor fence login metrics resource rgmanager scenario wire validate wait",
 	"internal/metrics":                "cluster wire",
 	"internal/vmrecord":               "cluster conf disk domxml",
 	"internal/storage":                "drbd cluster conf disk proc lvm domxml mounts wait",
