@@ -41,14 +41,14 @@ func (s *silences) sample(node cluster.NodeID, packets uint64, now time.Time, ma
 	return next.observed
 }
 
-// watchSilence samples the packet counters once per knet ping until the channel ends.
+// watchSilence samples the packet counters once per timing.Timeouts.Sample until the channel ends.
 func (c *Corosync) watchSilence(ctx context.Context) {
 	var counters packetCounters
 	defer counters.close()
 	for {
 		set := c.ringConfig()
-		ping := set.timeouts().Ping
-		if set.transport() != "knet" || wait.Sleep(ctx, ping) != nil {
+		t := set.timeouts()
+		if set.transport() != "knet" || wait.Sleep(ctx, wait.Aligned(t.Sample)) != nil {
 			return
 		}
 		for _, n := range set.Nodes {
@@ -56,7 +56,7 @@ func (c *Corosync) watchSilence(ctx context.Context) {
 				continue
 			}
 			if packets, err := counters.read(n); err == nil { // a missing sample proves no silence
-				c.silences.sample(n.ID, packets, time.Now(), 2*ping)
+				c.silences.sample(n.ID, packets, time.Now(), t.Sample+t.Ping)
 			}
 		}
 	}

@@ -32,7 +32,7 @@ func keepPriority(ctx context.Context, log *slog.Logger) {
 			log.Warn("cannot raise the priority of cmand; a busy corosync could delay it", "err", err)
 			return
 		}
-		if wait.Sleep(ctx, priorityInterval) != nil {
+		if wait.Sleep(ctx, wait.Aligned(priorityInterval)) != nil {
 			return
 		}
 	}

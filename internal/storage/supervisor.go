@@ -119,7 +119,7 @@ func (s *Supervisor) Run(ctx context.Context, c Cluster) {
 			case cluster.StorageStarting:
 				interval = waitInterval
 			case cluster.StorageReady, cluster.StorageStopped:
-				interval = checkInterval
+				interval = wait.Aligned(checkInterval)
 			}
 			return nil
 		})

@@ -48,6 +48,7 @@ type Settings struct {
 type Timeouts struct {
 	Consensus  time.Duration // the value that corosync uses
 	Ping       time.Duration // knet's ping interval
+	Sample     time.Duration // interval at which cmand reads knet's packet counters
 	Probe      time.Duration // a node that sends no packet for this long is unreachable
 	Membership time.Duration // corosync removes a dead node within this time
 	Confirm    time.Duration // a node must be gone this long after its fence agent reported success
@@ -96,6 +97,7 @@ func corosyncTimeouts(s Settings) Timeouts {
 	var t Timeouts
 	t.Consensus = cmp.Or(s.Consensus, DefaultConsensus(s.Token, s.Nodes))
 	t.Ping = max(s.Token/25, KnetTick)
+	t.Sample = max(s.Token/10, t.Ping)
 	t.Probe = 4 * t.Ping
 	t.Membership = s.Token + t.Consensus + s.Device + membershipMargin
 	// A longer wait delays only the next fence method, so two nodes wait as long as three.

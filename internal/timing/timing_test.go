@@ -42,6 +42,7 @@ func TestInequalities(t *testing.T) {
 		ascending("T1", d.Lease+s.Inquorate/2+Feed+BackupKill+second, d.FabricVMWait)
 		ascending("T2", d.Lease+s.Inquorate+5*second, min(d.FabricServices, d.Watchdog))
 		ascending("T3", 4*KnetTick, 4*d.Ping, d.Probe, d.Confirm)
+		ascending("T3", d.Ping, d.Sample, d.Probe-d.Ping-time.Millisecond)
 		ascending("T4", detection+second, d.Confirm)
 		ascending("T5", Heartbeat+detection+second, d.Stale, d.Lease, d.StopServices)
 		ascending("T6", d.StopServices+s.Inquorate/2, d.Reset)

@@ -149,8 +149,9 @@ func (c *Client) run(ctx context.Context) {
 	defer retry.Stop()
 	for {
 		var answers chan answer
+		retries := retry.C
 		if c.link != nil {
-			answers = c.link.answers
+			answers, retries = c.link.answers, nil
 		}
 		select {
 		case <-ctx.Done():
@@ -168,10 +169,8 @@ func (c *Client) run(ctx context.Context) {
 			}
 			c.refused(a)
 			c.restore(ctx)
-		case <-retry.C:
-			if c.link == nil {
-				c.restore(ctx)
-			}
+		case <-retries:
+			c.restore(ctx)
 		}
 	}
 }
