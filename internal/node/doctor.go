@@ -45,7 +45,8 @@ func doctorCommand(p *paths, stdout io.Writer) *cli.Command {
 	var local, document bool
 	return &cli.Command{
 		Name: "doctor", Usage: "check the nodes for problems", HideHelpCommand: true,
-		UsageText: "cmand doctor [--local] [--json]\n\nGlobal options, such as --config, must precede the word doctor.\n\n" +
+		UsageText: "cmand doctor [--local] [--json]\n\nGlobal options, such as --config, must precede the word doctor.\n" +
+			"With more than five nodes, only a sample of the node pairs is checked for SSH and the MTU.\n\n" +
 			"Example: cmand doctor --local",
 		Flags: []cli.Flag{
 			&cli.BoolFlag{Name: "local", Usage: "check only this node", Destination: &local},

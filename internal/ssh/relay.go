@@ -72,7 +72,7 @@ func (c *Conn) Dial(network, address string) (net.Conn, error) {
 	case errors.Is(relayErr, errNoListener):
 		return nil, &ssh.OpenChannelError{Reason: ssh.ConnectionFailed, Message: refusal.Message}
 	case c.shut():
-		return nil, fmt.Errorf("the remote sshd does not allow socket forwarding, and cmand relay failed (%v); upgrade that node, or "+
+		return nil, fmt.Errorf("the remote sshd does not allow socket forwarding, and cmand relay failed (%v); "+
 			"set AllowStreamLocalForwarding yes, AllowTcpForwarding yes and DisableForwarding no in its sshd_config", relayErr)
 	}
 	return nil, fmt.Errorf("%w, and cmand relay failed (%v); if the socket exists, check authorized_keys for restrict or no-port-forwarding", err, relayErr)
