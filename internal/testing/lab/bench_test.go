@@ -2,6 +2,7 @@ package lab
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -15,12 +16,19 @@ type samples map[string][]float64
 
 func (s samples) add(unit string, value float64) { s[unit] = append(s[unit], value) }
 
-// report replaces ns/op, which would include the setup, with the median of each unit.
+// report replaces ns/op, which would include the setup, with the median of each unit. It logs the ranges.
 func (s samples) report(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
-	for unit, values := range s {
-		slices.Sort(values)
+	var ranges []string
+	for _, unit := range slices.Sorted(maps.Keys(s)) {
+		values := s[unit]
+		if slices.Sort(values); len(values) > 1 {
+			ranges = append(ranges, fmt.Sprintf("%.4g to %.4g %s", values[0], values[len(values)-1], unit))
+		}
 		b.ReportMetric((values[(len(values)-1)/2]+values[len(values)/2])/2, unit)
+	}
+	if ranges != nil {
+		b.Log(strings.Join(ranges, ", "))
 	}
 }
 
