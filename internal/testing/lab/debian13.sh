@@ -3,8 +3,8 @@
 #
 # Runs a command in a copy of this checkout on a minimal Debian 13. Needs root. The first run
 # builds that system in /var/cache/fangnetz-debian13; remove the directory to start afresh.
-# Packages, caches, programs and logs all stay there. The host lends its kernel, network and
-# devices, and read-only its Go toolchain and downloaded modules.
+# Packages, caches, programs and logs all stay there. The host lends its kernel, devices,
+# network and trusted certificates, and read-only its Go toolchain and downloaded modules.
 set -euo pipefail
 
 checkout=$(readlink -f "$(dirname "$0")/../../..")
@@ -17,6 +17,7 @@ enter() {
 	local modules goroot
 	modules=$(go env GOMODCACHE)/cache/download goroot=$(go env GOROOT)
 	export GOPROXY=file:///opt/modules,$(go env GOPROXY) PATH=/opt/go/bin:/usr/sbin:/usr/bin HOME=/root LANG=C.UTF-8
+	export SSL_CERT_FILE=/opt/host-certificates.crt
 	unset GOROOT GOPATH GOCACHE GOMODCACHE GOTMPDIR TMPDIR XDG_CACHE_HOME LC_ALL
 	mount --bind "$root" "$root"
 	cd "$root"
@@ -56,6 +57,7 @@ if [ ! -d "$root" ]; then
 	mv "$root.new" "$root"
 fi
 cp --remove-destination /etc/resolv.conf /etc/hosts "$root/etc"
+cp "${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}" "$root/opt/host-certificates.crt"
 
 # bin is kept, which saves linking. Tests build the previous release from the history.
 mkdir -p "$root/src"
