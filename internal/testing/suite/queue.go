@@ -65,6 +65,8 @@ func drain(r *report, queue []job, limit int) {
 func inPackage(pkg, program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program, args...)
 	cmd.Dir = strings.TrimPrefix(pkg, module)
+	// By default the race detector sleeps for a second at exit, and most of these tests are shorter.
+	cmd.Env = append(cmd.Environ(), "GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"))
 	return cmd
 }
 
