@@ -264,6 +264,10 @@ func cfgtool(ctx context.Context, args ...string) error {
 	for strings.Contains(out, "CS_ERR_TRY_AGAIN") && wait.Sleep(ctx, 200*time.Millisecond) == nil {
 		out, err = run()
 	}
+	// The tool of corosync 3.1.9 prints this error, but exits with status 0.
+	if err == nil && strings.Contains(out, "Could not reload configuration") {
+		err = errors.New("request refused")
+	}
 	if err != nil && ctx.Err() != nil {
 		err = errors.New("corosync did not respond in time")
 	}

@@ -107,7 +107,7 @@ func TestRefusedReload(t *testing.T) {
 	r := c.next()
 	for ; !r.Done; r = c.next() {
 	}
-	if !strings.Contains(r.Err, "cannot reload corosync: exit status") {
+	if !strings.Contains(r.Err, "cannot reload corosync: ") || !strings.Contains(r.Err, "CS_ERR_INVALID_PARAM") {
 		t.Errorf("Reload = %q; want corosync's refusal", r.Err)
 	}
 	if !waitFor(func() bool { return h.reloads() > 1 }) {
