@@ -22,7 +22,8 @@ const exportService = `<service name="nfs" autostart="0" recovery="relocate">
 </service>
 `
 
-const ganeshaConf = `NFS_CORE_PARAM { Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false; }
+// Without CAP_SYS_RESOURCE, nfs-ganesha 6 starts only with Allow_Set_Io_Flusher_Fail. Version 4 ignores that option.
+const ganeshaConf = `NFS_CORE_PARAM { Protocols = 4; Enable_NLM = false; Enable_RQUOTA = false; Allow_Set_Io_Flusher_Fail = true; }
 NFSv4 { Graceless = true; RecoveryBackend = fs; UseGetpwnam = true; DomainName = example.com; }
 EXPORT { Export_Id = 1; Path = /srv/nfs; Pseudo = /srv/nfs; Access_Type = RO; SecType = sys; FSAL { Name = VFS; } }
 `
