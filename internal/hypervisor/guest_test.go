@@ -34,10 +34,10 @@ func (h *hosts) guest(t testing.TB, name string, memory, fill int, power bool) g
 	uuid := fmt.Sprintf("00000000-0000-4000-8000-%012x", time.Now().UnixNano()&0xffffffffffff)
 	xml := fmt.Sprintf(`<domain type='qemu'><name>%s</name><uuid>%s</uuid><memory unit='MiB'>%d</memory><vcpu>1</vcpu>
 <os><type arch='x86_64' machine='pc'>hvm</type><kernel>%s/vmlinuz</kernel><initrd>%s</initrd>
-<cmdline>console=ttyS0 quiet panic=1 no_timer_check mitigations=off init_on_alloc=0 nokaslr apparmor=0 audit=0 cryptomgr.notests fill=%d power=%v</cmdline></os><features><acpi/></features>
+<cmdline>console=ttyS0 quiet panic=1 %s fill=%d power=%v</cmdline></os><features><acpi/></features>
 <on_poweroff>destroy</on_poweroff><on_crash>destroy</on_crash>
 <devices><emulator>/usr/bin/qemu-system-x86_64</emulator><memballoon model='none'/><controller type='usb' model='none'/>
-<serial type='file'><source path='%s' append='on'/></serial></devices>%s</domain>`, name, uuid, memory, h.dir, initrd, fill, power, serial, lab.UnalignedRAM(memory))
+<serial type='file'><source path='%s' append='on'/></serial></devices>%s</domain>`, name, uuid, memory, h.dir, initrd, lab.FastBoot, fill, power, serial, lab.UnalignedRAM(memory))
 	return guest{definition: xml, serial: serial,
 		svc: conf.Service{Type: "vm", Name: name, VM: &conf.VM{Migrate: "live", StopTimeout: 20 * time.Second}}}
 }

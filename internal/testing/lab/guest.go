@@ -32,6 +32,12 @@ const (
 // same on all hosts, as their QEMU is.
 const capabilities = cacheDir + "/libvirt"
 
+// FastBoot has the kernel options that skip what the guest does not use. Emulated boots are the
+// largest cost of the test suite.
+const FastBoot = "no_timer_check mitigations=off init_on_alloc=0 nokaslr apparmor=0 audit=0 cryptomgr.notests noreplace-smp ipv6.disable=1 " +
+	"initcall_blacklist=cubictcp_register,load_system_certificate_list,crypto_kdf108_init,init_blk_tracer,slab_sysfs_init,init_encrypted," +
+	"fscrypt_init,tracer_init_tracefs,init_kprobe_trace,trace_eval_init,bpf_prog_test_run_init,bpf_tcp_ca_kfunc_init,init_ima,init_evm"
+
 // consoleFile is the guest's serial line on the host that runs it. Each host
 // has its own, and what one writes stays when the machine is gone.
 func consoleFile(name string) string { return "/var/log/" + name + ".console" }
@@ -53,7 +59,7 @@ func (g Guest) XML() string {
     <type arch='x86_64' machine='pc'>hvm</type>
     <kernel>%s/vmlinuz</kernel>
     <initrd>%s/initrd</initrd>
-    <cmdline>console=ttyS0 quiet oops=panic panic=-1 no_timer_check mitigations=off init_on_alloc=0 nokaslr apparmor=0 audit=0 cryptomgr.notests ballast=%d</cmdline>
+    <cmdline>console=ttyS0 quiet oops=panic panic=-1 %s ballast=%d</cmdline>
   </os>
   <features>
     <acpi/>
@@ -72,7 +78,7 @@ func (g Guest) XML() string {
   </devices>
   %s
 </domain>
-`, g.Name, id[0:4], id[4:6], id[6:8], id[8:10], id[10:16], memory, guestDir, guestDir, g.Ballast, disk(g.Unit), consoleFile(g.Name), UnalignedRAM(memory))
+`, g.Name, id[0:4], id[4:6], id[6:8], id[8:10], id[10:16], memory, guestDir, guestDir, FastBoot, g.Ballast, disk(g.Unit), consoleFile(g.Name), UnalignedRAM(memory))
 }
 
 // UnalignedRAM returns a domain element that adds 8 KiB to an emulated guest's memory. Without
