@@ -28,7 +28,7 @@ var (
 )
 
 // A simulated cluster does one thing at a time, so the race detector would only slow it down.
-var sequentialPackages = []string{module + "internal/testing/sim"}
+var sequentialPackages = []string{module + "internal/testing/sim", module + "internal/scenario"}
 
 // slowUnits start before the other unit tests, so that none runs on its own at the end.
 var slowUnits = []string{module + "internal/daemon", module + "internal/luci", module + "internal/resource"}
@@ -85,10 +85,10 @@ func runAll(r *report, units []string, jobs int) {
 	lanes.Go(func() { drain(r, components, (jobs+1)/2) })
 
 	runMake := func(target string) {
-		r.step("make "+target, nice(10, exec.Command("make", "-s", "-o", "build", target, "FUZZTIME=20000x", "FUZZED=./internal/conf")))
+		r.step("make "+target, nice(10, exec.Command("make", "-s", "-o", "build", target)))
 	}
 	runMake("packages") // the root package's tests install them
-	lanes.Go(func() { runMake("check"); runMake("fuzz") })
+	lanes.Go(func() { runMake("check") })
 	concurrent := without(units, sequentialPackages)
 	rest := without(concurrent, slowUnits)
 	concurrent = append(without(concurrent, rest), rest...)

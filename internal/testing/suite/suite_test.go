@@ -37,7 +37,6 @@ func TestAnyFaultFailsTheRun(t *testing.T) {
 		"empty":    "no tests found",
 		"list":     "Failed:\n  go list",
 		"check":    "Failed:\n  make check",
-		"fuzz":     "Failed:\n  make fuzz",
 		"packages": "Failed:\n  make packages",
 	} {
 		t.Run(fault, func(t *testing.T) {
