@@ -179,7 +179,7 @@ simulate:
 
 # bench: measure the figures of docs/performance.md, one benchmark at a time; needs root.
 .PHONY: bench-status bench-migration bench-failover bench-fullhost bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
-LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 20m -bench
+LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 40m -bench
 bench:
 	@$(MAKE) -s -j1 bench-status bench-migration bench-failover bench-fullhost bench-scale bench-token bench-records bench-dlm bench-luci
 bench-status: deps-bench build
@@ -188,7 +188,7 @@ bench-migration: deps-demo build
 	$(LAB_BENCH) '^BenchmarkMigration$$' -benchtime 5x
 	$(LAB_BENCH) '^BenchmarkMigrationLatency$$' -benchtime 3x
 bench-failover: deps-bench build
-	$(LAB_BENCH) '^BenchmarkFailover$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),1)
+	$(LAB_BENCH) '^BenchmarkFailover$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
 bench-fullhost: deps-bench build
 	$(LAB_BENCH) '^BenchmarkFullHost$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
 .PHONY: token-hold
@@ -200,10 +200,10 @@ bench-records: deps-demo build
 bench-dlm: deps-demo build
 	$(LAB_BENCH) '^BenchmarkDLMAnswer$$' -benchtime 5x
 bench-luci:
-	go test ./internal/luci -run '^$$' -bench '^BenchmarkStatusPage$$' -benchtime 20x
+	go test ./internal/luci -run '^$$' -bench '^BenchmarkStatusPage$$' -benchtime 20x -count 3
 bench-scale:
-	go test ./internal/rgmanager -run '^$$' -bench '^Benchmark(NodeDeath|Recovery|Replica|Placement|Protection)$$' -benchtime 5x
-	go test -p 1 ./internal/validate ./internal/scenario -run '^$$' -bench '^Benchmark(Check|Failover)$$' -benchtime 3x
+	go test ./internal/rgmanager -run '^$$' -bench '^Benchmark(NodeDeath|Recovery|Replica|Placement|Protection)$$' -benchtime 5x -count 3
+	go test -p 1 ./internal/validate ./internal/scenario -run '^$$' -bench '^Benchmark(Check|Failover)$$' -benchtime 3x -count 3
 bench-token: deps-demo build
 	$(LAB_BENCH) '^BenchmarkToken$$' -benchtime 3x
 
