@@ -3,6 +3,7 @@ package lab
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -87,7 +88,7 @@ func TestStorageFenceSCSI(t *testing.T) {
 	r.fsck(t)
 }
 
-// BenchmarkDLMAnswer measures the time from the power switch's last reply to the exit of DLM's
+// BenchmarkDLMAnswer measures the time from the confirmed power-off to the exit of DLM's
 // fence program. It uses namespace hosts, which run at native speed, and takes dlm_controld's part.
 func BenchmarkDLMAnswer(b *testing.B) {
 	l := start(b, 2, programs(b)...)
@@ -107,12 +108,17 @@ func BenchmarkDLMAnswer(b *testing.B) {
 		})
 		run(b, survivor, "sh", "-c", "echo node=2 | cmand storage fence")
 		answered, events := time.Now(), l.PowerEvents(cut)
-		if !victim.On() {
-			b.Fatal("DLM got its answer before the fence agent had rebooted the node")
+		off := slices.IndexFunc(events, func(e PowerEvent) bool { return e.Host == victim.Name && e.Answer == "power:0" })
+		if off < 0 || events[off].At.After(answered) {
+			b.Fatalf("DLM got its answer before the power was confirmed off: %+v", events)
 		}
-		delay := answered.Sub(events[len(events)-1].At)
-		b.Log(delay)
-		results.add("answer-ms", delay.Seconds()*1000)
+		results.add("answer-ms", answered.Sub(events[off].At).Seconds()*1000)
+		eventually(b, time.Minute, victim.Name+" has booted", func() string {
+			if out, err := victim.Run(b.Context(), "virsh", "uri"); err != nil || out.Exit != 0 {
+				return fmt.Sprint("libvirtd does not answer; error: ", err)
+			}
+			return ""
+		})
 	}
 	results.report(b)
 }
