@@ -87,7 +87,7 @@ func startCmand(b *testing.B, services int) (socket string, pid int) {
 	if err := os.WriteFile(dir+"/cluster.conf", []byte(text+"</rm></cluster>"), 0o600); err != nil {
 		b.Fatal(err)
 	}
-	if out, err := exec.Command("go", "build", "-tags", "urfave_cli_no_docs", "-trimpath", "-ldflags", "-s -w", "-o", dir+"/cmand", "../cmand").CombinedOutput(); err != nil {
+	if out, err := exec.Command("go", "build", "-tags", "urfave_cli_no_docs", "-trimpath", "-ldflags", "-s -w", "-o", dir+"/cmand", "fangnetz/cmd/cmand").CombinedOutput(); err != nil {
 		b.Fatalf("%v\n%s", err, out)
 	}
 	cmand := exec.Command(dir+"/cmand", "--config", dir+"/cluster.conf", "--socket", dir+"/s", "--run-dir", dir+"/run", "--state-dir", dir+"/state", "--log-dir", dir, "--watchdog", "")
