@@ -194,6 +194,7 @@ func (s *Sim) newWorld() *fake.World {
 	w.Begins = func(h *fake.Host, name string, r *fake.Run) {
 		s.trace(h.ID, "machine %s runs", vmOf(name))
 		s.checkRecordAtStart(s.host(h.ID), name, r)
+		s.lastRan[name] = s.host(h.ID)
 		s.vmStarted(s.host(h.ID), name, r.ByHand)
 	}
 	w.Ends = func(h *fake.Host, name string) { s.trace(h.ID, "machine %s ends", vmOf(name)) }

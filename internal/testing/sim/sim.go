@@ -37,7 +37,8 @@ type Sim struct {
 
 	quorumDevice quorumDevice
 
-	acknowledgedTPM map[string]int // by VM: the TPM in the newest record that all members stored
+	acknowledgedTPM map[string]int   // by VM: the TPM in the newest record that all members stored
+	lastRan         map[string]*host // by VM
 
 	checks
 }
@@ -112,7 +113,7 @@ var skews = []time.Duration{10 * 365 * 24 * time.Hour, -10 * 365 * 24 * time.Hou
 
 // build makes the hosts of a cluster, all of them off.
 func build(set settings, seed uint64) *Sim {
-	s := &Sim{set: set, read: map[string]settings{}, codec: replica.NewCodec(), rng: rand.New(rand.NewPCG(seed, 0)), acknowledgedTPM: map[string]int{}, checks: newChecks()}
+	s := &Sim{set: set, read: map[string]settings{}, codec: replica.NewCodec(), rng: rand.New(rand.NewPCG(seed, 0)), acknowledgedTPM: map[string]int{}, lastRan: map[string]*host{}, checks: newChecks()}
 	s.world = s.newWorld()
 	for _, id := range set.nodes {
 		h := &host{Host: s.world.Host(id), s: s, rng: rand.New(rand.NewPCG(seed, uint64(id))), agent: map[string]fake.Outcome{}, outages: map[string]outage{}}

@@ -75,8 +75,15 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 		if !ok || diverged || !m.RecordStatus(name).Current() || !m.StampDurable() {
 			continue
 		}
-		if c, err := p.records.Newest(name); err == nil && c.Version == role.Version {
-			s.acknowledgedTPM[name] = max(s.acknowledgedTPM[name], fake.RecordedTPM(c.Record))
+		c, err := p.records.Newest(name)
+		if err != nil || c.Version != role.Version {
+			continue
+		}
+		// A former holder can publish a write that its failure had lost. If the VM has since run
+		// elsewhere without that write, the later run counts.
+		tpm, last := fake.RecordedTPM(c.Record), s.lastRan[name]
+		if superseded := last != nil && last.ID != c.Version.Holder && last.TPM[name] < tpm; !superseded {
+			s.acknowledgedTPM[name] = max(s.acknowledgedTPM[name], tpm)
 		}
 	}
 }
