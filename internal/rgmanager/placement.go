@@ -13,9 +13,12 @@ import (
 // move, which accepts any allowed node.
 
 // blockers returns the nodes that keep a service from being started on id:
-// they may run it, and cannot be asked.
+// they may run it and cannot be asked, or they may have a newer record of it.
 func (m *Manager) blockers(s *service, id cluster.NodeID) cluster.NodeIDs {
 	ids := m.possibleRivals()
+	for _, n := range m.unreportedVoters(s) {
+		ids = ids.With(n)
+	}
 	for _, n := range s.MayRun {
 		if n != id && !m.answersFor(s, n) {
 			ids = ids.With(n)

@@ -35,6 +35,20 @@ func (m *Manager) isWork(ev RecordChanged) bool {
 	return m.has(featureRecordOrder) && compared && (ev.Running || onlyHere && !m.VMRecords[ev.Service].Version.IsZero())
 }
 
+// unreportedVoters returns the online nodes whose records a VM must wait for. Only a quorum of
+// inventories is sure to include the newest record, and a node can vote without having sent its own.
+func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
+	if s.conf.VM == nil || s.Owner != 0 || len(m.RecordKeys) == 0 || !m.has(featureRecordOrder) {
+		return nil
+	}
+	reported := func(id cluster.NodeID) bool { return m.RecordKeys[id].Public != nil }
+	voters := filter(m.nodeIDs(), func(id cluster.NodeID) bool { return m.node(id).Online && !reported(id) })
+	if len(voters) == 0 || m.tally(m.conf, filter(m.nodeIDs(), reported)).Enough() {
+		return nil
+	}
+	return voters
+}
+
 // closeBranches ends the work of a quorum. The next one compares its members' records again.
 func (st *state) closeBranches() {
 	for name, r := range st.VMRecords {

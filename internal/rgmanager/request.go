@@ -117,6 +117,8 @@ func (m *Manager) objection(r Request, s *service, result cluster.Result) string
 		return m.because(whyDuplicateOn, m.names(s.DuplicateOn)).String()
 	case len(blocked) > 0 && !slices.ContainsFunc(blocked, func(id cluster.NodeID) bool { return !m.node(id).takesPart() }):
 		return "waiting for the service status from " + m.names(blocked)
+	case len(m.unreportedVoters(s)) > 0:
+		return "waiting for the VM records from " + m.names(m.unreportedVoters(s))
 	case len(blocked) > 1:
 		return "the service may be running on " + m.names(blocked) + ", which are unreachable and not yet fenced"
 	case len(blocked) > 0:
