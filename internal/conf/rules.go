@@ -215,7 +215,7 @@ var serviceAttributes = []Attribute{
 	{"restart_expire_time", Time, "", "0", "Time after which a restart no longer counts toward max_restarts. 0 means never.", RHCS},
 	{"depend", Text, "", "", "Full name of a service that must be running first, such as vm:db.", RHCS},
 	{"depend_mode", "hard|soft", "", "hard", "The service starts only while its dependency runs. With soft and central_processing, it then keeps running without the dependency. Otherwise it is stopped when the dependency stops, fails, restarts or relocates, but not when the dependency is live-migrated.", RHCS},
-	{"priority", Number, "", "0", "Services with lower values go first when they compete for a start slot or for memory.", RHCS},
+	{"priority", Number, "", "0", "Services with lower values go first when they compete for a start slot, a migration slot or memory.", RHCS},
 	{"anti_affinity", Text, "", "", "Name of a group whose services run on different nodes whenever possible. This outranks the preferences of a failover domain, but not its restriction.", Extension},
 	{"anti_affinity_strict", Flag, "", "0", "Leave a service of the group stopped rather than let it share a node with another. If one member sets this, it applies to the whole group.", Extension},
 }

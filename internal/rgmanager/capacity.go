@@ -28,6 +28,14 @@ func (m *Manager) placementOrder() []*service {
 	if m.constrains() {
 		return m.ranked
 	}
+	return m.moveOrder()
+}
+
+// moveOrder is the order in which services take the free slots.
+func (m *Manager) moveOrder() []*service {
+	if m.has(featureMovePriority) {
+		return m.ranked
+	}
 	return m.order
 }
 

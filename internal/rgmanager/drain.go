@@ -32,7 +32,7 @@ func (m *Manager) drain(r Request) {
 		}
 		return
 	}
-	for _, s := range m.order {
+	for _, s := range m.moveOrder() {
 		m.bringBack(s)
 	}
 	m.evaluate()

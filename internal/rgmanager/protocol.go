@@ -31,6 +31,8 @@ const (
 	featureSplitReboot feature = 11
 	// featureSmallMigrations: without max_migrations, the migration of a small VM takes half a slot.
 	featureSmallMigrations feature = 11
+	// featureMovePriority: the first moves of a drain, an undrain or a failback follow priority, like the queued ones.
+	featureMovePriority feature = 11
 )
 
 // has reports whether all members support a feature.
