@@ -32,8 +32,9 @@ const (
 
 // socketFolder is a shell script that makes dir on a target. Root and QEMU's
 // group make sockets in it; they cannot list it, nor remove each other's.
+// Several migrations can run the script at once.
 func socketFolder(dir string) string {
-	return fmt.Sprintf("{ test -d %[1]s || mkdir -m 0700 %[1]s; } && chgrp --reference=%[2]s %[1]s && chmod 1730 %[1]s", ssh.Quote(dir), qemuDir)
+	return fmt.Sprintf("{ test -d %[1]s || mkdir -m 0700 %[1]s || test -d %[1]s; } && chgrp --reference=%[2]s %[1]s && chmod 1730 %[1]s", ssh.Quote(dir), qemuDir)
 }
 
 // admitQEMU lets the source's QEMU connect to a socket. libvirtd connects a single stream
