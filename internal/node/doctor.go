@@ -208,6 +208,9 @@ func (v *visit) mute(from, node, device, agent, problem string) {
 	if name := filepath.Base(agent); name == "fence_manual" || name == "fence_watchdog" {
 		return
 	}
+	if strings.Contains(problem, "ERROR:") { // a Python agent repeats it with a timestamp, which would keep findings apart
+		problem = cluster.FenceCause(problem)
+	}
 	v.say(cluster.FoundError, from, "fence devices", "fence_node -vv -S "+node,
 		fmt.Sprintf("fence device %s (%s) cannot report the status of %s: %s", device, agent, node, strings.Join(strings.Fields(problem), " ")))
 }

@@ -48,6 +48,10 @@ func TestDoctor(t *testing.T) {
 		"nothing": {examined{nodes: []cluster.Examination{{Node: "n1"}}}, 0, "n1: 0 errors, 0 warnings, 0 advice\n"},
 		"advice alone, of two nodes": {examined{nodes: both, runs: []wire.FenceRun{{Node: "n1", From: "n2", Name: "d", Result: "status on"}, {Node: "n1", From: "n1", Name: "hand", Agent: "fence_manual", Result: "status error"}}}, 0,
 			"advice: n1, n2: none\n    # modprobe softdog\nn1, n2: 0 errors, 0 warnings, 1 advice\n"},
+		"one device, from two nodes": {examined{nodes: []cluster.Examination{{Node: "n1"}, {Node: "n2"}}, runs: []wire.FenceRun{
+			{Node: "n3", From: "n1", Name: "d", Agent: "fence_x", Result: "status error", Error: "exit status 1: ERROR:root:no route\n2026-01-01 10:00:00,1 ERROR: no route"},
+			{Node: "n3", From: "n2", Name: "d", Agent: "fence_x", Result: "status error", Error: "exit status 1: ERROR:root:no route\n2026-01-01 10:00:00,2 ERROR: no route"}}}, 1,
+			"error: n1, n2: fence device d (fence_x) cannot report the status of n3: no route\n    # fence_node -vv -S n3\nn1, n2: 1 error, 0 warnings, 0 advice\n"},
 		"a device, and a node that is away": {examined{nodes: both[:1], silent: []wire.NodeProblem{{Node: "n2", Problem: "it is no member"}},
 			runs: []wire.FenceRun{{Node: "n2", From: "n1", Name: "d", Agent: "fence_x", Result: "status error", Error: "no\nroute"}}}, 1,
 			"error: n2: this node was not checked: it is no member\n    # ssh n2 systemctl status cmand\n" +
