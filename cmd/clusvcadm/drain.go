@@ -152,7 +152,7 @@ func (m *moves) count() string {
 }
 
 // progress describes all migrations together, followed by the running ones. A VM that
-// still waits to leave counts with the mean size of the others.
+// still waits to leave, or has left before its first reading, counts with the mean size of the others.
 func (m *moves) progress(ev wire.Event) string {
 	var all cluster.Progress
 	var parts []string
@@ -168,18 +168,24 @@ func (m *moves) progress(ev wire.Event) string {
 	if len(parts) == 0 {
 		return ""
 	}
-	var measured, waiting uint64
-	for name, owner := range m.owner {
-		if size := m.size[name]; size > 0 {
-			all.Total += size
-			measured++
-		} else if leaves := !m.back && owner == m.node; leaves && strings.HasPrefix(name, "vm:") {
+	var measured, waiting, unmeasured uint64
+	for _, size := range m.size {
+		all.Total += size
+		measured += min(size, 1)
+	}
+	for _, s := range m.before.Services {
+		leaves := !m.back && s.Owner == m.node && s.State == cluster.Started && strings.HasPrefix(s.Name, "vm:")
+		switch {
+		case !leaves || m.size[s.Name] > 0:
+		case m.owner[s.Name] == m.node:
 			waiting++
+		default:
+			unmeasured++
 		}
 	}
-	estimate := waiting * all.Total / max(measured, 1)
-	all.Total += estimate
-	all.Remaining += estimate
+	mean := all.Total / max(measured, 1)
+	all.Total += mean * (waiting + unmeasured)
+	all.Remaining += mean * waiting
 	return fmt.Sprintf("%s (%s)", describe(all), strings.Join(parts, ", "))
 }
 

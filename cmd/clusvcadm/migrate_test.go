@@ -211,6 +211,11 @@ func TestDrainProgressCoversAllVMs(t *testing.T) {
 	if got, want := m.progress(ev), " 50 %, 10 MiB/s, 2m0s left (vm:moving 50 %)"; got != want {
 		t.Errorf("progress = %q; want %q", got, want)
 	}
+	ev.Status.Services = []cluster.Service{{Name: "vm:waiting", State: cluster.Started, Owner: 2}}
+	m.lines(ev)
+	if got, want := m.progress(ev), " 83 %, 10 MiB/s, 40s left (vm:moving 50 %)"; got != want {
+		t.Errorf("after a migration without a reading, progress = %q; want %q", got, want)
+	}
 }
 
 // terminal returns both ends of a new terminal of 80 columns.
