@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -34,10 +35,10 @@ func (st Status) LeaveNotice(id NodeID) string {
 	return fmt.Sprintf("These services will be stopped on %s, and restarted on another node where possible: %s", node, list)
 }
 
-// StopAllNotice says which services stop with the whole cluster, and which guests do not. Each
-// sentence ends its line.
+// StopAllNotice says which services stop with the whole cluster, which guests do not, and which nodes
+// the stop does not reach. Each sentence ends its line.
 func (st Status) StopAllNotice() (notice string) {
-	var stopped, left []string
+	var stopped, left, unfenced, absent []string
 	for _, s := range st.Services {
 		if s.Owner != 0 && s.Flags&Frozen == 0 {
 			stopped = append(stopped, s.Name)
@@ -46,6 +47,11 @@ func (st Status) StopAllNotice() (notice string) {
 		}
 	}
 	for _, m := range st.Members {
+		if slices.ContainsFunc(st.Fencing, func(f Fencing) bool { return f.Node == m.ID }) {
+			unfenced = append(unfenced, m.Name)
+		} else if m.Configured && !m.QuorumDevice && !m.Manager && !st.Manager.Stopping {
+			absent = append(absent, m.Name)
+		}
 		if m.Capacity == nil {
 			continue
 		}
@@ -60,6 +66,12 @@ func (st Status) StopAllNotice() (notice string) {
 	}
 	if len(left) > 0 {
 		notice += "These keep running; shut them down before you cut the power: " + strings.Join(left, ", ") + "\n"
+	}
+	if len(unfenced) > 0 {
+		notice += "These nodes are not fenced and may still run services; verify that they are off before you power off storage: " + strings.Join(unfenced, ", ") + "\n"
+	}
+	if len(absent) > 0 {
+		notice += "These nodes are not in the cluster; check them for running guests: " + strings.Join(absent, ", ") + "\n"
 	}
 	return notice
 }

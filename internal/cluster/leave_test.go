@@ -35,3 +35,19 @@ func TestStopAllNotice(t *testing.T) {
 		t.Errorf("StopAllNotice() = %q; want %q", got, want)
 	}
 }
+
+func TestStopAllNoticeNamesUnreachedNodes(t *testing.T) {
+	st := Status{
+		Members: []Member{{Name: "up", ID: 1, Configured: true, Manager: true}, {Name: "failed", ID: 2, Configured: true},
+			{Name: "left", ID: 3, Configured: true}, {Name: "/dev/qdisk", Configured: true, QuorumDevice: true}},
+		Fencing: []Fencing{{Node: 2}},
+	}
+	const unfenced = "These nodes are not fenced and may still run services; verify that they are off before you power off storage: failed\n"
+	if got, want := st.StopAllNotice(), unfenced+"These nodes are not in the cluster; check them for running guests: left\n"; got != want {
+		t.Errorf("StopAllNotice() = %q; want %q", got, want)
+	}
+	st.Manager.Stopping = true // nodes leave one by one
+	if got := st.StopAllNotice(); got != unfenced {
+		t.Errorf("during the stop, StopAllNotice() = %q; want %q", got, unfenced)
+	}
+}

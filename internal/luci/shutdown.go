@@ -30,6 +30,7 @@ func (q *request) shutdownGuide() error {
 	stopping := underWay || p.Status.Manager.Stopping && !down
 	st := p.Status
 	if ended && down { // the last status can precede the last stop
+		st.Manager.Stopping = true
 		st.Services = slices.DeleteFunc(slices.Clone(st.Services), func(s cluster.Service) bool { return s.Flags&cluster.Frozen == 0 })
 	}
 	notices := strings.FieldsFunc(st.StopAllNotice(), func(r rune) bool { return r == '\n' })
