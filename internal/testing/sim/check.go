@@ -106,6 +106,7 @@ func (s *Sim) stepped(p *process, effects []daemon.Effect) {
 			p.condemned[h.ID] = 0 // it knew when it came
 		case !known:
 			p.condemned[h.ID] = s.now
+			delete(s.reboots.overridden, override{p, h.ID, h.Boots}) // it was about an earlier fencing
 		}
 	}
 	if m != p.manager { // it may have formed again, in the same ring
