@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"slices"
 	"time"
 
 	"fangnetz/internal/cluster"
@@ -61,7 +60,7 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) error
 			return err
 		}
 	}
-	if slices.ContainsFunc(l.state.Fencing, func(f cluster.Fencing) bool { return f.Node == node.ID }) {
+	if l.state.AwaitsFencing(node.ID) {
 		return fmt.Errorf("it has not been fenced and may still run services; if you have verified that it is powered off, run fence_ack_manual %s", node.Name)
 	}
 	if _, err := l.push(ctx, string(next)); err != nil {

@@ -54,7 +54,7 @@ func renderFenced(w io.Writer, n cluster.Voter, st cluster.Status, past []cluste
 	if last >= 0 {
 		fmt.Fprintf(w, "       Last fenced:   %-15s by %s\n", time.UnixMilli(past[last].Ended).In(zone).Format(time.DateTime), past[last].FencedBy())
 	}
-	if slices.ContainsFunc(st.Fencing, func(f cluster.Fencing) bool { return f.Node == n.ID }) {
+	if st.AwaitsFencing(n.ID) {
 		fmt.Fprintln(w, "       Node has not been fenced since it went down")
 	}
 }

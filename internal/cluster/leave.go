@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"fmt"
-	"slices"
 	"strings"
 )
 
@@ -47,7 +46,7 @@ func (st Status) StopAllNotice() (notice string) {
 		}
 	}
 	for _, m := range st.Members {
-		if slices.ContainsFunc(st.Fencing, func(f Fencing) bool { return f.Node == m.ID }) {
+		if st.AwaitsFencing(m.ID) {
 			unfenced = append(unfenced, m.Name)
 		} else if m.Configured && !m.QuorumDevice && !m.Manager && !st.Manager.Stopping {
 			absent = append(absent, m.Name)
@@ -61,17 +60,14 @@ func (st Status) StopAllNotice() (notice string) {
 			}
 		}
 	}
-	if len(stopped) > 0 {
-		notice = "These services will be stopped until the cluster starts again: " + strings.Join(stopped, ", ") + "\n"
+	list := func(sentence string, names []string) {
+		if len(names) > 0 {
+			notice += sentence + ": " + strings.Join(names, ", ") + "\n"
+		}
 	}
-	if len(left) > 0 {
-		notice += "These keep running; shut them down before you cut the power: " + strings.Join(left, ", ") + "\n"
-	}
-	if len(unfenced) > 0 {
-		notice += "These nodes are not fenced and may still run services; verify that they are off before you power off storage: " + strings.Join(unfenced, ", ") + "\n"
-	}
-	if len(absent) > 0 {
-		notice += "These nodes are not in the cluster; check them for running guests: " + strings.Join(absent, ", ") + "\n"
-	}
+	list("These services will be stopped until the cluster starts again", stopped)
+	list("These keep running; shut them down before you cut the power", left)
+	list("These nodes are not fenced and may still run services; verify that they are off before you power off storage", unfenced)
+	list("These nodes are not in the cluster; check them for running guests", absent)
 	return notice
 }

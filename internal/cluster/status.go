@@ -157,3 +157,8 @@ type Fencing struct {
 	// and members.
 	Tried []Attempt `json:"tried,omitempty"`
 }
+
+// AwaitsFencing reports whether a node has yet to be fenced.
+func (st Status) AwaitsFencing(id NodeID) bool {
+	return slices.ContainsFunc(st.Fencing, func(f Fencing) bool { return f.Node == id })
+}

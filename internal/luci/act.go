@@ -241,7 +241,7 @@ func (q *request) acknowledge() error {
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(p.Status.Fencing, func(f cluster.Fencing) bool { return f.Node == m.ID }) {
+	if !p.Status.AwaitsFencing(m.ID) {
 		return problem{http.StatusConflict, node + " is not waiting to be fenced."}
 	}
 	if err := q.typed(node); err != nil {

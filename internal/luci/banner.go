@@ -3,7 +3,6 @@ package luci
 import (
 	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -90,7 +89,7 @@ func banners(p picture, now time.Time) []banner {
 		to := link("/node", "name", m.Name)
 		switch {
 		case m.QuorumDevice:
-		case slices.ContainsFunc(st.Fencing, func(f cluster.Fencing) bool { return f.Node == m.ID }): // said already
+		case st.AwaitsFencing(m.ID): // said already
 		case !m.Online && m.Configured:
 			add(to, "%s is offline.", m.Name)
 		case m.Problem != "":

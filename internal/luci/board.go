@@ -125,7 +125,7 @@ func (p picture) columns() []column {
 		}
 		c := column{Member: m, Class: "good", Word: "online", Running: running[m.ID]}
 		switch {
-		case slices.ContainsFunc(p.Status.Fencing, func(f cluster.Fencing) bool { return f.Node == m.ID }):
+		case p.Status.AwaitsFencing(m.ID):
 			c.Class, c.Word, c.Fenced = "bad", "fencing", true
 		case !m.Online:
 			c.Class, c.Word = "bad", "offline"

@@ -98,7 +98,7 @@ func serviceAt(full string) string {
 // waitsFor is the node that has to be fenced before a service starts elsewhere; empty:
 // none.
 func (p picture) waitsFor(s cluster.Service) string {
-	if s.Owner != 0 || s.State == cluster.Disabled || !slices.ContainsFunc(p.Status.Fencing, func(f cluster.Fencing) bool { return f.Node == s.LastOwner }) {
+	if s.Owner != 0 || s.State == cluster.Disabled || !p.Status.AwaitsFencing(s.LastOwner) {
 		return ""
 	}
 	return p.NodeName(s.LastOwner)

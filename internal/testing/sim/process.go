@@ -119,7 +119,7 @@ func (s *Sim) mend() {
 		if p == nil || !h.gone {
 			continue
 		}
-		waits := slices.ContainsFunc(p.core.Manager().Status(p.h.ID).Fencing, func(f cluster.Fencing) bool { return f.Node == h.ID })
+		waits := p.core.Manager().Status(p.h.ID).AwaitsFencing(h.ID)
 		if waits == s.set.twoNode { // the survivor of two may have been fenced itself; or the node left, and something behind
 			s.acknowledge(p.h, h)
 		}
