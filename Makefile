@@ -3,7 +3,7 @@ RELEASE  := 0.4.0
 COMMIT   := $(shell contrib/packages/version.sh commit)
 VERSION  := $(RELEASE) ($(COMMIT))
 # The build tag omits urfave/cli's Markdown renderer, which slows every command's startup.
-BUILD    := -tags urfave_cli_no_docs -buildvcs=false -ldflags "-s -w -X 'main.version=$(VERSION)' -X 'fangnetz/internal/node.version=$(VERSION)'"
+BUILD    := -tags urfave_cli_no_docs -buildvcs=false -ldflags "-s -w -X 'main.version=$(VERSION)' -X 'fangnetz/internal/cmand/app.version=$(VERSION)'"
 # All targets use the same flags, so that they share the build cache.
 export GOFLAGS += -trimpath
 CLIENTS  := clustat clusvcadm ccs ccs_tool cman_tool fence_tool fence_ack_manual rg_test cmannotifyd mkqdisk lvmconf
@@ -47,7 +47,7 @@ demo: deps-demo
 	@go run ./internal/testing/lab/demo $(if $(KEEP),-keep)
 
 # test: run every test once, and the linters; needs root. JOBS=N limits the lab tests that run
-# at a time. RECORD=1 updates the list of slow tests, which start first. PKG=./internal/member
+# at a time. RECORD=1 updates the list of slow tests, which start first. PKG=./internal/host/corosync
 # and RUN=REGEXP select tests.
 test:
 	$(MAKE) -s -j2 deps clients # the clients need no Debian package
@@ -152,7 +152,7 @@ quorum-test: deps build
 # usage of a real guest. SHOTS=DIRECTORY saves pictures of the pages.
 .PHONY: luci-test
 luci-test: deps build
-	go test -count 1 -run '^TestManyVMsInABrowser$$' ./internal/luci -many-vms $(if $(SHOTS),-shots $(abspath $(SHOTS)))
+	go test -count 1 -run '^TestManyVMsInABrowser$$' ./internal/web/luci -many-vms $(if $(SHOTS),-shots $(abspath $(SHOTS)))
 	go test -run '^TestGuestAccess$$' -v ./internal/testing/lab -guest-access
 
 # check: run the formatter and the linters. -race shares compiled packages with the tests.
@@ -200,10 +200,10 @@ bench-records: deps-demo build
 bench-dlm: deps-demo build
 	$(LAB_BENCH) '^BenchmarkDLMAnswer$$' -benchtime 5x
 bench-luci:
-	go test ./internal/luci -run '^$$' -bench '^BenchmarkStatusPage$$' -benchtime 20x -count 3
+	go test ./internal/web/luci -run '^$$' -bench '^BenchmarkStatusPage$$' -benchtime 20x -count 3
 bench-scale:
-	go test ./internal/rgmanager -run '^$$' -bench '^Benchmark(NodeDeath|Recovery|Replica|Placement|Protection)$$' -benchtime 5x -count 3
-	go test -p 1 ./internal/validate ./internal/scenario -run '^$$' -bench '^Benchmark(Check|Failover)$$' -benchtime 3x -count 3
+	go test ./internal/core/rgmanager -run '^$$' -bench '^Benchmark(NodeDeath|Recovery|Replica|Placement|Protection)$$' -benchtime 5x -count 3
+	go test -p 1 ./internal/admin/confcheck ./internal/admin/scenario -run '^$$' -bench '^Benchmark(Check|Failover)$$' -benchtime 3x -count 3
 bench-token: deps-demo build
 	$(LAB_BENCH) '^BenchmarkToken$$' -benchtime 3x
 
@@ -219,7 +219,7 @@ startup:
 # pictures: regenerate the documentation's screenshots with Chromium and an in-memory cluster.
 .PHONY: pictures
 pictures:
-	go test -count 1 -run '^TestPictures$$' ./internal/luci -shots $(CURDIR)/docs/pictures -only trouble,trouble-phone,vms,service,drain,review,unfenced
+	go test -count 1 -run '^TestPictures$$' ./internal/web/luci -shots $(CURDIR)/docs/pictures -only trouble,trouble-phone,vms,service,drain,review,unfenced
 
 # install: install the packages' contents on this host or under DESTDIR. Existing
 # configuration is kept. Debian's fence_ack_manual is renamed.

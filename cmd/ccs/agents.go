@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/resource"
-	"fangnetz/internal/wait"
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
 )
 
 // described is what an agent, or a kind of service, says of itself.

@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"fangnetz/internal/fence"
+	"fangnetz/internal/host/fence"
 )
 
 // What is installed is listed in the original's form (ccs, "Lists and their order").

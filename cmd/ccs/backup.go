@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/disk"
-	"fangnetz/internal/setup"
-	"fangnetz/internal/ssh"
+	"fangnetz/internal/admin/backup"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/sys/ssh"
 )
 
 // saveCluster writes a backup from a quorate member, because only that has the newest state.
@@ -35,7 +35,7 @@ func (c *command) save(ctx context.Context, l *live, file string) (err error) {
 	if info, err := os.Lstat(file); err == nil && !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file", file)
 	}
-	b := setup.Backup{Created: time.Now().Truncate(time.Second), Config: l.text, Records: map[string][]byte{}}
+	b := backup.Backup{Created: time.Now().Truncate(time.Second), Config: l.text, Records: map[string][]byte{}}
 	for _, s := range l.state.Services {
 		if svc := l.config.Service(s.Name); svc == nil || svc.VM == nil {
 			continue
@@ -44,7 +44,7 @@ func (c *command) save(ctx context.Context, l *live, file string) (err error) {
 		if err != nil {
 			return l.unanswered(err)
 		}
-		record, err := l.readState(ctx, setup.RecordFile(s.Name))
+		record, err := l.readState(ctx, backup.RecordFile(s.Name))
 		switch {
 		case err != nil:
 			return err
@@ -58,12 +58,12 @@ func (c *command) save(ctx context.Context, l *live, file string) (err error) {
 		}
 		b.Records[s.Name] = record
 	}
-	if b.Intent, err = l.readState(ctx, setup.IntentFile); err != nil {
+	if b.Intent, err = l.readState(ctx, backup.IntentFile); err != nil {
 		return err
 	}
 	archive, err := b.Encode()
 	if err == nil {
-		err = disk.Replace(file, archive, 0o600)
+		err = atomicfile.Replace(file, archive, 0o600)
 	}
 	if err == nil {
 		c.say("Saved version %d of cluster %s and %s to %s.", l.config.Version, l.config.Name, cluster.Plural(len(b.Records), "VM record"), file)
@@ -114,23 +114,23 @@ func (c *command) restore(ctx context.Context, file string) error {
 		return err
 	}
 	defer f.Close()
-	b, err := setup.ReadBackup(f)
+	b, err := backup.ReadBackup(f)
 	if other, given := c.q.asked["file"]; given && err == nil {
 		b.Config, err = conf.ReadFile(other)
 	}
 	if err != nil {
 		return err
 	}
-	config, err := setup.Load(b.Config)
+	config, err := backup.Load(b.Config)
 	if err != nil {
 		return err
 	}
 	files := map[string][]byte{}
-	if files[setup.IntentFile], err = b.RestoredIntent(config.Name); err != nil {
+	if files[backup.IntentFile], err = b.RestoredIntent(config.Name); err != nil {
 		return err
 	}
 	for service, record := range b.Records {
-		files[setup.RecordFile(service)] = record
+		files[backup.RecordFile(service)] = record
 	}
 	nodes := nodesOf(string(conf.Portable(b.Config)))
 	hosts, err := c.restorable(ctx, nodes, string(b.Config))

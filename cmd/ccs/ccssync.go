@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/getopt"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/getopt"
 )
 
 const (

@@ -13,9 +13,9 @@ import (
 
 	"github.com/beevik/etree"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/disk"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/atomicfile"
 )
 
 // edit changes a configuration. arg is the option's own argument, said what is
@@ -75,7 +75,7 @@ func (c *command) rewrite(ctx context.Context, edit func(root *etree.Element) (s
 // lock keeps other editors of what load reads waiting until unlock is called.
 func (c *command) lock(ctx context.Context) (unlock func(), err error) {
 	if file, ok := c.q.asked["file"]; ok {
-		return disk.Lock(ctx, file)
+		return atomicfile.Lock(ctx, file)
 	}
 	h, err := c.reach(ctx, c.hostName())
 	if err != nil {
@@ -218,7 +218,7 @@ func (c *command) backup(text string) error {
 // save writes a file. One that is there keeps its mode, its owner, its access list and its
 // links, and is written only by one who may.
 func save(path, text string) error {
-	write := func() error { return disk.WriteFile(path, []byte(text), 0o666&^umask()) }
+	write := func() error { return atomicfile.WriteFile(path, []byte(text), 0o666&^umask()) }
 	if fi, err := os.Stat(path); err == nil {
 		there := func() error { return os.WriteFile(path, []byte(text), 0) }
 		st, ok := fi.Sys().(*syscall.Stat_t)

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // Whatever brings a configuration into force names the services that it stops: those

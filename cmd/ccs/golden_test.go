@@ -19,11 +19,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/fence"
+	"fangnetz/internal/admin/confcheck"
+	"fangnetz/internal/host/fence"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/validate"
 )
 
 // differences are the cases that are answered otherwise here, and why. What alter
@@ -267,11 +267,11 @@ func (h *fakeHost) validate(ctx context.Context, text string) conf.Faults {
 	if err != nil {
 		return nil
 	}
-	p := validate.Proposal{Next: next, Status: &h.now}
+	p := confcheck.Proposal{Next: next, Status: &h.now}
 	if !slices.Contains(h.down, h.name) {
 		p.Active, _ = conf.Parse("active", []byte(h.inForce))
 	}
-	findings, effects := validate.Remote.Check(ctx, p)
+	findings, effects := confcheck.Remote.Check(ctx, p)
 	return append(findings, effects...)
 }
 

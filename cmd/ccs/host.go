@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/ssh"
-	"fangnetz/internal/validate"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/admin/confcheck"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/ssh"
 )
 
 // host is a node's cluster.conf and its cmand, as far as ccs needs them (ccs, "Over
@@ -166,7 +166,7 @@ func (m *shellHost) push(ctx context.Context, text string) ([]string, error) {
 }
 
 func (m *shellHost) validate(ctx context.Context, text string) conf.Faults {
-	return validate.Remote.Ask(ctx, m.client, m.conf, []byte(text), false)
+	return confcheck.Remote.Ask(ctx, m.client, m.conf, []byte(text), false)
 }
 
 func (m *shellHost) unanswered(err error) error {

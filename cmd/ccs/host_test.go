@@ -14,12 +14,12 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/ssh"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/ssh"
 	"fangnetz/internal/testing/prereq"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/wire"
 )
 
 // fakeCmand takes every update but one whose text holds "refuse".

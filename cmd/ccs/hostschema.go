@@ -6,7 +6,7 @@ import (
 
 	"github.com/beevik/etree"
 
-	"fangnetz/internal/resource"
+	"fangnetz/internal/host/resource"
 )
 
 // valid reports whether the configuration keeps to its schema: for a file the built-in one,

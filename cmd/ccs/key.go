@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/ssh"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/ssh"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/testing/wiretest"
 )
 

@@ -7,10 +7,10 @@ import (
 	"fmt"
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/setup"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/admin/backup"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // live is a running, quorate cluster as one member saw it when the command began.
@@ -52,7 +52,7 @@ func (c *command) openLive(ctx context.Context) (*live, error) {
 		return nil, m.unanswered(err)
 	}
 	l.text = active.Text
-	l.config, err = setup.Load(l.text)
+	l.config, err = backup.Load(l.text)
 	return l, err
 }
 

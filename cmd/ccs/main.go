@@ -18,10 +18,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"fangnetz/internal/fence"
-	"fangnetz/internal/getopt"
-	"fangnetz/internal/resource"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/fence"
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/sys/getopt"
 )
 
 //go:embed usage.txt

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"fangnetz/internal/getopt"
+	"fangnetz/internal/sys/getopt"
 )
 
 // request is what the command line says. All actions share the operands.

@@ -14,7 +14,7 @@ import (
 	"github.com/beevik/etree"
 	"golang.org/x/term"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // lasting reports whether a start or stop counts for the next boot, too.

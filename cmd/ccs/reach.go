@@ -17,11 +17,11 @@ import (
 
 	gossh "golang.org/x/crypto/ssh"
 
-	"fangnetz/internal/disk"
-	"fangnetz/internal/proc"
-	"fangnetz/internal/ssh"
-	"fangnetz/internal/wait"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/sys/proc"
+	"fangnetz/internal/sys/ssh"
+	"fangnetz/internal/sys/wait"
 )
 
 // here is this host.
@@ -31,7 +31,7 @@ func here(conf string) *shellHost {
 		conf:     conf,
 		stateDir: defaultStateDir,
 		lastRead: new(string),
-		hold:     disk.Lock,
+		hold:     atomicfile.Lock,
 		client:   wire.New(""),
 		down:     wire.Absent,
 		shell: func(ctx context.Context, script, stdin string) (string, error) {
@@ -70,7 +70,7 @@ func there(conn *ssh.Conn, conf, socket string) *shellHost {
 // .bashrc greets whoever logs in.
 const begin = "ccs-begins-here"
 
-// lockScript is disk.Lock of $f for $s seconds: the line begin when it has the lock, which
+// lockScript is atomicfile.Lock of $f for $s seconds: the line begin when it has the lock, which
 // ends with its stdin.
 const lockScript = `f=$(readlink -f "$f"); d=$(dirname "$f")
 while :; do
@@ -80,7 +80,7 @@ while :; do
 done
 echo ` + begin + `; exec cat`
 
-// hold is disk.Lock on another host: a shell there has the lock until its stdin ends, as it
+// hold is atomicfile.Lock on another host: a shell there has the lock until its stdin ends, as it
 // does with the connection.
 func hold(ctx context.Context, conn *ssh.Conn, file string) (unlock func(), err error) {
 	s, err := conn.NewSession()
@@ -96,10 +96,10 @@ func hold(ctx context.Context, conn *ssh.Conn, file string) (unlock func(), err 
 	}
 	stdout, err := s.StdoutPipe()
 	if err == nil {
-		err = s.Start("sh -c " + ssh.Quote(fmt.Sprintf("f=%s; s=%d; ", ssh.Quote(file), int(disk.LockTime.Seconds()))+lockScript))
+		err = s.Start("sh -c " + ssh.Quote(fmt.Sprintf("f=%s; s=%d; ", ssh.Quote(file), int(atomicfile.LockTime.Seconds()))+lockScript))
 	}
 	if err == nil {
-		late := time.AfterFunc(disk.LockTime+fileTime, func() { s.Close() })
+		late := time.AfterFunc(atomicfile.LockTime+fileTime, func() { s.Close() })
 		defer late.Stop()
 		lines := bufio.NewScanner(stdout)
 		for err = io.ErrUnexpectedEOF; err != nil && lines.Scan(); {

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/setup"
-	"fangnetz/internal/ssh"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/admin/backup"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/ssh"
 )
 
 // releaseVM takes a VM out of the cluster and leaves it as it is. The cluster does not stop a
@@ -28,7 +28,7 @@ func (c *command) releaseVM(ctx context.Context, name string) error {
 
 func (c *command) release(ctx context.Context, l *live, name string) error {
 	service := "vm:" + name
-	next, err := setup.WithoutVM(l.text, name)
+	next, err := backup.WithoutVM(l.text, name)
 	if err != nil {
 		return err
 	}

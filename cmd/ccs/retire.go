@@ -7,11 +7,11 @@ import (
 	"path/filepath"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/setup"
-	"fangnetz/internal/ssh"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/admin/backup"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/ssh"
 )
 
 // departureTime is how long the members may take to notice that a stopped node has left.
@@ -47,7 +47,7 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) error
 	if node.ID == l.state.Local {
 		return errors.New("run the command on another node, or name one with -h")
 	}
-	next, err := setup.WithoutNode(l.text, node.Name)
+	next, err := backup.WithoutNode(l.text, node.Name)
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (c *command) eraseNode(ctx context.Context, l *live, name string) error {
 	if err != nil {
 		return fmt.Errorf("cannot read its cluster.conf: %w", err)
 	}
-	theirs, err := setup.Load([]byte(text))
+	theirs, err := backup.Load([]byte(text))
 	switch {
 	case err != nil:
 		return err

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/conf"
 )
 
 // ccs accepts every attribute of cluster.conf(5), and its schema defines every child.

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/setup"
+	"fangnetz/internal/admin/backup"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/wire"
 )
 
 // setupCluster is cmand on n1, with n2 and n3 as directories (see directoryNodes). It records the steps.
@@ -192,7 +192,7 @@ func TestSaveCluster(t *testing.T) {
 	os.Chmod("new.conf", 0o644)
 	ccs("--savecluster new.conf")
 	saved := content("new.conf")
-	b, err := setup.ReadBackup(strings.NewReader(saved))
+	b, err := backup.ReadBackup(strings.NewReader(saved))
 	if info, _ := os.Stat("new.conf"); err != nil || info.Mode() != 0o600 || string(b.Config) != s.text || b.Intent == nil {
 		t.Errorf("the backup has mode %v and %+v: %v", info.Mode(), b, err)
 	}
@@ -206,7 +206,7 @@ func TestSaveCluster(t *testing.T) {
 }
 
 func TestRestoreCluster(t *testing.T) {
-	archive, err := setup.Backup{Config: []byte(threeNodes), Intent: []byte(`{"Cluster":"a"}`)}.Encode()
+	archive, err := backup.Backup{Config: []byte(threeNodes), Intent: []byte(`{"Cluster":"a"}`)}.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,7 +10,7 @@ import (
 
 	"github.com/beevik/etree"
 
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/conf"
 )
 
 // send gives one host a configuration as an edit, or, when it is to be activated, has

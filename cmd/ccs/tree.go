@@ -6,7 +6,7 @@ import (
 
 	"github.com/beevik/etree"
 
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/conf"
 )
 
 // empty is what --createcluster writes, and what is read where there is no

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"sync"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/resource"
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // builtIn are the resource types that need no installed agent.

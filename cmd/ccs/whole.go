@@ -7,7 +7,7 @@ import (
 
 	"github.com/beevik/etree"
 
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/conf"
 )
 
 // getconf prints the configuration indented, beside all white space that it has.

@@ -6,7 +6,7 @@ import (
 	"io"
 	"slices"
 
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
 )
 
 const testUsage = `Usage: ccs_test <command>

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/wiretest"
 )
 

@@ -6,8 +6,8 @@ import (
 	"io"
 	"slices"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/conf"
 )
 
 // check says what is wrong with a file, and whether it can be pushed: in

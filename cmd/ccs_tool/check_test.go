@@ -9,10 +9,10 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/fence"
+	"fangnetz/internal/admin/confcheck"
+	"fangnetz/internal/host/fence"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/validate"
 )
 
 // fine is a configuration that there is nothing to say about on node1.
@@ -34,7 +34,7 @@ const fine = `<?xml version="1.0"?>
 `
 
 // node1 is a host that check finds itself on.
-func node1(t *testing.T) *validate.Host {
+func node1(t *testing.T) *confcheck.Host {
 	t.Helper()
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "fence_here"), []byte("#!/bin/sh\n"), 0o755); err != nil {
@@ -44,7 +44,7 @@ func node1(t *testing.T) *validate.Host {
 		t.Fatal(err)
 	}
 	names := map[string][]string{"node1": {"10.0.0.1"}, "node2": {"10.0.0.2"}, "loop": {"127.0.1.1"}, "elsewhere": {"192.0.2.7"}, "twin": {"10.0.0.1"}}
-	return &validate.Host{
+	return &confcheck.Host{
 		Name: func() (string, error) { return "node1.example.com", nil },
 		Addresses: func() ([]net.Addr, error) {
 			return []net.Addr{&net.IPNet{IP: net.ParseIP("127.0.0.1")}, &net.IPNet{IP: net.ParseIP("10.0.0.1")}}, nil
@@ -76,7 +76,7 @@ func checked(t *testing.T, text string, cmand *fakeCmand, args ...string) result
 	return checkedOn(t, node1(t), text, cmand, args...)
 }
 
-func checkedOn(t *testing.T, h *validate.Host, text string, cmand *fakeCmand, args ...string) result {
+func checkedOn(t *testing.T, h *confcheck.Host, text string, cmand *fakeCmand, args ...string) result {
 	t.Helper()
 	t.Chdir(t.TempDir())
 	if err := os.WriteFile("c", []byte(text), 0o600); err != nil {
@@ -240,7 +240,7 @@ func TestCheckRunsNoForeignProgram(t *testing.T) {
 }
 
 // agent installs an agent with these metadata on a host.
-func agent(t *testing.T, h *validate.Host, name, metadata string) {
+func agent(t *testing.T, h *confcheck.Host, name, metadata string) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(h.Autostart, name), []byte("#!/bin/sh\n# metadata\necho '"+metadata+"'\n"), 0o755); err != nil {
 		t.Fatal(err)

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // corpus is where cluster.conf files from the field lie, if they are there.

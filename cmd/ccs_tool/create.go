@@ -6,8 +6,8 @@ import (
 	"os"
 	"strings"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/conf"
 )
 
 // create writes a skeleton (ccs_tool, "create").

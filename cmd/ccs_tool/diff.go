@@ -4,9 +4,9 @@ import (
 	"errors"
 	"fmt"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/resource"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/model/conf"
 )
 
 // diff says what an update with a file would change, and what that does to the

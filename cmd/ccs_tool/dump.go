@@ -8,8 +8,8 @@ import (
 	"os"
 	"strings"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/getopt"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/getopt"
 )
 
 const (

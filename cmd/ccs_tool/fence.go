@@ -1,6 +1,6 @@
 package main
 
-import "fangnetz/internal/conf"
+import "fangnetz/internal/model/conf"
 
 // addFence adds a fencedevice (ccs_tool, "addfence, delfence").
 func addFence(root conf.Element, q options) error {

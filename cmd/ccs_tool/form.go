@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/getopt"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 )
 
 // form is what differs between the releases of the original (ccs_tool, "RHEL

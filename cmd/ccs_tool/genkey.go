@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/conf"
 )
 
 // genkey changes the corosync key.

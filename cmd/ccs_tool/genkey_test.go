@@ -4,9 +4,9 @@ import (
 	"context"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/wire"
 )
 
 // keyMaker is a cmand that answers so.

@@ -5,7 +5,7 @@ import (
 	"regexp"
 	"strings"
 
-	"fangnetz/internal/getopt"
+	"fangnetz/internal/sys/getopt"
 )
 
 // helpFor returns the help for the name under which the program was invoked.

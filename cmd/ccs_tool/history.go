@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/conf"
 )
 
 // history lists the configurations that were in force on this node, the latest

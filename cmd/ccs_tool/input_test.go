@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 func TestUnusualInput(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/conf"
 )
 
 // show prints a part of the configuration whose root is given.

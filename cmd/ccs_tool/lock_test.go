@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // What cmand writes during an edit stays.

@@ -21,10 +21,10 @@ import (
 	"os"
 	"path/filepath"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/getopt"
-	"fangnetz/internal/validate"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/admin/confcheck"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 )
 
 var version = "unknown" // set by the linker
@@ -32,7 +32,7 @@ var version = "unknown" // set by the linker
 func main() { os.Exit(run(os.Args, os.Stdin, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
-	c := &command{stdin: stdin, stdout: stdout, stderr: stderr, client: wire.New(""), conf: defaultFile, host: validate.ThisHost(filepath.Dir(defaultFile)),
+	c := &command{stdin: stdin, stdout: stdout, stderr: stderr, client: wire.New(""), conf: defaultFile, host: confcheck.ThisHost(filepath.Dir(defaultFile)),
 		form: formOf(cluster.ReleaseOf(os.Getenv("RHCS_COMPAT")))}
 	return getopt.Run(c.form.helpFor(filepath.Base(args[0])), args, stdout, stderr, func(ctx context.Context, args []string) int {
 		switch filepath.Base(args[0]) {
@@ -56,7 +56,7 @@ type command struct {
 	stdout, stderr io.Writer
 	client         *wire.Client
 	conf           string // what is edited, listed and checked unless another is named
-	host           *validate.Host
+	host           *confcheck.Host
 	form           form
 	verbose        bool
 }

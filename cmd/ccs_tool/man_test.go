@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // page is the manual page, and its examples.

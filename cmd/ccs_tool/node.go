@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/conf"
 )
 
 // section is the child of root of that name; without it the complaint says so

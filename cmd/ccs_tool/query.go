@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"strings"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/getopt"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/getopt"
 )
 
 const queryUsage = `Usage:

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"syscall"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/disk"
-	"fangnetz/internal/getopt"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/sys/getopt"
 )
 
 // options is what the options and operands of a subcommand ask for.
@@ -161,7 +161,7 @@ func (c *command) edit(q options, change change) int {
 // rewrite reads the file, changes it and saves it, while no other editor does.
 func (c *command) rewrite(q options, change change) int {
 	if q.config != "-" {
-		unlock, err := disk.Lock(q.ctx, q.config)
+		unlock, err := atomicfile.Lock(q.ctx, q.config)
 		if err != nil {
 			return c.fail(short(err.Error()))
 		}
@@ -233,8 +233,8 @@ func (c *command) save(draft *conf.Editor, path string) int {
 		}
 		return 0
 	}
-	err := disk.Save(path, text)
-	if _, ok := err.(*disk.BackupError); ok {
+	err := atomicfile.Save(path, text)
+	if _, ok := err.(*atomicfile.BackupError); ok {
 		return c.fail(refuse("Can't move old config file out of the way"))
 	}
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/conf"
 )
 
 // thing is a kind of element in <rm> that can be deleted by name (ccs_tool,

@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // update makes file the configuration of all nodes and says how it went

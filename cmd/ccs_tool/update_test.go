@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/wire"
 )
 
 // fakeCmand answers every update alike.

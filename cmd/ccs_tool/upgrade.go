@@ -5,7 +5,7 @@ import (
 	"os"
 	"syscall"
 
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
 )
 
 // upgrade refuses: archives of RHEL 3 are not read (ccs_tool,

@@ -8,9 +8,9 @@ import (
 	"os"
 	"strings"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/getopt"
-	"fangnetz/internal/validate"
+	"fangnetz/internal/admin/confcheck"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/getopt"
 )
 
 const validateLetters = "t:hVnC:f:l:rR:ovqu"
@@ -214,10 +214,10 @@ func (v *validation) judge(ctx context.Context, text []byte) error {
 		fmt.Fprintln(v.c.stdout, "Configuration fails to validate")
 		return &notValid{status: invalid}
 	}
-	faults, _ := validate.Remote.Check(ctx, validate.Proposal{Next: doc})
+	faults, _ := confcheck.Remote.Check(ctx, confcheck.Proposal{Next: doc})
 	if !faults.Pushable() {
 		if active, err := v.c.inForce(ctx); err == nil { // without a running cluster, every fault is new
-			faults, _ = validate.Remote.Check(ctx, validate.Proposal{Next: doc, Active: active})
+			faults, _ = confcheck.Remote.Check(ctx, confcheck.Proposal{Next: doc, Active: active})
 		}
 	}
 	faults.Sort()

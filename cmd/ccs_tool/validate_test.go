@@ -8,8 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/wire"
 )
 
 // validated runs ccs_config_validate in a folder with a file of each kind,

@@ -6,7 +6,7 @@ import (
 
 	"github.com/antchfx/xpath"
 
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/conf"
 )
 
 // selectFull finds the first value that an XPath selects. An attribute gives

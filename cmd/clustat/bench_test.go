@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // sizes are a usual cluster, and the largest that the original supported with

@@ -1,6 +1,6 @@
 package main
 
-import "fangnetz/internal/cluster"
+import "fangnetz/internal/model/cluster"
 
 // jsonViolation is a node that runs several services of an anti-affinity group.
 type jsonViolation struct {

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/wiretest"
 
 	"github.com/google/go-cmp/cmp"

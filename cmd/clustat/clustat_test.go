@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // one is a cluster of one member and one service.

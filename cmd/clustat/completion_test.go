@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/prereq"
 	"fangnetz/internal/testing/wiretest"
 )

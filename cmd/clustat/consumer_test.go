@@ -4,7 +4,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/prereq"
 )
 

@@ -3,7 +3,7 @@ package main
 import (
 	"strings"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // form is what differs between the releases of the original (clustat,

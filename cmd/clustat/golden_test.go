@@ -16,9 +16,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/wire"
 )
 
 // differences are the kinds of cases that we answer otherwise, and why.

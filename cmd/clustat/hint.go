@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // historyName resolves a name without a type to the VM of that name, unless a service has it.

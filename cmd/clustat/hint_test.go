@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 func TestFencingHint(t *testing.T) {

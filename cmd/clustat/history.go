@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // history prints what was done, the oldest first, with one service or with all.

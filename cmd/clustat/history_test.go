@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 func TestHistoryFitsATerminal(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"io"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // document is what --json prints (clustat(8), "JSON"). It is a promise:

@@ -23,8 +23,8 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/getopt"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 )
 
 var version = "unknown" // set by the linker

@@ -3,7 +3,7 @@ package main
 import (
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/wiretest"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // view is a status as clustat's options let it be seen.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // options are the command line's, but for those that end in a single line.

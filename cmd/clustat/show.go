@@ -13,9 +13,9 @@ import (
 	"syscall"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wait"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
 )
 
 // ask asks cmand, and waits no longer than c's patience.

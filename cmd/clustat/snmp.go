@@ -10,8 +10,8 @@ import (
 	"time"
 	"unicode"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // clusterMIB is the root of REDHAT-CLUSTER-MIB (monitoring, "SNMP of RHCS").

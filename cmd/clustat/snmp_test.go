@@ -14,9 +14,9 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/prereq"
-	"fangnetz/internal/wire"
 )
 
 // walked is what an administrator of RHEL's cluster-snmp knows (monitoring, "SNMP of RHCS").

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // hostname is the widest that a name's column gets.

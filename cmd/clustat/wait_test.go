@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // hang lets clustat connect, says no more than that, and waits.

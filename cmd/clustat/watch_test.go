@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/socket"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // changing is a fake cmand whose cluster changes twice, and which then ends.
@@ -42,7 +42,7 @@ func TestWatchShowsEachChange(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	served := make(chan error)
-	go func() { served <- (&socket.Server{Backend: changing{}}).Serve(ctx, l) }()
+	go func() { served <- (&server.Server{Backend: changing{}}).Serve(ctx, l) }()
 	t.Setenv("CMAND_SOCKET", path)
 
 	var stdout, stderr bytes.Buffer

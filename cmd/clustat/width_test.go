@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // printf is C's for one %-*.*s: a negative width turns positive, a negative

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // renderXML prints the document of -x (clustat, "XML output"). Unlike the

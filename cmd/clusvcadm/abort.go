@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // abortVerb stands for --abort among the options. It has its own request, because an

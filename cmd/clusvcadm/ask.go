@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/term"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // ask resolves the target, has the request carried out, however long it

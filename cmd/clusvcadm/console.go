@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // consoleVerb stands for --console among the options. It sends no request to the cluster.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // drain empties a node, or fills it again, and shows each service that moves

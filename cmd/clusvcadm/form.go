@@ -3,7 +3,7 @@ package main
 import (
 	"strings"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // letters are 3.1.8's options, for getopt(3).

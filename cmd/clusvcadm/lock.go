@@ -7,8 +7,8 @@ import (
 	"net"
 	"syscall"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // lock sets or clears the flag that keeps services from being started

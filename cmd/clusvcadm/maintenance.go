@@ -4,8 +4,8 @@ import (
 	"context"
 	"fmt"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // maintenance turns maintenance mode on or off, and waits until all members have confirmed.

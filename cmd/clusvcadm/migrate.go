@@ -8,8 +8,8 @@ import (
 
 	"golang.org/x/term"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // follow shows how far the service's migration has come, on a line below the

@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/wire"
 )
 
 // moving is a fake cmand that is half-way through a migration until it was

@@ -5,8 +5,8 @@ import (
 	"context"
 	"fmt"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // rebalance evens out the memory of the nodes, and prints a line for each VM that has moved.

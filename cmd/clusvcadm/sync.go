@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // syncVerb stands for --sync among the options. It is not an action on a service and has its own request.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"strings"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // target finds the member that name means: the one of that name in any case,

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // try prints what a would lead to: the steps, what speaks for and against each

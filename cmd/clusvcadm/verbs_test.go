@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/wire"
 )
 
 // verbRecorder is a cmand that accepts every request.

@@ -1,6 +1,6 @@
 package main
 
-import "fangnetz/internal/cluster"
+import "fangnetz/internal/model/cluster"
 
 // operations are what cman_tool can be asked for (cman, "cman_tool: command
 // line").

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"syscall"
 
-	"fangnetz/internal/wait"
+	"fangnetz/internal/sys/wait"
 )
 
 // join starts cmand, which takes this node into the cluster (cman, "cman_tool

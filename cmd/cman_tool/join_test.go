@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/socket"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // young is a cmand that is a member, and quorate when it is asked to be.
@@ -58,12 +58,12 @@ func joined(t *testing.T, y young, cmand, systemctl, compat string, args ...stri
 		defer close(served)
 		for ctx.Err() == nil {
 			if _, err := os.Stat(filepath.Join(dir, "started")); err == nil {
-				l, err := socket.Listen(filepath.Join(dir, "s"))
+				l, err := server.Listen(filepath.Join(dir, "s"))
 				if err != nil {
 					t.Error(err)
 					return
 				}
-				(&socket.Server{Backend: y}).Serve(ctx, l)
+				(&server.Server{Backend: y}).Serve(ctx, l)
 				return
 			}
 			time.Sleep(10 * time.Millisecond)

@@ -10,9 +10,9 @@ import (
 
 	"golang.org/x/term"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wait"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
 )
 
 // leave has this node leave; cmand then ends. While services run here that is

@@ -25,9 +25,9 @@ import (
 	"syscall"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/getopt"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 )
 
 var version = "unknown" // set by the linker

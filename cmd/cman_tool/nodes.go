@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // nodes shows all nodes, or those named, by id (cman, "cman_tool nodes").

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"fangnetz/internal/dlm"
+	"fangnetz/internal/host/dlm"
 )
 
 // services shows the fence domain and the DLM lockspaces (cman, "cman_tool services").

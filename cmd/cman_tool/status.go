@@ -6,7 +6,7 @@ import (
 	"io"
 	"strings"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // status shows this node's view (cman, "cman_tool status").

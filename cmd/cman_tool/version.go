@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"syscall"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/conf"
 )
 
 // showVersion prints the protocol's version and the configuration's.

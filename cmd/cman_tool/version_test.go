@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/wire"
 )
 
 // updated is a cmand that runs version 7 and answers an update as it was told.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"syscall"
 
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
 )
 
 // expected sets the expected votes of the whole cluster; without -e to 0, which

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
 )
 
 // errReached ends the watch: what was waited for is there.

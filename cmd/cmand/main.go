@@ -9,7 +9,7 @@ package main
 import (
 	"os"
 
-	"fangnetz/internal/node"
+	"fangnetz/internal/cmand/app"
 )
 
-func main() { os.Exit(node.Run(os.Args, os.Stdout, os.Stderr)) }
+func main() { os.Exit(app.Run(os.Args, os.Stdout, os.Stderr)) }

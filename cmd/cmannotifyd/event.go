@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // event is one thing that happened.

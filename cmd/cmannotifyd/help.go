@@ -1,6 +1,6 @@
 package main
 
-import "fangnetz/internal/getopt"
+import "fangnetz/internal/sys/getopt"
 
 var help = getopt.Help{
 	Name:    "cmannotifyd",

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // incidentDelay is how long an incident, or its end, must last before it is reported.

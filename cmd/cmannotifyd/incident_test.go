@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 func TestIncidentsAreReportedOnce(t *testing.T) {

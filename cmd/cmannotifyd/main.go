@@ -17,10 +17,10 @@ import (
 	"syscall"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/getopt"
-	"fangnetz/internal/wait"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
+	"fangnetz/internal/sys/wait"
 )
 
 var version = "unknown" // set by the linker

@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/prereq"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/wire"
 )
 
 // statuses is a cmand with one change after the other.

@@ -11,7 +11,7 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/proc"
+	"fangnetz/internal/sys/proc"
 )
 
 // leftovers are what editors and package managers leave beside scripts

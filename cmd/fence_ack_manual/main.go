@@ -19,8 +19,8 @@ import (
 
 	"golang.org/x/term"
 
-	"fangnetz/internal/getopt"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/sys/getopt"
 )
 
 func main() { os.Exit(run(os.Args, os.Stdin, os.Stdout, os.Stderr)) }

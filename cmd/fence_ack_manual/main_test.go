@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
+	"fangnetz/internal/api/wire"
 	"fangnetz/internal/testing/prereq"
 	"fangnetz/internal/testing/wiretest"
-	"fangnetz/internal/wire"
 )
 
 // fakeCmand waits for node2 alone.

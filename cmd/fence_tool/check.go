@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
 )
 
 const checkUsage = `Usage:

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 
-	"fangnetz/internal/dlm"
+	"fangnetz/internal/host/dlm"
 )
 
 const groupUsage = `Usage:

@@ -1,6 +1,6 @@
 package main
 
-import "fangnetz/internal/getopt"
+import "fangnetz/internal/sys/getopt"
 
 // helpFor returns the help for the name under which the program was invoked.
 func helpFor(program string) *getopt.Help {

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/wait"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
 )
 
 // sayEvery is how often a wait is reported, in seconds.

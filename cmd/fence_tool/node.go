@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strconv"
 
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
 )
 
 const nodeUsage = `Usage:

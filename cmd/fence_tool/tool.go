@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 const toolUsage = `Usage:

@@ -19,9 +19,9 @@ import (
 	"os/signal"
 	"syscall"
 
-	"fangnetz/internal/luci"
-	"fangnetz/internal/metrics"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/web/luci"
+	"fangnetz/internal/web/metrics"
 
 	"github.com/urfave/cli/v2"
 )

@@ -9,9 +9,9 @@ import (
 	"io"
 	"os"
 
-	"fangnetz/internal/disk"
-	"fangnetz/internal/getopt"
-	"fangnetz/internal/storage"
+	"fangnetz/internal/host/storage"
+	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/sys/getopt"
 )
 
 func main() { os.Exit(run(storage.Local(), os.Args, os.Stdout, os.Stderr)) }
@@ -82,7 +82,7 @@ func (r request) apply(ctx context.Context, host storage.Host) error {
 		return errors.New("shared volume groups are started on this node; run service clvmd stop first")
 	}
 	if text != string(old) {
-		if err := disk.WriteFile(r.file, []byte(text), 0o644); err != nil {
+		if err := atomicfile.WriteFile(r.file, []byte(text), 0o644); err != nil {
 			return err
 		}
 	}

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/storage"
+	"fangnetz/internal/host/storage"
 )
 
 func TestEdits(t *testing.T) {

@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/qdisk"
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/cluster"
 )
 
 // assumedInterval stands in for the heartbeat interval of RHCS, which its blocks do not record.

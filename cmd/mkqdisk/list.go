@@ -8,7 +8,7 @@ import (
 	"time"
 	"unicode"
 
-	"fangnetz/internal/qdisk"
+	"fangnetz/internal/host/qdisk"
 )
 
 // list prints the disks whose label matches, and reports whether there are any.

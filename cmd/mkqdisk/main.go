@@ -12,8 +12,8 @@ import (
 	"io"
 	"os"
 
-	"fangnetz/internal/getopt"
-	"fangnetz/internal/qdisk"
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/sys/getopt"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/qdisk"
+	"fangnetz/internal/host/qdisk"
 	"fangnetz/internal/testing/prereq"
 	"fangnetz/internal/testing/wiretest"
 )

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/conf"
 )
 
 // domain is a failover domain as the original printed it: with the number of each

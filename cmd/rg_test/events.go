@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // The levels of event scripts (rgmanager, "Central processing").

@@ -1,6 +1,6 @@
 package main
 
-import "fangnetz/internal/cluster"
+import "fangnetz/internal/model/cluster"
 
 // form is what differs between the releases of the original (services, "RHEL 5
 // and 3.0").

@@ -23,9 +23,9 @@ import (
 	"os/signal"
 	"syscall"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/getopt"
-	"fangnetz/internal/resource"
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 )
 
 // agentDir is a variable so that tests do not see the agents of other packages.

@@ -6,7 +6,7 @@ import (
 	"os"
 	"slices"
 
-	"fangnetz/internal/resource"
+	"fangnetz/internal/host/resource"
 )
 
 // failed is the exit status of an operation that an agent did not carry out.

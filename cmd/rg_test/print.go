@@ -3,7 +3,7 @@ package main
 import (
 	"fmt"
 
-	"fangnetz/internal/resource"
+	"fangnetz/internal/host/resource"
 )
 
 // resources prints all that are defined.

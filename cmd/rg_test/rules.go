@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"strings"
 
-	"fangnetz/internal/resource"
+	"fangnetz/internal/host/resource"
 )
 
 // rules prints what the agents say of themselves.

@@ -7,8 +7,8 @@ import (
 	"io"
 	"syscall"
 
-	"fangnetz/internal/conf"
-	"fangnetz/internal/resource"
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/model/conf"
 )
 
 // parse reads the first file.

@@ -15,10 +15,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/daemon"
-	"fangnetz/internal/fake"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // Cluster is a set of real daemons on a fake network and in a fake world.
@@ -84,7 +84,7 @@ func (c *Cluster) Start(ids ...cluster.NodeID) {
 		n := &Node{cancel: cancel, ended: make(chan struct{})}
 		o := daemon.Options{
 			Config: c.ConfigFile(id), StateDir: state, Self: daemon.Self{Boot: fmt.Sprint("boot", c.boots), Host: fmt.Sprint("host", c.World.Boots(id))},
-			Channel: c.Net.Join(id), Fencer: c.World, Hypervisor: fake.Hypervisor{Host: host}, Services: fake.Agents{Host: host},
+			Channel: c.Net.Join(id), Fencer: c.World, Hypervisor: simhost.Hypervisor{Host: host}, Services: simhost.Agents{Host: host},
 			Reconfigure: func(context.Context, *conf.Config, int) error { return nil },
 			Log:         slog.New(slog.NewTextHandler(c.logTo(), nil)).With("on", id),
 		}

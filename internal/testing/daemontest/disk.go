@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"fangnetz/internal/disk"
+	"fangnetz/internal/sys/atomicfile"
 )
 
 // Disk is a fake of a disk that is slow, full or hangs. Its files are real, and
@@ -57,8 +57,8 @@ func (d *Disk) Syncs() (all, onLoop int) {
 }
 
 // Files is the disk as a daemon writes to it.
-func (d *Disk) Files() disk.Disk {
-	return disk.Disk{
+func (d *Disk) Files() atomicfile.Disk {
+	return atomicfile.Disk{
 		Create: func(dir, pattern string) (*os.File, error) {
 			if _, _, full := d.state(); full {
 				return nil, &os.PathError{Op: "open", Path: dir, Err: syscall.ENOSPC}

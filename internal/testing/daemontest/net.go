@@ -11,10 +11,10 @@ import (
 	"slices"
 	"sync"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
-// Net is a fake of the ordered channel between nodes (package member). What is
+// Net is a fake of the ordered channel between nodes (package corosync). What is
 // sent is delivered at once, in one order to all nodes that the sender can reach.
 type Net struct {
 	mu    sync.Mutex // of all that follows, and of the channels

@@ -9,25 +9,25 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/fake"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // World is the hosts of a cluster and their power switches, where everything takes a
 // second. It fails the test when something runs twice. Machines may be called
 // without their type.
 type World struct {
-	*fake.World
+	*simhost.World
 	off func(cluster.NodeID) // cuts a node's power
 }
 
 // NewWorld returns a world where nothing is defined.
 func NewWorld(t testing.TB, off func(cluster.NodeID)) *World {
-	w := &World{fake.NewWorld(), off}
+	w := &World{simhost.NewWorld(), off}
 	w.Takes = func() { time.Sleep(time.Second) }
-	w.Begins = func(h *fake.Host, name string, _ *fake.Run) {
+	w.Begins = func(h *simhost.Host, name string, _ *simhost.Run) {
 		if others := w.On(name); len(others) > 0 {
 			t.Errorf("%s is started on node %d while it runs on %v", name, h.ID, others)
 		}
@@ -43,7 +43,7 @@ func full(name string) string {
 }
 
 // at locks the world until the caller is done with a node's host.
-func (w *World) at(id cluster.NodeID) (h *fake.Host, done func()) {
+func (w *World) at(id cluster.NodeID) (h *simhost.Host, done func()) {
 	w.Lock()
 	return w.Host(id), w.Unlock
 }
@@ -57,16 +57,16 @@ func (w *World) Running(name string) (cluster.NodeIDs, int) {
 
 // Checks returns how often a machine that runs was checked, at depth 0 and 10.
 func (w *World) Checks(name string) (plain, deep int) {
-	w.each(name, func(r *fake.Run) { plain, deep = r.Plain, r.Deep })
+	w.each(name, func(r *simhost.Run) { plain, deep = r.Plain, r.Deep })
 	return plain, deep
 }
 
 // Ail has what runs be in that health until it is stopped.
 func (w *World) Ail(name string, health cluster.Health) {
-	w.each(name, func(r *fake.Run) { r.Health = health })
+	w.each(name, func(r *simhost.Run) { r.Health = health })
 }
 
-func (w *World) each(name string, do func(*fake.Run)) {
+func (w *World) each(name string, do func(*simhost.Run)) {
 	w.Lock()
 	defer w.Unlock()
 	for _, id := range w.On(full(name)) {
@@ -85,7 +85,7 @@ func (w *World) Define(name string, id cluster.NodeID) {
 }
 
 // Stall has each migration of a machine stay half-way until it is aborted.
-func (w *World) Stall(name string) { w.Tell("migrate", full(name), 0, fake.Stalls) }
+func (w *World) Stall(name string) { w.Tell("migrate", full(name), 0, simhost.Stalls) }
 
 // PowerOff ends all that runs on a node.
 func (w *World) PowerOff(id cluster.NodeID) {
@@ -114,12 +114,12 @@ func (w *World) Mute(id cluster.NodeID, mute bool) {
 // Fail has an action on a service fail wherever it is tried, `start` half-way, or
 // work again.
 func (w *World) Fail(action, name string, fails bool) {
-	how := fake.Cleanly
+	how := simhost.Cleanly
 	switch {
 	case !fails:
-		how = fake.Works
+		how = simhost.Works
 	case action == "start":
-		how = fake.Anyway
+		how = simhost.Anyway
 	}
 	w.Tell(action, name, 0, how)
 }
@@ -129,9 +129,9 @@ func (w *World) Break(id cluster.NodeID, broken bool) { w.Fail("fence", id.Strin
 
 // Lie makes a node's power switch report success without acting.
 func (w *World) Lie(id cluster.NodeID, lying bool) {
-	how := fake.Works
+	how := simhost.Works
 	if lying {
-		how = fake.Lies
+		how = simhost.Lies
 	}
 	w.Tell("fence", id.String(), 0, how)
 }
@@ -143,7 +143,7 @@ func (w *World) Fence(ctx context.Context, cfg *conf.Config, a rgmanager.Fence) 
 	how := by.How("fence", a.Victim.String())
 	done()
 	if ctx.Err() != nil {
-		how = fake.Cleanly
+		how = simhost.Cleanly
 	}
 	tried := []cluster.Attempt{{Method: fmt.Sprint(a.Method), Device: "fake"}}
 	if n := cfg.NodeByID(a.Victim); n != nil && a.Method < len(n.Fence) && len(n.Fence[a.Method].Devices) > 0 {

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/timing"
+	"fangnetz/internal/model/timing"
 )
 
 // fastToken is the token timeout of the fast profile in docs/timeouts.md, in milliseconds.

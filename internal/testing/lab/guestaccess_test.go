@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 var guestAccess = flag.Bool("guest-access", false, "run TestGuestAccess (make luci-test)")

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/conf"
 )
 
 // largeText is a cluster.conf of 16 nodes and 2,000 machines. Two of the nodes

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // formWith forms the cluster with the given attributes of <cman>.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // outageLab is a cluster of writer guests whose storage and uplinks fail. All guests prefer the

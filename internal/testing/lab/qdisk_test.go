@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // diskCluster is a cluster with a quorum disk, in which host N normally runs vmN.

@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 var diskMatrix = flag.Bool("qdisk", false, "run the TestDiskMatrix tests")

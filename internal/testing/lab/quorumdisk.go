@@ -6,8 +6,8 @@ import (
 	"os"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/qdisk"
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/cluster"
 )
 
 // QuorumDisk is the path of the disk that AddQuorumDisk adds.

@@ -28,7 +28,7 @@ func pages(t *testing.T) []string {
 // insides are the pages of packages.
 func insides(t *testing.T) []string {
 	t.Helper()
-	found, err := filepath.Glob("internal/*/README.md")
+	found, err := filepath.Glob("internal/*/*/README.md")
 	if err != nil || len(found) == 0 {
 		t.Fatalf("no package has a page: %v", err)
 	}
@@ -179,9 +179,10 @@ func TestArchitecture(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for pkg := range mayImport {
-		if name, ok := strings.CutPrefix(pkg, "internal/"); ok && !strings.Contains(name, "/") && !strings.Contains(string(text), "`"+name+"`") {
-			t.Errorf("package %s is missing", name)
+	for _, pkg := range list(t, "{{.ImportPath}}") {
+		inProduct := layerOf(pkg) != "" && layerOf(pkg) != "testing"
+		if inProduct && !strings.Contains(string(text), "`"+filepath.Base(pkg)+"`") {
+			t.Errorf("package %s is missing", pkg)
 		}
 	}
 	for _, m := range regexp.MustCompile("`(Test[A-Za-z]+)`").FindAllStringSubmatch(string(text), -1) {
@@ -192,7 +193,7 @@ func TestArchitecture(t *testing.T) {
 }
 
 // TestFunctionsOfFiles wants the functions that a page names behind the link to a
-// file, as in [leave.go](../internal/rgmanager/leave.go): `vacate`, to be in it.
+// file, as in [leave.go](../internal/core/rgmanager/leave.go): `vacate`, to be in it.
 func TestFunctionsOfFiles(t *testing.T) {
 	page := "docs/dev/architecture.md"
 	text, err := os.ReadFile(page)

@@ -7,106 +7,71 @@ import (
 	"testing"
 )
 
-// mayImport says which of our packages each of our packages may import; it is
-// the package table of the design. Tests are free.
-var mayImport = map[string]string{
-	"internal/cluster":                "",
-	"internal/timing":                 "",
-	"internal/getopt":                 "",
-	"internal/proc":                   "",
-	"internal/wait":                   "",
-	"internal/disk":                   "wait",
-	"internal/conf":                   "timing cluster disk",
-	"internal/rgmanager":              "timing cluster conf",
-	"internal/fake":                   "cluster conf vmrecord",
-	"internal/scenario":               "cluster conf fake getopt rgmanager",
-	"internal/wire":                   "cluster wait",
-	"internal/socket":                 "cluster wire wait",
-	"internal/member":                 "timing cluster disk proc wait",
-	"internal/arbiter":                "cluster conf proc wait",
-	"internal/fence":                  "cluster conf disk proc",
-	"internal/ssh":                    "proc wait",
-	"internal/domxml":                 "cluster",
-	"internal/mounts":                 "",
-	"internal/health":                 "cluster conf proc readiness wait",
-	"internal/drbd":                   "proc",
-	"internal/lvm":                    "proc",
-	"internal/hypervisor":             "drbd cluster conf ssh vmrecord disk readiness proc lvm domxml storage wait",
-	"internal/resource":               "cluster conf disk proc lvm mounts wait",
-	"internal/luci":                   "cluster conf disk doctor fence login metrics resource rgmanager scenario wire validate wait",
-	"internal/metrics":                "cluster wire",
-	"internal/vmrecord":               "cluster conf disk domxml",
-	"internal/storage":                "drbd cluster conf disk proc lvm domxml mounts wait",
-	"internal/dlm":                    "cluster proc",
-	"internal/qdisk":                  "cluster conf",
-	"internal/qdiskd":                 "cluster conf disk proc qdisk wait",
-	"cmd/mkqdisk":                     "cluster getopt qdisk",
-	"internal/login":                  "",
-	"internal/watchdog":               "",
-	"internal/readiness":              "cluster conf lvm domxml mounts storage proc",
-	"internal/support":                "conf proc",
-	"internal/doctor":                 "drbd cluster conf fence readiness proc storage resource dlm domxml mounts lvm wait",
-	"internal/setup":                  "conf vmrecord",
-	"internal/validate":               "cluster conf fence resource wire",
-	"internal/replica":                "timing cluster conf rgmanager",
-	"internal/daemon":                 "timing cluster conf replica rgmanager socket wire disk vmrecord readiness storage domxml health wait",
-	"internal/testing/repo":           "",
-	"internal/testing/sim":            "timing cluster conf daemon fake replica rgmanager scenario vmrecord",
-	"internal/testing/daemontest":     "cluster conf daemon fake rgmanager wire disk",
-	"internal/testing/wiretest":       "cluster socket wire",
-	"internal/testing/lab":            "cluster qdisk",
-	"internal/testing/prereq":         "",
-	"internal/testing/suite":          "",
-	"internal/testing/lab/demo":       "testing/lab",
-	"internal/testing/lab/qemuhosts":  "testing/lab",
-	"internal/testing/lab/transcript": "",
-	"internal/testing/lab/vmtest":     "testing/lab testing/lab/transcript",
-	"cmd/cmand":                       "node",
-	"internal/node":                   "drbd arbiter qdiskd support timing cluster conf rgmanager scenario socket wire member fence hypervisor ssh watchdog doctor daemon replica disk resource validate vmrecord readiness proc storage health domxml wait",
-	"cmd/clustat":                     "cluster wire getopt wait",
-	"cmd/clusvcadm":                   "cluster wire getopt",
-	"cmd/ccs":                         "cluster conf fence resource ssh wire getopt disk validate setup proc wait",
-	"cmd/ccs_tool":                    "cluster conf fence wire getopt resource disk validate",
-	"cmd/cmannotifyd":                 "cluster wire getopt proc wait",
-	"cmd/cman_tool":                   "cluster conf wire getopt dlm wait",
-	"cmd/fence_ack_manual":            "wire getopt",
-	"cmd/fence_tool":                  "cluster wire getopt dlm wait",
-	"cmd/lvmconf":                     "disk getopt storage",
-	"cmd/luci":                        "luci metrics wire",
-	"cmd/rg_test":                     "cluster conf getopt resource",
+// layers maps each folder of internal/ to the other folders that its packages may import.
+// Tests may import any package.
+var layers = map[string]string{
+	"sys":     "",
+	"model":   "sys",
+	"core":    "model",
+	"host":    "sys model",
+	"api":     "sys model",
+	"admin":   "sys model core host api",
+	"cmand":   "sys model core host api admin",
+	"web":     "sys model core host api admin",
+	"testing": "sys model core host api admin cmand web",
 }
 
-// pureAvoids is what the machine and its replica must not know: the outside world and its time.
-var pureAvoids = []string{"os", "net", "log", "log/slog", "math/rand", "math/rand/v2", "context", "sync"}
+// layerOf returns the folder of internal/ that holds a package, or "" for any other package.
+func layerOf(pkg string) string {
+	path, ok := strings.CutPrefix(pkg, "fangnetz/internal/")
+	if !ok {
+		return ""
+	}
+	layer, _, _ := strings.Cut(path, "/")
+	return layer
+}
+
+// impure lists the standard packages that give access to I/O, randomness or concurrency.
+var impure = []string{"os", "os/exec", "net", "syscall", "log", "log/slog", "math/rand", "math/rand/v2", "crypto/rand", "context", "sync"}
+
+// forbiddenImport returns why pkg must not import imp, or "".
+func forbiddenImport(pkg, imp string) string {
+	from, to := layerOf(pkg), layerOf(imp)
+	crossesLayers := from != "" && to != "" && from != to
+	switch {
+	case to == "testing" && from != "testing":
+		return "the product must not contain test support"
+	case crossesLayers && !slices.Contains(strings.Fields(layers[from]), to):
+		return from + " may import only: " + layers[from]
+	case from == "core" && slices.Contains(impure, imp):
+		return "the core must be deterministic"
+	case pkg == "fangnetz/internal/host/hypervisor" && imp == "fangnetz/internal/host/lvm":
+		return "the hypervisor reaches storage through the drivers of package storage"
+	}
+	return ""
+}
 
 func TestImports(t *testing.T) {
 	for _, line := range list(t, `{{.ImportPath}} {{join .Imports " "}}`) {
 		fields := strings.Fields(line)
-		pkg := strings.TrimPrefix(fields[0], "fangnetz/")
-		allowed, known := mayImport[pkg]
-		if !known {
-			t.Errorf("%s is not in the package table: another package needs a new noun", pkg)
+		pkg := fields[0]
+		if _, known := layers[layerOf(pkg)]; !known && !strings.HasPrefix(pkg, "fangnetz/cmd/") {
+			t.Errorf("%s belongs to no layer", pkg)
 		}
 		for _, imp := range fields[1:] {
-			if ours, ok := strings.CutPrefix(imp, "fangnetz/internal/"); ok && !slices.Contains(strings.Fields(allowed), ours) {
-				t.Errorf("%s imports internal/%s", pkg, ours)
-			}
-			if strings.Contains(imp, "/internal/testing/") && !strings.HasPrefix(pkg, "internal/testing/") {
-				t.Errorf("product package %s imports test support: %s", pkg, imp)
-			}
-			if (pkg == "internal/rgmanager" || pkg == "internal/replica") && slices.Contains(pureAvoids, imp) {
-				t.Errorf("%s imports %s", pkg, imp)
+			if why := forbiddenImport(pkg, imp); why != "" {
+				t.Errorf("%s imports %s: %s", pkg, imp, why)
 			}
 		}
 	}
 }
 
-// TestMachineKnowsNoClock looks for calls that an import cannot show.
-func TestMachineKnowsNoClock(t *testing.T) {
-	out, err := exec.Command("grep", "-rnE", `time\.(Now|Since|After|Sleep|NewTimer|Tick)\b`,
-		"--include=*.go", "--exclude=*_test.go", "internal/rgmanager", "internal/replica").CombinedOutput()
-	if err == nil {
-		t.Errorf("the machine reads the clock:\n%s", out)
+// TestCoreReadsNoClock looks for the uses of package time that are not deterministic.
+func TestCoreReadsNoClock(t *testing.T) {
+	grep := exec.Command("grep", "-rnE", `time\.(Now|Since|Until|After|AfterFunc|Sleep|NewTimer|NewTicker|Tick)\b|^\s*(go func|go \w+[.(]|select \{)`,
+		"--include=*.go", "--exclude=*_test.go", "internal/core")
+	if out, _ := grep.CombinedOutput(); grep.ProcessState.ExitCode() != 1 {
+		t.Errorf("the core reads the clock or uses goroutines:\n%s", out)
 	}
 }
 

@@ -3,9 +3,9 @@ package sim
 import (
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/fake"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // causes remembers what it takes to see that a healthy VM is not stopped
@@ -21,7 +21,7 @@ type causes struct {
 type failure struct {
 	on      cluster.NodeID
 	at      int64
-	machine *fake.Run
+	machine *simhost.Run
 }
 
 // restarts are those of one service on one node.

@@ -5,11 +5,11 @@ import (
 	"hash/maphash"
 	"maps"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/daemon"
-	"fangnetz/internal/fake"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // checks hold a cluster to the invariants of docs/dev/architecture.md, I1 to I18, and
@@ -34,7 +34,7 @@ type checks struct {
 	lifted    map[string]int64 // services: when something was asked for that ends frozen or disabled
 	frozen    map[string]mark  // services for which that was acknowledged
 	disabled  map[string]mark
-	asks      map[*fake.Run]*asks
+	asks      map[*simhost.Run]*asks
 
 	maintenance maintenance
 	planned     plannedStops
@@ -57,7 +57,7 @@ type mark struct{ applied uint64 }
 func newChecks() checks {
 	return checks{exits: map[member]cluster.Reason{}, inForce: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
 		lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, tampered: map[string]bool{}, stuck: map[string]bool{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
-		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*fake.Run]*asks{}, rules: newRules(), causes: newCauses(),
+		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*simhost.Run]*asks{}, rules: newRules(), causes: newCauses(),
 		planned: plannedStops{lingers: map[string]int64{}}, reboots: reboots{owed: map[cluster.NodeID]int64{}, overridden: map[override]bool{}}}
 }
 

@@ -8,8 +8,8 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/scenario"
+	"fangnetz/internal/admin/scenario"
+	"fangnetz/internal/model/cluster"
 )
 
 // quorumDevices are the lines of cluster.conf that settings.device can hold.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // TestQuorumDevice checks the invariants with a vote that is late, lost or held by both sides.

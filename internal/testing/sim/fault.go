@@ -7,11 +7,11 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/daemon"
-	"fangnetz/internal/fake"
-	"fangnetz/internal/rgmanager"
-	"fangnetz/internal/scenario"
+	"fangnetz/internal/admin/scenario"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // do plays one command.
@@ -172,9 +172,9 @@ func (o order) happen(s *Sim, h *host) {
 func (o order) change(s *Sim, h *host) {
 	switch o.verb {
 	case "fails":
-		s.world.Tell(o.words[0], o.svc, h.ID, fake.Outcome(o.words[len(o.words)-1]))
+		s.world.Tell(o.words[0], o.svc, h.ID, simhost.Outcome(o.words[len(o.words)-1]))
 	case "works":
-		s.world.Tell(o.words[0], o.svc, h.ID, fake.Works)
+		s.world.Tell(o.words[0], o.svc, h.ID, simhost.Works)
 	case "break", "repair":
 		h.setNeed(o.words[0], o.verb == "break", o.words[1:])
 	case "agent":
@@ -182,15 +182,15 @@ func (o order) change(s *Sim, h *host) {
 		if len(o.words) > 1 {
 			device = o.words[1]
 		}
-		if h.agent[device] = fake.Outcome(o.words[0]); o.words[0] == "works" {
+		if h.agent[device] = simhost.Outcome(o.words[0]); o.words[0] == "works" {
 			clear(h.agent)
 		}
 	case "slow":
 		h.slow = int64(o.number)
 	case "disk": // or it can be read only
-		how := fake.Works
+		how := simhost.Works
 		if o.words[0] == "full" {
-			how = fake.Cleanly
+			how = simhost.Cleanly
 		}
 		for _, what := range []string{"epoch", "stage", "store"} {
 			s.world.Tell(what, "", h.ID, how)
@@ -276,7 +276,7 @@ func (s *Sim) tamper(h *host, verb, name string) {
 		}
 	}
 	if verb == "moved" || h.Defined[name] {
-		h.Begin(name, fake.Run{ByHand: true})
+		h.Begin(name, simhost.Run{ByHand: true})
 		if p := h.proc; p != nil && h.rng.IntN(4) > 0 {
 			p.changed(h.Machine(name))
 		}

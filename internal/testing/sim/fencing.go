@@ -3,8 +3,8 @@ package sim
 import (
 	"slices"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // fenceBegun checks a fence method before it is run: the victim's delay is over,

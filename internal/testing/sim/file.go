@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	"fangnetz/internal/scenario"
+	"fangnetz/internal/admin/scenario"
 )
 
 // String is the schedule as a file: what is left to chance, cluster.conf, and

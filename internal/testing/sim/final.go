@@ -4,8 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // final looks whether a cluster without faults is whole again: I4, I5, I8, I9

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// failures are how other operations go wrong: outcomes of package fake.
+// failures are how other operations go wrong: outcomes of package simhost.
 var failures = []string{"cleanly", "anyway", "lost"}
 
 // happening makes up what happens to one node and one service. Its methods

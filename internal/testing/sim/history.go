@@ -4,9 +4,9 @@ import (
 	"maps"
 	"math/rand/v2"
 
-	"fangnetz/internal/fake"
-	"fangnetz/internal/scenario"
-	"fangnetz/internal/vmrecord"
+	"fangnetz/internal/admin/scenario"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/model/vmrecord"
 )
 
 // backup is an image of a host's system disk.
@@ -41,8 +41,8 @@ func (h *host) restore() {
 // newestStoredTPM returns the newest TPM state of a VM that any host has in its records.
 func (s *Sim) newestStoredTPM(name string) (newest int) {
 	for _, h := range s.hosts {
-		if c, err := vmrecord.Read(fake.RecordFiles{Data: h.disk.vmRecords}, name, vmrecord.Current); err == nil {
-			newest = max(newest, fake.RecordedTPM(c.Record))
+		if c, err := vmrecord.Read(simhost.RecordFiles{Data: h.disk.vmRecords}, name, vmrecord.Current); err == nil {
+			newest = max(newest, simhost.RecordedTPM(c.Record))
 		}
 	}
 	return newest

@@ -6,16 +6,16 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/daemon"
-	"fangnetz/internal/fake"
-	"fangnetz/internal/replica"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/model/cluster"
 )
 
 // host is a node: its power, its corosync, its disk, its hypervisor and what
 // runs there. It is the actual state, not what any node believes.
 type host struct {
-	*fake.Host
+	*simhost.Host
 	s   *Sim
 	rng *rand.Rand
 
@@ -38,7 +38,7 @@ type host struct {
 	skew    time.Duration    // what its clock is ahead
 	proc    *process
 
-	agent map[string]fake.Outcome // how fencing this host goes by a device, or by any (""), see agents
+	agent map[string]simhost.Outcome // how fencing this host goes by a device, or by any (""), see agents
 
 	outages map[string]outage // by VM
 
@@ -184,20 +184,20 @@ func (h *host) wipe(conf string) {
 }
 
 // newWorld is what runs on the hosts, with all that it tells the checks.
-func (s *Sim) newWorld() *fake.World {
-	w := fake.NewWorld()
+func (s *Sim) newWorld() *simhost.World {
+	w := simhost.NewWorld()
 	w.Now = func() int64 { return s.now }
-	w.Reaches = func(from, to *fake.Host) bool {
+	w.Reaches = func(from, to *simhost.Host) bool {
 		h, o := s.host(from.ID), s.host(to.ID)
 		return o.powered && o.group == h.group && !h.parted.Has(o.ID)
 	}
-	w.Begins = func(h *fake.Host, name string, r *fake.Run) {
+	w.Begins = func(h *simhost.Host, name string, r *simhost.Run) {
 		s.trace(h.ID, "machine %s runs", vmOf(name))
 		s.checkRecordAtStart(s.host(h.ID), name, r)
 		s.lastRan[name] = s.host(h.ID)
 		s.vmStarted(s.host(h.ID), name, r.ByHand)
 	}
-	w.Ends = func(h *fake.Host, name string) { s.trace(h.ID, "machine %s ends", vmOf(name)) }
+	w.Ends = func(h *simhost.Host, name string) { s.trace(h.ID, "machine %s ends", vmOf(name)) }
 	return w
 }
 

@@ -3,9 +3,9 @@ package sim
 import (
 	"slices"
 
-	"fangnetz/internal/fake"
-	"fangnetz/internal/rgmanager"
-	"fangnetz/internal/timing"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/timing"
 )
 
 // alone holds a host without quorum to having nothing running after a bound,
@@ -60,7 +60,7 @@ func (s *Sim) cutOff(h *host) {
 		return
 	}
 	for _, name := range h.Names() {
-		if m := h.Runs[name]; m.Since < p.viewAt && h.How("stop", name) == fake.Works && p.core.Conf().Service(name) != nil {
+		if m := h.Runs[name]; m.Since < p.viewAt && h.How("stop", name) == simhost.Works && p.core.Conf().Service(name) != nil {
 			s.fail("cut", "machine %s runs on node %d, which was cut off from its storage and is back", name, h.ID)
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"fangnetz/internal/scenario"
+	"fangnetz/internal/admin/scenario"
 )
 
 // newOutage adds requests to a random schedule, and then an outage of the whole cluster: all

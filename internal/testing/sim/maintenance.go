@@ -4,9 +4,9 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/rgmanager"
-	"fangnetz/internal/scenario"
+	"fangnetz/internal/admin/scenario"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // NewMaintenance adds maintenance windows to a random schedule, with a partition or a crash

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 )
 
 // TestMaintenance checks the invariants while faults hit the switch to and from maintenance mode.

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/daemon"
-	"fangnetz/internal/fake"
-	"fangnetz/internal/scenario"
-	"fangnetz/internal/vmrecord"
+	"fangnetz/internal/admin/scenario"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/vmrecord"
 )
 
 // probeInterval is the time between the health probes of a host, in milliseconds.
@@ -151,7 +151,7 @@ func (p *process) Gate(ctx context.Context, service string) *cluster.Problem {
 // blockable is a libvirtd that fails the simulation if it is sent to hung storage. Only a node that
 // leaves or has lost its quorum may stop a running VM then, because it has no choice.
 type blockable struct {
-	fake.Hypervisor
+	simhost.Hypervisor
 	s       *Sim
 	mayStop bool
 }

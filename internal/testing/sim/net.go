@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/daemon"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/model/cluster"
 )
 
 // ring is one membership of the simulated corosync. What is sent in it is

@@ -4,12 +4,12 @@ import (
 	"context"
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/daemon"
-	"fangnetz/internal/fake"
-	"fangnetz/internal/rgmanager"
-	"fangnetz/internal/timing"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/timing"
 )
 
 // op is a task on its way: after a while it takes effect, all at once, and a
@@ -153,8 +153,8 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 		if a.Watchdog != "" {
 			h.disarmed, h.switchedAt = a.Watchdog == rgmanager.Disarmed, h.s.now
 		}
-		if a.Latest() != 0 && h.How("epoch", "") != fake.Works || a.Config != "" && h.How("store", "") != fake.Works {
-			return rgmanager.Done{Error: fake.ErrTold.Error()}
+		if a.Latest() != 0 && h.How("epoch", "") != simhost.Works || a.Config != "" && h.How("store", "") != simhost.Works {
+			return rgmanager.Done{Error: simhost.ErrTold.Error()}
 		}
 		if a.Config != "" {
 			h.s.trace(h.ID, "stores version %d", a.Version)
@@ -167,7 +167,7 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 		return rgmanager.Done{}
 	case rgmanager.Migrate:
 		if to := h.s.host(a.To); to != nil && to.Boots != o.boots { // which had its end of the connection
-			return rgmanager.Done{Error: fake.ErrTold.Error(), Running: h.Runs[a.Service] != nil}
+			return rgmanager.Done{Error: simhost.ErrTold.Error(), Running: h.Runs[a.Service] != nil}
 		}
 		if h.rng.IntN(3) > 0 {
 			h.s.incoming(a, -1)
@@ -175,12 +175,12 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 			h.s.after(between(h.rng, 100, 20000), func() { h.s.incoming(a, -1) })
 		}
 	}
-	executor := daemon.Executor{Fencer: powerSwitch{h}, Network: h, EpochStore: h, Hypervisor: blockable{fake.Hypervisor{Host: h.Host}, h.s, o.mayBlock}, Health: o.p,
+	executor := daemon.Executor{Fencer: powerSwitch{h}, Network: h, EpochStore: h, Hypervisor: blockable{simhost.Hypervisor{Host: h.Host}, h.s, o.mayBlock}, Health: o.p,
 		Records: o.p.records, Cipher: labelCipher(o.p.boot()), RecordStored: func(string) {},
 		Kept: func(*conf.Service) (string, int64) { return "", 0 },
 		Log:  func(string, ...any) {}, Warn: func(string, ...any) {}}
 	if h.s.set.agents != "" {
-		executor.Services = services{fake.Agents{Host: h.Host}, h.rng}
+		executor.Services = services{simhost.Agents{Host: h.Host}, h.rng}
 	}
 	end := executor.Execute(ctx, o.task)
 	h.s.taskPerformed(o, end)
@@ -191,7 +191,7 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 func (h *host) write(what string, room bool, work func()) rgmanager.Done {
 	how := h.How(what, "")
 	if !room {
-		how = fake.Works
+		how = simhost.Works
 	}
 	if err := how.Do(work); err != nil {
 		return rgmanager.Done{Error: err.Error()}

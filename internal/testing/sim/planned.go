@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strconv"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/rgmanager"
-	"fangnetz/internal/scenario"
+	"fangnetz/internal/admin/scenario"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // NewPlanned makes up a schedule without faults, in which random sets of nodes stop at random

@@ -17,7 +17,7 @@ for patch in "${@:-internal/testing/sim/testdata/planted/*.patch}"; do
 		go test -c -overlay "$work/overlay.json" -o "$work/test" ./internal/testing/sim
 		if ! (cd internal/testing/sim && "$work/test" -test.run 'TestKept$') >"$work/out" 2>&1; then
 			printf '%-24s kept: %s\n' "$name" "$(sed -n 's,^    --- FAIL: TestKept/\([^ ]*\).txt .*,\1,p' "$work/out" | head -1)"
-		elif ! go test -overlay "$work/overlay.json" "./$(dirname "$file")" ./internal/daemon >"$work/out" 2>&1; then
+		elif ! go test -overlay "$work/overlay.json" "./$(dirname "$file")" ./internal/cmand/daemon >"$work/out" 2>&1; then
 			printf '%-24s test: %s\n' "$name" "$(sed -n 's,^ *--- FAIL: \([^ ]*\) .*,\1,p' "$work/out" | tail -1)"
 		elif (cd internal/testing/sim && "$work/test" -test.run 'Test(Schedules|Faults|Predictions)$' -test.failfast -test.timeout 0 -test.v -limit "$limit" -seeds 1000000000 -stop 1) >"$work/out" 2>&1; then
 			printf '%-24s NOT FOUND: %s\n' "$name" "$(grep -o '[0-9]* schedules in.*' "$work/out" | tail -1)"

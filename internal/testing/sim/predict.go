@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // predictionTime is how long the cluster has to carry out what was predicted, in milliseconds.

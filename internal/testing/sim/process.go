@@ -6,11 +6,11 @@ import (
 	"slices"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/daemon"
-	"fangnetz/internal/replica"
-	"fangnetz/internal/rgmanager"
-	"fangnetz/internal/vmrecord"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/vmrecord"
 )
 
 // process is one life of a host's cmand.

@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strconv"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/fake"
-	"fangnetz/internal/rgmanager"
-	"fangnetz/internal/scenario"
+	"fangnetz/internal/admin/scenario"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // NewReboots makes up a schedule in which the device "power" reboots by off and on. Half of them
@@ -107,9 +107,9 @@ func (h powerSwitch) PowerOn(ctx context.Context, c *conf.Config, id cluster.Nod
 	switch how := victim.how("power"); {
 	case how == "wrong":
 		victim = s.hosts[int(id)%len(s.hosts)]
-	case how == fake.Lies:
+	case how == simhost.Lies:
 		return true, nil
-	case how != fake.Works && how != fake.Outcome("from"+h.ID.String()):
+	case how != simhost.Works && how != simhost.Outcome("from"+h.ID.String()):
 		return true, errSilent
 	}
 	delete(s.reboots.owed, victim.ID)

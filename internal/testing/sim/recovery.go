@@ -3,9 +3,9 @@ package sim
 import (
 	"slices"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // retryBound is how long a VM may stay down or paused once nothing prevents it from working: a

@@ -1,10 +1,10 @@
 package sim
 
 import (
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/daemon"
-	"fangnetz/internal/replica"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // releases are what a schedule can bring to a host, by the word after `upgrade`:

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/scenario"
+	"fangnetz/internal/admin/scenario"
+	"fangnetz/internal/model/cluster"
 )
 
 // newUpgrade makes up the schedule of New, or of NewServices, in whose midst the nodes

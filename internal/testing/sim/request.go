@@ -3,9 +3,9 @@ package sim
 import (
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/daemon"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // request is a request that waits for its answer.

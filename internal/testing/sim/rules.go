@@ -3,10 +3,10 @@ package sim
 import (
 	"slices"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/daemon"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // rules remembers what it takes to see that a service is not put where

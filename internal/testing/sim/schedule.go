@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/scenario"
+	"fangnetz/internal/admin/scenario"
+	"fangnetz/internal/model/cluster"
 )
 
 // Schedule is all that happens to one cluster, and when. The seed decides on

@@ -5,8 +5,8 @@ import (
 	"math/rand/v2"
 	"strings"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/fake"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/model/cluster"
 )
 
 // NewServices makes up the schedule of New with <service>s in the place of all machines,
@@ -32,7 +32,7 @@ func (set settings) full(name string) string {
 // services are a host's agents; now and then one gives up a resource that is not
 // critical.
 type services struct {
-	fake.Agents
+	simhost.Agents
 	rng *rand.Rand
 }
 

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // settings are what cluster.conf says.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/fake"
-	"fangnetz/internal/replica"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/model/cluster"
 )
 
 // Sim is one simulated cluster. Its time is in milliseconds since it began.
@@ -19,7 +19,7 @@ type Sim struct {
 	Trace func(at int64, node cluster.NodeID, what string)
 	taken func(p *process, d cluster.Delivery) // likewise each delivery that a cmand has taken
 
-	world      *fake.World
+	world      *simhost.World
 	now        int64
 	events     events
 	seq        uint64
@@ -116,7 +116,7 @@ func build(set settings, seed uint64) *Sim {
 	s := &Sim{set: set, read: map[string]settings{}, codec: replica.NewCodec(), rng: rand.New(rand.NewPCG(seed, 0)), acknowledgedTPM: map[string]int{}, lastRan: map[string]*host{}, checks: newChecks()}
 	s.world = s.newWorld()
 	for _, id := range set.nodes {
-		h := &host{Host: s.world.Host(id), s: s, rng: rand.New(rand.NewPCG(seed, uint64(id))), agent: map[string]fake.Outcome{}, outages: map[string]outage{}}
+		h := &host{Host: s.world.Host(id), s: s, rng: rand.New(rand.NewPCG(seed, uint64(id))), agent: map[string]simhost.Outcome{}, outages: map[string]outage{}}
 		h.dog = h.rng.IntN(2) == 0
 		if h.rng.IntN(4) == 0 {
 			h.skew = pick(h.rng, skews...)
@@ -198,7 +198,7 @@ func (s *Sim) heal() {
 		h.MutedUntil, h.stuckUntil, h.hangs, h.group, h.parted = min(h.MutedUntil, s.now), 0, min(h.hangs, s.now), 0, nil
 		clear(h.agent)
 		h.slow = 0
-		for _, need := range fake.NeedNames() {
+		for _, need := range simhost.NeedNames() {
 			h.setNeed(need, false, nil)
 		}
 		if h.cut { // its administrator boots it

@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cluster"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/prereq"
 )
 

@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/conf"
-	"fangnetz/internal/fake"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // powerSwitch is what a host's fence agents reach.
@@ -25,7 +25,7 @@ type powerSwitch struct{ *host }
 var agents = []string{"fails", "anyway", "late", "hangs", "from1", "from2", "lies", "wrong"}
 
 // how is the way in which fencing a host by a device goes; empty: it works.
-func (h *host) how(device string) fake.Outcome { return cmp.Or(h.agent[device], h.agent[""]) }
+func (h *host) how(device string) simhost.Outcome { return cmp.Or(h.agent[device], h.agent[""]) }
 
 // device is what a method uses.
 func (s *Sim) device(a rgmanager.Fence) string {
@@ -61,8 +61,8 @@ func (h powerSwitch) cutOff(device string, victim *host, a rgmanager.Fence) erro
 	}
 	act := func(victim *host) { victim.lose(h.host, device, a.Split) }
 	how := victim.how(device)
-	if how == fake.Outcome("from"+h.ID.String()) {
-		how = fake.Works
+	if how == simhost.Outcome("from"+h.ID.String()) {
+		how = simhost.Works
 	}
 	switch {
 	case device == "watchdog" && a.SelfFence == 0:
@@ -82,7 +82,7 @@ func (h powerSwitch) cutOff(device string, victim *host, a rgmanager.Fence) erro
 		other.deceived = other.powered // it is not notified
 		victim.belied(h.host)
 	default:
-		if how == fake.Lies {
+		if how == simhost.Lies {
 			victim.belied(h.host)
 		}
 		if how.Do(func() { act(victim) }) != nil {
@@ -164,10 +164,10 @@ func (h *host) lose(by *host, device string, leaveOff bool) {
 // only says so. What ran here while the host was cut off writes again then.
 func (h powerSwitch) Unfence(context.Context, *conf.Config, cluster.NodeID) ([]cluster.Attempt, error) {
 	how := h.How("unfence", "")
-	if how == fake.Cleanly {
-		return nil, fake.ErrTold
+	if how == simhost.Cleanly {
+		return nil, simhost.ErrTold
 	}
-	if h.deceived = how == fake.Lost; !h.deceived {
+	if h.deceived = how == simhost.Lost; !h.deceived {
 		if h.cut {
 			for _, name := range h.Names() {
 				for _, o := range h.s.hosts {
@@ -183,8 +183,8 @@ func (h powerSwitch) Unfence(context.Context, *conf.Config, cluster.NodeID) ([]c
 		h.s.trace(h.ID, "is registered with its storage")
 		h.cut, h.registered = false, true
 	}
-	if how == fake.Anyway {
-		return nil, fake.ErrTold
+	if how == simhost.Anyway {
+		return nil, simhost.ErrTold
 	}
 	h.unfenced = true
 	return nil, nil

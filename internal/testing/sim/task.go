@@ -3,9 +3,9 @@ package sim
 import (
 	"slices"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/fake"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // asks are what the cluster has asked for about one life of a machine.
@@ -15,7 +15,7 @@ type asks struct {
 	stop  int64                  // when its host was last told to stop it
 }
 
-func (c *checks) askedFor(r *fake.Run) *asks {
+func (c *checks) askedFor(r *simhost.Run) *asks {
 	a := c.asks[r]
 	if a == nil {
 		a = &asks{looks: map[rgmanager.Op]int64{}}

@@ -3,8 +3,8 @@ package sim
 import (
 	"context"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // Reaches implements daemon.Network.

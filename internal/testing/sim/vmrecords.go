@@ -5,11 +5,11 @@ import (
 	"errors"
 	"slices"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/daemon"
-	"fangnetz/internal/fake"
-	"fangnetz/internal/rgmanager"
-	"fangnetz/internal/vmrecord"
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/vmrecord"
 )
 
 // tpmInterval is the time between two TPM writes in the cluster, in milliseconds.
@@ -34,7 +34,7 @@ func (c labelCipher) Open(sealed []byte) ([]byte, error) {
 
 func (p *process) openRecords(self *daemon.Self) {
 	h := p.h
-	files := fake.RecordFiles{Data: h.disk.vmRecords, Full: func() bool { return h.How("store", "") != fake.Works }}
+	files := simhost.RecordFiles{Data: h.disk.vmRecords, Full: func() bool { return h.How("store", "") != simhost.Works }}
 	var err error
 	if p.records, err = vmrecord.Open(files, h.ID); err != nil {
 		h.s.fail("I13", "node %d cannot read its VM records: %v", h.ID, err)
@@ -81,7 +81,7 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 		}
 		// A former holder can publish a write that its failure had lost. If the VM has since run
 		// elsewhere without that write, the later run counts.
-		tpm, last := fake.RecordedTPM(c.Record), s.lastRan[name]
+		tpm, last := simhost.RecordedTPM(c.Record), s.lastRan[name]
 		if superseded := last != nil && last.ID != c.Version.Holder && last.TPM[name] < tpm; !superseded {
 			s.acknowledgedTPM[name] = max(s.acknowledgedTPM[name], tpm)
 		}
@@ -96,7 +96,7 @@ func (s *Sim) recordLost(m *rgmanager.Manager, name string) bool {
 }
 
 func (s *Sim) storedOn(h *host, name string, v cluster.RecordVersion) bool {
-	c, err := vmrecord.Read(fake.RecordFiles{Data: h.disk.vmRecords}, name, vmrecord.Current)
+	c, err := vmrecord.Read(simhost.RecordFiles{Data: h.disk.vmRecords}, name, vmrecord.Current)
 	return err == nil && c.Version.Hash == v.Hash
 }
 
@@ -113,7 +113,7 @@ func (s *Sim) recordAway(m *rgmanager.Manager, name string) bool {
 //
 // The guarantee does not cover wiped disks, or a VM that an administrator has started with virsh on
 // other state. With two_node it needs both nodes, and clocks that order their histories.
-func (s *Sim) checkRecordAtStart(h *host, name string, r *fake.Run) {
+func (s *Sim) checkRecordAtStart(h *host, name string, r *simhost.Run) {
 	if s.quorumDevice.shared || s.wanted["wipe"] || r.ByHand || s.tampered[name] {
 		return
 	}

@@ -24,14 +24,14 @@ const module = "fangnetz/"
 // process, taken from a queue.
 var (
 	labPackages       = []string{module + "internal/testing/lab"}
-	componentPackages = []string{module + "internal/hypervisor", module + "internal/member"}
+	componentPackages = []string{module + "internal/host/hypervisor", module + "internal/host/corosync"}
 )
 
 // A simulated cluster does one thing at a time, so the race detector would only slow it down.
-var sequentialPackages = []string{module + "internal/testing/sim", module + "internal/scenario"}
+var sequentialPackages = []string{module + "internal/testing/sim", module + "internal/admin/scenario"}
 
 // slowUnits start before the other unit tests, so that none runs on its own at the end.
-var slowUnits = []string{module + "internal/daemon", module + "internal/luci", module + "internal/resource"}
+var slowUnits = []string{module + "internal/cmand/daemon", module + "internal/web/luci", module + "internal/host/resource"}
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout)) }
 

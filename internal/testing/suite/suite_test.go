@@ -30,7 +30,7 @@ func TestAnyFaultFailsTheRun(t *testing.T) {
 		"flaky":    "fenced the wrong node",
 		"crash":    "fatal error: concurrent map writes",
 		"late":     "panic: late",
-		"killed":   "internal/conf (did not finish)",
+		"killed":   "internal/model/conf (did not finish)",
 		"silent":   "internal/testing/lab TestA (did not finish)",
 		"status":   "exit status 1",
 		"compile":  "undefined: x",
@@ -54,8 +54,8 @@ func TestAnyFaultFailsTheRun(t *testing.T) {
 func TestSummary(t *testing.T) {
 	status, out, _ := stubbed(t, "")
 	for _, want := range []string{
-		"Slowest tests:\n   42.0s  fangnetz/internal/conf TestParse\n",
-		"Skipped (no corpus):\n  fangnetz/internal/conf TestCorpus\n",
+		"Slowest tests:\n   42.0s  fangnetz/internal/model/conf TestParse\n",
+		"Skipped (no corpus):\n  fangnetz/internal/model/conf TestCorpus\n",
 		"PASS: 13 tests ran, 1 skipped",
 	} {
 		if status != 0 || !strings.Contains(out, want) {

@@ -18,9 +18,9 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/socket"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 )
 
 // fake is a cmand that answers what a file says, and prints what it is asked
@@ -140,14 +140,14 @@ func serveFile(path string) error {
 	if err := json.Unmarshal(text, f); err != nil {
 		return err
 	}
-	l, err := socket.Listen(os.Getenv("CMAND_SOCKET"))
+	l, err := server.Listen(os.Getenv("CMAND_SOCKET"))
 	if err != nil {
 		return err
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	f.stop = stop
-	return (&socket.Server{Backend: f, Rights: func(uint32, []uint32) wire.Right { return wire.Configure }}).Serve(ctx, l)
+	return (&server.Server{Backend: f, Rights: func(uint32, []uint32) wire.Right { return wire.Configure }}).Serve(ctx, l)
 }
 
 // Scripts runs the scripts in testdata/script, or rewrites what they compare

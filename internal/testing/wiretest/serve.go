@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"fangnetz/internal/socket"
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
 )
 
 // Serve has b answer on the socket that CMAND_SOCKET names until the test
@@ -17,7 +17,7 @@ import (
 func Serve(t testing.TB, b wire.Backend, admin bool) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "s")
-	l, err := socket.Listen(path)
+	l, err := server.Listen(path)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,7 +27,7 @@ func Serve(t testing.TB, b wire.Backend, admin bool) {
 	if admin {
 		right = wire.Configure
 	}
-	s := &socket.Server{Backend: b, Rights: func(uint32, []uint32) wire.Right { return right }}
+	s := &server.Server{Backend: b, Rights: func(uint32, []uint32) wire.Right { return right }}
 	go func() { ended <- s.Serve(ctx, l) }()
 	t.Cleanup(func() {
 		cancel()

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/wire"
+	"fangnetz/internal/api/wire"
 )
 
 // refuse prints what was asked, and returns the refusal that the file has for

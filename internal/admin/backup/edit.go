@@ -1,0 +1,143 @@
+package backup
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/conf"
+)
+
+// WithoutVM returns the next version of a cluster.conf, which lacks one VM.
+func WithoutVM(text []byte, name string) ([]byte, error) {
+	return edit(text, func(root conf.Element, c *conf.Config) error {
+		if c.Service("vm:"+name) == nil {
+			return fmt.Errorf("vm:%s is not in cluster.conf", name)
+		}
+		for _, rm := range root.All("rm") {
+			removeNamed(rm, "vm", name)
+			for _, e := range rm.Elements() {
+				if depend, _ := e.Attr("depend"); depend == "vm:"+name {
+					dependent, _ := e.Attr("name")
+					return fmt.Errorf("%s:%s depends on vm:%s; remove the dependency first", e.Name(), dependent, name)
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// WithoutNode returns the next version of a cluster.conf, which lacks one node, its entries in
+// failover domains, and the fence devices that only it used. The quorum settings follow.
+func WithoutNode(text []byte, name string) ([]byte, error) {
+	return edit(text, func(root conf.Element, c *conf.Config) error {
+		switch {
+		case c.NodeByName(name) == nil:
+			return fmt.Errorf("%s is not in cluster.conf", name)
+		case len(c.Nodes) == 1:
+			return errors.New("it is the last node")
+		}
+		nodes, _ := root.First("clusternodes")
+		for _, n := range c.Nodes { // implicit IDs would shift
+			if e, found := nodes.Find("clusternode", "name", n.Name); found && c.ImplicitIDs {
+				e.Set("nodeid", n.ID.String())
+			}
+		}
+		before := usedDevices(nodes)
+		removeNamed(nodes, "clusternode", name)
+		after := usedDevices(nodes)
+		for _, devices := range root.All("fencedevices") {
+			for _, device := range before {
+				if !slices.Contains(after, device) {
+					removeNamed(devices, "fencedevice", device)
+				}
+			}
+		}
+		adjustQuorum(root, c, name)
+		return leaveDomains(root, c, name)
+	})
+}
+
+func edit(text []byte, change func(root conf.Element, c *conf.Config) error) ([]byte, error) {
+	c, err := Load(text)
+	if err != nil {
+		return nil, err
+	}
+	editor, err := conf.Edit(configFile, text)
+	if err == nil {
+		err = change(editor.Root(), c)
+	}
+	if err != nil {
+		return nil, err
+	}
+	editor.Bump()
+	return editor.Bytes(), nil
+}
+
+func removeNamed(parent conf.Element, tag, name string) {
+	for _, e := range parent.All(tag) {
+		if value, _ := e.Attr("name"); value == name {
+			e.Remove()
+		}
+	}
+}
+
+// usedDevices lists the devices of all fence methods and unfence sections.
+func usedDevices(nodes conf.Element) (names []string) {
+	nodes.Walk(func(e conf.Element) {
+		if name, found := e.Attr("name"); found && e.Name() == "device" {
+			names = append(names, name)
+		}
+	})
+	return names
+}
+
+// adjustQuorum sets two_node if exactly two equal nodes remain without a quorum device. Otherwise
+// it leaves the expected votes to their default, the sum of all votes.
+func adjustQuorum(root conf.Element, c *conf.Config, removed string) {
+	remaining := slices.DeleteFunc(slices.Clone(c.Nodes), func(n conf.Node) bool { return n.Name == removed })
+	pair := len(remaining) == 2 && remaining[0].Votes == 1 && remaining[1].Votes == 1
+	cman, found := root.First("cman")
+	switch {
+	case pair && c.Device().Kind == "":
+		if !found {
+			cman = root.Add("cman")
+		}
+		cman.Set("two_node", "1")
+		cman.Set("expected_votes", "1")
+	case found:
+		cman.Unset("two_node")
+		cman.Unset("expected_votes")
+	}
+	// The usual quorum disk has one vote less than the nodes. With more, its loss stops the cluster.
+	if disk, found := root.First("quorumd"); found && c.QuorumDisk != nil {
+		votes := 0
+		for _, n := range remaining {
+			votes += n.Votes
+		}
+		if _, explicit := disk.Attr("votes"); explicit && c.QuorumDisk.Votes >= votes && votes > 1 {
+			disk.Set("votes", fmt.Sprint(votes-1))
+		}
+	}
+}
+
+func leaveDomains(root conf.Element, c *conf.Config, node string) error {
+	for _, d := range c.Domains {
+		onlyHere := d.Restricted && len(d.Members) == 1 && d.Members[0].Node == node
+		i := slices.IndexFunc(c.Services, func(s conf.Service) bool { return strings.EqualFold(s.Domain, d.Name) })
+		if onlyHere && i >= 0 {
+			return fmt.Errorf("%s is restricted to it by failover domain %q; add another node to the domain first", c.Services[i].FullName(), d.Name)
+		}
+	}
+	var domains []conf.Element
+	root.Walk(func(e conf.Element) {
+		if e.Name() == "failoverdomain" {
+			domains = append(domains, e)
+		}
+	})
+	for _, d := range domains {
+		removeNamed(d, "failoverdomainnode", node)
+	}
+	return nil
+}

@@ -1,0 +1,78 @@
+package confcheck
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/conf"
+)
+
+// Ask returns cmand's findings about a text, sorted by position. Advice about the file is
+// included on request; the effects on services always are.
+//
+// If cmand is not running, denies the request or is of an older release, the text is
+// checked on h, with as much of the cluster's state as cmand gives.
+func (h *Host) Ask(ctx context.Context, cmand *wire.Client, file string, text []byte, advice bool) conf.Faults {
+	doc, err := conf.Parse(file, text)
+	if err != nil {
+		return err.(conf.Faults)
+	}
+	var findings, effects conf.Faults
+	answer, unchecked := cmand.Check(ctx, text)
+	if unchecked == nil {
+		findings, effects = fromWire(file, answer.Findings), fromWire(file, answer.Effects)
+	} else {
+		findings, effects = h.Check(ctx, proposal(ctx, cmand, doc))
+	}
+	if !advice {
+		findings = slices.DeleteFunc(findings, func(f conf.Fault) bool { return f.Severity == conf.Advice })
+	}
+	findings = append(findings, effects...)
+	if findings.Pushable() && !timedOut(unchecked) {
+		config, _ := doc.Config()
+		var against []string
+		against, unchecked = cmand.Objections(ctx, text) // if cmand does not answer, the update reports them
+		for _, why := range against {
+			findings = append(findings, conf.Fault{File: file, Message: "an update would be refused now: " + config.Secrets.Redact(why)})
+		}
+	}
+	if timedOut(unchecked) {
+		findings = append(findings, conf.Fault{File: file, Severity: conf.Warning, Message: "cmand did not finish its checks in time, so an update may still be refused"})
+	}
+	findings.Sort()
+	return findings
+}
+
+// timedOut reports whether cmand was too slow to check a file.
+func timedOut(err error) bool {
+	return errors.Is(err, &wire.Refusal{Code: wire.Busy}) || errors.Is(err, context.DeadlineExceeded)
+}
+
+// proposal adds to doc what cmand lets this user see of the cluster.
+func proposal(ctx context.Context, cmand *wire.Client, doc *conf.Document) Proposal {
+	p := Proposal{Next: doc}
+	active, err := cmand.Config(ctx, 0)
+	if err != nil {
+		return p
+	}
+	p.Active, _ = conf.Parse("active", active.Text) // cmand has parsed it before
+	if st, err := cmand.Status(ctx); err == nil {
+		p.Status = &st
+	}
+	return p
+}
+
+func fromWire(file string, findings []wire.Finding) (faults conf.Faults) {
+	for _, f := range findings {
+		severity := conf.Unpushable
+		for _, s := range []conf.Severity{conf.Warning, conf.Advice} {
+			if f.Severity == s.String() {
+				severity = s
+			}
+		}
+		faults = append(faults, conf.Fault{File: file, Line: f.Line, Column: f.Column, Severity: severity, Message: f.Message})
+	}
+	return faults
+}

@@ -1,0 +1,288 @@
+package confcheck
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"fangnetz/internal/host/fence"
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// Host is the cluster node on which a configuration is checked.
+type Host struct {
+	Name      func() (string, error)
+	Addresses func() ([]net.Addr, error)
+	Resolve   func(ctx context.Context, name string) ([]string, error)
+	Group     func(name string) (*user.Group, error)
+	Defined   func(ctx context.Context, vm string) (bool, error) // asks libvirt; nil: not checked
+	Fence     *fence.Fencer
+	Key       string // the corosync key file, if cluster.conf names none
+	Home      string // contains root's SSH keys; empty: not checked
+	Autostart string // libvirt's autostart directory
+	Resources string // directory of the resource agents
+	Root      string // below which the OCF agents are installed; empty: not checked
+	Watchdog  string // watchdog device; empty: not checked
+}
+
+// Remote is the Host of a caller that cannot inspect the node, such as ccs on a workstation.
+var Remote *Host
+
+// ThisHost returns the local host, whose cluster.conf is in configDir.
+func ThisHost(configDir string) *Host {
+	return &Host{
+		Name: os.Hostname, Addresses: net.InterfaceAddrs, Resolve: net.DefaultResolver.LookupHost, Group: user.LookupGroup,
+		Fence: &fence.Fencer{Path: os.Getenv("PATH") + ":/usr/sbin:/sbin"},
+		Key:   filepath.Join(configDir, "authkey"), Home: rootsHome(), Autostart: "/etc/libvirt/qemu/autostart", Resources: resource.Folder, Root: "/",
+		Watchdog: "/dev/watchdog",
+	}
+}
+
+// rootsHome is where root's SSH keys are; empty for any other user.
+func rootsHome() string {
+	if os.Geteuid() != 0 {
+		return ""
+	}
+	home, _ := os.UserHomeDir() // without one there are no keys
+	return home
+}
+
+// resolveTime bounds all look-ups of names together.
+const resolveTime = 2 * time.Second
+
+// findings reports what c needs and the host lacks. now is the active configuration, or nil.
+func (h *Host) findings(ctx context.Context, p Proposal, c, now *conf.Config) conf.Faults {
+	doc := p.Next
+	faults := h.fencing(ctx, p, c, now)
+	if now != nil && !faults.Pushable() {
+		faults = faults.Since(h.fencing(ctx, Proposal{Next: p.Active}, now, now))
+	}
+	faults = append(faults, h.undefined(ctx, p, c, now)...)
+	faults = append(faults, h.names(ctx, doc, c, now)...)
+	if _, err := h.Group(c.AdminGroup); err != nil && c.AdminGroup != "" {
+		faults = append(faults, doc.FaultAt(conf.Warning, "cman", "admin_group", c.AdminGroup,
+			fmt.Sprintf("group %q does not exist on this host: only root can administer the cluster here", c.AdminGroup)))
+	}
+	if _, err := os.Stat(h.Watchdog); err != nil && h.Watchdog != "" {
+		faults = append(faults, doc.FaultAt(conf.Advice, "cluster", "name", c.Name,
+			"this host has no "+h.Watchdog+", so only a fence device can reset it if it hangs; load a watchdog driver, such as softdog"))
+	}
+	_, found := os.Stat(h.Key)
+	_, waits := os.Stat(h.Key + conf.PendingKeySuffix)
+	if exposure := c.Exposure(found == nil, waits == nil); exposure != "" {
+		faults = append(faults, doc.FaultAt(conf.Advice, "cluster", "name", c.Name, exposure))
+	}
+	for _, exposed := range c.Exposed("", h.Home) {
+		faults = append(faults, doc.FaultAt(conf.Warning, "", "", "", exposed))
+	}
+	for _, s := range c.Services {
+		if s.VM == nil {
+			continue
+		}
+		if _, err := os.Lstat(filepath.Join(h.Autostart, filepath.Base(s.Name)+".xml")); err == nil {
+			faults = append(faults, doc.FaultAt(conf.Warning, "vm", "name", s.Name,
+				fmt.Sprintf("libvirt autostarts %s when this host boots, so it could run on two nodes; run virsh autostart --disable %s", s.FullName(), s.Name)))
+		}
+	}
+	return faults
+}
+
+// libvirtTime bounds all questions to libvirt together.
+const libvirtTime = 2 * time.Second
+
+// undefined warns of added VMs that no node's libvirt knows, which usually means a mistyped name.
+func (h *Host) undefined(ctx context.Context, p Proposal, c, now *conf.Config) (faults conf.Faults) {
+	if h.Defined == nil || now == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, libvirtTime)
+	defer cancel()
+	domains, complete := unmanagedDomains(p.Status)
+	message := "%s is not defined in libvirt on any node; check the name (see virsh list --all)"
+	if !complete {
+		message = "%s is not defined in libvirt on this node or on any node that has reported; it can start only if another node defines it (see virsh list --all)"
+	}
+	active := now.ServicesByName()
+	for _, s := range c.Services {
+		needsDefinition := s.VM != nil && s.VM.XMLFile == "" && s.VM.Path == ""
+		if !needsDefinition || active[s.FullName()] != nil || domains[s.Name] {
+			continue
+		}
+		found, err := h.Defined(ctx, s.Name)
+		if err != nil {
+			break // no answer does not mean undefined
+		}
+		if !found {
+			faults = append(faults, p.Next.FaultAt(conf.Warning, "vm", "name", s.Name, fmt.Sprintf(message, s.FullName())))
+		}
+	}
+	return faults
+}
+
+// unmanagedDomains returns the domains outside cluster.conf, and whether every node has reported its own.
+func unmanagedDomains(st *cluster.Status) (names map[string]bool, complete bool) {
+	if st == nil {
+		return nil, false
+	}
+	names, complete = map[string]bool{}, true
+	for _, m := range st.Members {
+		if m.Capacity == nil {
+			complete = complete && m.QuorumDevice
+			continue
+		}
+		for _, g := range m.Capacity.Unmanaged {
+			names[g.Name] = true
+		}
+	}
+	return names, complete
+}
+
+// fencing is what the fence agents of this host have to say about their
+// devices. What is about a node stands at the node.
+func (h *Host) fencing(ctx context.Context, p Proposal, c, now *conf.Config) conf.Faults {
+	metadata := func(agent string) (*fence.Metadata, error) {
+		inUse := now != nil && slices.ContainsFunc(now.FenceDevices, func(d conf.FenceDevice) bool { return d.Agent == agent })
+		return h.metadata(ctx, agent, p.Applying || inUse)
+	}
+	var faults conf.Faults
+	for _, f := range fence.Findings(c, metadata) {
+		element, key, value := "fencedevice", "name", f.Device
+		switch {
+		case f.Node != "":
+			element, value = "clusternode", f.Node
+		case f.Agent != "":
+			key, value = "agent", f.Agent
+		}
+		faults = append(faults, p.Next.FaultAt(f.Severity, element, key, value, f.Message))
+	}
+	return faults
+}
+
+// metadata asks a fence agent for its metadata. An agent outside the host's agent
+// directories is run only if it is trusted.
+func (h *Host) metadata(ctx context.Context, agent string, trusted bool) (*fence.Metadata, error) {
+	if trusted || !filepath.IsAbs(agent) || slices.Contains(filepath.SplitList(h.Fence.Path), filepath.Dir(agent)) {
+		return h.Fence.Metadata(ctx, agent)
+	}
+	if _, err := exec.LookPath(agent); err != nil {
+		return nil, fence.ErrNotInstalled
+	}
+	return nil, errors.New("not asked")
+}
+
+// names looks up the nodes' names, all at once. A running ring takes in no name
+// that does not resolve; for those that it has it knows their addresses.
+func (h *Host) names(ctx context.Context, doc *conf.Document, c, now *conf.Config) conf.Faults {
+	ctx, cancel := context.WithTimeout(ctx, resolveTime)
+	defer cancel()
+	type lookup struct {
+		element, name string
+		found         []string
+		err           error
+	}
+	var all []*lookup
+	for _, n := range c.Nodes {
+		all = append(all, &lookup{element: "clusternode", name: n.Name})
+		for _, alt := range n.AltNames {
+			all = append(all, &lookup{element: "altname", name: alt})
+		}
+	}
+	var wg sync.WaitGroup
+	for _, l := range all {
+		wg.Go(func() { l.found, l.err = h.Resolve(ctx, l.name) })
+	}
+	wg.Wait()
+
+	local := h.local()
+	me, _ := h.Name()
+	here := c.LocalNode(me, nil)
+	var faults conf.Faults
+	owners := map[string]string{} // of addresses
+	for _, l := range all {
+		shared := slices.IndexFunc(l.found, func(a string) bool { return owners[a] != "" && owners[a] != l.name })
+		wanted := conf.Warning
+		if now != nil && !slices.ContainsFunc(now.Nodes, func(n conf.Node) bool { return n.Name == l.name || slices.Contains(n.AltNames, l.name) }) {
+			wanted = conf.Unpushable
+		}
+		say := func(severity conf.Severity, format string, args ...any) {
+			faults = append(faults, doc.FaultAt(severity, l.element, "name", l.name, fmt.Sprintf(format, args...)))
+		}
+		loopback := slices.IndexFunc(l.found, func(a string) bool {
+			ip, err := netip.ParseAddr(a)
+			return err == nil && ip.IsLoopback()
+		})
+		dns, notFound := errors.AsType[*net.DNSError](l.err)
+		switch {
+		case l.err != nil && notFound && dns.IsNotFound:
+			say(wanted, "%q does not resolve on this host; add it to /etc/hosts on every node", l.name)
+		case l.err != nil: // during an update every member tries again, with a longer timeout
+			say(conf.Warning, "%q could not be resolved within %v; add it to /etc/hosts on every node", l.name, resolveTime)
+		case loopback >= 0 && len(c.Nodes) > 1:
+			if len(l.found) > 1 { // corosync may be given one of the others
+				wanted = conf.Warning
+			}
+			say(wanted, "%q resolves to the loopback address %s: expected its address on the cluster network", l.name, l.found[loopback])
+		case shared >= 0:
+			say(conf.Warning, "%q and %q both resolve to %s: each needs its own address", owners[l.found[shared]], l.name, l.found[shared])
+		case here != nil && (l.name == here.Name || slices.Contains(here.AltNames, l.name)) && len(local) > 0 &&
+			!slices.ContainsFunc(l.found, func(a string) bool { return local[a] }):
+			say(conf.Warning, "%q is this host, but no local interface has its address %s; check /etc/hosts", l.name, strings.Join(l.found, ", "))
+		}
+		for _, a := range l.found {
+			if owners[a] == "" {
+				owners[a] = l.name
+			}
+		}
+	}
+	return append(faults, taken(doc, c, now, owners)...)
+}
+
+// taken finds services that have a node's address: where they stop, they would cut it off.
+// owners has the node's name for each.
+func taken(doc *conf.Document, c, now *conf.Config, owners map[string]string) (faults conf.Faults) {
+	seen := map[string]bool{}
+	for _, svc := range c.Services {
+		for _, name := range svc.Resources {
+			address, isAddress := strings.CutPrefix(name, "ip:")
+			ip, _, _ := strings.Cut(address, "/")
+			if node := owners[ip]; isAddress && node != "" && !seen[address] {
+				seen[address] = true
+				severity := conf.Warning
+				if now != nil && !slices.ContainsFunc(now.Services, func(s conf.Service) bool { return slices.Contains(s.Resources, name) }) {
+					severity = conf.Unpushable
+				}
+				faults = append(faults, doc.FaultAt(severity, "ip", "address", address,
+					fmt.Sprintf("%s is the address of node %q: a service needs its own address", ip, node)))
+			}
+		}
+	}
+	return faults
+}
+
+// local are the addresses of the host's interfaces; none when they cannot be
+// had.
+func (h *Host) local() map[string]bool {
+	addrs, err := h.Addresses()
+	if err != nil {
+		return nil
+	}
+	local := map[string]bool{}
+	for _, a := range addrs {
+		if ip, ok := a.(*net.IPNet); ok {
+			local[ip.IP.String()] = true
+		}
+	}
+	return local
+}

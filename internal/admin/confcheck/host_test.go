@@ -1,0 +1,26 @@
+package confcheck
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+func TestUndefinedVM(t *testing.T) {
+	h := &Host{Defined: func(_ context.Context, vm string) (bool, error) { return vm == "here", nil }}
+	doc, err := conf.Parse("c", []byte(`<cluster name="a" config_version="2"><rm><vm name="here"/><vm name="there"/><vm name="typo"/></rm></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	next, _ := doc.Config()
+	members := []cluster.Member{{Capacity: &cluster.Capacity{Unmanaged: []cluster.Guest{{Name: "there"}}}}, {QuorumDevice: true}, {Name: "offline"}}
+	for count, want := range map[int]string{2: "vm:typo is not defined in libvirt on any node;", 3: "only if another node defines it"} {
+		got := h.undefined(t.Context(), Proposal{Next: doc, Status: &cluster.Status{Members: members[:count]}}, next, &conf.Config{})
+		if len(got) != 1 || !strings.Contains(got[0].Message, want) {
+			t.Errorf("%d members: %v; want only %q", count, got, want)
+		}
+	}
+}

@@ -1,0 +1,140 @@
+package doctor
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+)
+
+// digest stands for a text that is not to be sent.
+func digest(text []byte) string {
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:])
+}
+
+// comparison is what is said of one subject when nodes differ. %[1]s is what it is
+// about, %[2]s which node has which.
+type comparison struct {
+	subject  string
+	severity string
+	command  string
+	differs  string // two nodes have other values; empty: they may
+	missing  string // some nodes have it, %[2]s, and others, %[3]s, have not; empty: they may
+	shared   string // several nodes, %[2]s, have it; empty: they may
+	hidden   bool   // values are not shown
+}
+
+var comparisons = []comparison{
+	{subject: "release", severity: cluster.FoundWarning, command: "apt-get upgrade || dnf upgrade # on the node with the older version",
+		differs: "the nodes run different versions of %[1]s (%[2]s); complete the rolling upgrade"},
+	{subject: "address", severity: cluster.FoundError, command: "getent ahosts %[1]s; editor /etc/hosts",
+		differs: "%[1]s resolves to different addresses (%[2]s); use the same /etc/hosts entry on all nodes"},
+	{subject: "configuration", severity: cluster.FoundError, command: "ccs_tool update /etc/cluster/cluster.conf # on the node with the correct file, after raising config_version",
+		differs: "cluster.conf differs between the nodes (%[1]s %[2]s)"},
+	{subject: "text", severity: cluster.FoundWarning, command: "ccs_tool update /etc/cluster/cluster.conf # on the node with the correct file, after raising config_version", hidden: true,
+		differs: "the content of cluster.conf %[1]s differs between the nodes (%[2]s)"},
+	{subject: "ring key", severity: cluster.FoundError, command: "scp NODE:/etc/cluster/authkey /etc/cluster/", hidden: true,
+		differs: "the corosync authentication key differs between the nodes (%[2]s); a restarted node cannot rejoin"},
+	{subject: "mtu", severity: cluster.FoundWarning, command: "ip link set INTERFACE mtu NUMBER",
+		differs: "the cluster network interfaces have different MTUs (%[1]s: %[2]s)"},
+	{subject: "processor", severity: cluster.FoundWarning, command: "virsh hypervisor-cpu-baseline FILE # FILE lists the CPUs of all nodes; use the result in the VM definition",
+		differs: "%[1]s uses CPU mode host-passthrough, but the nodes have different CPUs (%[2]s); live migration may crash the guest"},
+	{subject: "disk", severity: cluster.FoundError, command: "ls -l %[1]s", hidden: true,
+		differs: "%[1]s is not the same disk on all nodes (%[2]s); a VM would use the wrong disk after a failover or migration"},
+	{subject: "definition", severity: cluster.FoundWarning, command: "scp NODE:%[1]s %[1]s # from the node that runs the VM", hidden: true,
+		differs: "%[1]s differs between the nodes (%[2]s); the VM keeps its disks, but takes its other settings from the file of the node that starts it"},
+	{subject: "host uuid", severity: cluster.FoundError, command: readiness.HostUUIDCommand,
+		shared: "%[2]s have the same host UUID %[1]s, so libvirt refuses live migration between them; give each node its own host_uuid"},
+	{subject: "iscsi", severity: cluster.FoundWarning, command: "iscsiadm -m discovery -t sendtargets -p SERVER; iscsiadm -m node -T %[1]s --login",
+		missing: "an iSCSI session with %[1]s exists on %[2]s but not on %[3]s"},
+}
+
+// askew is by how much a clock may differ from most, as for cmand's own warning.
+const askew = 5 * time.Second
+
+// Compare tells what only several nodes together can tell, and what the picture
+// of a running cluster adds.
+func Compare(all []cluster.Examination, st cluster.Status) []cluster.Finding {
+	var found []cluster.Finding
+	say := func(check, severity, command, text string) {
+		found = append(found, cluster.Finding{Severity: severity, Check: check, Text: text, Command: command})
+	}
+	for _, c := range comparisons {
+		about := map[string]bool{}
+		for _, e := range all {
+			for what := range e.Facts[c.subject] {
+				about[what] = true
+			}
+		}
+		for _, what := range slices.Sorted(maps.Keys(about)) {
+			who, without := map[string][]string{}, []string{}
+			for _, e := range all {
+				if value, ok := e.Facts[c.subject][what]; ok {
+					who[value] = append(who[value], e.Node)
+				} else {
+					without = append(without, e.Node)
+				}
+			}
+			switch {
+			case len(who) > 1 && c.differs != "":
+				say(c.subject, c.severity, fill(c.command, what), fmt.Sprintf(c.differs, what, spread(who, c.hidden)))
+			case len(all)-len(without) > 1 && c.shared != "":
+				say(c.subject, c.severity, c.command, fmt.Sprintf(c.shared, what, spread(who, true)))
+			case len(without) > 0 && c.missing != "":
+				say(c.subject, c.severity, fill(c.command, what), fmt.Sprintf(c.missing, what, spread(who, true), strings.Join(without, ", ")))
+			}
+		}
+	}
+	for _, m := range st.Members {
+		if m.ClockOffset == nil {
+			continue
+		}
+		if off := time.Duration(*m.ClockOffset) * time.Millisecond; off.Abs() > askew {
+			found = append(found, cluster.Finding{Severity: cluster.FoundWarning, Node: m.Name, Check: "clocks", Command: "chronyc makestep || systemctl restart systemd-timesyncd",
+				Text: fmt.Sprintf("this node's clock differs from the other nodes by %v", off.Round(100*time.Millisecond))})
+		}
+	}
+	return append(found, groups(all)...)
+}
+
+// fill puts what a finding is about into its command, if that has room for it.
+func fill(command, about string) string { return strings.ReplaceAll(command, "%[1]s", about) }
+
+// spread lists the nodes by value, or only those that share one.
+func spread(who map[string][]string, hidden bool) string {
+	var parts []string
+	for _, value := range slices.Sorted(maps.Keys(who)) {
+		part := strings.Join(who[value], ", ")
+		if !hidden {
+			part += " " + value
+		}
+		parts = append(parts, part)
+	}
+	slices.Sort(parts)
+	return strings.Join(parts, "; ")
+}
+
+// groups looks for volume groups that several nodes see without a lock manager.
+func groups(all []cluster.Examination) (found []cluster.Finding) {
+	seen, name := map[string][]string{}, map[string]string{}
+	for _, e := range all {
+		for uuid, called := range e.Facts["volume group"] {
+			seen[uuid], name[uuid] = append(seen[uuid], e.Node), called
+		}
+	}
+	for _, uuid := range slices.Sorted(maps.Keys(seen)) {
+		if len(seen[uuid]) > 1 {
+			found = append(found, cluster.Finding{Severity: cluster.FoundWarning, Check: "lvm",
+				Command: "lvmconf --enable-cluster; service clvmd start # on all nodes; then, with its volumes inactive: vgchange --lock-type dlm " + name[uuid],
+				Text:    fmt.Sprintf("%s share volume group %s without lvmlockd; creating or resizing a logical volume on one node can corrupt other volumes", strings.Join(seen[uuid], ", "), name[uuid])})
+		}
+	}
+	return found
+}

@@ -1,0 +1,85 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"strconv"
+
+	"fangnetz/internal/host/fence"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// severity is that of a fault of cluster.conf, as a finding has it.
+func severity(s conf.Severity) string {
+	switch s {
+	case conf.Error, conf.Unpushable:
+		return cluster.FoundError
+	case conf.Warning:
+		return cluster.FoundWarning
+	}
+	return cluster.FoundAdvice
+}
+
+// configuration looks at the file that this node would start from, as ccs_tool
+// check does.
+func configuration(_ context.Context, h *host, say *notes) error {
+	text, err := conf.ReadFile(h.path(h.File))
+	if err != nil {
+		return err
+	}
+	doc, err := conf.Parse(h.File, text)
+	if err != nil {
+		return err
+	}
+	c, faults := doc.Config()
+	if active, err := conf.Parse(h.File, h.ActiveText); err == nil {
+		faults = faults.Since(active.Check())
+	}
+	for _, f := range append(faults, doc.Advice()...) {
+		say.say(severity(f.Severity), "ccs_tool check "+h.File, f.Place()+": "+f.Message)
+	}
+	say.fact("configuration", "config_version", strconv.Itoa(c.Version))
+	say.fact("text", "version "+strconv.Itoa(c.Version), digest(text))
+	return nil
+}
+
+// modes checks the permissions of the files that an administrator wrote.
+func modes(_ context.Context, h *host, say *notes) error {
+	for _, exposed := range h.Conf.Exposed(h.path(h.File), h.path(h.Home)) {
+		say.warn("ls -l "+h.File+" ~/.ssh", "%s", exposed)
+	}
+	return nil
+}
+
+// ringKey looks what keeps others out of the nodes' network.
+func ringKey(_ context.Context, h *host, say *notes) error {
+	if len(h.Conf.Nodes) < 2 {
+		return nil
+	}
+	waits := h.exists(h.KeyFile + conf.PendingKeySuffix)
+	if exposure := h.Conf.Exposure(h.exists(h.KeyFile), waits); exposure != "" {
+		say.advise("ccs_tool genkey", "%s", exposure)
+	}
+	kept := ""
+	text, err := os.ReadFile(h.path(h.KeyFile))
+	switch {
+	case err == nil:
+		kept = digest(text)
+	case !os.IsNotExist(err) || h.Conf.KeyFile != "":
+		say.fault("ls -l "+h.KeyFile+"; scp OTHERNODE:"+h.KeyFile+" "+h.KeyFile, "cannot read the corosync authentication key: %v", err)
+		return nil
+	}
+	say.fact("ring key", "key", kept)
+	return nil
+}
+
+// agents looks for fence agents, and programs of theirs, that are not here, and
+// attributes that they do not know.
+func agents(_ context.Context, h *host, say *notes) error {
+	for _, f := range fence.Findings(h.Conf, h.Metadata) {
+		say.say(severity(f.Severity), cmp.Or(f.Command, "ccs_tool check"), f.Message)
+	}
+	return nil
+}

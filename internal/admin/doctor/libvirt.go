@@ -1,0 +1,88 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/conf"
+)
+
+// libvirt asks libvirtd for its release and QEMU's, and looks at the service that
+// would handle machines beside cmand.
+func libvirt(ctx context.Context, h *host, say *notes) error {
+	if !slices.ContainsFunc(h.Conf.Services, func(s conf.Service) bool { return s.VM != nil }) {
+		return nil
+	}
+	if on, where := h.LibvirtGuests(h.path("/etc")); on {
+		say.warn("systemctl disable libvirt-guests", "libvirt-guests is enabled (%s) and may start, stop or save VMs that the cluster manages", strings.TrimPrefix(where, strings.TrimSuffix(h.Root, "/")))
+	}
+	text, err := h.Run(ctx, "virsh", "-c", conf.DefaultURI, "version", "--daemon")
+	if errors.Is(err, exec.ErrNotFound) {
+		say.advise("apt-get install libvirt-clients || dnf install libvirt-client", "cannot check the libvirt and QEMU versions, because virsh is not installed")
+		return nil
+	}
+	if ctx.Err() != nil {
+		return err // it may be busy: when it has just been started it asks each QEMU what it can do
+	}
+	if err != nil {
+		say.fault(readiness.RestartLibvirt(h.Root), "libvirtd is not responding, so no VM can start on this node: %v", err)
+		return nil
+	}
+	for line := range strings.Lines(text) {
+		what, release, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		switch what {
+		case "Running hypervisor":
+			name, number, _ := strings.Cut(release, " ")
+			say.fact("release", name, number)
+		case "Running against daemon":
+			say.fact("release", "libvirt", release)
+		}
+	}
+	return nil
+}
+
+// autostart looks for machines that libvirt would start by itself.
+func autostart(_ context.Context, h *host, say *notes) error {
+	for _, svc := range h.Conf.Services {
+		if svc.VM != nil && h.exists("/etc/libvirt/qemu/autostart", filepath.Base(svc.Name)+".xml") {
+			say.warn("virsh autostart --disable "+svc.Name, "libvirt autostart is enabled for %s, so this node starts the VM at boot even if it runs on another node", svc.FullName())
+		}
+	}
+	return nil
+}
+
+// locks looks what keeps two hosts from writing to one disk, should all else fail,
+// and which disks that does not cover.
+func locks(_ context.Context, h *host, say *notes) error {
+	machines := h.vms()
+	if len(h.Conf.Nodes) < 2 || len(machines) == 0 {
+		return nil
+	}
+	manager, err := h.LockManager(h.path("/etc"))
+	if err != nil {
+		return err
+	}
+	if manager == "" || manager == "nop" {
+		say.advise("editor /etc/libvirt/qemu.conf # lock_manager = \"lockd\"", "libvirt disk locking is disabled (lock_manager in qemu.conf); only fencing and QEMU's file locks prevent two nodes from writing to the same disk")
+		return nil
+	}
+	spaces := lines(h.read("/etc/libvirt/qemu-" + manager + ".conf"))
+	covers := slices.ContainsFunc(spaces, func(line string) bool { return strings.Contains(line, "lockspace_dir") })
+	for _, m := range machines {
+		for _, d := range m.domain.Disks {
+			switch {
+			case !d.Writable():
+			case d.Type == "network":
+				say.advise("virsh dumpxml "+m.Name, "libvirt's lock manager %s does not cover the disk of %s on %s, because it locks only files and block devices", manager, m.FullName(), d.Source.Protocol)
+			case d.Type == "block" && manager == "lockd" && !covers:
+				say.warn("editor /etc/libvirt/qemu-lockd.conf # file_lockspace_dir on shared storage", "libvirt's lock on block device %s of %s is not visible to other nodes; set file_lockspace_dir to a shared directory", d.Path(), m.FullName())
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	slowName = time.Second      // for a name that is not in /etc/hosts
+	slowAddr = 3 * time.Second  // for the name of an address that is not there
+	nameTime = 20 * time.Second // the most that is waited for either
+)
+
+// names looks up what cluster.conf calls the nodes, and the names of their
+// addresses: cmand, sshd and corosync wait for both.
+func names(ctx context.Context, h *host, say *notes) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, nameTime, fmt.Errorf("timed out after %v", nameTime))
+	defer cancel()
+	var wg sync.WaitGroup
+	for _, n := range h.Conf.Nodes {
+		for _, name := range addressNames(n) {
+			wg.Go(func() { h.name(ctx, say, name) })
+		}
+	}
+	wg.Wait()
+	return nil
+}
+
+// addressNames are those of a node's links, the first one first.
+func addressNames(n conf.Node) []string { return append([]string{n.Name}, n.AltNames...) }
+
+// name looks at one name.
+func (h *host) name(ctx context.Context, say *notes, name string) {
+	hosts := fmt.Sprintf("getent ahosts %s; editor /etc/hosts", name)
+	began := time.Now()
+	at, err := h.locate(ctx, name)
+	took := time.Since(began)
+	switch {
+	case errors.Is(err, errLoopback) && len(h.Conf.Nodes) == 1:
+		return
+	case err != nil:
+		say.fault(hosts, "cannot resolve %s to a usable address: %v; add the name to /etc/hosts on every node", name, err)
+		return
+	case took > slowName && !h.listed(name): // else the host is busy
+		say.warn(hosts, "name resolution took %v for %s; add the name to /etc/hosts on every node", took.Round(100*time.Millisecond), name)
+	}
+	say.fact("address", name, at.String())
+	began = time.Now()
+	wait.Call(ctx, func(ctx context.Context) ([]string, error) { // a resolver may not heed ctx
+		return h.Reverse(ctx, at.String()) // that there is none is an answer too
+	})
+	if took := time.Since(began); took > slowAddr && !h.listed(at.String()) {
+		say.warn(hosts, "reverse DNS lookup takes more than %v for %s (%s), which delays SSH logins and the start of cmand; add the address to /etc/hosts", slowAddr, at, name)
+	}
+}
+
+// listed reports whether /etc/hosts has a name or an address.
+func (h *host) listed(word string) bool {
+	return slices.ContainsFunc(lines(h.read("/etc/hosts")), func(line string) bool { return slices.Contains(strings.Fields(line), word) })
+}
+
+var errLoopback = errors.New("the name has only a loopback address, which other nodes cannot reach")
+
+// locate returns the address that the ring uses for a name: IPv4 before IPv6, and
+// none that every host has.
+func (h *host) locate(ctx context.Context, name string) (netip.Addr, error) {
+	found, err := h.Lookup(ctx, name)
+	if err != nil {
+		return netip.Addr{}, err
+	}
+	var usable []netip.Addr
+	for _, a := range found {
+		if a = a.Unmap(); !a.IsLoopback() {
+			usable = append(usable, a)
+		}
+	}
+	if len(usable) == 0 {
+		return netip.Addr{}, errLoopback
+	}
+	return slices.MinFunc(usable, netip.Addr.Compare), nil
+}

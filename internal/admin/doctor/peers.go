@@ -1,0 +1,23 @@
+package doctor
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/conf"
+)
+
+// sampledPeers is the number of nodes that one node contacts while all nodes are examined at once.
+// All pairs would be quadratic, and would exceed the ten simultaneous logins that sshd allows by default.
+const sampledPeers = 4
+
+// peers returns the nodes that this one logs in to and pings. A sample has those that follow it
+// in cluster.conf, cyclically, so that every node is contacted equally often.
+func (h *Host) peers() []conf.Node {
+	nodes := h.Conf.Nodes
+	me := slices.IndexFunc(nodes, func(n conf.Node) bool { return n.Name == h.Node.Name })
+	others := slices.Concat(nodes[me+1:], nodes[:max(me, 0)])
+	if h.SamplePeers {
+		return others[:min(len(others), sampledPeers)]
+	}
+	return others
+}

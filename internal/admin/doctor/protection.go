@@ -1,0 +1,50 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+
+	"fangnetz/internal/model/cluster"
+)
+
+var riskRemedies = map[cluster.RiskKind]string{
+	cluster.RiskQuorum:  "cman_tool status",
+	cluster.RiskFencing: "fence_check --all -v",
+}
+
+// Protection turns the protection report, and the capacity in a status, into findings.
+func Protection(ctx context.Context, st cluster.Status, ask func(context.Context) (cluster.Protection, error)) (found []cluster.Finding) {
+	if !st.Quorate {
+		return nil // the quorum check reports that
+	}
+	warn := func(check, node, command, text string) {
+		found = append(found, cluster.Finding{Severity: cluster.FoundWarning, Node: node, Check: check, Text: text, Command: command})
+	}
+	report, err := ask(ctx)
+	if err != nil {
+		warn("protection", "", "", "cannot compute the protection report: "+err.Error())
+	}
+	for _, r := range report.Risks {
+		warn("protection", r.Node, riskRemedies[r.Kind], r.String())
+	}
+	const rebalance = "clusvcadm --rebalance --dry-run"
+	for _, v := range st.Violations {
+		warn("anti-affinity", st.NodeName(v.Node, ""), rebalance, v.Describe("this node"))
+	}
+	var largest cluster.MiB
+	for _, m := range st.Members {
+		if c := m.Capacity; c != nil {
+			if largest = max(largest, c.Usable); c.Free() < 0 {
+				warn("capacity", m.Name, rebalance, fmt.Sprintf("memory is overcommitted: the VMs have %s and %s is usable", c.Allocated.Memory, c.Usable))
+			}
+		}
+	}
+	for _, s := range st.Services {
+		if largest > 0 && s.Size.Memory > largest {
+			warn("capacity", "", "", fmt.Sprintf("%s fits on no node: it needs %s and the largest online node has %s for VMs", s.Name, s.Size.Memory, largest))
+		} else if s.AwaitsRoom && s.Incident != nil {
+			warn("capacity", "", "", s.Incident.Describe(s.Name))
+		}
+	}
+	return found
+}

@@ -1,0 +1,34 @@
+package doctor
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+func TestQuorum(t *testing.T) {
+	for quorate, want := range map[bool]int{true: 0, false: 1} {
+		h := Host{Conf: &conf.Config{}, Node: &conf.Node{Name: "a"}}
+		h.Status = func(context.Context) (cluster.Status, error) { return cluster.Status{Quorate: quorate}, nil }
+		if got := examine(t.Context(), h, []check{{"quorum", quorum}}, time.Minute).Findings; len(got) != want {
+			t.Errorf("quorate = %v: %v", quorate, got)
+		}
+	}
+}
+
+func TestQuorumNamesTheLocalProblem(t *testing.T) {
+	const problem = "b may have run the cluster more recently"
+	h := Host{Conf: &conf.Config{}, Node: &conf.Node{Name: "a"}}
+	h.Status = func(context.Context) (cluster.Status, error) {
+		return cluster.Status{Members: []cluster.Member{{Local: true, Problem: problem}, {Problem: "other"}}}, nil
+	}
+	got := fmt.Sprint(examine(t.Context(), h, []check{{"quorum", quorum}}, time.Minute).Findings)
+	if !strings.Contains(got, problem) || strings.Contains(got, "network") {
+		t.Errorf("findings = %s, want %q as the only cause", got, problem)
+	}
+}

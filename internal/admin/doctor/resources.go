@@ -1,0 +1,62 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/mounts"
+)
+
+// units are what distributions call the servers of a type of resource.
+var units = map[string][]string{
+	"apache": {"apache2", "httpd"}, "mysql": {"mariadb", "mysql", "mysqld"}, "postgres-8": {"postgresql"},
+	"named": {"named", "bind9"}, "openldap": {"slapd"},
+}
+
+// resources looks whether this node does by itself at boot what a service does: a disk
+// that two nodes mount is destroyed. It also reports missing scripts and agents.
+func resources(ctx context.Context, h *host, say *notes) error {
+	text, err := conf.ReadFile(h.path(h.File))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // another check says so
+	}
+	if err != nil {
+		return err
+	}
+	doc, err := conf.Parse(h.File, text)
+	if err != nil {
+		return err
+	}
+	if rm, ok := doc.Root().First("rm"); ok {
+		atBoot(h, say, rm, mounts.Fstab(h.Root))
+	}
+	return missingSoftware(ctx, h, say, doc)
+}
+
+// atBoot looks at all that is below an element.
+func atBoot(h *host, say *notes, parent conf.Element, fstab mounts.Table) {
+	for _, e := range parent.Elements() {
+		attr := func(name string) string { v, _ := e.Attr(name); return v }
+		if e.Name() == "fs" {
+			for _, m := range fstab {
+				if (m.Device == attr("device") || m.Point == filepath.Clean(attr("mountpoint"))) && !m.Has("noauto") {
+					say.fault("editor /etc/fstab", "%s is in /etc/fstab and is also the cluster resource fs %q; mounting it on two nodes corrupts the file system", m.Point, attr("name"))
+				}
+			}
+		}
+		starts := units[e.Name()]
+		if name := resource.InitName(attr("file")); e.Name() == "script" && name != "" {
+			starts = []string{name}
+		}
+		for _, name := range starts {
+			if h.starts(name) {
+				say.warn("systemctl disable "+name, "%s is enabled at boot and is also the cluster resource %s %q, so it could run on two nodes", name, e.Name(), attr("name"))
+			}
+		}
+		atBoot(h, say, e, fstab)
+	}
+}

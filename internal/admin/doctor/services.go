@@ -1,0 +1,147 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/conf"
+)
+
+// foreign are daemons that do what cmand does, and would be in its way.
+var foreign = []string{"corosync", "pacemaker"}
+
+// services looks what starts with this host.
+func services(_ context.Context, h *host, say *notes) error {
+	for _, name := range foreign {
+		if h.starts(name) {
+			say.warn("systemctl disable --now "+name, "%s.service is enabled and conflicts with the corosync instance that cmand starts", name)
+		}
+	}
+	if h.exists("/run/systemd/system") && !slices.ContainsFunc([]string{"cmand", "cman", "rgmanager"}, h.starts) {
+		say.advise("systemctl enable cmand", "cmand does not start at boot, so this node will not rejoin after a power failure or fencing")
+	}
+	return nil
+}
+
+// starts reports whether a service starts with the host: a unit that some target
+// wants, or a link of the older init, and that is not masked, by a file without text.
+func (h *Host) starts(name string) bool {
+	if unit := "/etc/systemd/system/" + name + ".service"; h.exists(unit) && h.read(unit) == "" {
+		return false
+	}
+	return len(h.glob("/etc/systemd/system/*.wants/"+name+".service"))+len(h.glob("/etc/rc[2-5].d/S[0-9][0-9]"+name)) > 0
+}
+
+// runtimeWatchdog is the setting by which systemd takes the device
+// (systemd-system.conf(5)).
+var runtimeWatchdog = regexp.MustCompile(`(?m)^\s*RuntimeWatchdogSec\s*=\s*(\S+)`)
+
+// watchdog looks for a device that resets this node when its kernel hangs.
+func watchdog(_ context.Context, h *host, say *notes) error {
+	if len(h.Conf.Nodes) < 2 {
+		return nil // it has no quorum to lose
+	}
+	if len(h.glob("/dev/watchdog*")) == 0 {
+		say.advise("modprobe softdog; echo softdog >/etc/modules-load.d/softdog.conf", "there is no watchdog device, so only a fence device can reset this node if its kernel hangs")
+	}
+	for _, file := range append([]string{"/etc/systemd/system.conf"}, h.glob("/etc/systemd/system.conf.d/*.conf")...) {
+		if m := runtimeWatchdog.FindStringSubmatch(h.read(file)); m != nil && m[1] != "0" && m[1] != "off" {
+			say.warn("editor "+file+"; systemctl daemon-reexec", "systemd holds the watchdog device that cmand needs (RuntimeWatchdogSec=%s in %s); set the value to 0", m[1], file)
+		}
+	}
+	return nil
+}
+
+// powerKey is what logind does when the power button is pressed (logind.conf(5)).
+var powerKey = regexp.MustCompile(`(?m)^\s*HandlePowerKey\s*=\s*(\S+)`)
+
+// controllers are the agents, by the begin of their names, that ask the node's own
+// management controller. Some of those press the power button.
+var controllers = []string{"fence_ipmilan", "fence_idrac", "fence_drac", "fence_ilo", "fence_imm", "fence_rsa", "fence_rsb", "fence_redfish", "fence_amt"}
+
+// usesController reports whether a fence method depends on the node's management controller.
+func (h *host) usesController(m conf.FenceMethod) bool {
+	return slices.ContainsFunc(h.Conf.FenceDevices, func(fd conf.FenceDevice) bool {
+		used := slices.ContainsFunc(m.Devices, func(d conf.Device) bool { return d.Name == fd.Name })
+		return used && slices.ContainsFunc(controllers, func(name string) bool { return strings.HasPrefix(filepath.Base(fd.Agent), name) })
+	})
+}
+
+// fenceMethods looks for a method that works when the node has no power.
+func fenceMethods(_ context.Context, h *host, say *notes) error {
+	independent := slices.ContainsFunc(h.Node.Fence, func(m conf.FenceMethod) bool { return len(m.Devices) > 0 && !h.usesController(m) })
+	if len(h.Conf.Nodes) > 1 && !independent && slices.ContainsFunc(h.Node.Fence, h.usesController) {
+		say.advise("editor "+h.File+" # add a second <method>, such as a PDU",
+			"every fence method of this node needs its BMC, which loses power with the node; after a power failure its services wait for fence_ack_manual")
+	}
+	return nil
+}
+
+// powerButton looks whether this node would take a fencing for a wish to shut down.
+func powerButton(_ context.Context, h *host, say *notes) error {
+	if !h.exists("/run/systemd/system") {
+		return nil
+	}
+	pressed := slices.ContainsFunc(h.Node.Fence, h.usesController)
+	does := "poweroff"
+	for _, file := range append([]string{"/etc/systemd/logind.conf"}, h.glob("/etc/systemd/logind.conf.d/*.conf")...) {
+		if all := powerKey.FindAllStringSubmatch(h.read(file), -1); len(all) > 0 {
+			does = all[len(all)-1][1]
+		}
+	}
+	if pressed && does != "ignore" {
+		say.advise(`mkdir -p /etc/systemd/logind.conf.d; printf '[Login]\nHandlePowerKey=ignore\n' >/etc/systemd/logind.conf.d/fence.conf; systemctl restart systemd-logind`,
+			"a fence device that presses the power button triggers a graceful shutdown, which delays fencing by minutes; set HandlePowerKey=ignore")
+	}
+	return nil
+}
+
+// Less than this is little space: a share of the file system, and bytes.
+const (
+	littleShare = 20 // a twentieth
+	littleSpace = 256 << 20
+)
+
+// space looks whether there is room for what cmand, corosync and libvirt write.
+func space(ctx context.Context, h *host, say *notes) error {
+	if p := readiness.Probe(ctx, readiness.Node{Root: h.survey.Root}, readiness.SystemDisk(filepath.Dir(h.File), h.StateDir, h.RunDir)); p != nil {
+		say.problem(*p, nil)
+	}
+	var errs error
+	seen := map[Space]bool{} // folders of one file system have the same
+	for _, dir := range []string{filepath.Dir(h.File), h.StateDir, h.RunDir, "/var/log/cluster", "/var/lib/libvirt", "/var/log"} {
+		s, err := h.Space(h.path(dir))
+		if errors.Is(err, fs.ErrNotExist) {
+			continue
+		}
+		errs = errors.Join(errs, err)
+		if err != nil || seen[s] {
+			continue
+		}
+		seen[s] = true
+		if s.Free < littleSpace && s.Free < s.Size/littleShare {
+			say.warn("df -h "+dir, "%s has %d MiB left; configuration updates or the start of cmand may fail", dir, s.Free>>20)
+		}
+		if s.Inodes > 0 && s.FreeInodes < s.Inodes/(5*littleShare) {
+			say.warn("df -i "+dir, "%s has %d free inodes; configuration updates or the start of cmand may fail", dir, s.FreeInodes)
+		}
+	}
+	return errs
+}
+
+// lines are the settings of a file without comments.
+func lines(text string) (all []string) {
+	for line := range strings.Lines(text) {
+		line, _, _ = strings.Cut(line, "#")
+		if line = strings.TrimSpace(line); line != "" {
+			all = append(all, line)
+		}
+	}
+	return all
+}

@@ -1,0 +1,80 @@
+package doctor
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// minSeries is the number of similar findings from which only the first is shown in full.
+const minSeries = 4
+
+// Series is a finding together with those that say the same of other nodes, devices or VMs.
+type Series struct {
+	cluster.Finding
+	// Others has the words in which each further finding differs, after its nodes if those differ too.
+	Others []string
+}
+
+// Condense turns the result of Merge into series. It keeps the order of their first findings.
+func Condense(merged []cluster.Finding) (all []Series) {
+	texts, commands := make([][]string, len(merged)), make([][]string, len(merged))
+	for i, f := range merged {
+		texts[i], commands[i] = strings.Fields(f.Text), strings.Fields(f.Command)
+	}
+	shown := make([]bool, len(merged))
+	for i, first := range merged {
+		if shown[i] {
+			continue
+		}
+		var members []int
+		var others []string
+		for j := i + 1; j < len(merged); j++ {
+			f := merged[j]
+			if shown[j] || f.Severity != first.Severity || f.Check != first.Check {
+				continue
+			}
+			words, alike := differences(texts[i], texts[j], min(3, len(texts[i])/4))
+			inCommand, sameRemedy := differences(commands[i], commands[j], len(words))
+			unexplained := slices.ContainsFunc(inCommand, func(w string) bool { return !slices.Contains(words, w) })
+			if !alike || !sameRemedy || unexplained {
+				continue
+			}
+			text := strings.Join(words, " ")
+			if f.Node != first.Node {
+				text += " on " + cmp.Or(f.Node, "all nodes")
+			}
+			members, others = append(members, j), append(others, text)
+		}
+		if 1+len(members) < minSeries {
+			members, others = nil, nil
+		}
+		for _, j := range members {
+			shown[j] = true
+		}
+		all = append(all, Series{first, others})
+	}
+	return all
+}
+
+// differences returns the words of b that differ from those of a, without punctuation.
+// It reports false if the lengths differ, or more words than the limit.
+func differences(a, b []string, limit int) (words []string, ok bool) {
+	if len(a) != len(b) {
+		return nil, false
+	}
+	for i := range b {
+		if a[i] == b[i] {
+			continue
+		}
+		if word := strings.Trim(b[i], `"'():;,`); !slices.Contains(words, word) {
+			words = append(words, word)
+		}
+		if len(words) > limit {
+			return nil, false
+		}
+	}
+	return words, true
+}

@@ -1,0 +1,85 @@
+package doctor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/sys/proc"
+)
+
+// maxOutput bounds what is kept of a command's output, bytes.
+const maxOutput = 8 << 20
+
+// Command runs a program as [Host] wants it. At the end of ctx it is killed, with
+// what it has started.
+func Command(ctx context.Context, argv ...string) (string, error) {
+	cmd := exec.Command(argv[0], argv[1:]...)
+	cmd.Env = append(os.Environ(), "LC_ALL=C")
+	cmd.WaitDelay = 10 * time.Second // it counts from the program's end, too
+	out, complaint := proc.Head(maxOutput), proc.Head(4<<10)
+	cmd.Stdout, cmd.Stderr = out, complaint
+	err := proc.Run(ctx, cmd)
+	switch {
+	case errors.Is(err, exec.ErrNotFound):
+		return "", exec.ErrNotFound
+	case ctx.Err() != nil:
+		return out.String(), fmt.Errorf("%s: %w", argv[0], context.Cause(ctx))
+	case err != nil:
+		return out.String(), fmt.Errorf("%s: %w: %s", argv[0], err, strings.TrimSpace(complaint.String()))
+	case out.Truncated():
+		return out.String(), fmt.Errorf("%s: output exceeds %d bytes", argv[0], maxOutput)
+	}
+	return out.String(), nil
+}
+
+// path is a path of the host.
+func (h *Host) path(parts ...string) string { return filepath.Join(h.Root, filepath.Join(parts...)) }
+
+// read returns the text of a file; empty when it is not there.
+func (h *Host) read(parts ...string) string {
+	text, _ := os.ReadFile(h.path(parts...))
+	return strings.TrimSpace(string(text))
+}
+
+func (h *Host) exists(parts ...string) bool {
+	_, err := os.Lstat(h.path(parts...))
+	return err == nil
+}
+
+// glob lists paths of the host, without its root.
+func (h *Host) glob(pattern string) []string {
+	found, _ := filepath.Glob(h.path(pattern)) // the patterns are constant
+	for i := range found {
+		found[i] = "/" + strings.TrimPrefix(strings.TrimPrefix(found[i], filepath.Clean(h.Root)), "/")
+	}
+	return found
+}
+
+// runs reports whether there is a process of that name (proc(5), "comm").
+func (h *Host) runs(name string) bool {
+	return slices.ContainsFunc(h.glob("/proc/[0-9]*/comm"), func(file string) bool { return h.read(file) == name })
+}
+
+// Space is what a file system has left.
+type Space struct {
+	Free, Size         uint64 // bytes
+	Inodes, FreeInodes uint64 // Inodes 0: it does not count them
+}
+
+// Measure is [Host]'s Space.
+func Measure(path string) (Space, error) {
+	var s unix.Statfs_t
+	if err := unix.Statfs(path, &s); err != nil {
+		return Space{}, err
+	}
+	return Space{Free: s.Bavail * uint64(s.Bsize), Size: s.Blocks * uint64(s.Bsize), Inodes: s.Files, FreeInodes: s.Ffree}, nil
+}

@@ -1,0 +1,23 @@
+package doctor
+
+import (
+	"context"
+	"slices"
+
+	"fangnetz/internal/host/readiness"
+)
+
+// uplinks applies the probe of a VM's bridge to all bridges of the node.
+func uplinks(_ context.Context, h *host, say *notes) error {
+	devices, _ := h.links() // the links check reports the error
+	var all readiness.Links
+	for _, d := range devices {
+		all = append(all, readiness.Link{Name: d.Name, Kind: d.Info.Kind, Master: d.Master, Up: slices.Contains(d.Flags, "UP"), Carrier: d.up()})
+	}
+	for _, l := range all {
+		if p := all.LostUplink(l); p != nil && l.Kind == "bridge" && l.Up {
+			say.problem(*p, nil)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,115 @@
+package doctor
+
+import (
+	"cmp"
+	"context"
+	"strings"
+	"time"
+
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+)
+
+// vm is a managed VM that may run on this node.
+type vm struct {
+	conf.Service
+	domain domxml.Domain // empty if the definition cannot be read
+	alone  bool          // no other node may run it
+}
+
+// readMachines reads the definitions of all VMs that may run on this node. Errors are
+// left to the readiness check.
+func readMachines(ctx context.Context, h Host) []vm {
+	var all []vm
+	for _, svc := range readiness.VMsOf(h.Conf, h.Node.ID) {
+		text, err := h.Definition(svc)
+		if text == "" && err == nil {
+			text, _ = h.Run(ctx, "virsh", "-c", conf.DefaultURI, "dumpxml", "--inactive", svc.Name)
+		}
+		domain, _ := domxml.Parse(text)
+		all = append(all, vm{svc, domain, len(readiness.AllowedNodes(h.Conf, svc.Domain)) == 1})
+	}
+	return all
+}
+
+// disks notes which block devices the VMs write to, so that the nodes can compare them.
+func disks(ctx context.Context, h *host, say *notes) error {
+	for _, m := range h.vms() {
+		for _, d := range m.domain.Disks {
+			if id := h.survey.DeviceID(ctx, d.Path()); id != "" && d.Writable() {
+				say.fact("disk", d.Path(), id)
+			}
+		}
+	}
+	return nil
+}
+
+// vmReadiness turns the result of the readiness check into findings.
+func vmReadiness(ctx context.Context, h *host, say *notes) error {
+	vms := readiness.VMsOf(h.Conf, h.Node.ID)
+	if len(vms) == 0 {
+		return nil
+	}
+	report := h.Readiness(ctx, readiness.Request{VMs: vms, Pinned: readiness.Pinned(h.Conf), Timeout: checkTime - 5*time.Second})
+	if report.HostUUID != "" {
+		say.fact("host uuid", report.HostUUID, "libvirt")
+	}
+	nfs(h, say, report.Uses)
+	var problems []readiness.Problem
+	services := map[readiness.Problem][]string{} // by problem, without what differs between VMs
+	for _, svc := range vms {
+		for _, p := range report.Problems[svc.FullName()] {
+			key := readiness.Problem{Severity: p.Severity, Text: p.Text}
+			if services[key] == nil {
+				problems = append(problems, p)
+			}
+			services[key] = append(services[key], svc.FullName())
+		}
+	}
+	for _, p := range problems {
+		say.problem(p, services[readiness.Problem{Severity: p.Severity, Text: p.Text}])
+	}
+	for _, svc := range vms {
+		if h.XMLFile != nil {
+			if path, text := h.XMLFile(svc); text != "" {
+				say.fact("definition", path, digest([]byte(text)))
+			}
+		}
+		if h.DiskDifferences == nil {
+			continue
+		}
+		for _, difference := range h.DiskDifferences(svc) {
+			say.add("disks", cluster.FoundWarning, "virsh domblklist "+svc.Name,
+				svc.FullName()+": "+difference+"; the cluster keeps the disks that the VM last ran on, but update the definition or XML file if the change is permanent")
+		}
+	}
+	return nil
+}
+
+// effects give the severity of a problem's finding, and what the problem means for VMs.
+var effects = map[cluster.Severity]struct{ severity, text string }{
+	cluster.Hung:                {cluster.FoundError, " cannot run on this node"},
+	cluster.Failing:             {cluster.FoundError, " cannot run on this node"},
+	cluster.Blocker:             {cluster.FoundError, " cannot start on this node"},
+	cluster.StartBlocker:        {cluster.FoundError, " cannot start on this node"},
+	cluster.MigrationBlocker:    {cluster.FoundAdvice, " cannot be live-migrated"},
+	readiness.RelocationBlocker: {cluster.FoundAdvice, " cannot be relocated"},
+	cluster.Unchecked:           {cluster.FoundAdvice, ""}, // a warning could never be cleared
+}
+
+// maxNamed is the number of VMs that a finding names.
+const maxNamed = 5
+
+// problem notes the result of a check or probe, once for all services that it affects.
+func (n *notes) problem(p readiness.Problem, services []string) {
+	effect, subject := effects[p.Severity], strings.Join(services[:min(len(services), maxNamed)], ", ")
+	if more := len(services) - maxNamed; more > 0 {
+		subject += " and " + cluster.Plural(more, "other VM")
+	}
+	if subject != "" {
+		subject += effect.text + ": "
+	}
+	n.add(p.Check, cmp.Or(effect.severity, cluster.FoundWarning), p.Command, subject+p.Text)
+}

@@ -1,0 +1,265 @@
+package scenario
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// carryOut performs a node's action; one that is down does nothing.
+func (w *World) carryOut(a rgmanager.Action) {
+	if !w.up.Has(a.Node()) {
+		return
+	}
+	word, _, _ := strings.Cut(a.String(), " ")
+	if name := service(a); name != "" { // its earlier operation is cancelled
+		w.stuckActions = slices.DeleteFunc(w.stuckActions, func(b rgmanager.Action) bool { return b.Node() == a.Node() && service(b) == name })
+	}
+	switch a := a.(type) {
+	case rgmanager.Fence:
+		w.fences = append(w.fences, a)
+	case rgmanager.PowerOn: // a fenced node stays off until the scenario starts it
+		w.step(rgmanager.PoweredOn{Op: a.Op})
+	case rgmanager.StopFencing:
+		w.fences = slices.DeleteFunc(w.fences, func(f rgmanager.Fence) bool { return f.Op == a.Op })
+	case rgmanager.Wait:
+		w.wait(a)
+	case rgmanager.Resume:
+		w.resume(a)
+	case rgmanager.Evict:
+		if w.reached.Has(a.Victim) {
+			w.evict(a.Victim)
+			w.view()
+		}
+	case rgmanager.Probe, rgmanager.Unfence, rgmanager.Find, rgmanager.Start, rgmanager.Stop, rgmanager.Migrate, rgmanager.Convalesce, rgmanager.Stage, rgmanager.Activate:
+		if w.stuck[word] {
+			w.stuckActions = append(w.stuckActions, a)
+			return
+		}
+		w.end(a)
+	}
+}
+
+// service is what an action starts, stops or migrates; empty: it does not.
+func service(a rgmanager.Action) string {
+	switch a := a.(type) {
+	case rgmanager.Start:
+		return a.Service
+	case rgmanager.Stop:
+		return a.Service
+	case rgmanager.Migrate:
+		return a.Service
+	case rgmanager.Convalesce:
+		return a.Service
+	}
+	return ""
+}
+
+// end carries out an action and feeds back its end.
+func (w *World) end(a rgmanager.Action) {
+	w.now += 10
+	h := w.hosts.Host(a.Node())
+	switch a := a.(type) {
+	case rgmanager.Probe:
+		if w.m.Roster != "" && w.m.AwaitsInventory(a.On) { // a node counts as up to date only after this report
+			w.step(rgmanager.RecordsReported{Node: a.On, Key: []byte(a.On.String())})
+		}
+		w.reportHealth(a.On)
+		if ev := w.probed(a); ev.VMsUnknown && !a.VMsOptional {
+			w.stuckActions = append(w.stuckActions, a)
+		} else {
+			w.step(ev)
+		}
+	case rgmanager.Unfence:
+		w.step(rgmanager.Unfenced{Op: a.Op, Node: a.On, At: w.now, Error: says(h.How("unfence", a.On.String()).Do(nil))})
+	case rgmanager.Find:
+		w.step(w.found(a))
+	case rgmanager.Start:
+		if err := h.How("begin", a.Service).Do(nil); err != nil {
+			w.step(rgmanager.Done{Op: a.Op, Node: a.On, At: w.now, Error: says(err), Unstarted: true})
+			return
+		}
+		h.Defined[a.Service] = h.Defined[a.Service] || !w.defined
+		others := w.hosts.On(a.Service).Without(a.On)
+		err := h.Start(a.Service, a.Definition)
+		for _, id := range others {
+			if err == nil && !w.hosts.Host(id).Runs[a.Service].ByHand {
+				w.broken = fmt.Errorf("%s while it runs on %s", w.m.Named(a.String()), w.name(id))
+				return
+			}
+		}
+		w.done(a.Op, a.On, err)
+	case rgmanager.Stop:
+		w.done(a.Op, a.On, cmp.Or(h.How("stop", a.Service).Do(nil), h.Stop(a.Service))) // it fails even where nothing runs
+	case rgmanager.Migrate:
+		var to *simhost.Host
+		if w.reached.Has(a.To) {
+			to = w.hosts.Host(a.To)
+		}
+		here, err := h.Migrate(a.Service, to)
+		refused := err != nil && to != nil && to.Refusal(a.Service) != nil
+		w.step(rgmanager.Done{Op: a.Op, Node: a.On, At: w.now, Error: says(err), Running: here, Unstarted: refused})
+	case rgmanager.Convalesce:
+		w.done(a.Op, a.On, h.How("convalesce", a.Service).Do(nil))
+	case rgmanager.Stage:
+		if a.Text != "" {
+			w.done(a.Op, a.On, h.How("stage", "").Do(nil))
+		}
+	case rgmanager.Activate:
+		w.config = a.Text
+		w.done(a.Op, a.On, h.How("activate", "").Do(nil))
+	}
+}
+
+func (w *World) done(op rgmanager.Op, id cluster.NodeID, err error) {
+	w.step(rgmanager.Done{Op: op, Node: id, At: w.now, Error: says(err)})
+}
+
+func says(err error) string {
+	if err == nil {
+		return ""
+	}
+	return err.Error()
+}
+
+// probed is what a node says that it runs.
+func (w *World) probed(a rgmanager.Probe) rgmanager.Probed {
+	h := w.hosts.Host(a.On)
+	ev := rgmanager.Probed{Op: a.Op, Node: a.On, At: w.now, Running: h.Names(), Definitions: map[string]rgmanager.Definition{}}
+	if h.How("probe", "libvirtd").Do(nil) != nil {
+		ev.Running = slices.DeleteFunc(ev.Running, func(name string) bool { return strings.HasPrefix(name, "vm:") })
+		ev.VMsUnknown = true
+		return ev
+	}
+	ev.Measurement = w.sizes.measure(a.On)
+	for name := range h.Defined {
+		ev.Definitions[name] = w.definition(h, name)
+	}
+	return ev
+}
+
+// found is whether a node runs the services that it is asked for.
+func (w *World) found(a rgmanager.Find) rgmanager.Found {
+	h, ev := w.hosts.Host(a.On), rgmanager.Found{Node: a.On, At: w.now}
+	for _, q := range a.Services {
+		ev.Services = append(ev.Services, rgmanager.Sighting{Op: q.Op, Running: h.Runs[q.Service] != nil,
+			Error: says(h.How("find", q.Service).Do(nil)), Definition: w.definition(h, q.Service)})
+	}
+	return ev
+}
+
+// definition is what a node has of a machine, if the scenario says who has one.
+func (w *World) definition(h *simhost.Host, name string) rgmanager.Definition {
+	if !w.defined {
+		return rgmanager.Definition{}
+	}
+	return rgmanager.Definition{XML: h.DefinitionOf(name)}
+}
+
+// fenced ends the fencing of a node: the agent fails, or reports success and
+// has cut its power, unless it lies. Where cmand alone was gone, the ring then
+// loses the node.
+func (w *World) fenced(victim cluster.NodeID, why string) error {
+	for _, a := range w.fences {
+		if a.Victim != victim {
+			continue
+		}
+		w.fences = slices.DeleteFunc(w.fences, func(b rgmanager.Fence) bool { return a == b })
+		method, device := w.device(a)
+		if device == "" && w.Auto {
+			why = cmp.Or(why, "no fence device is configured")
+		}
+		ev := rgmanager.Fenced{Op: a.Op, Victim: victim, At: w.now, Error: why}
+		if device != "" {
+			ev.Attempts = []cluster.Attempt{{Method: method, Device: device, Error: why}}
+		}
+		was := w.reached.Has(victim)
+		switch {
+		case why != "":
+		case !w.lies(victim) && a.Fabric:
+			w.evict(victim) // what runs there cannot write any more
+		case !w.lies(victim):
+			w.powerOff(victim)
+		case !was: // nothing shows that it is a lie
+			for _, r := range w.hosts.Host(victim).Runs {
+				r.ByHand = true
+			}
+		}
+		w.step(ev)
+		if was && !w.reached.Has(victim) {
+			w.view()
+		}
+		return nil
+	}
+	return fmt.Errorf("no fence attempt is pending for %s", w.name(victim))
+}
+
+// device is the method that a fencing tries, and its first device; empty: there is none.
+func (w *World) device(f rgmanager.Fence) (method, device string) {
+	methods := w.m.Conf().NodeByID(f.Victim).Fence
+	if f.Method >= len(methods) || len(methods[f.Method].Devices) == 0 {
+		return "", ""
+	}
+	return methods[f.Method].Name, methods[f.Method].Devices[0].Name
+}
+
+// lies reports whether the agents that fence a node report success and do nothing.
+func (w *World) lies(victim cluster.NodeID) bool {
+	return w.hosts.Host(victim).How("fence", victim.String()) == simhost.Lies
+}
+
+// evict ends a node's corosync, its cmand with it, and that its machines.
+func (w *World) evict(id cluster.NodeID) {
+	if w.up.Has(id) {
+		w.memberLeft(id, cluster.NodeDown)
+	}
+	clear(w.hosts.Host(id).Runs)
+	w.reached = w.reached.Without(id)
+}
+
+// elapse ends the oldest wait that still matters.
+func (w *World) elapse() error {
+	w.timers = slices.DeleteFunc(w.timers, func(a rgmanager.Wait) bool { return !w.m.TimerPending(a.ID) })
+	if len(w.timers) == 0 {
+		return errors.New("no timer is pending")
+	}
+	a := w.timers[0]
+	w.timers = w.timers[1:]
+	w.now += a.For.Milliseconds()
+	w.step(rgmanager.Elapsed{Wait: a.ID, At: w.now})
+	return nil
+}
+
+// lastTry reports whether a fencing is the last of its round, by the last
+// member.
+func (w *World) lastTry(f rgmanager.Fence) bool {
+	return f.Method+1 >= len(w.m.Conf().NodeByID(f.Victim).Fence) && !slices.ContainsFunc(w.up, func(id cluster.NodeID) bool { return id > f.On })
+}
+
+// settle lets fencing end and time pass until nothing is waited for, or only
+// another attempt at a fencing or a search that keeps failing.
+func (w *World) settle() {
+	failed, timersLeft := false, 10*len(w.m.Conf().Nodes)
+	for w.broken == nil && timersLeft > 0 {
+		switch {
+		case len(w.fences) > 0:
+			f := w.fences[0]
+			why := says(w.hosts.Host(f.On).How("fence", f.Victim.String()).Do(nil))
+			_, device := w.device(f)
+			failed = failed || (why != "" || device == "" && w.Auto || w.lies(f.Victim)) && w.lastTry(f)
+			if err := w.fenced(f.Victim, why); err != nil {
+				return
+			}
+		case failed || w.elapse() != nil:
+			return
+		default:
+			timersLeft--
+		}
+	}
+}

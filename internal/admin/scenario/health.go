@@ -1,0 +1,96 @@
+package scenario
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+var healthVerbs = []verb{
+	{name: "break", form: "NEED NODE [SERVICE]", run: (*World).setNeed,
+		help: "break a need of one VM or of all VMs on the node: " + strings.Join(simhost.NeedNames(), ", ")},
+	{name: "repair", form: "NEED NODE [SERVICE]", help: "repair that need", run: (*World).setNeed},
+	{name: "pause", form: "SERVICE CAUSE", help: "pause the VM; the cause is io, full, watchdog or dead", run: (*World).pause},
+	{name: "backoff", silent: true, help: "simulate retries, crash loop delays and resumes, whose timers are otherwise left out",
+		run: func(w *World, _ string, _ *args) error { w.backoff = true; return nil }},
+	{name: "incidents", help: "show the incidents, and the VMs without a failover target", answer: (*World).incidents},
+}
+
+// pauseCauses has libvirt's words for each cause.
+var pauseCauses = map[cluster.Fault]string{
+	cluster.FaultDead: "the QEMU process has ended, but libvirtd has not confirmed that",
+	cluster.FaultIO:   "paused, I/O error", cluster.FaultFull: "paused, I/O error: the storage is full", cluster.FaultWatchdog: "paused, watchdog",
+}
+
+func (w *World) setNeed(v string, a *args) error {
+	need := a.words["NEED"]
+	if !slices.Contains(simhost.NeedNames(), need) {
+		return fmt.Errorf("unknown need %q; expected one of %s", need, strings.Join(simhost.NeedNames(), ", "))
+	}
+	services := a.services
+	if len(services) == 0 {
+		services = slices.Sorted(maps.Keys(w.known))
+	}
+	w.hosts.Host(a.nodes[0]).SetNeed(need, v == "break", services...)
+	w.reportHealth(a.nodes[0])
+	return nil
+}
+
+// reportHealth sends the problems of a node if the manager has others.
+func (w *World) reportHealth(id cluster.NodeID) {
+	if h := w.hosts.Host(id).Health(); w.up.Has(id) && !w.m.Health(id).Equal(h) {
+		w.step(rgmanager.HealthChanged{Node: id, Health: h})
+	}
+}
+
+func (w *World) pause(_ string, a *args) error {
+	name, fault := a.services[0], cluster.Fault(a.words["CAUSE"])
+	r, _ := w.m.Record(name)
+	switch {
+	case pauseCauses[fault] == "":
+		return fmt.Errorf("unknown cause %q; expected io, full, watchdog or dead", fault)
+	case r.Owner == 0 || !strings.HasPrefix(name, "vm:"):
+		return fmt.Errorf("%s is not a running VM", name)
+	}
+	w.step(rgmanager.Impaired{Node: r.Owner, Service: name, Op: r.Op, Fault: fault, Detail: pauseCauses[fault]})
+	return nil
+}
+
+// resume lets a VM continue, unless resumes were told to fail.
+func (w *World) resume(a rgmanager.Resume) {
+	if r, _ := w.m.Record(a.Service); w.hosts.Host(a.On).How("resume", a.Service) == simhost.Works {
+		w.step(rgmanager.Impaired{Node: a.On, Service: a.Service, Op: r.Op})
+	}
+}
+
+// wait keeps a timer for elapse. Without the backoff command, no retry is made and each crash
+// counts as the first.
+func (w *World) wait(a rgmanager.Wait) {
+	switch {
+	case w.backoff || a.Backoff == rgmanager.NoBackoff:
+		w.timers = append(slices.DeleteFunc(w.timers, func(o rgmanager.Wait) bool { return o.ID == a.ID }), a)
+	case a.Backoff == rgmanager.UntilStable:
+		w.step(rgmanager.Elapsed{Wait: a.ID, At: w.now})
+	}
+}
+
+func (w *World) incidents(*args) string {
+	var b strings.Builder
+	for _, s := range w.m.Status(0).Services {
+		if s.Incident != nil {
+			fmt.Fprintln(&b, s.Incident.Describe(s.Name))
+		}
+		if s.NoFailoverTarget {
+			fmt.Fprintln(&b, s.Name, "has no failover target")
+		}
+		for _, n := range s.NotReady {
+			fmt.Fprintf(&b, "%s is not ready on %s: %s\n", s.Name, w.name(n.Node), n.Reason)
+		}
+	}
+	return orNone(slices.DeleteFunc([]string{strings.TrimSpace(b.String())}, func(text string) bool { return text == "" }))
+}

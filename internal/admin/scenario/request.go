@@ -1,0 +1,225 @@
+package scenario
+
+import (
+	"errors"
+	"fmt"
+
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// serviceVerbs are what happens to services.
+var serviceVerbs = []verb{
+	{name: "fail", form: "SERVICE", help: "fail the service's status check", run: (*World).fail},
+	{name: "crash", form: "SERVICE", help: "crash the service", run: (*World).fail},
+	{name: "partial", form: "SERVICE", help: "fail a non-critical resource of the service", run: (*World).partial},
+	{name: "stray", form: "SERVICE [NODE]", help: "stop the service without cmand noticing", silent: true, run: func(w *World, _ string, a *args) error {
+		ids := a.nodes
+		if len(ids) == 0 {
+			ids = w.hosts.On(a.services[0])
+		}
+		for _, id := range ids {
+			delete(w.hosts.Host(id).Runs, a.services[0])
+		}
+		return nil
+	}},
+	{name: "running", form: "SERVICE NODE", help: "start the service without cmand noticing", silent: true, run: func(w *World, _ string, a *args) error {
+		w.hosts.Host(a.nodes[0]).Begin(a.services[0], simhost.Run{ByHand: true})
+		return nil
+	}},
+	{name: "sight", form: "SERVICE NODE", help: "check whether the service is running on the node", run: (*World).sight},
+	{name: "defined", form: "SERVICE NODE", help: "define the VM only on the nodes named with this command", silent: true, run: func(w *World, _ string, a *args) error {
+		w.defined, w.hosts.Host(a.nodes[0]).Defined[a.services[0]] = true, true
+		return nil
+	}},
+	{name: "service", form: "SERVICE STATE [on NODE] [last NODE] [frozen] [restarts NUMBER] [changed SECONDS]",
+		help: "set the service's initial state", silent: true, run: (*World).assumeService},
+}
+
+// operationVerbs are how operations end from now on.
+var operationVerbs = []verb{
+	{name: "fails", form: "OPERATION SUBJECT [NODE]", help: "make the operation fail on one node or all nodes", silent: true, run: (*World).setOutcome},
+	{name: "lies", form: "OPERATION SUBJECT", help: "make a fence agent report success without fencing", silent: true, run: (*World).setOutcome},
+	{name: "works", form: "OPERATION SUBJECT [NODE]", help: "remove an injected failure", silent: true, run: (*World).setOutcome},
+	{name: "hold", form: "OPERATION", help: "make operations of this type hang", silent: true, run: func(w *World, _ string, a *args) error {
+		w.stuck[a.words["OPERATION"]] = true
+		return nil
+	}},
+	{name: "release", help: "complete all held operations", run: func(w *World, _ string, _ *args) error {
+		w.stuck = map[string]bool{}
+		held := w.stuckActions
+		w.stuckActions = nil
+		for _, a := range held {
+			if w.up.Has(a.Node()) {
+				w.end(a)
+			}
+		}
+		return nil
+	}},
+}
+
+// requestVerbs are what administrators ask for.
+var requestVerbs = []verb{
+	{name: "enable", form: "SERVICE [NODE] [on NODE] [-m NODE] [at NODE] [by domain]", help: "clusvcadm -e; by domain corresponds to -F", run: (*World).request},
+	{name: "disable", form: "SERVICE [at NODE]", help: "clusvcadm -d", run: (*World).request},
+	{name: "stop", form: "SERVICE [at NODE]", help: "clusvcadm -s", run: (*World).request},
+	{name: "restart", form: "SERVICE [at NODE]", help: "clusvcadm -R", run: (*World).request},
+	{name: "relocate", form: "SERVICE [NODE] [on NODE] [to NODE] [-m NODE] [at NODE] [handled by NODE]", help: "clusvcadm -r", run: (*World).request},
+	{name: "migrate", form: "SERVICE [NODE] [on NODE] [to NODE] [-m NODE] [at NODE] [handled by NODE]", help: "clusvcadm -M", run: (*World).request},
+	{name: "freeze", form: "SERVICE [at NODE]", help: "clusvcadm -Z", run: (*World).request},
+	{name: "unfreeze", form: "SERVICE [at NODE]", help: "clusvcadm -U", run: (*World).request},
+	{name: "convalesce", form: "SERVICE [at NODE]", help: "clusvcadm -c", run: (*World).request},
+	{name: "lock", form: "[at NODE]", help: "clusvcadm -l", run: (*World).request},
+	{name: "unlock", form: "[at NODE]", help: "clusvcadm -u", run: (*World).request},
+	{name: "maintenance-on", form: "[at NODE]", help: "clusvcadm --maintenance on", run: (*World).request},
+	{name: "maintenance-off", form: "[at NODE]", help: "clusvcadm --maintenance off", run: (*World).request},
+	{name: "drain", form: "NODE [at NODE]", help: "clusvcadm --drain", run: (*World).request},
+	{name: "undrain", form: "NODE [at NODE]", help: "clusvcadm --undrain", run: (*World).request},
+	{name: "rebalance", form: "[at NODE]", help: "clusvcadm --rebalance", run: (*World).request},
+	{name: "update", form: "[FILE]", text: "cluster.conf", help: "ccs_tool update, with a file or an inline configuration", run: (*World).update},
+}
+
+func (w *World) request(v string, a *args) error {
+	handler := a.node["handled"]
+	from, err := w.asked(max(handler, a.node["at"]))
+	if err != nil {
+		return err
+	}
+	r := rgmanager.Request{From: from, By: "root@" + w.name(from), Verb: cluster.Verb(v), ByDomain: a.given["by domain"]}
+	r.Target = max(a.node["on"], a.node["to"], a.node["-m"])
+	if len(a.nodes) > 0 {
+		r.Target = a.nodes[0]
+	}
+	if len(a.services) > 0 {
+		r.Service = a.services[0]
+	}
+	w.requests++
+	w.now += 10
+	r.ID, r.At = fmt.Sprint(w.requests), w.now
+	if s, ok := w.m.Record(r.Service); ok && handler != 0 && handler != s.Owner && w.up.Has(s.Owner) {
+		return w.handBack(r)
+	}
+	w.step(r)
+	return nil
+}
+
+// handBack is a request that was to be carried out by a node that does not own
+// the service. The original's nodes handed such a one to the owner, as cmand never
+// have to; between themselves they said so.
+func (w *World) handBack(r rgmanager.Request) error {
+	twin := w.twin()
+	if w.broken != nil {
+		return w.broken
+	}
+	for _, a := range twin.Step(r) {
+		if _, refused := a.(rgmanager.Reply); refused { // before it came to that
+			w.step(r)
+			return nil
+		}
+	}
+	s, _ := w.m.Record(r.Service)
+	w.actions = append(w.actions, rgmanager.Reply{On: r.From, ID: r.ID, Result: cluster.Forward, Owner: s.Owner})
+	return nil
+}
+
+func (w *World) update(_ string, a *args) error {
+	from, err := w.asked(0)
+	if err != nil {
+		return err
+	}
+	if file := a.words["FILE"]; file != "" {
+		if w.Read == nil {
+			return errors.New("file access is disabled; give the configuration inline")
+		}
+		text, err := w.Read(file)
+		if err != nil {
+			return err
+		}
+		a.text = string(text)
+	}
+	w.requests++
+	w.step(rgmanager.Proposed{ID: fmt.Sprint(w.requests), From: from, At: w.now, By: "root@" + w.name(from), Text: a.text})
+	return nil
+}
+
+// fail lets a service's owner see that it ended.
+func (w *World) fail(v string, a *args) error {
+	name, why := a.services[0], "crashed"
+	if v == "fail" {
+		why = "failed"
+	}
+	r, ok := w.m.Record(name)
+	if !ok || r.Owner == 0 {
+		return fmt.Errorf("%s is not running", name)
+	}
+	h := w.hosts.Host(r.Owner)
+	programFailed := v == "fail" && (h.Broken(name, "io", "storage", "uplink") || w.m.Fault(name) != "")
+	if !programFailed {
+		delete(h.Runs, name)
+	}
+	w.step(rgmanager.Broken{Node: r.Owner, At: w.now, Service: name, Op: r.Op, Reason: why, ProgramFailed: programFailed})
+	return nil
+}
+
+// partial lets an owner give a resource up.
+func (w *World) partial(_ string, a *args) error {
+	name := a.services[0]
+	r, ok := w.m.Record(name)
+	if !ok || r.Owner == 0 {
+		return fmt.Errorf("%s is not running", name)
+	}
+	w.step(rgmanager.Partial{Node: r.Owner, At: w.now, Service: name, Op: r.Op, Partial: true})
+	return nil
+}
+
+// sight lets a node see what runs there, and tell it if it is not expected.
+func (w *World) sight(_ string, a *args) error {
+	name, id := a.services[0], a.nodes[0]
+	runs := w.hosts.Host(id).Runs[name] != nil
+	if w.m.Expects(id, name, runs) {
+		return nil
+	}
+	w.step(rgmanager.Sighted{Node: id, At: w.now, Service: name, Running: runs})
+	return nil
+}
+
+// setOutcome sets how an operation ends. The subject is a service, for fencing a
+// node, for a new configuration the word configuration.
+func (w *World) setOutcome(v string, a *args) error {
+	op, subject, how := a.words["OPERATION"], a.words["SUBJECT"], simhost.Works
+	var err error
+	switch op {
+	case "stage", "activate":
+		if subject != "configuration" {
+			err = fmt.Errorf("%q is not a valid subject; use the word configuration", subject)
+		}
+		subject = ""
+	case "probe":
+		if subject != "libvirtd" {
+			subject, err = w.service(subject)
+		}
+	case "fence", "unfence":
+		if n := w.m.Conf().NodeByName(subject); n == nil {
+			err = fmt.Errorf("unknown node %q", subject)
+		} else {
+			subject = n.ID.String()
+		}
+	default:
+		subject, err = w.service(subject)
+	}
+	if v == "lies" && op != "fence" && err == nil {
+		err = fmt.Errorf("false success can be injected only for fence, not for %s", op)
+	}
+	if err != nil {
+		return err
+	}
+	switch v {
+	case "fails":
+		how = simhost.Cleanly
+	case "lies":
+		how = simhost.Lies
+	}
+	w.hosts.Tell(op, subject, max(0, append(a.nodes, 0)[0]), how)
+	return nil
+}

@@ -1,0 +1,245 @@
+package simhost
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/vmrecord"
+)
+
+// Hypervisor is a host's libvirt, as package daemon wants it.
+type Hypervisor struct{ *Host }
+
+// ErrMuted is what becomes of a question to a libvirtd that does not answer.
+var ErrMuted = errors.New("libvirtd is not responding")
+
+const machine = "vm:"
+
+// Muted reports whether the host's libvirtd does not answer.
+func (h *Host) Muted() bool { return h.MutedUntil > h.w.Now() }
+
+// silent reports the same of what has to do with name: services need no libvirt.
+func (h *Host) silent(name string) bool { return h.Muted() && strings.HasPrefix(name, machine) }
+
+// Machine is a VM, by its full name, as virsh shows it.
+func (h *Host) Machine(name string) cluster.VM {
+	m := cluster.VM{Name: strings.TrimPrefix(name, machine), State: "shut off", Reason: "unknown", Revision: uint64(h.TPM[name]) + 1}
+	m.Defined = h.Defined[name]
+	switch {
+	case h.Runs[name] != nil:
+		m.Running, m.State, m.Reason = true, "running", "booted"
+	case h.Incoming[name] > 0:
+		m.Running, m.State, m.Reason = true, "paused", "migrating"
+	}
+	return m
+}
+
+// DefinitionOf returns the XML of a VM; it is empty if the VM is not defined on this host.
+func (h *Host) DefinitionOf(name string) string {
+	if !h.Defined[name] {
+		return ""
+	}
+	return definition(name)
+}
+
+// definition is a machine's, on all hosts.
+func definition(name string) string {
+	return "<domain>" + strings.TrimPrefix(name, machine) + "</domain>"
+}
+
+// List returns what is defined or runs here.
+func (h Hypervisor) List(context.Context) ([]cluster.VM, error) {
+	h.w.Lock()
+	defer h.w.Unlock()
+	if h.Muted() {
+		return nil, ErrMuted
+	}
+	var list []cluster.VM
+	for name := range h.Defined {
+		list = append(list, h.Machine(name))
+	}
+	for name, n := range h.Incoming {
+		if n > 0 && !h.Defined[name] {
+			list = append(list, h.Machine(name))
+		}
+	}
+	slices.SortFunc(list, func(a, b cluster.VM) int { return strings.Compare(a.Name, b.Name) })
+	return list, nil
+}
+
+// VM returns one machine.
+func (h Hypervisor) VM(_ context.Context, name string) (cluster.VM, bool, error) {
+	h.w.Lock()
+	defer h.w.Unlock()
+	if h.Muted() {
+		return cluster.VM{}, false, ErrMuted
+	}
+	m := h.Machine(machine + name)
+	return m, m.Defined || m.Running, nil
+}
+
+// Check is the status check.
+func (h Hypervisor) Check(_ context.Context, svc conf.Service, deep bool) (cluster.Health, error) {
+	return h.check(svc.FullName(), deep)
+}
+
+// StartFrom takes its time.
+func (h Hypervisor) StartFrom(_ context.Context, svc conf.Service, record vmrecord.Record) error {
+	h.w.pass()
+	return h.Host.Start(svc.FullName(), record.Definition)
+}
+
+// Stop ends a machine, which takes its time.
+func (h Hypervisor) Stop(_ context.Context, svc conf.Service) error {
+	h.w.pass()
+	return h.Host.Stop(svc.FullName())
+}
+
+// Destroy ends a machine at once.
+func (h Hypervisor) Destroy(_ context.Context, name string) error { return h.Host.Stop(machine + name) }
+
+// Resume ends a pause that an I/O error has caused.
+func (h Hypervisor) Resume(_ context.Context, name string) error {
+	h.w.Lock()
+	defer h.w.Unlock()
+	if h.Muted() {
+		return ErrMuted
+	}
+	if r := h.Runs[machine+name]; r != nil && (r.Health.Fault == cluster.FaultIO || r.Health.Fault == cluster.FaultFull) {
+		r.Health = cluster.Health{OK: true}
+	}
+	return nil
+}
+
+// Migrate reports half-way where it takes its time, and may be given up until the end.
+func (h Hypervisor) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (here bool, err error) {
+	if h.w.Takes != nil {
+		h.w.pass()
+		progress(cluster.Progress{Total: 24 << 30, Processed: 15 << 30, Remaining: 9 << 30, Rate: 870 << 20})
+		if h.stalls("migrate", svc.FullName()) {
+			<-ctx.Done()
+		}
+		if h.w.pass(); ctx.Err() != nil {
+			return true, context.Cause(ctx)
+		}
+	}
+	return h.Host.Migrate(svc.FullName(), h.w.named(node))
+}
+
+func (h *Host) stalls(verb, name string) bool {
+	h.w.Lock()
+	defer h.w.Unlock()
+	return h.How(verb, name) == Stalls
+}
+
+// Migrate hands a machine over in one instant, and reports whether it is known to have
+// stayed.
+func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
+	h.w.Lock()
+	defer h.w.Unlock()
+	how, r := h.How("migrate", name), h.Runs[name]
+	switch {
+	case h.Muted():
+		return true, ErrMuted
+	case r == nil:
+		return false, errors.New("the VM is not running on the source node")
+	case to == nil || !h.w.Reaches(h, to) || to.Muted() || to.Runs[name] != nil:
+		return true, errors.New("the target node cannot accept the VM")
+	case to.Refusal(name) != nil:
+		return true, to.Refusal(name)
+	}
+	err = how.Do(func() {
+		delete(h.Runs, name)
+		delete(h.Defined, name)
+		to.TPM[name] = h.TPM[name]
+		delete(h.TPM, name)
+		to.Begin(name, *r)
+	})
+	return how == Cleanly, err
+}
+
+// Watch hears of what Crash ends.
+func (h Hypervisor) Watch(ctx context.Context, f func(cluster.VMEvent)) error {
+	h.w.Lock()
+	h.watch = f
+	h.w.Unlock()
+	<-ctx.Done()
+	return ctx.Err()
+}
+
+// Crash ends a machine by itself, wherever it runs.
+func (w *World) Crash(name string) {
+	w.Lock()
+	var tell []func()
+	for _, id := range w.On(name) {
+		h := w.hosts[id]
+		if m, watch := h.End(name, "crashed"), h.watch; watch != nil {
+			tell = append(tell, func() { watch(cluster.VMEvent{VM: m}) })
+		}
+	}
+	w.Unlock()
+	for _, f := range tell {
+		f()
+	}
+}
+
+func (h *Host) check(name string, deep bool) (cluster.Health, error) {
+	h.w.Lock()
+	defer h.w.Unlock()
+	r, m := h.Runs[name], h.Machine(name)
+	switch {
+	case h.silent(name):
+		return cluster.Health{}, ErrMuted
+	case r != nil && deep:
+		r.Deep++
+		return r.Health, nil
+	case r != nil:
+		r.Plain++
+		return r.Health, nil
+	case m.Running:
+		return cluster.Health{OK: true}, nil
+	}
+	return cluster.Health{Detail: m.State + ", " + m.Reason}, nil
+}
+
+// Start needs a definition, here or with it.
+func (h *Host) Start(name, with string) error {
+	h.w.Lock()
+	defer h.w.Unlock()
+	switch {
+	case h.silent(name):
+		return fmt.Errorf("%w: %w", ErrMuted, cluster.ErrUnstarted)
+	case h.Runs[name] != nil:
+		return nil
+	case with == "" && !h.Defined[name]:
+		return fmt.Errorf("%s is not defined on this node", name)
+	case with != "" && with != definition(name):
+		return fmt.Errorf("the definition belongs to another VM: %s", with)
+	}
+	if err := h.unmet(name, "disk", "io", "iso", "storage"); err != nil {
+		return err
+	}
+	return h.How("start", name).Do(func() {
+		h.w.Starts[name]++
+		h.Begin(name, Run{})
+	})
+}
+
+// Stop ends what runs here.
+func (h *Host) Stop(name string) error {
+	h.w.Lock()
+	defer h.w.Unlock()
+	switch {
+	case h.silent(name):
+		return ErrMuted
+	case h.Runs[name] == nil:
+		delete(h.Incoming, name)
+		return nil
+	}
+	return h.How("stop", name).Do(func() { h.End(name, "shutdown") })
+}

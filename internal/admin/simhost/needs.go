@@ -1,0 +1,67 @@
+package simhost
+
+import (
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// needs are the ways in which a host can fail a VM.
+var needs = map[string]cluster.Problem{
+	"disk":    {Need: cluster.Need{Kind: "file", Name: "disk"}, Severity: cluster.Blocker, Text: "the disk does not exist"},
+	"sharing": {Need: cluster.Need{Kind: "file", Name: "local"}, Severity: cluster.Unshared, Text: "the disk is on a local file system"},
+	"io":      {Need: cluster.Need{Kind: cluster.NeedMount, Name: "failing"}, Severity: cluster.Failing, Text: "the storage returns I/O errors"},
+	"iso":     {Need: cluster.Need{Kind: cluster.NeedMount, Name: "iso", ReadOnly: true}, Severity: cluster.Failing, Text: "the ISO share returns I/O errors"},
+	"storage": {Need: cluster.Need{Kind: cluster.NeedMount, Name: "hanging"}, Severity: cluster.Hung, Text: "the storage does not respond"},
+	"uplink":  {Need: cluster.Need{Kind: cluster.NeedUplink, Name: "br0"}, Severity: cluster.Failing, Text: "the uplink has no carrier"},
+}
+
+// NeedNames lists the needs that SetNeed accepts.
+func NeedNames() []string { return slices.Sorted(maps.Keys(needs)) }
+
+// SetNeed breaks or repairs a need of some VMs on this host. Other services are ignored.
+func (h *Host) SetNeed(need string, broken bool, services ...string) {
+	for _, name := range services {
+		h.broken[need] = slices.DeleteFunc(h.broken[need], func(o string) bool { return o == name })
+		if broken && strings.HasPrefix(name, machine) {
+			h.broken[need] = append(h.broken[need], name)
+		}
+	}
+}
+
+// Broken reports whether one of some needs of a VM is broken on this host.
+func (h *Host) Broken(service string, needs ...string) bool {
+	return slices.ContainsFunc(needs, func(need string) bool { return slices.Contains(h.broken[need], service) })
+}
+
+// Health is what probes find on this host now.
+func (h *Host) Health() (report cluster.NodeHealth) {
+	if len(h.broken) == 0 {
+		return report
+	}
+	for _, need := range NeedNames() {
+		if p := needs[need]; len(h.broken[need]) > 0 {
+			p.Services = slices.Sorted(slices.Values(h.broken[need]))
+			report.Problems = append(report.Problems, p)
+		}
+	}
+	return report
+}
+
+// unmet returns the error of an operation that requires some needs; nil if they are met.
+func (h *Host) unmet(service string, required ...string) error {
+	for _, need := range required {
+		if h.Broken(service, need) {
+			return errors.New(needs[need].Text)
+		}
+	}
+	return nil
+}
+
+// Refusal returns why this host does not accept the migration of a VM; nil if it does.
+func (h *Host) Refusal(service string) error {
+	return h.unmet(service, "disk", "io", "iso", "storage", "uplink")
+}

@@ -1,0 +1,111 @@
+package simhost
+
+import (
+	"context"
+	"io/fs"
+	"maps"
+	"slices"
+	"strconv"
+
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/vmrecord"
+)
+
+// WriteTPM has a running guest change its TPM. The content is a number that no earlier write had.
+func (h *Host) WriteTPM(name string) {
+	h.w.tpmWrites++
+	h.TPM[name] = h.w.tpmWrites
+}
+
+// RecordedTPM returns the number in the TPM of a record; 0 for a blank TPM.
+func RecordedTPM(r vmrecord.Record) int {
+	if !r.TPM.Exists() {
+		return 0
+	}
+	n, _ := strconv.Atoi(string(r.TPM.Files["."]))
+	return n
+}
+
+// ReadState implements vmrecord.Host.
+func (h Hypervisor) ReadState(_ context.Context, svc conf.Service, base vmrecord.Record) (local vmrecord.Local, err error) {
+	name := svc.FullName()
+	err = h.onState("record", name, func() {
+		m := h.Machine(name)
+		local = vmrecord.Local{Record: base, Exists: m.Running || h.Defined[name], Running: m.Running, InTransition: m.Reason == "migrating"}
+		if local.Exists {
+			local.Record = vmrecord.Record{UUID: name, Definition: definition(name)}
+		}
+		local.TPM = &vmrecord.State{}
+		if n := h.TPM[name]; n != 0 {
+			local.TPM.Files, local.TPM.Modified = map[string][]byte{".": strconv.AppendInt(nil, int64(n), 10)}, int64(n)
+		}
+	})
+	return local, err
+}
+
+// InstallState implements vmrecord.Host.
+func (h Hypervisor) InstallState(_ context.Context, svc conf.Service, r vmrecord.Record) error {
+	return h.onState("install", svc.FullName(), func() { h.TPM[svc.FullName()] = RecordedTPM(r) })
+}
+
+// DefinitionFile implements vmrecord.Host. Fake VMs are persistent.
+func (h Hypervisor) DefinitionFile(context.Context, conf.Service) (vmrecord.XMLFile, error) {
+	return vmrecord.XMLFile{}, nil
+}
+
+// CompleteArrival implements vmrecord.Host. Fake VMs have no snapshots.
+func (h Hypervisor) CompleteArrival(context.Context, conf.Service, vmrecord.Record) error { return nil }
+
+// RemoveState implements vmrecord.Host.
+func (h Hypervisor) RemoveState(_ context.Context, svc conf.Service, _ []*vmrecord.State) error {
+	return h.onState("undefine", svc.FullName(), func() {
+		if h.Runs[svc.FullName()] == nil {
+			delete(h.Defined, svc.FullName())
+		}
+	})
+}
+
+func (h Hypervisor) onState(verb, name string, work func()) error {
+	h.w.Lock()
+	defer h.w.Unlock()
+	if h.Muted() {
+		return ErrMuted
+	}
+	return h.How(verb, name).Do(work)
+}
+
+// RecordFiles implements vmrecord.Files in memory. It is not safe for concurrent use.
+type RecordFiles struct {
+	Data map[string]map[string][]byte // by service and file name
+	Full func() bool                  // writes fail
+}
+
+func (f RecordFiles) Services() ([]string, error)      { return slices.Sorted(maps.Keys(f.Data)), nil }
+func (f RecordFiles) Path(service, name string) string { return service + "/" + name }
+
+func (f RecordFiles) List(service string) ([]string, error) {
+	return slices.Sorted(maps.Keys(f.Data[service])), nil
+}
+
+func (f RecordFiles) Read(service, name string) ([]byte, error) {
+	if data, ok := f.Data[service][name]; ok {
+		return data, nil
+	}
+	return nil, fs.ErrNotExist
+}
+
+func (f RecordFiles) Write(service, name string, data []byte) error {
+	if f.Full() {
+		return ErrTold
+	}
+	if f.Data[service] == nil {
+		f.Data[service] = map[string][]byte{}
+	}
+	f.Data[service][name] = data
+	return nil
+}
+
+func (f RecordFiles) Remove(service, name string) error {
+	delete(f.Data[service], name)
+	return nil
+}

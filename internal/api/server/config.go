@@ -1,0 +1,64 @@
+package server
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strconv"
+
+	"fangnetz/internal/api/wire"
+)
+
+// serveConfig hands out a cluster.conf, the running one or an older one.
+//
+//	> GET /v1/config?version=7
+//	< 200 {"version":7,"text":"PD94bWwg..."}
+func serveConfig(b wire.Backend, r *http.Request) (any, error) {
+	version := 0
+	if v := r.URL.Query().Get("version"); v != "" {
+		var err error
+		if version, err = strconv.Atoi(v); err != nil || version < 1 {
+			return nil, &wire.Refusal{Code: wire.BadRequest, Message: fmt.Sprintf("version %q is not a positive integer", v)}
+		}
+	}
+	return b.Config(r.Context(), version)
+}
+
+// serveObjections says what an update would be refused for.
+//
+//	> POST /v1/config
+//	> <?xml version="1.0"?><cluster name="alpha" config_version="8">...
+//	< 200 ["ip:10.0.0.1 goes from service:a to service:b, but service:a may run on node1: disable it first."]
+func serveObjections(b wire.Backend, r *http.Request) (any, error) {
+	text, err := io.ReadAll(r.Body)
+	if err != nil {
+		return nil, unreadable(err)
+	}
+	against, err := b.Objections(r.Context(), text)
+	return append([]string{}, against...), err // null would be no answer
+}
+
+// serveCheck validates a cluster.conf.
+//
+//	> POST /v1/config/check
+//	> <?xml version="1.0"?><cluster name="alpha" config_version="8">...
+//	< 200 {"findings":[{"severity":"error","line":12,"column":9,"message":"..."}]}
+func serveCheck(b wire.Backend, r *http.Request) (any, error) {
+	text, err := io.ReadAll(r.Body)
+	if err != nil {
+		return nil, unreadable(err)
+	}
+	checker, ok := b.(wire.Checker)
+	if !ok {
+		return nil, &wire.Refusal{Code: wire.Unsupported, Message: "this server does not validate configurations"}
+	}
+	return checker.Check(r.Context(), text)
+}
+
+// serveConfigHistory lists the configurations that were in force.
+//
+//	> GET /v1/config/history
+//	< 200 [{"version":7,"since":1262304000,"size":2345,"nodes":2,"services":9}]
+func serveConfigHistory(b wire.Backend, r *http.Request) (any, error) {
+	return b.ConfigHistory(r.Context())
+}

@@ -1,0 +1,16 @@
+package server
+
+import (
+	"net/http"
+
+	"fangnetz/internal/api/wire"
+)
+
+// serveGenkey makes a new key for the ring.
+//
+//	> POST /v1/key
+//	> {}
+//	< 200 {"file":"/etc/cluster/authkey","nodes":["node1","node2"]}
+func serveGenkey(b wire.Backend, r *http.Request, g wire.Genkey) (any, error) {
+	return b.Genkey(r.Context(), g)
+}

@@ -1,0 +1,25 @@
+package server
+
+import (
+	"net/http"
+
+	"fangnetz/internal/api/wire"
+)
+
+// serveSync answers when all members have stored the current record of a VM.
+//
+//	> POST /v1/records/sync
+//	> {"service":"vm:web"}
+//	< 200 {"result":0,"owner":2}
+func serveSync(b wire.Backend, r *http.Request, req wire.ServiceRequest) (any, error) {
+	return b.SyncRecord(r.Context(), req.Service)
+}
+
+// serveRestore makes an archived copy the newest record of a VM.
+//
+//	> POST /v1/records/restore
+//	> {"service":"vm:web","copy":"definition-3"}
+//	< 200 {"result":0}
+func serveRestore(b wire.Backend, r *http.Request, req wire.RestoreRecord) (any, error) {
+	return b.RestoreRecord(r.Context(), req)
+}

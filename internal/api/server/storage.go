@@ -1,0 +1,25 @@
+package server
+
+import (
+	"net/http"
+
+	"fangnetz/internal/api/wire"
+)
+
+// serveStorage starts or stops a storage service on this node.
+//
+//	> POST /v1/storage
+//	> {"service":"clvmd","action":"start"}
+//	< 200 {}
+func serveStorage(b wire.Backend, r *http.Request, req wire.StorageRequest) (any, error) {
+	return struct{}{}, b.ControlStorage(r.Context(), req)
+}
+
+// serveDLMFence answers when DLM may release the locks of a failed node.
+//
+//	> POST /v1/fence/dlm
+//	> {"node":2}
+//	< 200 {}
+func serveDLMFence(b wire.Backend, r *http.Request, req wire.DLMFenceRequest) (any, error) {
+	return struct{}{}, b.FenceForDLM(r.Context(), req)
+}

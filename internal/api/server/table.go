@@ -1,0 +1,168 @@
+package server
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+)
+
+// route is one line of the protocol.
+type route struct {
+	method, path string
+	right        wire.Right // that it takes
+	limit        int64      // largest body in bytes
+	serve        func(b wire.Backend, r *http.Request) (any, error)
+}
+
+// maxRequest bounds the body of a request, in bytes.
+const maxRequest = 64 << 10
+
+// routes is the whole protocol.
+func routes() []route {
+	return []route{
+		{"GET", wire.StatusPath, wire.Look, 0, serveStatus},
+		{"GET", wire.RightPath, wire.Look, 0, serveRight},
+		{"GET", wire.EventsPath, wire.Look, 0, serveEvents},
+		{"GET", wire.MemberPath, wire.Look, 0, serveMembership},
+		{"GET", wire.PastPath, wire.Look, 0, serveHistory},
+		{"GET", wire.SuitsPath, wire.Look, 0, serveCandidates},
+		{"GET", wire.ProtectionPath, wire.Look, 0, inspecting(serveProtection)},
+		{"GET", wire.DisksPath, wire.Look, 0, inspecting(serveDisks)},
+		{"GET", wire.OutlinePath, wire.Look, 0, inspecting(serveOutline)},
+		{"GET", wire.UsagePath, wire.Look, 0, inspecting(serveUsage)},
+		{"GET", wire.ScreenshotPath, wire.Operate, 0, inspecting(serveScreenshot)},
+		{"POST", wire.PreviewPath, wire.Operate, maxRequest, inspecting(servePreview)},
+		{"POST", wire.AbortPath, wire.Operate, maxRequest, withJSON(serveAbort)},
+		{"GET", wire.CountersPath, wire.Look, 0, serveCounters},
+		{"POST", wire.ActPath, wire.Operate, maxRequest, withJSON(serveAct)},
+		{"GET", wire.ConfigPath, wire.Configure, 0, serveConfig},
+		{"PUT", wire.ConfigPath, wire.Configure, wire.MaxConfig, serveUpdate},
+		{"POST", wire.ConfigPath, wire.Configure, wire.MaxConfig, serveObjections},
+		{"POST", wire.CheckPath, wire.Configure, wire.MaxConfig, serveCheck},
+		{"GET", wire.HistoryPath, wire.Look, 0, serveConfigHistory},
+		{"POST", wire.ExpectedPath, wire.Configure, maxRequest, withJSON(serveExpected)},
+		{"POST", wire.VotesPath, wire.Configure, maxRequest, withJSON(serveVotes)},
+		{"POST", wire.KillPath, wire.Configure, maxRequest, withJSON(serveKill)},
+		{"POST", wire.LeavePath, wire.Configure, maxRequest, withJSON(serveLeave)},
+		{"POST", wire.FencePath, wire.Configure, maxRequest, withJSON(serveFence)},
+		{"POST", wire.RehearsePath, wire.Operate, maxRequest, withJSON(serveRehearse)},
+		{"POST", wire.AckPath, wire.Configure, maxRequest, withJSON(serveAck)},
+		{"POST", wire.ExaminePath, wire.Configure, 0, serveExamine},
+		{"POST", wire.SyncPath, wire.Operate, maxRequest, withJSON(serveSync)},
+		{"POST", wire.RestorePath, wire.Configure, maxRequest, withJSON(serveRestore)},
+		{"POST", wire.StoragePath, wire.Configure, maxRequest, withJSON(serveStorage)},
+		{"POST", wire.DLMFencePath, wire.Configure, maxRequest, withJSON(serveDLMFence)},
+		{"POST", wire.KeyPath, wire.Configure, maxRequest, withJSON(serveGenkey)},
+	}
+}
+
+// serveStatus hands out cluster.Status.
+//
+//	> GET /v1/status
+//	< 200 {"cluster":{"name":"alpha",...},"local":1,"quorate":true,"members":[...],...}
+func serveStatus(b wire.Backend, r *http.Request) (any, error) { return b.Status(r.Context()) }
+
+// serveMembership hands out cluster.VoteTable.
+//
+//	> GET /v1/membership
+//	< 200 {"cluster":{"name":"alpha",...},"local":1,"quorate":true,"expected_votes":3,"nodes":[...],...}
+func serveMembership(b wire.Backend, r *http.Request) (any, error) { return b.Membership(r.Context()) }
+
+// serveHistory hands out cluster.Entry by cluster.Entry.
+//
+//	> GET /v1/history?service=vm:web
+//	< 200 [{"began":1262304000000,"ended":1262304004000,"service":"vm:web","what":"migrate",...}]
+func serveHistory(b wire.Backend, r *http.Request) (any, error) {
+	entries, err := b.History(r.Context(), r.URL.Query().Get("service"))
+	if entries == nil {
+		entries = []cluster.Entry{} // null would be no answer
+	}
+	return entries, err
+}
+
+// serveCandidates hands out cluster.Candidate, of each node for each service.
+//
+//	> GET /v1/candidates?service=vm:web
+//	< 200 {"vm:web":[{"node":1,"score":"best"},{"node":2,"score":"illegal","reason":"not in restricted domain front"}]}
+func serveCandidates(b wire.Backend, r *http.Request) (any, error) {
+	return b.Candidates(r.Context(), r.URL.Query().Get("service"))
+}
+
+// serveCounters hands out cluster.Counters.
+//
+//	> GET /v1/counters
+//	< 200 {"since":1262304000,"done":[{"what":"migrate","service":"vm:web","result":0,"number":3,"seconds":9.4}],...}
+func serveCounters(b wire.Backend, r *http.Request) (any, error) { return b.Counters(r.Context()) }
+
+// serveAct carries out one request of clusvcadm and answers when it is done.
+//
+//	> POST /v1/services/act
+//	> {"verb":"relocate","service":"vm:web","target":2}
+//	< 200 {"result":0,"owner":2}
+func serveAct(b wire.Backend, r *http.Request, a wire.Action) (any, error) {
+	return b.Act(r.Context(), a)
+}
+
+// serveAbort has a migration given up.
+//
+//	> POST /v1/migrations/abort
+//	> {"service":"vm:web"}
+//	< 200 {}
+func serveAbort(b wire.Backend, r *http.Request, a wire.ServiceRequest) (any, error) {
+	return struct{}{}, b.AbortMigration(r.Context(), a.Service)
+}
+
+// serveUpdate takes the text of a new cluster.conf.
+//
+//	> PUT /v1/config?file=/root/cluster.conf
+//	> <?xml version="1.0"?><cluster name="alpha" config_version="8">...
+//	< 200 {"from":7,"to":8}
+func serveUpdate(b wire.Backend, r *http.Request) (any, error) {
+	text, err := io.ReadAll(r.Body)
+	if err != nil {
+		return nil, unreadable(err)
+	}
+	return b.Update(r.Context(), r.URL.Query().Get("file"), text)
+}
+
+// serveAck releases a node that waits to be fenced.
+//
+//	> POST /v1/fence/ack
+//	> {"node":"node2.example.com"}
+//	< 200 {}
+func serveAck(b wire.Backend, r *http.Request, a wire.NodeRequest) (any, error) {
+	return struct{}{}, b.AckFence(r.Context(), a.Node)
+}
+
+// withJSON adapts a handler whose request has a JSON body.
+func withJSON[T any](serve func(wire.Backend, *http.Request, T) (any, error)) func(wire.Backend, *http.Request) (any, error) {
+	return func(b wire.Backend, r *http.Request) (any, error) {
+		var body T
+		if err := decode(r.Body, &body); err != nil {
+			return nil, err
+		}
+		return serve(b, r, body)
+	}
+}
+
+// decode reads one JSON value and nothing else. A member that v does not have
+// is an error, so that two releases do not misunderstand each other in silence.
+func decode(body io.Reader, v any) error {
+	d := json.NewDecoder(body)
+	d.DisallowUnknownFields()
+	if err := d.Decode(v); err != nil {
+		return unreadable(err)
+	}
+	if _, err := d.Token(); err != io.EOF {
+		return unreadable(fmt.Errorf("data after the request: %v", err))
+	}
+	return nil
+}
+
+func unreadable(err error) *wire.Refusal {
+	return &wire.Refusal{Code: wire.BadRequest, Message: fmt.Sprintf("cannot read the request: %v", err)}
+}

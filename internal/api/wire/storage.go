@@ -1,0 +1,46 @@
+package wire
+
+import (
+	"context"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// The requests about shared storage.
+const (
+	StoragePath  = "/v1/storage"
+	DLMFencePath = "/v1/fence/dlm"
+)
+
+// StorageBackend is the part of [Backend] that concerns shared storage.
+type StorageBackend interface {
+	// ControlStorage returns when a storage service has started or stopped on this node.
+	ControlStorage(ctx context.Context, r StorageRequest) error
+	// FenceForDLM returns nil when DLM may release the locks of a failed node. It has no timeout.
+	FenceForDLM(ctx context.Context, r DLMFenceRequest) error
+}
+
+// StorageRequest is the request of service clvmd and service gfs2.
+type StorageRequest struct {
+	Service string `json:"service"` // clvmd or gfs2
+	Action  string `json:"action"`  // start or stop
+}
+
+// DLMFenceRequest is the request of DLM's fence program.
+type DLMFenceRequest struct {
+	Node cluster.NodeID `json:"node"`
+	// Peer replaces Node for DRBD's handler, which waits until that node is fenced or has left.
+	Peer cluster.NodeID `json:"peer,omitempty"`
+}
+
+// ControlStorage calls [StorageBackend.ControlStorage].
+func (c *Client) ControlStorage(ctx context.Context, r StorageRequest) error {
+	_, err := ask[struct{}](ctx, c, "POST", StoragePath, r)
+	return err
+}
+
+// FenceForDLM calls [StorageBackend.FenceForDLM].
+func (c *Client) FenceForDLM(ctx context.Context, r DLMFenceRequest) error {
+	_, err := ask[struct{}](ctx, c, "POST", DLMFencePath, r)
+	return err
+}

@@ -1,0 +1,259 @@
+package app
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/admin/doctor"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/fence"
+	"fangnetz/internal/model/cluster"
+
+	"github.com/urfave/cli/v2"
+)
+
+// visit is `cmand doctor`: what is wrong with the nodes, or will be when it is
+// needed. Standard output gets the findings, the worst first, with the command
+// that mends each. Exit status: 0 when there is nothing but advice, 1 when there
+// are warnings or errors, or nothing could be looked at; 64 for wrong usage.
+type visit struct {
+	paths    paths
+	client   *wire.Client
+	local    bool
+	progress *progress
+
+	nodes    []string          // that were examined
+	findings []cluster.Finding // of one each
+}
+
+// devicesTime is what all fence devices together have to answer all nodes.
+const devicesTime = 3 * time.Minute
+
+// errFound says that there are warnings or errors, which have been printed.
+var errFound = errors.New("there are warnings or errors")
+
+func doctorCommand(p *paths, stdout io.Writer) *cli.Command {
+	var local, document bool
+	return &cli.Command{
+		Name: "doctor", Usage: "check the nodes for problems", HideHelpCommand: true,
+		UsageText: "cmand doctor [--local] [--json]\n\nGlobal options, such as --config, must precede the word doctor.\n" +
+			"With more than five nodes, only a sample of the node pairs is checked for SSH and the MTU.\n\n" +
+			"Example: cmand doctor --local",
+		Flags: []cli.Flag{
+			&cli.BoolFlag{Name: "local", Usage: "check only this node", Destination: &local},
+			&cli.BoolFlag{Name: "json", Usage: "print one JSON document", Destination: &document},
+		},
+		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return usageError{err} },
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return usageError{fmt.Errorf("unexpected argument %q", c.Args().First())}
+			}
+			socket := ""
+			if c.IsSet("socket") {
+				socket = p.socket
+			}
+			v := visit{paths: *p, client: wire.New(socket), local: local, progress: progressOn(c.App.ErrWriter)}
+			if err := v.look(c.Context); err != nil {
+				return err
+			}
+			if document {
+				return v.json(stdout)
+			}
+			return v.text(stdout)
+		},
+	}
+}
+
+// look has the nodes examined: all of them by their cmands, or this one from here.
+func (v *visit) look(ctx context.Context) error {
+	st, err := v.client.Status(ctx)
+	if err == nil && !v.local {
+		return v.all(ctx, st)
+	}
+	if os.Geteuid() != 0 {
+		return errors.New("permission denied: run cmand doctor as root when cmand is stopped or --local is given")
+	}
+	running := err == nil
+	asking := v.beside(func(other *visit) {
+		if running {
+			other.rehearse(ctx)
+		} else {
+			other.devices(ctx)
+		}
+	})
+	done := v.progress.step("this node")
+	found, err := examineHost(ctx, v.paths, false)
+	done()
+	asked := asking()
+	if err != nil {
+		return fmt.Errorf("cannot run any checks until this error is fixed: %w", err)
+	}
+	v.take([]cluster.Examination{found}, cluster.Status{})
+	if !running {
+		v.say(cluster.FoundWarning, found.Node, "cmand", "systemctl start cmand; journalctl -u cmand", "cmand is not running, so only this node was checked, using "+v.paths.config)
+	}
+	v.findings = append(v.findings, asked...)
+	return nil
+}
+
+// beside does something else meanwhile; what it returns waits for the findings.
+func (v *visit) beside(do func(other *visit)) func() []cluster.Finding {
+	other := &visit{paths: v.paths, client: v.client, local: v.local}
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer v.progress.step("the fence devices")()
+		do(other)
+	}()
+	return func() []cluster.Finding {
+		<-done
+		return other.findings
+	}
+}
+
+// all has every member look at itself, and its fence devices asked meanwhile.
+func (v *visit) all(ctx context.Context, st cluster.Status) error {
+	asking := v.beside(func(other *visit) { other.rehearse(ctx) })
+	done := v.progress.step(cluster.Plural(len(st.Members), "node"))
+	a, err := v.client.Examine(ctx)
+	done()
+	asked := asking()
+	switch {
+	case errors.Is(err, &wire.Refusal{Code: wire.Denied}):
+		return errors.New("permission denied: cmand doctor requires permission to configure the cluster; run it as root")
+	case err != nil:
+		return err
+	}
+	defer v.progress.step("the failure of each node")()
+	if now, err := v.client.Status(ctx); err == nil { // the nodes have published what they found
+		st = now
+	}
+	v.take(a.Nodes, st)
+	v.findings = append(v.findings, doctor.Protection(ctx, st, v.client.Protection)...)
+	for _, n := range a.Silent {
+		v.say(cluster.FoundError, n.Node, "cmand", "ssh "+n.Node+" systemctl status cmand", "this node was not checked: "+n.Problem)
+	}
+	v.findings = append(v.findings, asked...)
+	return nil
+}
+
+func (v *visit) take(all []cluster.Examination, st cluster.Status) {
+	for _, e := range all {
+		v.nodes = append(v.nodes, e.Node)
+		v.findings = append(v.findings, e.Findings...)
+	}
+	v.findings = append(v.findings, doctor.Compare(all, st)...)
+}
+
+func (v *visit) say(severity, node, check, command, text string) {
+	v.findings = append(v.findings, cluster.Finding{Severity: severity, Node: node, Check: check, Text: text, Command: command})
+}
+
+// rehearse has cmand ask the fence devices, as fence_check does.
+func (v *visit) rehearse(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, devicesTime)
+	defer cancel()
+	a, err := v.client.Rehearse(ctx, wire.Rehearsal{All: !v.local, Sample: !v.local})
+	if errors.Is(err, &wire.Refusal{Code: wire.BadRequest}) { // cmand is of an earlier release
+		a, err = v.client.Rehearse(ctx, wire.Rehearsal{All: !v.local})
+	}
+	if err != nil {
+		v.say(cluster.FoundWarning, "", "fence devices", "fence_check --all -v", "cannot query the fence devices: "+err.Error())
+		return
+	}
+	for _, r := range a.Runs {
+		if r.Name != "" && !r.OK() { // a node without a device is a finding about cluster.conf
+			v.mute(r.From, r.Node, r.Name, r.Agent, r.Error)
+		}
+	}
+	for _, n := range a.Silent {
+		if n.Problem != wire.NotMember { // that is an error already
+			v.say(cluster.FoundWarning, n.Node, "fence devices", "fence_check --all -v", "cannot query the fence devices: "+n.Problem)
+		}
+	}
+}
+
+// devices asks them without cmand.
+func (v *visit) devices(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, devicesTime)
+	defer cancel()
+	c, me, err := whoIsHere(ctx, v.paths)
+	if err != nil {
+		return // printed already
+	}
+	agents := &fence.Fencer{}
+	for _, n := range c.Nodes {
+		for method := range n.Fence {
+			states, _ := agents.Status(ctx, c, n.ID, method) // there is that method
+			for _, s := range states {
+				if s.Error != "" {
+					v.mute(me.Name, n.Name, s.Device, s.Agent, c.Secrets.Redact(s.Error))
+				}
+			}
+		}
+	}
+}
+
+// mute tells of a device that does not answer, unless it is no program.
+func (v *visit) mute(from, node, device, agent, problem string) {
+	if name := filepath.Base(agent); name == "fence_manual" || name == "fence_watchdog" {
+		return
+	}
+	if strings.Contains(problem, "ERROR:") { // a Python agent repeats it with a timestamp, which would keep findings apart
+		problem = cluster.FenceCause(problem)
+	}
+	v.say(cluster.FoundError, from, "fence devices", "fence_node -vv -S "+node,
+		fmt.Sprintf("fence device %s (%s) cannot report the status of %s: %s", device, agent, node, strings.Join(strings.Fields(problem), " ")))
+}
+
+// verdict is the end of the command.
+func (v *visit) verdict() error {
+	if slices.ContainsFunc(v.findings, func(f cluster.Finding) bool { return f.Severity != cluster.FoundAdvice }) {
+		return errFound
+	}
+	return nil
+}
+
+// text prints a finding that several nodes have once, and abbreviates a series of similar ones.
+func (v *visit) text(w io.Writer) error {
+	count := map[string]int{}
+	for _, f := range doctor.Condense(doctor.Merge(v.findings)) {
+		count[f.Severity] += 1 + len(f.Others)
+		fmt.Fprintf(w, "%s: %s: %s\n", f.Severity, cmp.Or(f.Node, "all nodes"), f.Text)
+		if f.Command != "" {
+			fmt.Fprintf(w, "    # %s\n", f.Command)
+		}
+		if len(f.Others) > 0 {
+			fmt.Fprintf(w, "    likewise: %s\n", strings.Join(f.Others, "; "))
+		}
+	}
+	fmt.Fprintf(w, "%s: %s, %s, %d advice\n", strings.Join(v.nodes, ", "),
+		cluster.Plural(count[cluster.FoundError], "error"), cluster.Plural(count[cluster.FoundWarning], "warning"), count[cluster.FoundAdvice])
+	return v.verdict()
+}
+
+// json prints the document of --json (cmand(8), "DOCTOR"). Members may be added,
+// and none may change while schema is 1.
+func (v *visit) json(w io.Writer) error {
+	document := struct {
+		Schema   int               `json:"schema"`
+		Nodes    []string          `json:"nodes"`
+		Findings []cluster.Finding `json:"findings"`
+	}{1, append([]string{}, v.nodes...), append([]cluster.Finding{}, v.findings...)}
+	e := json.NewEncoder(w)
+	e.SetIndent("", "  ")
+	e.SetEscapeHTML(false)
+	if err := e.Encode(document); err != nil {
+		return err
+	}
+	return v.verdict()
+}

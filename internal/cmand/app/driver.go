@@ -1,0 +1,78 @@
+package app
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"strconv"
+
+	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/host/hypervisor"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/ssh"
+)
+
+// ringConfig is what the ring needs of the configuration.
+func ringConfig(p paths, c *conf.Config, me *conf.Node) corosync.RingConfig {
+	s := corosync.RingConfig{
+		Name: c.Name, ID: c.ClusterID, Local: me.ID,
+		TwoNode: c.TwoNode, ExpectedVotes: c.ExpectedVotes,
+		Transport: c.Transport, Multicast: c.Multicast, TTL: c.TTL, Port: c.Port,
+		AltPort: c.AltPort, LinkMode: c.Totem.RRPMode, MTU: c.Totem.NetMTU,
+		Token: c.Totem.Token, Consensus: c.Totem.Consensus,
+		SecAuth: c.Totem.SecAuth, KeyFile: inUse(p, c),
+	}
+	device := c.Device()
+	s.Device = corosync.Device{Votes: device.Votes, Timeout: device.Timeout, SyncTimeout: device.SyncTimeout}
+	if a := c.Arbiter; a != nil {
+		s.Device.Net = corosync.NetDevice{Host: a.Host, Port: a.Port, Algorithm: a.Algorithm, TieBreaker: a.TieBreaker, TLS: a.TLS}
+	}
+	for _, a := range c.Totem.Extra {
+		if n, err := strconv.Atoi(a.Value); err == nil { // it is: conf has looked at it
+			s.Totem = append(s.Totem, corosync.Option{Key: a.Key, Value: n})
+		}
+	}
+	for _, n := range c.Nodes {
+		s.Nodes = append(s.Nodes, corosync.Node{Name: n.Name, ID: n.ID, Votes: n.Votes,
+			Addresses: append([]string{n.Name}, n.AltNames...)})
+	}
+	return s
+}
+
+// openHost returns this host's hypervisor, and tells the log what its settings
+// leave to chance.
+func openHost(p paths, node string, log *slog.Logger) *hypervisor.Host {
+	for _, advice := range hypervisor.Advice("/etc") {
+		log.Warn(advice)
+	}
+	return hypervisor.Open(hypervisor.Options{
+		Node:     node,
+		StateDir: p.stateDir,
+		SSH:      &ssh.Dialer{Warn: func(text string) { log.Warn("SSH configuration: " + text) }},
+		Note:     func(machine, text string) { log.Warn(text, "vm", machine) },
+	})
+}
+
+// configure tells the hypervisor which machines there are, and the log what
+// they ask for and will not get.
+func configure(h *hypervisor.Host, c *conf.Config, log *slog.Logger) {
+	h.Configure(c)
+	for _, svc := range c.Services {
+		if svc.VM == nil {
+			continue
+		}
+		for _, err := range svc.VM.Refusals() {
+			log.Warn(err.Error(), "service", svc.FullName())
+		}
+	}
+}
+
+// host is package hypervisor as the daemon wants it.
+type host struct{ *hypervisor.Host }
+
+func (h host) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (bool, error) {
+	err := h.Host.Migrate(ctx, svc, node, progress)
+	m, ok := errors.AsType[*hypervisor.MigrateError](err)
+	return ok && m.Outcome == hypervisor.StillHere, err
+}

@@ -1,0 +1,64 @@
+package app
+
+import (
+	"bytes"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestModesOfOurFilesAreMended(t *testing.T) {
+	dir := t.TempDir()
+	p := paths{runDir: filepath.Join(dir, "run"), stateDir: filepath.Join(dir, "state")}
+	outside := filepath.Join(dir, "outside")
+	modes := map[string][2]os.FileMode{ // before, after
+		p.runDir + "/authkey":             {0o644, 0o600},
+		p.runDir + "/corosync.conf":       {0o666, 0o644},
+		p.stateDir + "/history":           {0o644, 0o640},
+		p.stateDir + "/claim.json":        {0o666, 0o644},
+		p.stateDir + "/unfenced":          {0o600, 0o600},
+		p.stateDir + "/config/7.conf":     {0o640, 0o600},
+		p.stateDir + "/config":            {0o755, 0o700},
+		p.stateDir + "/definitions/w.xml": {0o604, 0o600},
+		p.stateDir + "/definitions":       {0o700, 0o700},
+		p.stateDir:                        {0o777, 0o755},
+		outside:                           {0o644, 0o644},
+	}
+	for _, d := range []string{p.runDir, p.stateDir + "/config", p.stateDir + "/definitions"} {
+		if err := os.MkdirAll(d, 0o755); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for path := range modes {
+		if _, err := os.Stat(path); err != nil {
+			if err := os.WriteFile(path, nil, 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+	for path, m := range modes {
+		if err := os.Chmod(path, m[0]); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if err := os.Symlink(outside, p.stateDir+"/config/link"); err != nil { // its target must not be touched
+		t.Fatal(err)
+	}
+	var log bytes.Buffer
+	mend(p, slog.New(slog.NewTextHandler(&log, nil)))
+	mend(p, slog.New(slog.NewTextHandler(&log, nil)))
+	for path, m := range modes {
+		fi, err := os.Stat(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := fi.Mode().Perm(); got != m[1] {
+			t.Errorf("%s has mode %o; want %o", path, got, m[1])
+		}
+	}
+	if n := strings.Count(log.String(), "corrected file permissions"); n != 8 {
+		t.Errorf("%d files are told of; want 8, once each:\n%s", n, &log)
+	}
+}

@@ -1,0 +1,48 @@
+package app
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/sys/proc"
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	// highestNice is the level of corosync's "priority: max".
+	highestNice = -20
+	// realTimePriority is the SCHED_RR priority of a real-time corosync.
+	realTimePriority = 99
+	// priorityInterval is how often cmand raises the threads that it has created since.
+	priorityInterval = 10 * time.Second
+)
+
+// keepPriority keeps cmand at corosync's level on a host where corosync could use every CPU.
+// Agents and services must not inherit that level. The kernel resets it for new threads too.
+func keepPriority(ctx context.Context, log *slog.Logger) {
+	if corosync.RealTime() {
+		return
+	}
+	for {
+		if err := proc.SetScheduler(unix.SchedAttr{Nice: highestNice, Flags: unix.SCHED_FLAG_RESET_ON_FORK}); err != nil {
+			log.Warn("cannot raise the priority of cmand; a busy corosync could delay it", "err", err)
+			return
+		}
+		if wait.Sleep(ctx, wait.Aligned(priorityInterval)) != nil {
+			return
+		}
+	}
+}
+
+// raiseWatchdogPriority lets self-fencing run however busy corosync is. A kernel with real-time
+// group scheduling refuses SCHED_RR in a service's cgroup.
+func raiseWatchdogPriority() error {
+	if proc.SetScheduler(unix.SchedAttr{Policy: unix.SCHED_RR, Priority: realTimePriority}) == nil {
+		return nil
+	}
+	return proc.SetScheduler(unix.SchedAttr{Nice: highestNice})
+}

@@ -1,0 +1,76 @@
+package app
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"fangnetz/internal/host/health"
+	"fangnetz/internal/host/hypervisor"
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/ssh"
+
+	"github.com/urfave/cli/v2"
+)
+
+// startDefinition returns the XML from which the cluster would start a VM on this node,
+// or the empty string if it has none. It only reads, because it runs beside the daemon.
+func startDefinition(p paths, svc conf.Service) (string, error) {
+	text, _, err := nextStart(p, svc)
+	return text, err
+}
+
+// readinessNode is this node as package readiness sees it.
+func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
+	return readiness.Node{
+		Definition: func(svc conf.Service) (string, error) { return startDefinition(p, svc) },
+		Libvirt:    h.Inventory,
+		Login: func(ctx context.Context, svc conf.Service, node string) error {
+			return hypervisor.CheckPeer(ctx, &ssh.Dialer{}, &conf.Config{Services: []conf.Service{svc}}, node)
+		},
+	}
+}
+
+// checkReadiness runs the readiness check in this process.
+func checkReadiness(ctx context.Context, p paths, req readiness.Request) readiness.Report {
+	h := hypervisor.Open(hypervisor.Options{})
+	defer h.Disconnect()
+	return readiness.Check(ctx, readinessNode(p, h), req)
+}
+
+func hostTargets(p paths) []readiness.Target {
+	return readiness.HostTargets(filepath.Dir(p.config), p.stateDir, p.runDir)
+}
+
+// probeChild returns a child process for work that may hang on a disk or a device. It has a
+// name of its own, so that pidof cmand finds only the daemon.
+func probeChild(p paths, name string, log *slog.Logger) *health.Child {
+	return health.NewChild(func() *exec.Cmd {
+		cmd := exec.Command("/proc/self/exe", "--config", p.config, "--run-dir", p.runDir, "--state-dir", p.stateDir, "probe")
+		// Resolve names as QEMU does. Go's own resolver caches /etc/hosts for five seconds.
+		cmd.Env = append(cmd.Environ(), "GODEBUG=netdns=cgo")
+		cmd.Args[0] = name
+		return cmd
+	}, log)
+}
+
+// probeCommand is that child process.
+func probeCommand(p *paths, stdout io.Writer) *cli.Command {
+	return &cli.Command{
+		Name: "probe", Hidden: true, HideHelpCommand: true,
+		Action: func(c *cli.Context) error {
+			n := readinessNode(*p, hypervisor.Open(hypervisor.Options{})) // the probes of libvirtd share one connection
+			local := health.Local{
+				CheckVMs:    func(ctx context.Context, req readiness.Request) readiness.Report { return checkReadiness(ctx, *p, req) },
+				ProbeTarget: func(ctx context.Context, t readiness.Target) *readiness.Problem { return readiness.Probe(ctx, n, t) },
+				Examine:     func(ctx context.Context) (cluster.Examination, error) { return examineHost(ctx, *p, true) },
+			}
+			return local.Serve(c.Context, os.Stdin, stdout)
+		},
+	}
+}

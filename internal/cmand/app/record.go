@@ -1,0 +1,143 @@
+package app
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/urfave/cli/v2"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/hypervisor"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/atomicfile"
+)
+
+// recordCommand is `cmand record`. Only restore needs a running daemon.
+func recordCommand(p *paths, stdout io.Writer) *cli.Command {
+	files := func() vmrecord.Files { return vmrecord.InStateDir(p.stateDir, atomicfile.Disk{}) }
+	list := recordSubcommand("list", "VM", "list this node's copies of a VM's record", func(_ *cli.Context, service string) error {
+		return listRecords(stdout, files(), service)
+	})
+	show := recordSubcommand("show", "VM ID", "print the libvirt definition in a copy", func(c *cli.Context, service string) error {
+		stored, err := vmrecord.Read(files(), service, c.Args().Get(1))
+		fmt.Fprint(stdout, stored.Definition)
+		return err
+	})
+	restore := recordSubcommand("restore", "VM ID", "make a copy the newest record of a stopped VM", func(c *cli.Context, service string) error {
+		req := wire.RestoreRecord{Service: service, Copy: c.Args().Get(1), ForgetDisks: c.Bool("forget-disks")}
+		answer, err := wire.New(p.socket).RestoreRecord(c.Context, req)
+		switch {
+		case err != nil:
+			return fmt.Errorf("the request to cmand failed: %s", wire.SystemError(err))
+		case answer.Result != cluster.Success:
+			return fmt.Errorf("cannot restore the record of %s: %s", service, cmp.Or(answer.Problem, answer.Result.String()))
+		}
+		fmt.Fprintf(stdout, "Restored %s from %s. The next start uses it.\n", service, req.Copy)
+		return nil
+	})
+	restore.Flags = []cli.Flag{&cli.BoolFlag{Name: "forget-disks", Usage: "use the disks in the definition, even if the VM last ran on others"}}
+	return &cli.Command{
+		Name: "record", Usage: "list, show and restore the stored generations of a VM", HideHelpCommand: true,
+		Description: "Example:\n  cmand record restore vm:web definition-3",
+		Subcommands: []*cli.Command{list, show, restore}, OnUsageError: list.OnUsageError,
+		Action: func(*cli.Context) error {
+			return usageError{errors.New("usage: cmand record list|show|restore VM [ID]")}
+		},
+	}
+}
+
+func recordSubcommand(name, operands, usage string, run func(c *cli.Context, service string) error) *cli.Command {
+	return &cli.Command{
+		Name: name, ArgsUsage: operands, Usage: usage, HideHelpCommand: true,
+		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return usageError{err} },
+		Action: func(c *cli.Context) error {
+			if c.NArg() != len(strings.Fields(operands)) {
+				return usageError{fmt.Errorf("usage: cmand record %s [OPTIONS] %s", name, operands)}
+			}
+			return run(c, "vm:"+strings.TrimPrefix(c.Args().First(), "vm:"))
+		},
+	}
+}
+
+func listRecords(stdout io.Writer, files vmrecord.Files, service string) error {
+	copies, err := vmrecord.Copies(files, service)
+	if len(copies) == 0 {
+		return cmp.Or(err, fmt.Errorf("this node has no record of %s", service))
+	}
+	w := tabwriter.NewWriter(stdout, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "ID\tGENERATION\tNODE ID\tMODIFIED\tCONTENT")
+	orDash := func(known bool, text string) string {
+		if known {
+			return text
+		}
+		return "-"
+	}
+	for _, c := range copies {
+		v := c.Version
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", c.ID, orDash(!v.IsZero(), fmt.Sprint(v.Generation)), orDash(v.Holder != 0, v.Holder.String()),
+			orDash(v.Modified != 0, time.UnixMilli(v.Modified).Format(time.DateTime)), recordContent(c.Record))
+	}
+	return errors.Join(err, w.Flush())
+}
+
+func recordContent(r vmrecord.Record) string {
+	parts := []string{"definition"}
+	if r.NVRAM.Exists() {
+		parts = append(parts, "uefi")
+	}
+	if r.TPM.Exists() {
+		parts = append(parts, "tpm")
+	}
+	if !r.Empty() {
+		parts = append(parts, fmt.Sprintf("snapshots=%d checkpoints=%d", len(r.Snapshots), len(r.Checkpoints)))
+	}
+	for _, d := range r.Disks {
+		parts = append(parts, d.Target+"="+d.Source)
+	}
+	return strings.Join(parts, " ")
+}
+
+// storedRecord reads this node's record of a VM without the daemon. A definition that was stored
+// under protocol 9 is newer than the record.
+func storedRecord(p paths, svc conf.Service) (vmrecord.Copy, error) {
+	stored, err := vmrecord.Read(vmrecord.InStateDir(p.stateDir, atomicfile.Disk{}), svc.FullName(), vmrecord.Current)
+	if legacy, _ := os.ReadFile(filepath.Join(p.stateDir, "definitions", filepath.Base(svc.Name)+".xml")); len(legacy) > 0 {
+		stored.Definition = string(legacy)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		err = nil
+	}
+	return stored, err
+}
+
+// nextStart returns the XML from which the cluster would start a VM on this node, if any, and how
+// its disks differ from the VM's definition.
+func nextStart(p paths, svc conf.Service) (text string, differences []string, err error) {
+	file, fileErr := hypervisor.FileDefinition(svc)
+	stored, err := storedRecord(p, svc)
+	if text, err = cmp.Or(file.Text, stored.Definition), cmp.Or(fileErr, err); err != nil || len(stored.Disks) == 0 {
+		return text, nil, err
+	}
+	domain, err := domxml.Open(text)
+	if err != nil {
+		return "", nil, err
+	}
+	record, err := stored.ForFile(file, 0) // as after a failover
+	if err != nil || record.File.Other {
+		return text, nil, err
+	}
+	unresolved := func(path string) string { return path } // following links could hang on storage that has not been probed
+	differences, err = record.Apply(domain, unresolved)
+	return domain.String(), differences, err
+}

@@ -1,0 +1,63 @@
+package app
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/conf"
+
+	"github.com/urfave/cli/v2"
+)
+
+// reloadCommand is `cmand reload`, which systemctl reload runs: the file on this
+// node's disk becomes the configuration of all nodes, as by ccs_tool update. One
+// that is in force already is no error, so that it can be said on every node.
+func reloadCommand(p *paths, stdout io.Writer) *cli.Command {
+	return &cli.Command{
+		Name: "reload", Usage: "activate this node's cluster.conf on all nodes", HideHelpCommand: true,
+		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return usageError{err} },
+		Action: func(c *cli.Context) error {
+			if c.Args().Present() {
+				return usageError{fmt.Errorf("unexpected argument %q", c.Args().First())}
+			}
+			return reload(c.Context, *p, stdout)
+		},
+	}
+}
+
+func reload(ctx context.Context, p paths, stdout io.Writer) error {
+	text, err := conf.ReadFile(p.config)
+	if err != nil {
+		return fmt.Errorf("cannot read the configuration: %v", err)
+	}
+	client := wire.New(p.socket)
+	now, err := client.Config(ctx, 0)
+	if err != nil {
+		return fmt.Errorf("cannot contact cmand: %s", wire.SystemError(err))
+	}
+	if bytes.Equal(now.Text, conf.Portable(text)) {
+		fmt.Fprintf(stdout, "Version %d is already active\n", now.Version)
+		return nil
+	}
+	answer, err := client.Update(ctx, p.config, text)
+	if err != nil {
+		return fmt.Errorf("%s; the update may or may not have been made", wire.SystemError(err))
+	}
+	problems := append(answer.Warnings, answer.Faults...)
+	for _, n := range answer.Nodes {
+		problems = append(problems, n.Node+": "+n.Problem)
+	}
+	if len(answer.Faults) > 0 || answer.Problem != "" {
+		return errors.New(strings.TrimSpace(strings.Join(append(problems, answer.Problem), "\n")))
+	}
+	for _, problem := range problems { // they catch up
+		fmt.Fprintln(stdout, problem)
+	}
+	fmt.Fprintf(stdout, "Updated from version %d to %d\n", answer.From, answer.To)
+	return nil
+}

@@ -1,0 +1,109 @@
+package app
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+
+	"github.com/beevik/etree"
+
+	"fangnetz/internal/host/hypervisor"
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/host/watchdog"
+	"fangnetz/internal/model/conf"
+)
+
+// servicesDir is where the journals of the services are that run here.
+func servicesDir(p paths) string { return filepath.Join(p.runDir, "services") }
+
+// openServices returns what runs this node's services. Which of them run it knows
+// from the journals, which a boot removes.
+func openServices(p paths, machines *hypervisor.Host, log *slog.Logger) (*resource.Host, error) {
+	journal, err := resource.OpenJournal(servicesDir(p))
+	if err != nil {
+		return nil, fmt.Errorf("cannot determine which services run on this node: %w", err)
+	}
+	agents := resource.Program{Folder: filepath.Join(servicesDir(p), "agents"), Reset: func(why string) {
+		log.Error("rebooting this node", "because", why)
+		log.Error("cannot reboot this node", "err", watchdog.Reboot())
+	}}
+	h := resource.NewHost(func(ctx context.Context, c resource.Call) error {
+		if c.Type == "vm" {
+			return runMachine(ctx, machines, c)
+		}
+		return agents.Run(ctx, c)
+	}, journal)
+	var said atomic.Value // of the agents that hang: they are asked often
+	h.Agents = func(ctx context.Context) (resource.Agents, error) {
+		known, hung, err := resource.Known(ctx, resource.Folder)
+		if text := strings.Join(hung, "; "); err == nil && said.Swap(text) != text && text != "" {
+			log.Warn(text)
+		}
+		return known, err
+	}
+	h.Note = func(group, text string) { log.Warn(text, "service", group) }
+	return h, nil
+}
+
+// runMachine has the hypervisor do what the agent of a machine inside a service
+// would (rgmanager, "Virtual machines: actions").
+func runMachine(ctx context.Context, h *hypervisor.Host, c resource.Call) error {
+	svc, err := machineOf(c)
+	if err != nil {
+		return err
+	}
+	if c.Limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.Limit)
+		defer cancel()
+	}
+	switch c.Action {
+	case "start":
+		return h.Start(ctx, svc, "")
+	case "stop":
+		if c.Hard {
+			return h.Destroy(ctx, svc.Name)
+		}
+		if c.First { // a host without libvirtd is not to wait for it at each boot
+			if _, _, err := h.VM(ctx, svc.Name); err != nil {
+				return err
+			}
+		}
+		return h.Stop(ctx, svc)
+	case "status":
+		health, err := h.Check(ctx, svc, c.Depth > 0)
+		if err == nil && !health.OK {
+			err = fmt.Errorf("%s is %s", c.Resource, health.Detail)
+		}
+		return err
+	}
+	return nil
+}
+
+// machineOf reads the machine that an agent's attributes mean, as cluster.conf has
+// it.
+func machineOf(c resource.Call) (conf.Service, error) {
+	doc := etree.NewDocument()
+	rm := doc.CreateElement("cluster").CreateElement("rm")
+	vm := rm.CreateElement("vm")
+	for _, a := range c.Attrs {
+		vm.CreateAttr(a.Key, a.Value)
+	}
+	text, err := doc.WriteToString()
+	if err != nil {
+		return conf.Service{}, err
+	}
+	read, err := conf.Parse(c.Resource, []byte(text))
+	if err != nil {
+		return conf.Service{}, err
+	}
+	config, _ := read.Config() // its faults are those of a file without nodes
+	svc := config.Service("vm:" + strings.TrimPrefix(c.Resource, "vm:"))
+	if svc == nil {
+		return conf.Service{}, fmt.Errorf("%s has no name", c.Resource)
+	}
+	return *svc, nil
+}

@@ -1,0 +1,223 @@
+package app
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/host/fence"
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/timing"
+	"fangnetz/internal/sys/atomicfile"
+)
+
+// beginning is what a cmand that starts goes by: the configuration, and what was
+// left on this host.
+type beginning struct {
+	paths
+	log      *slog.Logger
+	logs     *rhcsLog
+	text     []byte // of cluster.conf
+	conf     *conf.Config
+	me       *conf.Node
+	secrets  *secrets
+	back     backoff
+	expected expectedVotes
+	boot     string // of the host
+
+	storage       *storage.Supervisor
+	storageReport cluster.Storage
+}
+
+// start reads the configuration, joins the ring and listens on the socket.
+func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
+	b := &beginning{paths: p, log: logs.logger(), logs: logs, secrets: &secrets{},
+		back: backoff(filepath.Join(p.runDir, "backoff")), expected: expectedVotes(filepath.Join(p.runDir, "expected_votes"))}
+	if err := b.read(ctx); err != nil {
+		return nil, err
+	}
+	if err := b.prepare(); err != nil {
+		return nil, err
+	}
+	if err := b.openStorage(); err != nil {
+		return nil, err
+	}
+	if err := b.requireQuorumDisk(); err != nil {
+		return nil, err
+	}
+	listener, err := server.Listen(p.socket)
+	if err != nil {
+		return nil, err
+	}
+	n := &node{listener: listener, runDir: b.runDir, qdisk: b.quorumDisk(), log: b.log}
+	b.log.Info("Resource Group Manager Starting", "node", b.me.Name, "nodeid", b.me.ID, "version", version)
+	if n.watchdog, err = openWatchdog(ctx, p, b.conf, b.log); err != nil { // before this node can have quorum, and lose it
+		listener.Close()
+		return nil, err
+	}
+	if err = b.back.wait(ctx, b.me.ID, timing.Derive(b.conf.Timing()).Rejoin, b.log); err == nil {
+		n.channel, err = b.join(ctx, n.watchdog.idle)
+		b.back.joined(err, b.log)
+	}
+	if err != nil {
+		listener.Close()
+		n.leaveGuard(false)
+		return nil, err
+	}
+	n.arbiter.Log = b.log
+	n.arbiter.Configure(b.conf.Arbiter)
+	if err := n.qdisk.Configure(b.conf); err != nil {
+		b.log.Error("the quorum disk does not vote", "err", err)
+	}
+	n.host = openHost(p, b.me.Name, b.log)
+	configure(n.host, b.conf, b.log)
+	services, err := openServices(p, n.host, b.log)
+	if err != nil {
+		listener.Close()
+		return nil, errors.Join(err, n.disconnect()) // the watchdog keeps counting
+	}
+	n.admins.Store(&b.conf.AdminGroup)
+	n.daemon = daemon.New(b.options(n, services), string(b.text))
+	n.host.BeforePowerOff(n.daemon.CheckStorage)
+	n.host.OnPowerOff(n.daemon.ReportPowerOff)
+	n.host.BeforeMigration(n.daemon.CheckMigration)
+	n.host.BeforeIsolatedStart(n.daemon.CheckRivals)
+	return n, nil
+}
+
+// read finds the configuration to start with, and this node in it.
+func (b *beginning) read(ctx context.Context) (err error) {
+	if b.text, err = configuration(b.paths, corosync.Running(b.runDir) || b.back.unchangedSince(b.config), b.log); err != nil {
+		return err
+	}
+	var faults conf.Faults
+	if b.conf, faults, err = usable(b.config, b.text); err != nil {
+		return err
+	}
+	b.secrets.set(b.conf.Secrets)
+	b.logs.conf.Store(b.conf)
+	b.log = slog.New(scrubber{b.log.Handler(), b.secrets})
+	for _, f := range faults {
+		if f.Severity != conf.Advice {
+			b.log.Warn(f.String())
+		}
+	}
+	if b.me, err = findMyself(ctx, b.paths, b.conf, b.log); err != nil {
+		return fmt.Errorf("%s: %v", b.config, err)
+	}
+	b.boot, err = hostBoot()
+	return err
+}
+
+// prepare makes the folders, and says who can read what he should not.
+func (b *beginning) prepare() error {
+	for _, dir := range []string{b.runDir, b.stateDir} {
+		if err := os.MkdirAll(dir, 0o755); err != nil { // nothing works without the sockets in one, and claim.json in the other
+			return err
+		}
+	}
+	key := keyFile(b.paths, b.conf)
+	if exposure := b.conf.Exposure(exists(key), exists(pendingKey(key))); exposure != "" {
+		b.log.Warn(exposure)
+	}
+	go func() { // in the background: a disk or a home folder that hangs must not delay the start
+		mend(b.paths, b.log)
+		home, _ := os.UserHomeDir() // without one there are no keys
+		for _, exposed := range b.conf.Exposed(b.config, home) {
+			b.log.Warn(exposed)
+		}
+	}()
+	if err := atomicfile.Discard(b.config); err != nil { // of an update that never was agreed on; it does no harm, the next one replaces it
+		b.log.Warn("cannot remove the staged file of an incomplete update", "err", err)
+	}
+	return nil
+}
+
+// join enters the ring; a cluster of one node needs none. Where this node is idle, a
+// corosync that hangs is ended.
+func (b *beginning) join(ctx context.Context, idle func() bool) (channel, error) {
+	if len(b.conf.Nodes) == 1 {
+		return corosync.NewSingleNode(b.me.ID), nil
+	}
+	if err := checkCorosyncBuild(ctx, b.runDir, b.conf); err != nil {
+		return nil, err
+	}
+	go keepPriority(ctx, b.log)
+	set := ringConfig(b.paths, b.conf, b.me)
+	set.ExpectedByHand = b.expected.read()
+	return startRing(ctx, b.paths, b.conf, corosync.Options{
+		RunDir: b.runDir, StateDir: b.stateDir, Ring: set, Idle: idle, Note: func(text string) { b.log.Warn(text) },
+	}, b.log)
+}
+
+// options connect the daemon with the parts of n.
+func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
+	p, me := b.paths, b.me
+	var key *ringKey
+	if ring, ok := n.channel.(*corosync.Corosync); ok {
+		key = newRingKey(ring, keyFile(p, b.conf))
+	}
+	running := func(c *conf.Config) corosync.RingConfig { // of the ring, as long as it runs
+		set := ringConfig(p, c, me)
+		set.KeyFile = key.source(p, c)
+		return set
+	}
+	mark := filepath.Join(p.stateDir, fence.UnfencedFile)
+	unfenced, _ := os.ReadFile(mark) // none: not unfenced
+	devices := &fence.Fencer{StateDir: p.stateDir, Local: me.ID}
+	if err := devices.UpgradeKeys(b.conf); err != nil {
+		b.log.Warn("cannot save the fence_scsi key scheme", "err", err)
+	}
+	var active atomic.Pointer[conf.Config]
+	active.Store(b.conf)
+	agents := fencer{devices, n.channel, me.ID, mark, b.boot}
+	o := daemon.Options{
+		Config: p.config, StateDir: p.stateDir, RunDir: p.runDir, Log: b.log,
+		Self:    daemon.Self{Boot: rand.Text(), Host: b.boot, Unfenced: string(unfenced) == b.boot && !devices.Renumbered(b.conf), Expected: b.expected.read(), Watchdog: n.watchdog.armedTime()},
+		Channel: n.channel, Quorum: n.channel, Fencer: agents, FenceRunner: agents, Validate: validator(p, n.host),
+		Objections: func(ctx context.Context, next *conf.Document) []string {
+			c, _ := next.Config()
+			return slices.Concat(devices.KeyObjections(active.Load(), c), n.channel.NeedsRestart(ctx, running(c)), services.Objections(ctx, next),
+				deviceObjections(active.Load(), c))
+		},
+		Hypervisor: host{n.host}, Sizer: n.host, Observer: n.host, Services: services, Override: daemon.OpenPipe,
+		Examine: probeChild(p, "cmand-doctor", b.log).Examine, Prober: probeChild(p, "cmand-probe", b.log), HostTargets: hostTargets(p),
+		EpochStore: n.qdisk, SetOutdated: n.setOutdated, Device: n.deviceStatus,
+		Reconfigure: func(ctx context.Context, c *conf.Config, expected int) error {
+			b.secrets.set(c.Secrets)
+			b.logs.conf.Store(c)
+			active.Store(c)
+			configure(n.host, c, b.log)
+			n.admins.Store(&c.AdminGroup)
+			key.follow(keyFile(p, c))
+			set := running(c)
+			set.ExpectedByHand = expected
+			return errors.Join(devices.UpgradeKeys(c), b.expected.write(expected), n.watchdog.configure(ctx, c), n.channel.Reload(ctx, set), n.configureDevice(c)) // the device needs the reloaded corosync
+		},
+	}
+	o.Storage, o.Self.Storage = b.storage, &b.storageReport
+	o.Self.AlignHeartbeats = true
+	if n.watchdog != nil {
+		o.Watchdog, o.SetDisarmed = n.watchdog, n.watchdog.setDisarmed
+		o.Self.Disarmed = isDisarmed(n.watchdog.disarmedFile)
+	}
+	if c, ok := n.channel.(*corosync.Corosync); ok {
+		o.Ring = ring{c, b.back}
+	}
+	if key != nil {
+		o.Keyring = key
+	}
+	return o
+}

@@ -1,0 +1,82 @@
+package app
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/host/storage"
+)
+
+// openStorage creates the storage supervisor. A node that lost corosync while it held DLM locks
+// must not rejoin: that would cancel its fencing, which DLM on the other nodes waits for.
+func (b *beginning) openStorage() error {
+	program, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	socket, err := filepath.Abs(b.socket)
+	if err != nil {
+		return err
+	}
+	b.storage, b.storageReport = storage.New(storage.Options{
+		Host: storage.Local(), RunDir: b.runDir, Log: b.log,
+		FenceCommand: []string{program, "--socket", socket, "storage", "fence"},
+		OnChange: func(service storage.Service, running bool) {
+			if os.Getenv("NOTIFY_SOCKET") != "" {
+				queueUnitJob(service, running, "fail")
+			}
+		},
+	}, b.conf)
+	if b.storage.HoldsLocks() && !corosync.Running(b.runDir) {
+		return configError{storage.ErrAbandoned}
+	}
+	return nil
+}
+
+// watchForShutdown notices a host shutdown during a stop of cmand. systemd sends no second
+// signal, and would wait for storage that cannot be stopped.
+func (n *node) watchForShutdown(ctx context.Context) {
+	for {
+		select {
+		case <-n.daemon.Stopped():
+			return
+		case <-time.After(statusEvery):
+		}
+		if why, _ := askPurpose(ctx); why == toShutDown {
+			n.daemon.LimitStorageStop()
+		}
+	}
+}
+
+// awaitUnitJob lets a job of queueUnitJob finish. That job repeats the previous request, and
+// would otherwise undo the next one.
+func awaitUnitJob(ctx context.Context, service storage.Service) {
+	name := string(service) + ".service"
+	if cgroup, _ := os.ReadFile("/proc/self/cgroup"); !exists("/run/systemd/system") || strings.Contains(string(cgroup), "/"+name) {
+		return // there is no systemd, or this process is the job
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	defer cancel()
+	for {
+		if jobs, _ := systemctl(ctx, "list-jobs", "--no-legend", name); !strings.Contains(jobs, name) {
+			return
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+// queueUnitJob makes clvmd.service or gfs2.service show the real state. With the job mode
+// "fail", a conflicting job of an administrator takes precedence.
+func queueUnitJob(service storage.Service, running bool, jobMode string) {
+	ctx, cancel := context.WithTimeout(context.Background(), purposeTime)
+	defer cancel()
+	verb := "stop"
+	if running {
+		verb = "start"
+	}
+	_, _ = systemctl(ctx, verb, "--no-block", "--job-mode="+jobMode, string(service)+".service") // the storage does not depend on the unit
+}

@@ -1,0 +1,133 @@
+package daemon
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+)
+
+// carryOut does what the core wants done. An error ends the loop.
+func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
+	switch e := e.(type) {
+	case Send:
+		d.send(ctx, e.Data)
+	case Applied:
+		if _, routine := e.Event.(rgmanager.RecordsReported); !routine && !rgmanager.Quiet(e.Event) {
+			d.log.Info("event", "what", e.Event.String())
+		}
+		if p, ok := e.Event.(rgmanager.Proposed); ok {
+			d.configHistory.proposed = p
+		}
+		d.changed()
+	case *Task:
+		switch e.Action.(type) {
+		case Look, Listen, Check, Compute, StoreIntent, RefreshRecord, rgmanager.StoreRecords: // often
+		default:
+			if !rgmanager.Quiet(e.Action) {
+				d.log.Info("action", "what", e.Action.String())
+			}
+		}
+		d.begin(ctx, e)
+	case Cancel:
+		if cancel := d.cancels[e.Task]; cancel != nil {
+			cancel(e.Why)
+		}
+	case rgmanager.History:
+		e.Entry.Reason = d.conf().Secrets.Redact(e.Entry.Reason) // a node of an earlier release may have told it
+		d.log.Info("history", "what", strings.TrimPrefix(e.String(), "history: "))
+		if n := d.conf().NodeByID(e.Entry.To); n != nil && e.Entry.Service == "" {
+			e.Entry.NodeName = n.Name
+		}
+		d.history.add(e.Entry)
+	case rgmanager.Note:
+		d.note(ctx, e)
+	case rgmanager.Reply:
+		d.log.Info("action", "what", e.String())
+		if ch := d.replies[e.ID]; ch != nil {
+			ch <- e
+			delete(d.replies, e.ID)
+		}
+	case ConfigActivated:
+		d.keepConfig(&d.files)
+		d.monitor.RecheckAll()
+		d.remeasure()
+		d.reconfiguring.run(&d.files, func() {
+			if err := d.o.Reconfigure(ctx, e.Conf, e.Expected); err != nil {
+				d.log.Error("cannot apply the new configuration to corosync or the watchdog", "version", e.Conf.Version, "err", err)
+			}
+		})
+	case Progress:
+		d.migrations[e.Migration.Service] = e.Migration
+		d.changed()
+	case LeaveRing:
+		d.wg.Go(func() {
+			if err := d.o.Ring.Leave(ctx); err != nil {
+				d.log.Error("cannot leave the cluster membership", "err", err)
+			}
+		})
+	case Aside:
+		d.heard(ctx, e)
+	case Log:
+		d.log.Log(ctx, e.Level, e.Text, e.Args...)
+	case Exit:
+		return e.Err
+	}
+	return nil
+}
+
+// begin carries a task out in a goroutine of its own.
+func (d *Daemon) begin(ctx context.Context, t *Task) {
+	inner, cancel := context.WithCancelCause(ctx)
+	d.cancels[t] = cancel
+	switch t.Action.(type) {
+	case rgmanager.Fence, rgmanager.PowerOn:
+		d.monitor.YieldFenceDevices()
+	}
+	d.wg.Go(func() {
+		defer cancel(nil)
+		end := d.perform(inner, t)
+		if done, ok := end.(rgmanager.Done); ok && done.Error != "" {
+			d.recheckAfter(ctx, t.Action)
+		}
+		d.runOnLoop(ctx, func() []Effect {
+			delete(d.cancels, t)
+			return d.core.Ended(time.Now(), t, end)
+		})
+	})
+}
+
+// perform is Executor.Execute with the tasks that touch files.
+func (d *Daemon) perform(ctx context.Context, t *Task) rgmanager.Event {
+	switch a := t.Action.(type) {
+	case rgmanager.Stage:
+		if a.Text != "" {
+			if against := d.objections(ctx, t.Conf, a.Text); len(against) > 0 {
+				return rgmanager.Done{Error: strings.Join(against, "; ")}
+			}
+		}
+		err := d.stage(ctx, a.Text)
+		if a.Text == "" && err != nil {
+			d.log.Warn("cannot remove the refused configuration", "err", err)
+		}
+		return done(err)
+	case rgmanager.Activate:
+		return done(d.writeInOrder(ctx, stageTime, func() error {
+			d.keepEdit([]byte(a.Text))
+			if err := d.o.Disk.Activate(d.o.Config, []byte(a.Text)); err != nil {
+				return err
+			}
+			if err := d.remember(func(r *Record) { r.Version = a.Version }); err != nil {
+				d.log.Warn("cannot remove the pending-edit marker; the next start may treat cluster.conf as an unactivated edit", "err", err)
+			}
+			return nil
+		}))
+	case StoreIntent:
+		return done(d.writeIntent(ctx, a.SavedIntent))
+	case Persist:
+		return done(d.persist(ctx, a))
+	}
+	d.awaitRecord(ctx, t)
+	return d.executor.Execute(ctx, t)
+}

@@ -1,0 +1,77 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// EpochStore keeps the cluster's stamp on the quorum disk.
+type EpochStore interface {
+	// Epoch returns the latest stamp that any node has stored.
+	Epoch(ctx context.Context) (cluster.Stamp, error)
+	// StoreEpoch writes this node's stamp. After a failure, the next heartbeat writes it.
+	StoreEpoch(ctx context.Context, stamp cluster.Stamp) error
+}
+
+// epochTimeout bounds one call of an EpochStore.
+const epochTimeout = 2 * time.Second
+
+// ReadDiskEpoch reads the epoch on the quorum disk. Answer: rgmanager.DiskEpoch.
+type ReadDiskEpoch struct {
+	On      cluster.NodeID
+	Ring    cluster.RingID
+	Quorate bool
+}
+
+// Node is this node.
+func (a ReadDiskEpoch) Node() cluster.NodeID { return a.On }
+
+func (ReadDiskEpoch) String() string { return "read the epoch on the quorum disk" }
+
+// requestDiskEpoch reads the quorum disk once per heartbeat while the manager waits for its epoch.
+func (c *Core) requestDiskEpoch() {
+	if m := c.replica.Manager(); c.InStep() && c.persisting == 0 && m.AwaitsDiskEpoch() && !c.now.Before(c.diskEpochAt) {
+		c.diskEpochAt = c.now.Add(replica.HeartbeatInterval / 2)
+		c.start(c.task(ReadDiskEpoch{c.local, m.Ring, m.Quorate}, ""))
+	}
+}
+
+func (x *Executor) readDiskEpoch(ctx context.Context, a ReadDiskEpoch) rgmanager.Event {
+	if x.EpochStore == nil {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, epochTimeout)
+	defer cancel()
+	stamp, err := x.EpochStore.Epoch(ctx)
+	if err == nil {
+		return rgmanager.DiskEpoch{Ring: a.Ring, Epoch: stamp.Epoch, Missed: stamp.Missed}
+	}
+	if !a.Quorate { // otherwise the status of the device shows the problem
+		x.Warn("cannot read the epoch on the quorum disk; retrying", "err", err)
+	}
+	return nil
+}
+
+// StoreDiskEpoch completes a Persist whose local record is durable. A failure delays only
+// acknowledgements. Nodes that need the disk's vote lose it unless a later heartbeat succeeds.
+func (x *Executor) StoreDiskEpoch(ctx context.Context, a Persist) {
+	if !a.QuorumDisk || a.Latest() == 0 || x.EpochStore == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, epochTimeout)
+	defer cancel()
+	if err := x.EpochStore.StoreEpoch(ctx, a.Stamp()); err != nil {
+		x.Warn("cannot write the epoch to the quorum disk yet", "err", err)
+	}
+}
+
+// reportStoreFailure takes this node off the nodes that can start the cluster alone.
+func (c *Core) reportStoreFailure() {
+	if c.InStep() && c.replica.Manager().CountsAsComplete(c.local) {
+		c.multicast(rgmanager.StoreFailed{Node: c.local})
+	}
+}

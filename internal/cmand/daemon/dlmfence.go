@@ -1,0 +1,90 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// dlmRejoinTimeout is how long DLM may wait for a cluster member before that member is fenced.
+// DLM cancels its request when the member's dlm_controld rejoins without locks.
+const dlmRejoinTimeout = 30 * time.Second
+
+// FenceForDLM requests the fencing of a node and returns nil on the event that confirms it.
+func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error {
+	if r.Peer != 0 {
+		return d.awaitDown(ctx, r.Peer)
+	}
+	changed, known := make(chan struct{}, 1), false
+	if !d.query(ctx, func() { d.watchers[changed], known = true, d.conf().NodeByID(r.Node) != nil }) {
+		return errStopping
+	}
+	defer d.query(context.WithoutCancel(ctx), func() { delete(d.watchers, changed) })
+	if !known || r.Node == d.local {
+		return &wire.Refusal{Code: wire.UnknownNode, Message: fmt.Sprintf("node ID %d is not another node in cluster.conf", r.Node)}
+	}
+	// The request is ordered after the failure that DLM saw, so the state read below is not older.
+	err := d.requestDLMFence(ctx, r.Node, 0)
+	timeout := time.NewTicker(dlmRejoinTimeout)
+	defer timeout.Stop()
+	var member uint64 // the node's incarnation while it is a member
+	var last rgmanager.LockHolder
+	overdue := false // neither has changed for dlmRejoinTimeout
+	for err == nil {
+		holder, incarnation := d.lockHolder(ctx, r.Node)
+		if incarnation != member || holder != last {
+			member, last, overdue = incarnation, holder, false
+			timeout.Reset(dlmRejoinTimeout)
+		}
+		switch {
+		case holder == rgmanager.HolderReleased && (member == 0 || overdue):
+			d.log.Info("DLM may release the locks of a failed node", "node", r.Node)
+			return nil
+		case holder == rgmanager.HolderUnfenced:
+			err = d.requestDLMFence(ctx, r.Node, 0)
+			continue
+		}
+		select {
+		case <-changed:
+		case <-timeout.C:
+			if overdue = true; holder != rgmanager.HolderReleased { // a member that never ran DLM is not evicted
+				err = d.requestDLMFence(ctx, r.Node, member)
+			}
+		case <-ctx.Done():
+			err = context.Cause(ctx)
+		case <-d.stopped:
+			err = errStopping
+		}
+	}
+	return err
+}
+
+// lockHolder classifies a node, and returns its incarnation if it runs DLM or is about to. In that
+// case DLM should cancel its request: dlm_controld evicts a node that joins while an answer is on its way.
+func (d *Daemon) lockHolder(ctx context.Context, id cluster.NodeID) (holder rgmanager.LockHolder, incarnation uint64) {
+	d.query(ctx, func() {
+		if m := d.replica.Manager(); m != nil {
+			holder = m.LockHolder(id)
+			starts := holder == rgmanager.HolderReleased && !m.KnownDown(id) && m.Storage(id).State == cluster.StorageStarting
+			if holder == rgmanager.HolderMember || starts {
+				incarnation = m.Incarnation(id)
+			}
+		}
+	})
+	return holder, incarnation
+}
+
+func (d *Daemon) requestDLMFence(ctx context.Context, node cluster.NodeID, evict uint64) error {
+	r, err := d.request(ctx, func(id string) rgmanager.Event {
+		return rgmanager.DLMFenceRequested{ID: id, From: d.local, Node: node, At: now(), Evict: evict}
+	})
+	if err == nil && r.Result != cluster.Success {
+		return &wire.Refusal{Code: wire.NoQuorum, Message: cmp.Or(r.Problem, r.Result.String())}
+	}
+	return err
+}

@@ -1,0 +1,187 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/health"
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// Preview is dryRuns for a client. It leaves out the actions for which Act has further checks.
+func (h *healthChecks) Preview(ctx context.Context, actions []wire.Action) ([]wire.Answer, error) {
+	unsupported := func(a wire.Action) bool {
+		return a.Verb.Info().Scope != cluster.ServiceScope || a.Verb == cluster.Relocate
+	}
+	if len(actions) > wire.MaxPreview || slices.ContainsFunc(actions, unsupported) {
+		return nil, &wire.Refusal{Code: wire.Invalid, Message: fmt.Sprintf("a preview takes at most %d service actions, and no relocation", wire.MaxPreview)}
+	}
+	return h.dryRuns(ctx, actions)
+}
+
+// dryRuns says what consecutive actions would lead to. The members first check the VMs that these
+// may move, so that the simulation starts from fresh health reports. A drain may take thousands of steps.
+func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wire.Answer, error) {
+	questions := map[cluster.NodeID]health.Question{}
+	for _, a := range actions {
+		h.query(ctx, func() { addQuestions(questions, h.replica.Manager(), h.replica.View().Members, a) })
+	}
+	p := preview{answers: h.askChecks(ctx, checkTime, questions)}
+	var requests []rgmanager.Request
+	by := server.Caller(ctx)
+	m, err := h.managerCopy(ctx, func() {
+		for i, a := range actions {
+			requests = append(requests, h.toRequest(fmt.Sprint("dry run ", i), by, a))
+		}
+	})
+	answers := slices.Repeat([]wire.Answer{{Result: cluster.NoQuorum}}, len(actions))
+	if m == nil {
+		return answers, err
+	}
+	p.conf = m.Conf()
+	try := m.TryInTurn(p.refuse)
+	for i, request := range requests {
+		p.warnings = nil
+		result, owner, t := try(request)
+		t.Warnings = append(t.Warnings, p.warnings...)
+		answers[i] = wire.Answer{Result: result, Owner: owner, Problem: t.Problem, DryRun: &t}
+	}
+	return answers, nil
+}
+
+// addQuestions adds what each member has to check for an action; nothing if it starts and moves no VM.
+func addQuestions(questions map[cluster.NodeID]health.Question, m *rgmanager.Manager, members cluster.NodeIDs, a wire.Action) {
+	if m == nil {
+		return
+	}
+	services := movedBy(m, a)
+	if len(services) == 0 {
+		return
+	}
+	for _, id := range members {
+		q := questions[id]
+		if q.MigrateTo == nil {
+			q.MigrateTo = map[string][]string{}
+		}
+		var targets []string
+		for _, other := range members {
+			if named := a.Verb == cluster.Migrate && a.Target != 0; other != id && (!named || other == a.Target) {
+				targets = append(targets, m.Conf().NodeName(other))
+			}
+		}
+		earlier := q.Services
+		for _, service := range services {
+			if !slices.Contains(earlier, service) {
+				q.Services = append(q.Services, service)
+			}
+			mayMigrate := a.Verb == cluster.Migrate || a.Verb.Info().Scope != cluster.ServiceScope
+			if r, _ := m.Record(service); r.Owner == id && mayMigrate {
+				q.MigrateTo[service] = targets
+			}
+		}
+		questions[id] = q
+	}
+}
+
+// movedBy returns the VMs that an action may start or migrate.
+func movedBy(m *rgmanager.Manager, a wire.Action) (vms []string) {
+	concerned := func(service string) bool {
+		switch a.Verb {
+		case cluster.Disable, cluster.Stop, cluster.Freeze, cluster.Lock, cluster.MaintenanceOn:
+			return false
+		case cluster.Drain:
+			r, _ := m.Record(service)
+			return r.Owner == a.Target || a.Target == 0
+		}
+		return a.Verb.Info().Scope != cluster.ServiceScope || service == a.Service
+	}
+	c := m.Conf()
+	for _, svc := range c.Services {
+		s := &svc // a VM follows the services that it depends on; the count ends a cycle
+		for n := len(c.Services); n > 0 && s != nil && s.Depend != "" && !concerned(s.FullName()); n-- {
+			s = c.Service(s.Depend)
+		}
+		if svc.VM != nil && s != nil && concerned(s.FullName()) {
+			vms = append(vms, svc.FullName())
+		}
+	}
+	return vms
+}
+
+// preview holds what the members' checks add to the replicated state for one dry run.
+type preview struct {
+	conf     *conf.Config
+	answers  map[cluster.NodeID]answer
+	warnings []string
+}
+
+// refuse notes the warnings about an operation, and returns why it would fail, or the empty string.
+func (p *preview) refuse(a rgmanager.Action) string {
+	switch a := a.(type) {
+	case rgmanager.Start:
+		p.report(a.Service, a.On, "")
+	case rgmanager.Migrate:
+		source := p.report(a.Service, a.On, p.conf.NodeName(a.To))
+		target := readiness.Report{HostUUID: p.report(a.Service, a.To, "").HostUUID} // its problems are replicated
+		return readiness.MigrationProblem(a.Service, source, target)
+	}
+	return ""
+}
+
+// report returns a node's report about a VM, and notes its warnings. It leaves out logins to
+// other nodes than the peer.
+func (p *preview) report(service string, node cluster.NodeID, peer string) (r readiness.Report) {
+	a, asked := p.answers[node]
+	if !asked || !strings.HasPrefix(service, "vm:") {
+		return r
+	}
+	text := "readiness was not checked: " + a.Problem
+	if a.Ready != nil {
+		otherRoute := func(p readiness.Problem) bool { return p.Need.Kind == cluster.NeedLogin && p.Need.Name != peer }
+		problems := slices.DeleteFunc(slices.Clone(a.Ready.Problems[service]), otherRoute)
+		r = readiness.Report{HostUUID: a.Ready.HostUUID, Problems: map[string]readiness.Problems{service: problems}}
+		text = problems.Summary(cluster.Caution, cluster.Unknown, cluster.Unchecked)
+	}
+	if warning := fmt.Sprintf("%s on %s: %s", service, p.conf.NodeName(node), text); text != "" && !slices.Contains(p.warnings, warning) {
+		p.warnings = append(p.warnings, warning)
+	}
+	return r
+}
+
+// Objections say what an update would be refused for.
+func (d *Daemon) Objections(ctx context.Context, text []byte) ([]string, error) {
+	text = conf.Portable(text)
+	var now *conf.Config
+	m, err := d.managerCopy(ctx, func() { now = d.conf() })
+	if err != nil || m == nil {
+		return nil, err
+	}
+	for _, a := range m.Step(rgmanager.Proposed{From: d.local, Text: string(text)}) {
+		if r, ok := a.(rgmanager.Reply); ok && r.Result == cluster.Failure {
+			return []string{r.Problem}, nil
+		}
+	}
+	return d.findObjections(ctx, now, string(text))
+}
+
+// Candidates says how well each node suits a service, or each of all.
+func (d *Daemon) Candidates(ctx context.Context, service string) (map[string][]cluster.Candidate, error) {
+	all := map[string][]cluster.Candidate{}
+	m, err := d.managerCopy(ctx, func() {})
+	if err != nil || m == nil {
+		return all, err
+	}
+	for _, s := range m.Status(0).Services {
+		if service == "" || s.Name == service {
+			all[s.Name] = m.Candidates(s.Name)
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,98 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/health"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
+)
+
+// examineTime is what a member has to look at itself: more than its checks take.
+const examineTime = 80 * time.Second
+
+var errExamining = errors.New("cmand doctor is already running on that node")
+
+// examiner serves cmand doctor.
+type examiner struct {
+	*healthChecks
+	examineHost func(context.Context) (cluster.Examination, error) // nil: it is refused
+	examining   atomic.Bool
+}
+
+// Examine has every member look at itself, all at a time.
+func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
+	all := wire.ExamineAnswer{Nodes: []cluster.Examination{}}
+	if e.examineHost == nil {
+		return all, errNoRunner
+	}
+	var c *conf.Config
+	var members cluster.NodeIDs
+	if !e.query(ctx, func() { c, members = e.conf(), e.replica.View().Members }) {
+		return all, errStopping
+	}
+	e.log.Info("running cmand doctor on all members", "by", server.Caller(ctx))
+	answers := make([]answer, len(c.Nodes))
+	var wg sync.WaitGroup
+	allVMs := map[cluster.NodeID]health.Question{}
+	for _, id := range members {
+		allVMs[id] = health.Question{}
+	}
+	wg.Go(func() { e.askChecks(ctx, examineTime-checkAnswerTime, allVMs) }) // so that the status agrees with the findings
+	for i, n := range c.Nodes {
+		switch {
+		case n.ID == e.local:
+			wg.Go(func() { answers[i] = e.examine(ctx) })
+		case !members.Has(n.ID):
+			answers[i].Problem = "the node is not a member"
+		default:
+			wg.Go(func() {
+				answers[i] = e.askMember(ctx, n.ID, examineTime, func(q *question) aside { return aside{Examine: q} })
+			})
+		}
+	}
+	wg.Wait()
+	if ctx.Err() != nil {
+		return all, context.Cause(ctx)
+	}
+	for i, n := range c.Nodes {
+		if found := answers[i].Found; found != nil {
+			all.Nodes = append(all.Nodes, *found)
+		} else {
+			all.Silent = append(all.Silent, wire.NodeProblem{Node: n.Name, Problem: answers[i].Problem})
+		}
+	}
+	return all, nil
+}
+
+// examineFor does it for another member, and answers.
+func (e *examiner) examineFor(ctx context.Context, q question) {
+	a := e.examine(ctx)
+	a.ID = q.ID
+	e.broadcastAside(ctx, aside{Answer: &a})
+}
+
+// examine looks at this node, once at a time.
+func (e *examiner) examine(ctx context.Context) answer {
+	if e.examineHost == nil {
+		return answer{Problem: errNoRunner.Error()}
+	}
+	if !e.examining.CompareAndSwap(false, true) {
+		return answer{Problem: errExamining.Error()}
+	}
+	defer e.examining.Store(false)
+	ctx, cancel := context.WithTimeoutCause(ctx, examineTime, errLate)
+	defer cancel()
+	found, err := wait.Call(ctx, e.examineHost)
+	if err != nil {
+		return answer{Problem: err.Error()}
+	}
+	return answer{Found: &found}
+}

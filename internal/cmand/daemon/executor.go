@@ -1,0 +1,403 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/vmrecord"
+)
+
+// Executor carries out a core's tasks with the drivers, those that touch files left
+// out. It is safe for concurrent use, and holds no state.
+type Executor struct {
+	Fencer       Fencer
+	Network      Network // nil: a single node
+	EpochStore   EpochStore
+	Hypervisor   Hypervisor
+	Services     Services // nil: they do not start
+	Records      *vmrecord.Store
+	Cipher       vmrecord.Cipher
+	RecordStored func(service string)                    // called after a generation has been written
+	Kept         func(svc *conf.Service) (string, int64) // see vmrecord.Keeper.Legacy
+	Progress     func(wire.Migration)                    // of a migration; often
+	Log          func(text string, args ...any)          // nothing is wrong
+	Warn         func(text string, args ...any)          //
+	Health       Health                                  // nil: nothing is probed
+	meter        *meter                                  // nil: sizes are not measured
+	vmLead       time.Duration                           // see awaitVMs; 0 where tasks take no real time
+}
+
+// findTime bounds one question to the hypervisor.
+const findTime = 10 * time.Second
+
+// Execute carries out t, and returns when that has ended. The event is for
+// Core.Ended, which adds time and sender; it is nil when there is nothing to
+// tell: it is not known what runs here, or ctx was cancelled.
+func (x *Executor) Execute(ctx context.Context, t *Task) rgmanager.Event {
+	switch a := t.Action.(type) {
+	case rgmanager.Probe:
+		return x.probe(ctx, a, t)
+	case Look:
+		return x.look(ctx, a, t.Conf)
+	case Check:
+		return x.check(ctx, a, t)
+	case rgmanager.Find:
+		return x.find(ctx, a, t)
+	case RefreshRecord:
+		return x.refreshRecord(ctx, a, t)
+	case rgmanager.StoreRecords:
+		return x.storeRecords(a)
+	case rgmanager.SendRecords:
+		return x.sendRecords(a, t)
+	case rgmanager.Start:
+		err := x.start(ctx, a, t)
+		ev := ended(err, a.Service, "start")
+		ev.Unstarted = errors.Is(err, cluster.ErrUnstarted)
+		return ev
+	case rgmanager.Stop:
+		svc := t.Conf.Service(a.Service)
+		if a.Guarded && svc != nil {
+			if err := x.guardStop(ctx, a, svc.Name); err != nil {
+				return rgmanager.Done{Error: err.Error(), Unstarted: true}
+			}
+		}
+		if a.Hard && !t.isolated && svc != nil && svc.VM == nil {
+			x.awaitVMs(ctx, t.Conf)
+		}
+		err := x.stop(ctx, svc, a.Hard)
+		ev := ended(err, a.Service, "stop")
+		ev.Unstarted = a.Guarded && errors.Is(err, cluster.ErrUnstarted)
+		return ev
+	case rgmanager.Resume:
+		x.resume(ctx, a, t)
+	case rgmanager.Migrate:
+		return x.migrate(ctx, a, t.Conf)
+	case rgmanager.Convalesce:
+		if x.Services == nil {
+			return done(errNoAgents(a.Service))
+		}
+		return ended(x.Services.Convalesce(ctx, t.Text, a.Service), a.Service, "start")
+	case rgmanager.Fence:
+		return x.fence(ctx, a, t.Conf)
+	case rgmanager.PowerOn:
+		return x.powerOn(ctx, a, t.Conf)
+	case ReadDiskEpoch:
+		return x.readDiskEpoch(ctx, a)
+	case Listen:
+		return x.listen(ctx, a)
+	case rgmanager.Unfence:
+		return x.unfence(ctx, a, t.Conf)
+	case Compute:
+		return a.Do()
+	case rgmanager.Evict:
+		if err := x.Fencer.Evict(ctx, a.Victim); err != nil {
+			x.Warn("cannot evict a node from the cluster", "node", a.Victim, "err", err)
+		}
+	}
+	return nil
+}
+
+// done is the end of an operation.
+func done(err error) rgmanager.Done {
+	if err != nil {
+		return rgmanager.Done{Error: err.Error()}
+	}
+	return rgmanager.Done{}
+}
+
+// ended is done for an operation on a service: it says what has failed.
+func ended(err error, service, operation string) rgmanager.Done {
+	ev := done(err)
+	ev.Failure = cluster.FailureOf(err, service, operation)
+	return ev
+}
+
+// machines returns what libvirt knows here, by name. It is not asked, and need not be
+// there, when the configuration has no machines. After an error the map has those that
+// it could tell of, running, defined or neither; the others may run.
+func (x *Executor) machines(ctx context.Context, c *conf.Config) (map[string]cluster.VM, error) {
+	if !slices.ContainsFunc(c.Services, func(s conf.Service) bool { return s.VM != nil }) {
+		return nil, nil
+	}
+	limited, cancel := context.WithTimeout(ctx, findTime/2)
+	defer cancel()
+	list, err := x.Hypervisor.List(limited)
+	machines := map[string]cluster.VM{}
+	for _, m := range list {
+		machines[m.Name] = m
+	}
+	if err != nil { // one machine whose disk hangs holds up the list of all
+		_ = x.askEach(ctx, c.Services, machines) // err already says that some may be missing
+	}
+	return machines, err
+}
+
+// askEach asks libvirt about each VM by its name, and adds those that it tells of.
+func (x *Executor) askEach(ctx context.Context, services []conf.Service, machines map[string]cluster.VM) error {
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	errs := make([]error, len(services))
+	for i, svc := range services {
+		if svc.VM == nil {
+			continue
+		}
+		wg.Go(func() {
+			m, _, err := x.Hypervisor.VM(ctx, svc.Name)
+			mu.Lock()
+			defer mu.Unlock()
+			if errs[i] = err; err == nil {
+				machines[svc.Name] = m
+			}
+		})
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
+
+// fewSought is the number of services up to which a search asks by name. Each such question
+// needs its own connection to libvirtd.
+const fewSought = 4
+
+// soughtMachines is machines for a search. Every start has its own search, and a listing
+// makes several calls for each VM of the node and waits for those that are starting.
+func (x *Executor) soughtMachines(ctx context.Context, a rgmanager.Find, c *conf.Config) (map[string]cluster.VM, error) {
+	if len(a.Services) > fewSought {
+		return x.machines(ctx, c)
+	}
+	var sought []conf.Service
+	for _, q := range a.Services {
+		if svc := c.Service(q.Service); svc != nil {
+			sought = append(sought, *svc)
+		}
+	}
+	machines := map[string]cluster.VM{}
+	return machines, x.askEach(ctx, sought, machines)
+}
+
+// services are the full names of those of which something may run here, machines
+// left out.
+func (x *Executor) services() []string {
+	if x.Services == nil {
+		return nil
+	}
+	return x.Services.Running()
+}
+
+// hasServices reports whether a configuration has services that are no machines.
+func hasServices(c *conf.Config) bool {
+	return slices.ContainsFunc(c.Services, func(s conf.Service) bool { return s.VM == nil })
+}
+
+// isResourceGroup reports whether a search is for a <service> rather than a <vm>.
+func isResourceGroup(q rgmanager.Sought) bool { return !strings.HasPrefix(q.Service, "vm:") }
+
+// probe says what runs here.
+func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *Task) rgmanager.Event {
+	if x.Health != nil {
+		x.Health.AwaitFirst(ctx)
+	}
+	if x.Services != nil { // first, because an initial stop may stop libvirtd
+		if err := x.Services.Settle(ctx, t.Text); err != nil {
+			x.Warn("cannot determine which services run on this node; it receives no services until the probe succeeds", "err", err)
+			return nil
+		}
+	}
+	machines, untold := x.machines(ctx, t.Conf)
+	err := untold
+	if len(machines) > 0 && errors.Is(err, context.DeadlineExceeded) {
+		err = nil // libvirt answers, but for a machine whose disk hangs
+	}
+	if err != nil {
+		x.Warn("cannot determine which VMs run on this node; it receives no VMs until libvirtd answers", "err", err)
+		if a.VMsOptional && ctx.Err() == nil {
+			return rgmanager.Probed{Op: a.Op, Running: slices.Sorted(slices.Values(x.services())), VMsUnknown: true}
+		}
+		return nil
+	}
+	ev := rgmanager.Probed{Op: a.Op, Running: x.services()}
+	for i := range t.Conf.Services {
+		svc := &t.Conf.Services[i]
+		if svc.VM == nil {
+			continue
+		}
+		m, told := machines[svc.Name]
+		if untold != nil && !told {
+			x.Warn("libvirt cannot report the state of a VM; assuming that it runs on this node", "service", svc.FullName(), "err", untold)
+			m.Running = true
+		}
+		if m.Running {
+			ev.Running = append(ev.Running, svc.FullName())
+		}
+	}
+	for name, m := range machines {
+		svc := conf.Service{Type: "vm", Name: name, VM: &conf.VM{}}
+		if m.Running && t.Conf.Service(svc.FullName()) == nil && x.keeper(t.Conf).Definition(&svc) != "" { // the cluster had it once
+			ev.Running = append(ev.Running, svc.FullName())
+		}
+	}
+	ev.Measurement = x.measureForStart(ctx, t.Conf, func(string) bool { return true })
+	slices.Sort(ev.Running)
+	return ev
+}
+
+// look checks one machine, or all.
+func (x *Executor) look(ctx context.Context, a Look, c *conf.Config) rgmanager.Event {
+	seen := Looked{Services: x.services()}
+	if a.Machine == "" {
+		seen.Machines, seen.Err = x.machines(ctx, c)
+		return seen
+	}
+	m, found, err := x.Hypervisor.VM(ctx, a.Machine)
+	seen.Machines, seen.Err = map[string]cluster.VM{}, err
+	if found {
+		seen.Machines[a.Machine] = m
+	}
+	return seen
+}
+
+// find looks for services here.
+func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *Task) rgmanager.Event {
+	c := t.Conf
+	var unsettled error
+	if x.Services != nil && slices.ContainsFunc(a.Services, isResourceGroup) {
+		unsettled = x.Services.Settle(ctx, t.Text) // a newly added service may run here until its initial stop ends
+	}
+	ctx, cancel := context.WithTimeout(ctx, findTime)
+	defer cancel()
+	machines, err := x.soughtMachines(ctx, a, c)
+	var ev rgmanager.Found
+	ev.Measurement = x.measureForStart(ctx, c, func(service string) bool {
+		return slices.ContainsFunc(a.Services, func(q rgmanager.Sought) bool { return q.Service == service })
+	})
+	for _, q := range a.Services {
+		seen := rgmanager.Sighting{Op: q.Op}
+		switch svc := c.Service(q.Service); {
+		case svc == nil:
+		case svc.VM == nil && unsettled != nil:
+			seen.Error = unsettled.Error()
+		case svc.VM == nil:
+			if slices.Contains(x.services(), q.Service) {
+				if seen.Running = x.Services.Whole(q.Service); !seen.Running {
+					seen.Error = "some of its resources may still be running"
+				}
+			}
+		default:
+			m, told := machines[svc.Name]
+			if err != nil && !told {
+				seen.Error = err.Error()
+				break
+			}
+			seen.Running, seen.Defined = m.Running, m.Defined
+			if incoming(m) {
+				seen.Running, seen.Error = false, "the VM is being migrated"
+			}
+		}
+		ev.Services = append(ev.Services, seen)
+	}
+	return ev
+}
+
+// errNoAgents answers for services that are not machines.
+func errNoAgents(name string) error {
+	return fmt.Errorf("cannot run %s: this node has no resource runner", name)
+}
+
+// errRemoved answers for a service that a new configuration has just removed.
+var errRemoved = errors.New("the service is no longer in cluster.conf")
+
+// start starts a VM by libvirt, any other service by its agents.
+func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *Task) error {
+	svc := t.Conf.Service(a.Service)
+	switch {
+	case svc == nil:
+		return errRemoved
+	case svc.VM == nil && x.Services == nil:
+		return errNoAgents(svc.FullName())
+	case svc.VM == nil:
+		return x.Services.Start(ctx, t.Text, svc.FullName())
+	}
+	if err := x.gate(ctx, a.Service); err != nil {
+		return err
+	}
+	return x.startVM(ctx, *svc, a, t.Conf)
+}
+
+// stop stops a VM by libvirt, any other service by its agents.
+func (x *Executor) stop(ctx context.Context, svc *conf.Service, hard bool) error {
+	switch {
+	case svc == nil:
+		return errRemoved
+	case svc.VM == nil && x.Services == nil:
+		return nil // never started, see start
+	case svc.VM == nil:
+		return x.Services.Stop(ctx, svc.FullName(), hard)
+	case hard:
+		return x.Hypervisor.Destroy(ctx, svc.Name)
+	}
+	return x.Hypervisor.Stop(ctx, *svc)
+}
+
+// vmLead is the longest time for which a node without quorum delays the stop of a <service>.
+const vmLead = 3 * time.Second
+
+// awaitVMs lets the VMs be destroyed before a <service> stops libvirtd or their storage.
+func (x *Executor) awaitVMs(ctx context.Context, c *conf.Config) {
+	ctx, cancel := context.WithTimeout(ctx, min(x.vmLead, c.InquorateTimeout/10))
+	defer cancel()
+	for ctx.Err() == nil {
+		machines, _ := x.machines(ctx, c) // without libvirtd there is nothing to wait for
+		if !slices.ContainsFunc(c.Services, func(s conf.Service) bool { return s.VM != nil && machines[s.Name].Running }) {
+			return
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+}
+
+func (x *Executor) fence(ctx context.Context, a rgmanager.Fence, c *conf.Config) rgmanager.Event {
+	a.Split = a.Split && x.Fencer.Splits(ctx, c, a.Victim, a.Method)
+	tried, err := x.Fencer.Fence(ctx, c, a)
+	x.attempts("fence "+c.NodeName(a.Victim), a.Method, tried)
+	ev := rgmanager.Fenced{Op: a.Op, Victim: a.Victim, Attempts: tried, LeftOff: a.Split && err == nil}
+	switch {
+	case ctx.Err() != nil && !a.Fabric:
+		return nil // not wanted any more
+	case err != nil:
+		x.Warn("fencing failed", "node", a.Victim, "err", err)
+		ev.Error, ev.Manual, ev.CutOff = err.Error(), errors.Is(err, cluster.ErrManual), errors.Is(err, cluster.ErrCutOff)
+	}
+	return ev
+}
+
+func (x *Executor) unfence(ctx context.Context, a rgmanager.Unfence, c *conf.Config) rgmanager.Event {
+	tried, err := x.Fencer.Unfence(ctx, c, a.On)
+	x.attempts("unfence "+c.NodeName(a.On), 0, tried)
+	ev := rgmanager.Unfenced{Op: a.Op, Node: a.On}
+	switch {
+	case ctx.Err() != nil:
+		return nil
+	case err != nil:
+		ev.Error = err.Error()
+	}
+	return ev
+}
+
+// attempts logs each run of an agent (cman, "Fencing semantics": Log texts).
+func (x *Executor) attempts(what string, method int, tried []cluster.Attempt) {
+	for i, a := range tried {
+		log, result := x.Log, "success"
+		if a.Error != "" {
+			log, result = x.Warn, "error from agent"
+		}
+		log(fmt.Sprintf("%s dev %d.%d agent %s result: %s", what, method, i, a.Agent, result), "device", a.Device)
+	}
+}

@@ -1,0 +1,353 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
+)
+
+// FenceRunner runs fence agents one method at a time (package fence). Attempts are in the
+// order of the devices in cluster.conf; devices that were not run have none. A method
+// that is wrong in itself has one attempt, for the device at fault, which need not be
+// the first. Cancelling ctx kills the agent.
+type FenceRunner interface {
+	// Method runs the devices of a node's method, counted from 0, until one
+	// fails. selfFence is 0 here: fence_node does not wait for the victim's own watchdog.
+	Method(ctx context.Context, c *conf.Config, node cluster.NodeID, index int, selfFence time.Duration) ([]cluster.Attempt, error)
+	// Unfence runs all devices of <unfence>, also after a failure.
+	Unfence(ctx context.Context, c *conf.Config, node cluster.NodeID) ([]cluster.Attempt, error)
+	// Status asks all devices of a method for their state, also after a failure.
+	Status(ctx context.Context, c *conf.Config, node cluster.NodeID, method int) ([]cluster.DeviceState, error)
+}
+
+// fenceCommands serves fence_node, fence_check and fence_ack_manual.
+type fenceCommands struct {
+	*link
+	runner     FenceRunner // nil: fence_node and fence_check are refused
+	rehearsing atomic.Bool // fence_check is querying the devices from this node
+}
+
+// errNoRunner answers where there is nothing to run agents with.
+var errNoRunner = &wire.Refusal{Code: wire.Unsupported, Message: "Operation not supported"}
+
+// byFenceNode stands behind the name of the user that fenced a node, in the history.
+const byFenceNode = " (fence_node)"
+
+// Fence runs the devices of a node, as fence_node does: what the cluster
+// itself has under way continues beside it.
+func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.FenceAnswer, error) {
+	c, node, err := f.node(ctx, q.Node)
+	switch {
+	case err != nil:
+		return wire.FenceAnswer{}, err
+	case f.runner == nil:
+		return wire.FenceAnswer{}, errNoRunner
+	}
+	var incarnation uint64 // of the victim, before the agent is run
+	if !f.query(ctx, func() {
+		if m := f.replica.Manager(); m != nil {
+			incarnation = m.Incarnation(node.ID)
+		}
+	}) {
+		return wire.FenceAnswer{}, errStopping
+	}
+	r := fenceRun{f.runner, c, node, f.local}
+	by := server.Caller(ctx)
+	f.log.Warn("fence_node", "action", q.Action, "node", node.Name, "by", by)
+	var a wire.FenceAnswer
+	method := 0
+	switch q.Action {
+	case wire.FenceOn:
+		if a = r.unfence(ctx); a.Result == wire.FenceSuccess && !q.Unreported {
+			f.tellUnfenced(ctx, node, by)
+		}
+	case wire.FenceStatus:
+		a = r.status(ctx, q.Method)
+	default:
+		a, method = r.fence(ctx)
+	}
+	if ctx.Err() != nil {
+		return wire.FenceAnswer{}, context.Cause(ctx)
+	}
+	f.log.Info(fmt.Sprintf("%s %s %s", q.Action, node.Name, a.Result))
+	if q.Action == wire.FenceOff && a.Result == wire.FenceSuccess && !q.Unreported {
+		err := f.tellFenced(ctx, node, by, method, incarnation)
+		if a.Reported = err == nil; !a.Reported {
+			f.log.Info("the cluster did not accept the result of this manual fencing", "node", node.Name, "why", err)
+			a.Problem = err.Error()
+		}
+		_, doubted := errors.AsType[doubt](err)
+		switch there, back := f.survives(ctx, c, node.ID, incarnation); {
+		case there:
+			a.Result, a.Problem = wire.FenceFailed, fmt.Sprintf("the agent reported success, but %s is still a member after %s", node.Name, c.RingTimeout())
+		case doubted && !back:
+			a.Result = wire.FenceFailed
+		}
+	}
+	return a, nil
+}
+
+// survives waits until a node whose fencing was reported has left the ring, for as long
+// as the ring takes to miss a dead node. An agent's word is not enough: the caller, such
+// as DRBD, relies on the node being off. back tells that the node's cmand has been
+// started again since.
+func (f *fenceCommands) survives(ctx context.Context, c *conf.Config, id cluster.NodeID, incarnation uint64) (there, back bool) {
+	for end := time.Now().Add(c.RingTimeout() + time.Second); ; {
+		there = false
+		f.query(ctx, func() {
+			m := f.replica.Manager()
+			back = m != nil && m.Incarnation(id) != incarnation
+			there = f.replica.View().Online.Has(id) && !back
+		})
+		if !there || ctx.Err() != nil || time.Now().After(end) {
+			return there, back
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+// toldTime is how long fence_node waits for the cluster: a ring that has just
+// lost a node is silent until it has noticed.
+const toldTime = 2 * time.Minute
+
+// tellFenced tells the cluster that an agent has reported success. The cluster believes
+// that once the node has left the ring, and does not fence it again. incarnation is that
+// of the node's cmand before the agent was run.
+func (f *fenceCommands) tellFenced(ctx context.Context, node conf.Node, by string, method int, incarnation uint64) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, toldTime, errLate)
+	defer cancel()
+	r, err := f.request(ctx, func(id string) rgmanager.Event {
+		return rgmanager.Fenced{Victim: node.ID, At: now(), ByHand: &rgmanager.ByHand{ID: id, From: f.local, By: f.userAtNode(by) + byFenceNode, Method: method, Incarnation: incarnation}}
+	})
+	switch {
+	case err == nil && r.Result == cluster.Failure && r.Problem != "":
+		err = doubt(r.Problem)
+	case err == nil && r.Result != cluster.Success:
+		err = errors.New(cmp.Or(r.Problem, r.Result.String()))
+	}
+	return err
+}
+
+// doubt is why the cluster does not take an agent's success for one.
+type doubt string
+
+func (d doubt) Error() string { return string(d) }
+
+// tellUnfenced tells the cluster that a node may use its storage again.
+func (f *fenceCommands) tellUnfenced(ctx context.Context, node conf.Node, by string) {
+	f.runOnLoop(ctx, func() []Effect {
+		return f.core.Unfenced(time.Now(), node.ID, f.userAtNode(by)+byFenceNode)
+	})
+}
+
+// AckFence takes the administrator's word that a node is off.
+func (f *fenceCommands) AckFence(ctx context.Context, name string) error {
+	return f.acknowledge(ctx, name, server.Caller(ctx), "")
+}
+
+// acknowledge tells all that a node is off, by the word of a user of this node;
+// how is the way that it came, as the history writes it.
+func (f *fenceCommands) acknowledge(ctx context.Context, name, by, how string) error {
+	_, node, err := f.node(ctx, name)
+	if err != nil {
+		return err
+	}
+	r, err := f.request(ctx, func(id string) rgmanager.Event {
+		return rgmanager.Acknowledged{ID: id, From: f.local, At: now(), By: f.userAtNode(by) + how, Node: node.ID, Incarnation: f.replica.Manager().Incarnation(node.ID)}
+	})
+	switch {
+	case err != nil:
+		return err
+	case r.Result == cluster.NoQuorum:
+		return &wire.Refusal{Code: wire.NoQuorum, Message: cluster.NoQuorum.String()}
+	case r.Result != cluster.Success:
+		return &wire.Refusal{Code: wire.NotWaiting, Message: r.Problem}
+	}
+	return nil
+}
+
+// fenceRun is one node's devices, and what runs their agents.
+type fenceRun struct {
+	runner FenceRunner
+	conf   *conf.Config
+	node   conf.Node
+	local  cluster.NodeID
+}
+
+// fence tries the methods in order, until one succeeds: that of the index
+// returned.
+func (r fenceRun) fence(ctx context.Context) (wire.FenceAnswer, int) {
+	a := wire.FenceAnswer{Node: r.node.Name, Result: wire.FenceFailed, Runs: []wire.FenceRun{}}
+	if len(r.node.Fence) == 0 {
+		a.Result = wire.FenceUndefined
+		a.Runs = append(a.Runs, r.run(0, 0, conf.Device{}, "error no method"))
+	}
+	for i, m := range r.node.Fence {
+		if len(m.Devices) == 0 {
+			a.Runs = append(a.Runs, r.run(i, 0, conf.Device{}, "error no device"))
+			continue
+		}
+		tried, err := wait.Call(ctx, func(ctx context.Context) ([]cluster.Attempt, error) {
+			return r.runner.Method(ctx, r.conf, r.node.ID, i, 0)
+		})
+		a.Runs = append(a.Runs, r.runs(i, m.Devices, tried)...)
+		if err == nil {
+			a.Result = wire.FenceSuccess
+			return a, i
+		}
+		a.Problem = err.Error()
+		if ctx.Err() != nil {
+			break
+		}
+	}
+	return a, 0
+}
+
+// unfence runs all devices of <unfence>.
+func (r fenceRun) unfence(ctx context.Context) wire.FenceAnswer {
+	a := wire.FenceAnswer{Node: r.node.Name, Result: wire.FenceSuccess, Runs: []wire.FenceRun{}}
+	if len(r.node.Unfence) == 0 {
+		a.Result = wire.FenceUndefined
+		return a
+	}
+	tried, err := wait.Call(ctx, func(ctx context.Context) ([]cluster.Attempt, error) {
+		return r.runner.Unfence(ctx, r.conf, r.node.ID)
+	})
+	a.Runs = append(a.Runs, r.runs(0, r.node.Unfence, tried)...)
+	if err != nil {
+		a.Result, a.Problem = wire.FenceFailed, err.Error()
+	}
+	return a
+}
+
+// status asks the devices of one method, counted from 1, or of all.
+func (r fenceRun) status(ctx context.Context, method int) wire.FenceAnswer {
+	a := wire.FenceAnswer{Node: r.node.Name, Result: wire.FenceSuccess, Runs: []wire.FenceRun{}}
+	switch {
+	case len(r.node.Fence) == 0:
+		a.Result = wire.FenceUndefined
+		a.Runs = append(a.Runs, r.run(0, 0, conf.Device{}, "error no method"))
+	case method > len(r.node.Fence):
+		a.Result = wire.FenceFailed
+		a.Runs = append(a.Runs, r.run(method-1, 0, conf.Device{}, "error method number"))
+	default:
+		for i := range r.node.Fence {
+			if method == 0 || method == i+1 {
+				a.Runs = append(a.Runs, r.ask(ctx, i)...)
+			}
+		}
+	}
+	for _, run := range a.Runs {
+		if !run.OK() && a.Result == wire.FenceSuccess {
+			a.Result, a.Problem = wire.FenceFailed, run.Error
+		}
+		a.On = a.On || run.Result == "status on"
+	}
+	if wire.Untested(a.Runs) { // success would mean that the node is off
+		a.Result, a.Problem = wire.FenceFailed, "the fence agent has no status action"
+	}
+	return a
+}
+
+// ask asks the devices of one method, counted from 0.
+func (r fenceRun) ask(ctx context.Context, method int) []wire.FenceRun {
+	devices := r.node.Fence[method].Devices
+	if len(devices) == 0 {
+		return []wire.FenceRun{r.run(method, 0, conf.Device{}, "error no device")}
+	}
+	states, err := wait.Call(ctx, func(ctx context.Context) ([]cluster.DeviceState, error) {
+		return r.runner.Status(ctx, r.conf, r.node.ID, method)
+	})
+	var runs []wire.FenceRun
+	for i, device := range devices {
+		run := r.run(method, i, device, "status error")
+		switch {
+		case i >= len(states):
+			run.Error = "no answer"
+			if err != nil {
+				run.Error = err.Error()
+			}
+		case states[i].Error != "":
+			run.Error, run.Exit = states[i].Error, states[i].Exit
+		case states[i].NoStatus:
+			run.Result = wire.StatusUnsupported
+		case states[i].On:
+			run.Result = "status on"
+		default:
+			run.Result = "status off"
+		}
+		if run.Agent == "" {
+			run.Result = "error config agent"
+		}
+		runs = append(runs, run)
+	}
+	return runs
+}
+
+// runs are the attempts at the devices of one method. One that is at fault may
+// be the only attempt, though others stand before it.
+func (r fenceRun) runs(method int, devices []conf.Device, tried []cluster.Attempt) []wire.FenceRun {
+	var runs []wire.FenceRun
+	next := 0
+	for _, t := range tried {
+		at := next
+		for at < len(devices) && devices[at].Name != t.Device {
+			at++
+		}
+		if at == len(devices) {
+			break
+		}
+		next = at + 1
+		run := r.run(method, at, devices[at], "success")
+		run.Agent = cmp.Or(run.Agent, t.Agent)
+		switch {
+		case t.Error != "" && run.Agent == "":
+			run.Result = "error config agent"
+		case t.Error != "":
+			run.Result = "error from agent"
+		}
+		run.Error = t.Error
+		runs = append(runs, run)
+	}
+	return runs
+}
+
+// run is one device with the arguments that its agent is given, those that may
+// be secret left out (cman, "Fencing semantics").
+func (r fenceRun) run(method, index int, device conf.Device, result string) wire.FenceRun {
+	run := wire.FenceRun{Node: r.node.Name, From: r.local.String(), Method: method, Device: index, Name: device.Name, Result: result}
+	if n := r.conf.NodeByID(r.local); n != nil {
+		run.From = n.Name
+	}
+	if device.Name == "" {
+		return run
+	}
+	args := device.Attrs
+	named := slices.ContainsFunc(args, func(a conf.Attr) bool { return strings.Contains(a.Key+"="+a.Value, "nodename=") })
+	if !named {
+		args = append(args[:len(args):len(args)], conf.Attr{Key: "nodename", Value: r.node.Name})
+	}
+	for _, f := range r.conf.FenceDevices {
+		if f.Name == device.Name {
+			run.Agent = f.Agent
+			args = append(args[:len(args):len(args)], f.Attrs...)
+			break
+		}
+	}
+	for _, a := range args {
+		run.Args += a.Redacted() + " "
+	}
+	return run
+}

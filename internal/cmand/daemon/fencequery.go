@@ -1,0 +1,80 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/health"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// fenceProblem returns why no method of a node passed a status query, or the empty string.
+func fenceProblem(c *conf.Config, n conf.Node, runs []wire.FenceRun) (problem string) {
+	for method := range slices.Backward(n.Fence) {
+		i := slices.IndexFunc(runs, func(r wire.FenceRun) bool {
+			return r.Node == n.Name && r.Method == method && !r.OK() && path.Base(r.Agent) != "fence_watchdog"
+		})
+		if i < 0 {
+			return ""
+		}
+		problem = fmt.Sprintf("fence device %s failed its status check: %.400s", runs[i].Name, cluster.FenceCause(c.Secrets.Redact(runs[i].Error)))
+	}
+	return strings.ToValidUTF8(problem, "")
+}
+
+// shareFenceResults multicasts what status queries have found about some nodes. With onlyNews, it
+// leaves out what the cluster knows already.
+func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, nodes []conf.Node, runs []wire.FenceRun, onlyNews bool) {
+	if ctx.Err() != nil { // an interrupted query says nothing about the device
+		return
+	}
+	f.update(ctx, func(core *Core) {
+		if !f.tracksHealth() {
+			return
+		}
+		problems := map[cluster.NodeID]string{}
+		for _, n := range nodes {
+			problem := fenceProblem(c, n, runs)
+			if known, checked := core.Manager().FenceProblem(n.ID); !onlyNews || !checked || known != problem {
+				problems[n.ID] = problem
+			}
+		}
+		if len(problems) > 0 {
+			core.multicast(rgmanager.FenceChecked{Node: f.local, Problems: problems})
+		}
+	})
+}
+
+// FenceView implements [health.Fencing].
+func (f *fenceCommands) FenceView(ctx context.Context) (v health.FenceView) {
+	f.query(ctx, func() {
+		if f.runner == nil || !f.tracksHealth() {
+			return
+		}
+		m := f.replica.Manager()
+		st := m.Status(f.local)
+		v = health.FenceView{Conf: m.Conf(), Cluster: st.Cluster, Members: f.replica.View().Members}
+		v.Quiet = st.Quorate && len(st.Fencing) == 0 && st.Manager.Maintenance == "" && !f.rehearsing.Load()
+		for _, id := range v.Members {
+			if problem, checked := m.FenceProblem(id); checked && problem == "" {
+				v.Working = v.Working.With(id)
+			}
+		}
+	})
+	return v
+}
+
+// QueryDevices implements [health.Fencing].
+func (f *fenceCommands) QueryDevices(ctx context.Context, c *conf.Config, victim conf.Node) {
+	var runs []wire.FenceRun
+	for method := range victim.Fence {
+		runs = append(runs, fenceRun{f.runner, c, victim, f.local}.ask(ctx, method)...)
+	}
+	f.shareFenceResults(ctx, c, []conf.Node{victim}, runs, true)
+}

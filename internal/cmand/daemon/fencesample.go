@@ -1,0 +1,80 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+const (
+	// sampleSize is the number of members that query the devices of one node in a sample.
+	sampleSize = 2
+	// sampleTime limits a whole sample. cmand doctor waits longer.
+	sampleTime = 150 * time.Second
+	// minQueryTime is the least time with which a query begins. With less, a healthy device would fail.
+	minQueryTime = 20 * time.Second
+)
+
+// samplers returns the members that query a node's devices: those that follow it, by node ID and
+// cyclically. Each member thus has the same share. A node queries itself only if it is the only member.
+func samplers(members cluster.NodeIDs, victim cluster.NodeID) []cluster.NodeID {
+	others := members.Without(victim)
+	if len(others) == 0 {
+		return members
+	}
+	next, _ := slices.BinarySearch(others, victim)
+	return slices.Concat(others[next:], others[:next])[:min(sampleSize, len(others))]
+}
+
+// sample has the devices of each node queried by its samplers. Throughout the cluster, no device
+// and no member has two of these queries at once.
+func (f *fenceCommands) sample(ctx context.Context, c *conf.Config, members cluster.NodeIDs) (map[cluster.NodeID][]wire.FenceRun, map[cluster.NodeID]string) {
+	end := time.Now().Add(sampleTime)
+	waiting, cancel := context.WithDeadline(ctx, end.Add(-minQueryTime))
+	defer cancel()
+	device, member := deviceLocks(c), map[cluster.NodeID]chan struct{}{}
+	for _, id := range members {
+		member[id] = make(chan struct{}, 1)
+	}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	runs, silent := map[cluster.NodeID][]wire.FenceRun{}, map[cluster.NodeID]string{}
+	for _, victim := range c.Nodes {
+		var devices []conf.Device
+		for _, method := range victim.Fence {
+			devices = append(devices, method.Devices...)
+		}
+		wg.Go(func() {
+			for _, id := range samplers(members, victim.ID) {
+				a := answer{Problem: "some devices were not queried, because others were too slow"}
+				release := acquire(waiting, append(locks(device, devices), member[id]))
+				if waiting.Err() == nil {
+					a = f.queryFrom(ctx, c, id, victim, time.Until(end))
+				}
+				release()
+				mu.Lock()
+				if runs[id] = append(runs[id], a.Runs...); a.Problem != "" {
+					silent[id] = a.Problem
+				}
+				mu.Unlock()
+			}
+		})
+	}
+	wg.Wait()
+	return runs, silent
+}
+
+// queryFrom has a member query the devices of one node.
+func (f *fenceCommands) queryFrom(ctx context.Context, c *conf.Config, id cluster.NodeID, victim conf.Node, limit time.Duration) answer {
+	if id != f.local {
+		return f.askMember(ctx, id, limit, func(q *question) aside { return aside{Rehearse: &rehearseQuestion{*q, victim.ID}} })
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, errLate)
+	defer cancel()
+	return answer{Runs: f.queryNodes(ctx, c, []conf.Node{victim})}
+}

@@ -1,0 +1,118 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/health"
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+)
+
+const (
+	// checkTime limits the check for a dry run or a migration. clusvcadm waits longer.
+	checkTime = 10 * time.Second
+	// checkAnswerTime is what the answer may take beyond the check.
+	checkAnswerTime = 5 * time.Second
+)
+
+// healthChecks connects the health monitor with the cluster.
+type healthChecks struct {
+	*link
+	monitor *health.Monitor
+}
+
+// checkQuestion asks a member to check VMs now. The member submits its health before it answers.
+type checkQuestion struct {
+	question
+	health.Question
+}
+
+// SubmitHealth implements [health.Cluster].
+func (h *healthChecks) SubmitHealth(ctx context.Context, report cluster.NodeHealth) {
+	h.runOnLoop(context.WithoutCancel(ctx), func() []Effect { return h.core.SetHealth(time.Now(), report) })
+}
+
+// askChecks asks members in parallel, and returns their answers. The local state then includes
+// the health of each member that has answered with a report.
+func (h *healthChecks) askChecks(ctx context.Context, limit time.Duration, questions map[cluster.NodeID]health.Question) map[cluster.NodeID]answer {
+	var members cluster.NodeIDs
+	tracked := false
+	h.query(ctx, func() { members, tracked = h.replica.View().Members, h.tracksHealth() })
+	ctx, cancel := context.WithTimeoutCause(ctx, limit+checkAnswerTime, errLate)
+	defer cancel()
+	answers := map[cluster.NodeID]answer{}
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, id := range members {
+		if what, asked := questions[id]; asked {
+			wg.Go(func() {
+				a := answer{Problem: "a member runs an older release"}
+				if tracked {
+					a = h.askMember(ctx, id, limit, func(q *question) aside { return aside{Check: &checkQuestion{*q, what}} })
+				}
+				mu.Lock()
+				defer mu.Unlock()
+				answers[id] = a
+			})
+		}
+	}
+	wg.Wait()
+	return answers
+}
+
+func (h *healthChecks) answerCheck(ctx context.Context, q checkQuestion) {
+	report, err := h.monitor.CheckNow(ctx, q.Question, q.Time)
+	a := answer{ID: q.ID, Ready: &report}
+	h.update(ctx, func(c *Core) {
+		if err != nil {
+			a.Ready, a.Problem = nil, c.Conf().Secrets.Redact(err.Error())
+		}
+		c.sendInOrder(aside{Answer: &a})
+	})
+}
+
+// recheckAfter has a VM checked on the nodes on which its start or migration has failed.
+func (h *healthChecks) recheckAfter(ctx context.Context, failed rgmanager.Action) {
+	switch a := failed.(type) {
+	case rgmanager.Start:
+		h.monitor.Recheck(a.Service)
+	case rgmanager.Migrate:
+		h.monitor.Recheck(a.Service)
+		h.wg.Go(func() {
+			h.askChecks(ctx, checkTime, map[cluster.NodeID]health.Question{a.To: {Services: []string{a.Service}}})
+		})
+	}
+}
+
+// CheckMigration returns an error if a node certainly cannot take over a running VM. live is the
+// VM's live definition. The node is asked only if it has reported a problem for the VM, so an
+// ordinary migration is not delayed. No answer is no objection.
+func (h *healthChecks) CheckMigration(ctx context.Context, service, node, live string) error {
+	_, target, err := h.node(ctx, node)
+	if err != nil {
+		return nil // the migration reports it
+	}
+	var known []cluster.Problem
+	h.query(ctx, func() {
+		if h.tracksHealth() {
+			known = h.replica.Manager().Health(target.ID).Problems
+		}
+	})
+	known = slices.DeleteFunc(slices.Clone(known), func(p cluster.Problem) bool { return !p.Affects(service) || !readiness.PreventsArrival(p.Severity) })
+	if len(known) == 0 {
+		return nil
+	}
+	a := h.askChecks(ctx, checkTime, map[cluster.NodeID]health.Question{target.ID: {Services: []string{service}, Live: live}})[target.ID]
+	if a.Ready == nil {
+		return nil
+	}
+	if reason := a.Ready.StillUnmet(service, known); reason != "" {
+		return fmt.Errorf("the target fails the readiness check: %s; run cmand doctor for the remedy", reason)
+	}
+	return nil
+}

@@ -1,0 +1,222 @@
+package daemon
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/sys/wait"
+)
+
+// historyMode is the mode of the file: cmand answers every user.
+const historyMode = 0o640
+
+// historySize is how many entries are kept.
+const historySize = 2000
+
+// history is what this node saw being done: in memory, and in a file that outlives
+// cmand, a line of JSON for each entry. The file is written off the loop, and not
+// synced: the other nodes have what a power cut takes.
+type history struct {
+	path string
+	log  *slog.Logger
+	now  func() rgmanager.Time
+	more chan struct{} // there is something to write
+
+	mu      sync.Mutex
+	entries []cluster.Entry                  // the oldest first
+	unsaved int                              // of them, at the end
+	waiting rgmanager.Time                   // since when the oldest that is not in the file waits; 0: none does
+	counted map[cluster.Count]*cluster.Count // since this cmand started, by all but their numbers
+
+	lines int // in the file; keep's alone
+}
+
+// openHistory reads what is in the file. A line that is torn or that cannot be
+// read is left out; one that holds a secret, as those of an earlier release may,
+// is rewritten with the next entry.
+func openHistory(path string, secrets *conf.Secrets, log *slog.Logger) *history {
+	h := &history{path: path, log: log, now: now, more: make(chan struct{}, 1), counted: map[cluster.Count]*cluster.Count{}}
+	text, err := os.ReadFile(path)
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		log.Warn("cannot read the history", "err", err)
+	}
+	bare := false
+	for line := range bytes.Lines(text) {
+		var e cluster.Entry
+		if json.Unmarshal(line, &e) == nil && e.What != "" {
+			if reason := secrets.Redact(e.Reason); reason != e.Reason {
+				e.Reason, bare = reason, true
+			}
+			h.entries = append(h.entries, e)
+		}
+		h.lines++
+	}
+	if bare || len(text) > 0 && text[len(text)-1] != '\n' {
+		h.lines = 2 * historySize // what is appended would hang on to it: rewrite it
+	}
+	h.entries = h.entries[max(0, len(h.entries)-historySize):]
+	return h
+}
+
+// stale is how old the time of a new entry may be, in milliseconds.
+const stale = 5000
+
+// add notes an entry that ended now; it does not wait for the disk. The manager's time
+// is that of the latest message, and a change of membership brings none: its entry may
+// look hours old.
+func (h *history) add(e cluster.Entry) {
+	if now := h.now(); e.Ended < now-stale {
+		if e.Began == e.Ended {
+			e.Began = now
+		}
+		e.Ended = now
+	}
+	h.mu.Lock()
+	h.count(e)
+	if h.waiting == 0 {
+		h.waiting = h.now()
+	}
+	h.entries = append(h.entries, e)
+	if len(h.entries) >= 2*historySize { // now and then, so that it costs little
+		h.entries = slices.Clone(h.entries[len(h.entries)-historySize:])
+	}
+	h.unsaved++
+	h.mu.Unlock()
+	wait.Wake(h.more)
+}
+
+// count counts an entry; h is locked.
+func (h *history) count(e cluster.Entry) {
+	of := cluster.Count{What: e.What, Service: e.Service, Result: e.Result}
+	if e.What == "fence" {
+		of.Node = e.To
+	}
+	c := h.counted[of]
+	if c == nil {
+		c = new(of)
+		h.counted[of] = c
+	}
+	c.Number++
+	c.Seconds += float64(e.Ended-e.Began) / 1000
+}
+
+// counts returns what was counted, and how long the file lags behind, in milliseconds.
+func (h *history) counts() (all []cluster.Count, behind int64) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.waiting != 0 {
+		behind = max(0, h.now()-h.waiting)
+	}
+	for _, c := range h.counted {
+		all = append(all, *c)
+	}
+	slices.SortFunc(all, func(a, b cluster.Count) int {
+		return cmp.Or(cmp.Compare(a.What, b.What), cmp.Compare(a.Service, b.Service), cmp.Compare(a.Node, b.Node), cmp.Compare(a.Result, b.Result))
+	})
+	return all, behind
+}
+
+// of returns a service's entries, or all.
+func (h *history) of(service string) []cluster.Entry {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	entries := h.entries[max(0, len(h.entries)-historySize):]
+	if service == "" {
+		return slices.Clone(entries)
+	}
+	var found []cluster.Entry
+	for _, e := range entries {
+		if e.Service == service {
+			found = append(found, e)
+		}
+	}
+	return found
+}
+
+// keep writes to the file what is added, until ctx ends.
+func (h *history) keep(ctx context.Context) {
+	for ended := false; !ended; {
+		select {
+		case <-h.more:
+		case <-ctx.Done():
+			ended = true
+		}
+		began := h.now()
+		if err := h.save(); err != nil {
+			h.log.Warn("cannot write the history", "err", err)
+			continue
+		}
+		h.mu.Lock()
+		if h.waiting = 0; h.unsaved > 0 {
+			h.waiting = began
+		}
+		h.mu.Unlock()
+	}
+}
+
+// save appends what is not in the file yet; once that has become too long, it
+// is rewritten.
+func (h *history) save() error {
+	h.mu.Lock()
+	all := h.entries[max(0, len(h.entries)-historySize):]
+	fresh := slices.Clone(all[max(0, len(all)-h.unsaved):])
+	rewrite := h.lines+len(fresh) >= 2*historySize
+	if rewrite {
+		fresh = slices.Clone(all)
+	}
+	h.unsaved = 0 // a failure leaves a gap in the file, and none here
+	h.mu.Unlock()
+	if len(fresh) == 0 {
+		return nil
+	}
+	var b bytes.Buffer
+	out := json.NewEncoder(&b)
+	out.SetEscapeHTML(false)
+	for _, e := range fresh {
+		out.Encode(e) // plain values and a buffer: nothing that fails
+	}
+	if err := os.MkdirAll(filepath.Dir(h.path), 0o755); err != nil {
+		return err
+	}
+	if rewrite {
+		h.lines = len(fresh)
+		return atomicfile.WriteFile(h.path, b.Bytes(), historyMode)
+	}
+	h.lines += len(fresh)
+	f, err := os.OpenFile(h.path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, historyMode)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(b.Bytes())
+	if err != nil {
+		h.lines = 2 * historySize // it may be torn now: rewrite it next time
+	}
+	return errors.Join(err, f.Close())
+}
+
+// History returns what this node saw being done with a service, or with all.
+func (d *Daemon) History(_ context.Context, service string) ([]cluster.Entry, error) {
+	return d.history.of(service), nil
+}
+
+// Counters returns what this cmand has counted since it started.
+func (d *Daemon) Counters(ctx context.Context) (cluster.Counters, error) {
+	c := cluster.Counters{Since: d.since.Unix()}
+	if !d.query(ctx, func() { c.Decisions, c.DecisionTime = d.decisions, d.deciding.Seconds() }) {
+		return c, errStopping
+	}
+	c.Done, c.HistoryLag = d.history.counts()
+	return c, nil
+}

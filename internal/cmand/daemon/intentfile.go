@@ -1,0 +1,68 @@
+package daemon
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
+)
+
+const intentFormat = 1
+
+// SavedIntent is the content of intent.json in the state directory.
+type SavedIntent struct {
+	Format  int
+	Cluster string // the cluster's name
+	Host    string // the boot ID when the file was written
+	// Restored is set by ccs --restorecluster. The intent then applies as if the host had not booted since.
+	Restored bool `json:",omitempty"`
+	rgmanager.Intent
+}
+
+func intentFile(o Options) string { return filepath.Join(o.StateDir, "intent.json") }
+
+// readIntent returns the stored intent. It is empty if the file is missing, unreadable or from
+// another cluster.
+func readIntent(o Options, c *conf.Config) (saved SavedIntent) {
+	text, err := os.ReadFile(intentFile(o))
+	if errors.Is(err, fs.ErrNotExist) || c == nil {
+		return SavedIntent{}
+	}
+	if err == nil {
+		err = json.Unmarshal(text, &saved)
+	}
+	switch {
+	case err != nil:
+	case saved.Format != intentFormat:
+		err = fmt.Errorf("format %d is not supported", saved.Format)
+	case saved.Cluster != c.Name:
+		err = fmt.Errorf("the file belongs to cluster %q", saved.Cluster)
+	case saved.Restored:
+		saved.Host = o.Self.Host
+		return saved
+	default:
+		return saved
+	}
+	o.Log.Error("ignoring the saved enable, disable, freeze, drain and lock settings; the other nodes' copies apply", "file", intentFile(o), "err", err)
+	return SavedIntent{}
+}
+
+// writeIntent replaces the file atomically. It has no timeout, because a write that finishes
+// late must not replace a newer one.
+func (s *stateFiles) writeIntent(ctx context.Context, saved SavedIntent) error {
+	text, err := json.MarshalIndent(saved, "", "  ")
+	if err != nil {
+		return err
+	}
+	_, err = wait.Call(ctx, func(context.Context) (struct{}, error) {
+		return struct{}{}, s.o.Disk.WriteFile(intentFile(*s.o), append(text, '\n'), 0o644)
+	})
+	return err
+}

@@ -1,0 +1,34 @@
+package daemon
+
+import (
+	"context"
+	"strings"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/health"
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+)
+
+// keptLocks says why a relocation would only restart a VM on its owner; empty if nothing is known
+// against it. Only an owner with DLM lockspaces is asked, so other relocations do not wait for a check.
+func (h *healthChecks) keptLocks(ctx context.Context, a wire.Action) string {
+	if a.Verb != cluster.Relocate || !strings.HasPrefix(a.Service, "vm:") {
+		return ""
+	}
+	questions := map[cluster.NodeID]health.Question{}
+	h.query(ctx, func() {
+		if m := h.replica.Manager(); m != nil {
+			r, _ := m.Record(a.Service)
+			if leaves := r.Owner != 0 && r.Owner != a.Target; leaves && len(m.Storage(r.Owner).Lockspaces) > 0 {
+				questions[r.Owner] = health.Question{Services: []string{a.Service}}
+			}
+		}
+	})
+	for _, answer := range h.askChecks(ctx, checkTime, questions) {
+		if answer.Ready != nil {
+			return answer.Ready.Problems[a.Service].Summary(readiness.RelocationBlocker)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,204 @@
+package daemon
+
+import (
+	"context"
+	"crypto/hpke"
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
+)
+
+// newKey is a key on its way. The loop's.
+type newKey struct {
+	id      string
+	from    cluster.NodeID // that leads
+	members cluster.NodeIDs
+	private hpke.PrivateKey
+	stored  cluster.NodeIDs // that have it by now
+	steps   series          // on this node's disk
+	since   time.Time
+}
+
+// stale reports whether its end should have been heard of long ago: a node that
+// takes a snapshot hears no asides meanwhile.
+func (k *newKey) stale() bool { return time.Since(k.since) > 4*keyRound }
+
+// heardOfKey takes a step, or the answer to one. The loop's alone.
+func (r *keyRotation) heardOfKey(ctx context.Context, from cluster.NodeID, what *aside) {
+	if r.keyring == nil {
+		return
+	}
+	if s := what.KeyStep; s != nil {
+		r.takeStep(ctx, from, *s)
+	}
+	if a := what.KeyDone; a != nil {
+		if k := r.pending; k != nil && k.id == a.ID && a.Do == keyStore && a.Problem == "" {
+			if k.stored = k.stored.With(from); len(k.stored) == len(k.members) {
+				r.pending = nil
+			}
+		}
+		r.answered(keyAnswer{from, *a})
+	}
+	if q := what.KeyLeft; q != nil && from != r.local && r.pending == nil {
+		r.wg.Go(func() {
+			if kept, waiting, err := r.keyring.Sums(); err == nil { // else the other one asks again
+				r.broadcastAside(ctx, aside{KeyFound: &keyFound{from, q.Sum, q.Sum == kept || q.Sum == waiting}})
+			}
+		})
+	}
+	if f := what.KeyFound; f != nil && f.To == r.local {
+		r.known = true
+		if !f.Has && r.pending == nil {
+			r.wg.Go(func() { r.dropKey(f.Sum) })
+		}
+	}
+}
+
+func (r *keyRotation) answered(a keyAnswer) {
+	if w := r.wait; w != nil && w.id == a.ID && w.do == a.Do {
+		select {
+		case w.answers <- a:
+		default: // it has all that it waits for
+		}
+	}
+}
+
+// takeStep does what the leader of a new key asks for. The loop's alone.
+func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keyStep) {
+	done := func(public []byte, err error) {
+		a := keyDone{ID: s.ID, Do: s.Do, Public: public, Online: true}
+		if err != nil {
+			a.Problem = err.Error()
+		}
+		r.broadcastAside(ctx, aside{KeyDone: &a})
+	}
+	k := r.pending
+	switch {
+	case s.Do == keyOffer && s.Members.Has(r.local):
+		switching := r.change != nil && time.Since(r.change.since) < keyHeld
+		if switching || k != nil && !k.stale() {
+			r.wg.Go(func() { done(nil, errOnItsWay) })
+			return
+		}
+		kem, _, _ := keySuite()
+		private, err := kem.GenerateKey()
+		if err != nil {
+			r.wg.Go(func() { done(nil, err) })
+			return
+		}
+		r.pending, r.known = &newKey{id: s.ID, from: from, members: s.Members, private: private, since: time.Now()}, true
+		if s.Online {
+			r.change = &keyChange{id: s.ID, from: from, since: time.Now()}
+		}
+		r.wg.Go(func() { done(private.PublicKey().Bytes(), nil) })
+	case s.Do == keyStore && k != nil && k.id == s.ID:
+		k.steps.run(&r.wg, func() {
+			_, kdf, aead := keySuite()
+			key, err := hpke.Open(k.private, kdf, aead, []byte(s.ID), s.Sealed[r.local])
+			if err == nil {
+				err = r.keyring.Store(key)
+			}
+			done(nil, err)
+		})
+	case s.Do == keyDrop && k != nil && k.id == s.ID:
+		r.pending = nil
+		k.steps.run(&r.wg, func() { r.dropKey(s.Sum) })
+	case s.Do == keyDrop:
+		r.wg.Go(func() { r.dropKey(s.Sum) })
+	default:
+		r.takeSwitchStep(ctx, from, s, done)
+	}
+}
+
+// dropKey gives the key up that has this sum, if it waits here.
+func (r *keyRotation) dropKey(sum string) {
+	_, waiting, err := r.keyring.Sums()
+	if err == nil && (waiting == "" || waiting != sum) {
+		return
+	}
+	if err == nil {
+		err = r.keyring.Drop()
+	}
+	if err != nil {
+		r.log.Error("cannot remove the corosync key of an aborted key change", "file", r.keyring.File(), "err", err)
+		return
+	}
+	r.log.Warn("corosync key change aborted: not all members stored the key")
+}
+
+// keyViewed takes a view. A step does not wait for a node that has gone. A new key is
+// given up when its leader has gone before all members had it. All members decide that
+// alike, as the answers are ordered. The loop's alone.
+func (r *keyRotation) keyViewed(v cluster.View) {
+	if c := r.change; c != nil && c.confirmed == nil && !v.Members.Has(c.from) {
+		r.change = nil
+	}
+	if w := r.wait; w != nil {
+		for _, id := range w.members {
+			if !v.Members.Has(id) {
+				r.answered(keyAnswer{id, keyDone{ID: w.id, Do: w.do, Problem: "the node left the cluster"}})
+			}
+		}
+	}
+	if k := r.pending; k != nil && !v.Members.Has(k.from) {
+		r.pending = nil
+		k.steps.run(&r.wg, func() {
+			_, waiting, _ := r.keyring.Sums() // dropKey asks again, and says what is wrong
+			r.dropKey(waiting)
+		})
+	}
+}
+
+// mindKeys looks after a key that waits here: it is kept once the ring uses it
+// and all nodes are there, and given up when a cmand that was restarted
+// learns that the others do not have it.
+func (r *keyRotation) mindKeys(ctx context.Context) {
+	if r.keyring == nil {
+		return
+	}
+	// A node that is added later needs the key file in order to join, so it is not waited for.
+	original := map[string]bool{}
+	if !r.query(ctx, func() {
+		for _, n := range r.conf().Nodes {
+			original[n.Name] = true
+		}
+	}) {
+		return
+	}
+	var quorate time.Time // since then; zero: it is not
+	for wait.Sleep(ctx, keyLook) == nil {
+		_, waiting, err := r.keyring.Sums()
+		if waiting == "" || err != nil {
+			continue
+		}
+		all, known, now := false, false, time.Now()
+		if !r.query(ctx, func() {
+			v := r.replica.View()
+			all = !slices.ContainsFunc(r.conf().Nodes, func(n conf.Node) bool { return original[n.Name] && !v.Members.Has(n.ID) })
+			switch {
+			case !v.Quorate:
+				quorate = time.Time{}
+			case quorate.IsZero():
+				quorate = now
+			}
+			known = r.known || r.pending != nil
+		}) {
+			return
+		}
+		if all || !quorate.IsZero() && now.Sub(quorate) >= keyAlone {
+			switch kept, err := r.keyring.Keep(); {
+			case err != nil:
+				r.log.Error("cannot write the active corosync key", "file", r.keyring.File(), "err", err)
+			case kept:
+				r.log.Info("the new corosync key is active", "file", r.keyring.File())
+				continue
+			}
+		}
+		if !known {
+			r.broadcastAside(ctx, aside{KeyLeft: &keyLeft{waiting}})
+		}
+	}
+}

@@ -1,0 +1,102 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// link is a feature's access to the event loop, and through it to the other members.
+type link struct {
+	local   cluster.NodeID
+	log     *slog.Logger
+	asks    chan func() []Effect // run by the loop, between deliveries
+	stopped chan struct{}        // closed when the loop has ended
+	outbox  chan []byte          // to be multicast, in order
+	wg      sync.WaitGroup       // goroutines that may touch VMs, nodes or corosync
+
+	// Only the loop may use these; see runOnLoop and query.
+	core    *Core
+	replica *replica.Replica      // of core
+	replies map[string]chan reply // of requests that wait for one, by ID
+	asked   map[string]awaited    // questions to other members, by ID
+	lastID  uint64                // of the questions
+}
+
+// runOnLoop has the loop run f and carry its effects out. It returns when f has
+// run, or false when it will not: ctx or the loop has ended.
+func (l *link) runOnLoop(ctx context.Context, f func() []Effect) bool {
+	done := make(chan struct{})
+	select {
+	case l.asks <- func() []Effect { defer close(done); return f() }:
+		<-done
+		return true
+	case <-ctx.Done():
+		return false
+	case <-l.stopped:
+		return false
+	}
+}
+
+// query is runOnLoop for what only looks.
+func (l *link) query(ctx context.Context, f func()) bool {
+	return l.runOnLoop(ctx, func() []Effect { f(); return nil })
+}
+
+func (l *link) send(ctx context.Context, data []byte) {
+	select {
+	case l.outbox <- data:
+	case <-ctx.Done():
+	}
+}
+
+// conf returns the active configuration. Only the event loop may call it, or Run after the loop.
+func (l *link) conf() *conf.Config { return l.core.Conf() }
+
+// update has the loop call f, and carry out the effects that f emits.
+func (l *link) update(ctx context.Context, f func(*Core)) bool {
+	return l.runOnLoop(ctx, func() []Effect {
+		l.core.begin(time.Now())
+		f(l.core)
+		return l.core.end()
+	})
+}
+
+// ActiveConfig returns the active configuration to a goroutine other than the loop.
+func (l *link) ActiveConfig(ctx context.Context) (c *conf.Config, err error) {
+	if !l.query(ctx, func() { c = l.conf() }) {
+		return nil, errStopping
+	}
+	return c, nil
+}
+
+// tracksHealth reports whether the cluster accepts health reports. It runs on the loop.
+func (l *link) tracksHealth() bool {
+	m := l.replica.Manager()
+	return m != nil && m.TracksHealth()
+}
+
+// managerCopy is a copy of the manager as it stands, for what would keep the loop waiting;
+// nil without quorum. also is called on the loop at the same moment.
+func (l *link) managerCopy(ctx context.Context, also func()) (*rgmanager.Manager, error) {
+	var state []byte
+	var err error
+	if !l.query(ctx, func() {
+		if m := l.replica.Manager(); m != nil {
+			state, err = m.Snapshot()
+			also()
+		}
+	}) {
+		return nil, errStopping
+	}
+	if err != nil || state == nil {
+		return nil, err
+	}
+	return rgmanager.Restore(state)
+}

@@ -1,0 +1,158 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/wait"
+)
+
+// Sizer measures this node (package hypervisor).
+type Sizer interface {
+	HostSize() cluster.Size
+	Guests(ctx context.Context) ([]cluster.Guest, error)
+}
+
+const (
+	measureInterval = time.Minute     // between measurements while nothing happens
+	measureDelay    = 2 * time.Second // collects a burst of changes into one measurement
+	measureTimeout  = 5 * time.Second
+	maxSizeReaders  = 8 // goroutines that may hang on the storage of a definition
+)
+
+// meter turns what libvirt, XML files and VM records say into a measurement.
+type meter struct {
+	Sizer
+	unmanaged atomic.Pointer[[]cluster.Guest] // at the last successful listing
+	readers   atomic.Int32
+}
+
+// measure returns within measureTimeout, with the sizes that it could read of the wanted services.
+func (m *meter) measure(ctx context.Context, k vmrecord.Keeper, wanted func(service string) bool) rgmanager.Measurement {
+	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
+	defer cancel()
+	r := rgmanager.Measurement{Host: &rgmanager.HostSize{Size: m.HostSize()}, Sizes: map[string]cluster.Size{}}
+	list, err := m.Guests(ctx)
+	if err != nil { // the status checks report that libvirt is down
+		if last := m.unmanaged.Load(); last != nil {
+			r.Host.Unmanaged = *last
+		}
+		return r
+	}
+	guests, managed := map[string]cluster.Guest{}, map[string]bool{}
+	for _, g := range list {
+		guests[g.Name] = g
+	}
+	for _, svc := range k.Conf.Services {
+		var size cluster.Size
+		for _, name := range svc.Machines {
+			size, managed[name] = size.Plus(guests[name].Size), true
+		}
+		if svc.VM != nil {
+			managed[svc.Name] = true
+		}
+		if !wanted(svc.FullName()) {
+			continue
+		}
+		if svc.VM != nil {
+			size = size.Plus(m.vmSize(ctx, k, svc, guests[svc.Name]))
+		}
+		if size.Memory > 0 {
+			r.Sizes[svc.FullName()] = size
+		}
+	}
+	unmanaged := slices.DeleteFunc(list, func(g cluster.Guest) bool { return managed[g.Name] })
+	slices.SortFunc(unmanaged, func(a, b cluster.Guest) int { return strings.Compare(a.Name, b.Name) })
+	r.Host.Unmanaged = unmanaged
+	m.unmanaged.Store(&unmanaged)
+	return r
+}
+
+// vmSize prefers the XML file to libvirt's domain, and that to the record, as a start does.
+func (m *meter) vmSize(ctx context.Context, k vmrecord.Keeper, svc conf.Service, local cluster.Guest) cluster.Size {
+	fromLibvirt := svc.VM.XMLFile == "" && svc.VM.Path == "" && local.Memory > 0
+	if fromLibvirt || ctx.Err() != nil || m.readers.Load() >= maxSizeReaders {
+		return local.Size
+	}
+	size, _ := wait.Call(ctx, func(ctx context.Context) (cluster.Size, error) {
+		m.readers.Add(1)
+		defer m.readers.Add(-1)
+		file, _ := k.Host.DefinitionFile(context.WithoutCancel(ctx), svc) // the readiness check reports errors
+		text := file.Text
+		if text == "" && local.Memory == 0 {
+			text = k.Definition(&svc)
+		}
+		return domxml.SizeOf(text), nil
+	})
+	if local.Running || size.Memory == 0 {
+		return size.Max(local.Size)
+	}
+	return size
+}
+
+// measureForStart measures during a probe or a search, if placement depends on the result.
+func (x *Executor) measureForStart(ctx context.Context, c *conf.Config, wanted func(service string) bool) rgmanager.Measurement {
+	if x.meter == nil || !c.Placement.ByMemory {
+		return rgmanager.Measurement{}
+	}
+	return x.meter.measure(ctx, x.keeper(c), wanted)
+}
+
+// remeasure schedules a measurement. It does not block, and any goroutine may call it.
+func (d *Daemon) remeasure() {
+	wait.Wake(d.resized)
+}
+
+// monitorSizes keeps the cluster's knowledge of this node current until ctx ends. It sends
+// nothing while the replicated state agrees with the measurement.
+func (d *Daemon) monitorSizes(ctx context.Context) {
+	for d.executor.meter != nil && wait.Sleep(ctx, measureDelay) == nil {
+		if !d.reportSizes(ctx) {
+			continue
+		}
+		select {
+		case <-ctx.Done():
+		case <-d.resized:
+		case <-time.After(measureInterval):
+		}
+	}
+}
+
+// reportSizes multicasts what is new. It returns false if the cluster cannot take a report yet.
+func (d *Daemon) reportSizes(ctx context.Context) (done bool) {
+	accepts := func(m *rgmanager.Manager) bool {
+		return m != nil && m.Quorate && d.replica.InStep()
+	}
+	var c *conf.Config
+	wanted := map[string]bool{}
+	d.query(ctx, func() {
+		if m := d.replica.Manager(); accepts(m) {
+			c = m.Conf()
+			for name := range m.Services {
+				wanted[name] = m.Measures(d.local, name)
+			}
+		}
+	})
+	if c == nil {
+		return false
+	}
+	r := d.executor.meter.measure(ctx, d.executor.keeper(c), func(name string) bool { return wanted[name] })
+	d.update(ctx, func(core *Core) {
+		m := d.replica.Manager()
+		if done = accepts(m) && m.Conf().Version == c.Version; !done {
+			return
+		}
+		if news := m.News(d.local, r); !news.IsZero() {
+			core.multicast(rgmanager.Measured{Node: d.local, Measurement: news})
+		}
+	})
+	return done
+}

@@ -1,0 +1,134 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
+)
+
+// Observer looks at this node's VMs for a person (package hypervisor). No decision depends on it.
+type Observer interface {
+	Usage(ctx context.Context) (cluster.Usage, error)
+	Screenshot(ctx context.Context, name string) ([]byte, error)
+}
+
+const (
+	observeTime = 4 * time.Second // for a node to ask its libvirtd; the answer gets another second
+	usageMaxAge = 5 * time.Second // limits the cluster traffic that any local user can cause
+)
+
+// observation asks a member for its usage, or for a screenshot. Release 0.3 ignores it.
+type observation struct {
+	question
+	Screenshot string `json:",omitempty"` // the name of a domain
+}
+
+// observer serves usage figures and screenshots, which stay out of the replicated state.
+type observer struct {
+	*link
+	host Observer // nil: every question is refused
+
+	measuring  sync.Mutex // guards the fields below
+	usage      []cluster.Usage
+	measuredAt time.Time
+}
+
+// Usage has all members measure their load. Callers share the result.
+func (o *observer) Usage(ctx context.Context) ([]cluster.Usage, error) {
+	o.measuring.Lock()
+	defer o.measuring.Unlock()
+	if time.Since(o.measuredAt) < usageMaxAge {
+		return o.usage, nil
+	}
+	var members cluster.NodeIDs
+	if !o.query(ctx, func() { members = o.replica.View().Members }) {
+		return nil, errStopping
+	}
+	o.usage = wait.Map(members, len(members), func(id cluster.NodeID) (u cluster.Usage) {
+		a := o.askToObserve(context.WithoutCancel(ctx), id, "")
+		if a.Usage != nil {
+			u = *a.Usage
+		}
+		u.Node, u.Problem = id, a.Problem
+		return u
+	})
+	o.measuredAt = time.Now()
+	return o.usage, nil
+}
+
+// Screenshot has the owner of a VM take one.
+func (o *observer) Screenshot(ctx context.Context, service string) ([]byte, error) {
+	var owner cluster.NodeID
+	if !o.query(ctx, func() {
+		if m := o.replica.Manager(); m != nil {
+			r, _ := m.Record(service)
+			owner = r.Owner
+		}
+	}) {
+		return nil, errStopping
+	}
+	a := answer{Problem: "it is not a running VM of the cluster"}
+	if name, isVM := strings.CutPrefix(service, "vm:"); isVM && owner != 0 {
+		o.log.Info("taking a screenshot", "service", service, "by", server.Caller(ctx))
+		a = o.askToObserve(ctx, owner, name)
+	}
+	if a.Problem != "" {
+		return nil, &wire.Refusal{Code: wire.Invalid, Message: fmt.Sprintf("cannot take a screenshot of %s: %s", service, a.Problem)}
+	}
+	return a.Image, nil
+}
+
+func (o *observer) askToObserve(ctx context.Context, on cluster.NodeID, screenshot string) answer {
+	if on == o.local {
+		return o.observe(ctx, screenshot)
+	}
+	late := errLate
+	o.query(ctx, func() {
+		if o.mixedReleases() {
+			late = fmt.Errorf("%w; it may run an older release", errLate)
+		}
+	})
+	ctx, cancel := context.WithTimeoutCause(ctx, observeTime+time.Second, late)
+	defer cancel()
+	return o.askMember(ctx, on, observeTime, func(q *question) aside { return aside{Observe: &observation{*q, screenshot}} })
+}
+
+func (o *observer) answerObservation(ctx context.Context, q observation) {
+	a := o.observe(ctx, q.Screenshot)
+	a.ID = q.ID
+	o.broadcastAside(ctx, aside{Answer: &a})
+}
+
+// observe asks the local libvirtd.
+func (o *observer) observe(ctx context.Context, screenshot string) answer {
+	c, err := o.ActiveConfig(ctx)
+	if err != nil {
+		return answer{Problem: err.Error()}
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, observeTime, errors.New("libvirtd did not answer in time"))
+	defer cancel()
+	a, err := wait.Call(ctx, func(ctx context.Context) (a answer, err error) {
+		switch {
+		case o.host == nil:
+			err = errors.New("the node has no hypervisor")
+		case screenshot != "":
+			a.Image, err = o.host.Screenshot(ctx, screenshot)
+		default:
+			a.Usage = new(cluster.Usage)
+			*a.Usage, err = o.host.Usage(ctx)
+		}
+		return a, err
+	})
+	if err != nil {
+		return answer{Problem: c.Secrets.Redact(err.Error())}
+	}
+	return a
+}

@@ -1,0 +1,63 @@
+package daemon
+
+import (
+	"context"
+	"log/slog"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/conf"
+)
+
+// watchAbsence notes that this node has been out of contact for so long, as after a hang, that
+// the others have taken over its work.
+func (c *Core) watchAbsence() {
+	heard := c.replica.LastHeard(c.local)
+	if !heard.IsZero() && c.now.Sub(heard) > c.timeouts().LinkRecovery {
+		c.absentSinceFence = true
+	}
+}
+
+// beginPowerOn runs the second half of a reboot. After an absence the manager's knowledge is old:
+// an administrator may have switched the victim off since.
+func (c *Core) beginPowerOn(a rgmanager.PowerOn) {
+	if c.absentSinceFence {
+		c.reportPowerOn(rgmanager.PoweredOn{Op: a.Op, Error: "the node that was to switch it on had lost contact with the cluster"})
+		return
+	}
+	c.fencing[a.Op] = c.task(a, "")
+	c.start(c.fencing[a.Op])
+}
+
+// reportPowerOn multicasts the result, unless a member is too old to understand it.
+func (c *Core) reportPowerOn(ev rgmanager.PoweredOn) {
+	switch {
+	case c.replica.Protocol() >= ev.Since():
+		c.multicast(ev)
+	case ev.Error != "":
+		c.log(slog.LevelError, "a fenced node may still be off; switch it on manually", "err", c.Conf().Secrets.Redact(ev.Error))
+	}
+}
+
+// endPowerOn takes the end of a PowerOn task.
+func (c *Core) endPowerOn(t *Task, a rgmanager.PowerOn, ev rgmanager.Event) {
+	if c.fencing[a.Op] != t { // it was cancelled by the manager
+		return
+	}
+	delete(c.fencing, a.Op)
+	result, ok := ev.(rgmanager.PoweredOn)
+	if !ok {
+		result = rgmanager.PoweredOn{Op: a.Op, Error: "the fence agent was aborted"}
+	}
+	c.reportPowerOn(result)
+}
+
+func (x *Executor) powerOn(ctx context.Context, a rgmanager.PowerOn, c *conf.Config) rgmanager.Event {
+	ran, err := x.Fencer.PowerOn(ctx, c, a.Victim, a.Method)
+	if err != nil {
+		return rgmanager.PoweredOn{Op: a.Op, Error: err.Error()}
+	}
+	if ran {
+		x.Log("power on " + c.NodeName(a.Victim) + " success")
+	}
+	return rgmanager.PoweredOn{Op: a.Op}
+}

@@ -1,0 +1,51 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+)
+
+// protectionMaxAge bounds the delay for inputs that change without an event, such as the quorum device.
+const protectionMaxAge = 30 * time.Second
+
+// protectionCache lets all clients share one report until something changes.
+type protectionCache struct {
+	current atomic.Bool // cleared by the loop
+
+	mu     sync.Mutex // held while a report is computed
+	report cluster.Protection
+	at     time.Time
+}
+
+// Protection predicts the effect of each node's failure. The loop only copies the state.
+func (d *Daemon) Protection(ctx context.Context) (report cluster.Protection, err error) {
+	cache := &d.protection
+	cache.mu.Lock()
+	defer cache.mu.Unlock()
+	if !cache.current.Swap(true) || time.Since(cache.at) > protectionMaxAge {
+		cache.at = time.Now()
+		if cache.report, err = d.forecast(ctx); err != nil {
+			cache.current.Store(false)
+		}
+	}
+	return cache.report, err
+}
+
+func (d *Daemon) forecast(ctx context.Context) (cluster.Protection, error) {
+	deviceProblem := ""
+	m, err := d.managerCopy(ctx, func() {
+		if d.device != nil && !d.device.Voting {
+			deviceProblem = cmp.Or(d.device.Problem, "it casts no vote")
+		}
+	})
+	if err != nil || m == nil || !m.Quorate {
+		return cluster.Protection{}, cmp.Or[error](err, &wire.Refusal{Code: wire.NoQuorum, Message: cluster.NoQuorum.String()})
+	}
+	return m.Protection(deviceProblem)
+}

@@ -1,0 +1,216 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+const (
+	// rehearseTime is what one member has for all devices of all nodes.
+	rehearseTime = 5 * time.Minute
+	// rehearseAtOnce is how many methods are asked at once. No device is asked
+	// twice at once: many take one session alone.
+	rehearseAtOnce = 8
+	// maxRehearsed bounds what an agent's last words take in an answer, in bytes.
+	maxRehearsed = 400
+)
+
+var errRehearsing = errors.New("fence_check is already running on that node")
+
+// rehearseQuestion asks a member to query the devices of one node, or of all if Victim is 0.
+type rehearseQuestion struct {
+	question
+	Victim cluster.NodeID `json:",omitempty"`
+}
+
+// Rehearse asks every device of every node for its state: from here, from each member
+// one after the other, or from a sample of the members.
+func (f *fenceCommands) Rehearse(ctx context.Context, q wire.Rehearsal) (wire.RehearsalAnswer, error) {
+	var c *conf.Config
+	var members cluster.NodeIDs
+	sampled := false // an older member would ignore rehearseQuestion.Victim
+	if !f.query(ctx, func() {
+		c, members, sampled = f.conf(), f.replica.View().Members, q.All && q.Sample && f.tracksHealth()
+	}) {
+		return wire.RehearsalAnswer{}, errStopping
+	}
+	answer := wire.RehearsalAnswer{Runs: []wire.FenceRun{}}
+	f.log.Info("checking fence devices", "all", q.All, "by", server.Caller(ctx))
+	byNode, silent := map[cluster.NodeID][]wire.FenceRun{}, map[cluster.NodeID]string{}
+	err := f.rehearse(q.Force, func() {
+		if sampled {
+			byNode, silent = f.sample(ctx, c, members)
+		} else {
+			byNode[f.local] = f.queryNodes(ctx, c, c.Nodes)
+		}
+	})
+	switch {
+	case errors.Is(err, errRehearsing):
+		return answer, &wire.Refusal{Code: wire.Busy, Message: "another fence_check is in progress"}
+	case err != nil:
+		return answer, err
+	}
+	for _, id := range members {
+		if q.All && !sampled && id != f.local && ctx.Err() == nil {
+			r := f.askMember(ctx, id, rehearseTime, func(q *question) aside { return aside{Rehearse: &rehearseQuestion{question: *q}} })
+			byNode[id], silent[id] = r.Runs, r.Problem
+		}
+	}
+	if ctx.Err() != nil {
+		return answer, context.Cause(ctx)
+	}
+	for _, n := range c.Nodes {
+		sortRuns(c, byNode[n.ID])
+		for _, run := range byNode[n.ID] {
+			answer.Runs = append(answer.Runs, withArgs(c, run))
+		}
+		if problem := silent[n.ID]; problem != "" {
+			answer.Silent = append(answer.Silent, wire.NodeProblem{Node: n.Name, Problem: problem})
+		} else if q.All && !members.Has(n.ID) {
+			answer.Silent = append(answer.Silent, wire.NodeProblem{Node: n.Name, Problem: wire.NotMember})
+		}
+	}
+	return answer, nil
+}
+
+// rehearseFor does it for another member, and answers.
+func (f *fenceCommands) rehearseFor(ctx context.Context, q rehearseQuestion) {
+	answer := answer{ID: q.ID}
+	c, err := f.ActiveConfig(ctx)
+	if err != nil {
+		return
+	}
+	inTime, cancel := context.WithTimeoutCause(ctx, min(q.Time, rehearseTime), errLate)
+	defer cancel()
+	nodes := slices.DeleteFunc(slices.Clone(c.Nodes), func(n conf.Node) bool { return q.Victim != 0 && n.ID != q.Victim })
+	var runs []wire.FenceRun
+	if err := f.rehearse(false, func() { runs = f.queryNodes(inTime, c, nodes) }); err != nil {
+		answer.Problem = err.Error()
+	}
+	for _, r := range runs {
+		r.Args = "" // the node that asked has the same cluster.conf
+		if len(r.Error) > maxRehearsed {
+			r.Error = "..." + r.Error[len(r.Error)-maxRehearsed:]
+		}
+		answer.Runs = append(answer.Runs, r)
+	}
+	f.broadcastAside(ctx, aside{Answer: &answer})
+}
+
+// rehearse runs queries, unless other ones are running on this node.
+func (f *fenceCommands) rehearse(force bool, queries func()) error {
+	if f.runner == nil {
+		return errNoRunner
+	}
+	if f.rehearsing.CompareAndSwap(false, true) {
+		defer f.rehearsing.Store(false)
+	} else if !force {
+		return errRehearsing
+	}
+	queries()
+	return nil
+}
+
+// queryNodes asks the devices of some nodes from here. Who hangs is left behind when the time
+// is over; the answer is complete all the same.
+func (f *fenceCommands) queryNodes(ctx context.Context, c *conf.Config, nodes []conf.Node) []wire.FenceRun {
+	ctx, cancel := context.WithTimeoutCause(ctx, rehearseTime, errLate)
+	defer cancel()
+	var mu sync.Mutex
+	var all []wire.FenceRun
+	room, device := make(chan struct{}, rehearseAtOnce), deviceLocks(c)
+	var wg sync.WaitGroup
+	for _, n := range nodes {
+		r := fenceRun{f.runner, c, n, f.local}
+		if len(n.Fence) == 0 {
+			all = append(all, r.run(0, 0, conf.Device{}, "error no method"))
+		}
+	}
+	for _, n := range nodes {
+		r := fenceRun{f.runner, c, n, f.local}
+		for method := range n.Fence {
+			wg.Go(func() {
+				defer acquire(ctx, append(locks(device, n.Fence[method].Devices), room))()
+				runs := r.ask(ctx, method) // after ctx has ended, it reports that and asks nothing
+				mu.Lock()
+				defer mu.Unlock()
+				all = append(all, runs...)
+			})
+		}
+	}
+	wg.Wait()
+	f.shareFenceResults(ctx, c, nodes, all, false)
+	return all
+}
+
+// sortRuns puts one member's runs in the order of cluster.conf.
+func sortRuns(c *conf.Config, runs []wire.FenceRun) {
+	place := map[string]int{}
+	for i, n := range c.Nodes {
+		place[n.Name] = i
+	}
+	slices.SortFunc(runs, func(a, b wire.FenceRun) int {
+		return cmp.Or(cmp.Compare(place[a.Node], place[b.Node]), cmp.Compare(a.Method, b.Method), cmp.Compare(a.Device, b.Device))
+	})
+}
+
+// acquire takes locks in order, until ctx ends. release frees those that it got.
+func acquire(ctx context.Context, locks []chan struct{}) (release func()) {
+	var held []chan struct{}
+	for _, l := range locks {
+		select {
+		case l <- struct{}{}:
+			held = append(held, l)
+		case <-ctx.Done():
+		}
+	}
+	return func() {
+		for _, l := range held {
+			<-l
+		}
+	}
+}
+
+// deviceLocks returns a lock for each fence device, by name.
+func deviceLocks(c *conf.Config) map[string]chan struct{} {
+	device := map[string]chan struct{}{}
+	for _, dev := range c.FenceDevices {
+		device[dev.Name] = make(chan struct{}, 1)
+	}
+	return device
+}
+
+// withArgs puts the arguments back into another member's answer.
+func withArgs(c *conf.Config, run wire.FenceRun) wire.FenceRun {
+	for _, n := range c.Nodes {
+		if n.Name == run.Node && run.Method < len(n.Fence) && run.Device < len(n.Fence[run.Method].Devices) {
+			run.Args = fenceRun{conf: c, node: n}.run(run.Method, run.Device, n.Fence[run.Method].Devices[run.Device], "").Args
+		}
+	}
+	return run
+}
+
+// locks are those of a method's devices, in an order that is the same for all.
+func locks(device map[string]chan struct{}, devices []conf.Device) []chan struct{} {
+	var names []string
+	for _, d := range devices {
+		if device[d.Name] != nil && !slices.Contains(names, d.Name) {
+			names = append(names, d.Name)
+		}
+	}
+	slices.Sort(names)
+	var all []chan struct{}
+	for _, name := range names {
+		all = append(all, device[name])
+	}
+	return all
+}

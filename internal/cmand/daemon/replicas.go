@@ -1,0 +1,63 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/health"
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/cluster"
+)
+
+// CheckRivals returns an error if another member has a disconnected DRBD replica of a VM's disks,
+// or does not say. Neither node then knows which copy is newer.
+func (h *healthChecks) CheckRivals(ctx context.Context, service string) error {
+	questions, names := map[cluster.NodeID]health.Question{}, map[cluster.NodeID]string{}
+	if !h.query(ctx, func() {
+		for _, id := range h.replica.View().Members.Without(h.local) {
+			questions[id], names[id] = health.Question{Services: []string{service}}, h.conf().NodeName(id)
+		}
+	}) {
+		return errStopping
+	}
+	isolated := func(p readiness.Problem) bool { return storage.IsIsolation(p.Need, p.Severity) }
+	for id, a := range h.askChecks(ctx, checkTime, questions) {
+		switch {
+		case a.Ready == nil:
+			return fmt.Errorf("%s did not report its replica (%s)", names[id], a.Problem)
+		case slices.ContainsFunc(a.Ready.Problems[service], isolated):
+			return fmt.Errorf("%s has a copy of its own", names[id])
+		}
+	}
+	return nil
+}
+
+// awaitDown returns nil when a node has been fenced or has left the cluster. Such a node cannot
+// write to DRBD, because its own fence-peer handler fails without a quorate cmand.
+func (d *Daemon) awaitDown(ctx context.Context, id cluster.NodeID) error {
+	changed, known := make(chan struct{}, 1), false
+	if !d.query(ctx, func() { d.watchers[changed], known = true, d.conf().NodeByID(id) != nil }) {
+		return errStopping
+	}
+	defer d.query(context.WithoutCancel(ctx), func() { delete(d.watchers, changed) })
+	if !known || id == d.local {
+		return &wire.Refusal{Code: wire.UnknownNode, Message: fmt.Sprintf("node ID %d is not another node in cluster.conf", id)}
+	}
+	for {
+		down := false
+		d.query(ctx, func() { m := d.replica.Manager(); down = m != nil && m.KnownDown(id) })
+		if down {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-d.stopped:
+			return errStopping
+		}
+	}
+}

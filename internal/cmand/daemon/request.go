@@ -1,0 +1,178 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// errSilent answers requests that the ring has not taken in time.
+var errSilent = errors.New("the request was not confirmed in time; check for a slow or full disk and for cluster network failures, and run clustat before retrying")
+
+// errStopping answers requests that reach a daemon on its way out.
+var errStopping = &wire.Refusal{Code: wire.Internal, Message: "cmand is stopping"}
+
+// lockTime is how long a request to lock or unlock may wait for the ring:
+// clusvcadm waits for 5 seconds (clusvcadm, "Locking").
+const lockTime = 4 * time.Second
+
+// unsure are the words for a request that was handed on and not answered.
+const unsure = "the request may still take effect; check with clustat"
+
+// request multicasts an event, made for the id that its Reply will carry, and waits
+// for that Reply. When the caller no longer waits, the request is withdrawn if that
+// can still be done; the error says whether it was.
+func (l *link) request(ctx context.Context, event func(id string) rgmanager.Event) (reply, error) {
+	ch := make(chan reply, 1)
+	id, quorum := "", false
+	ok := l.runOnLoop(ctx, func() (effects []Effect) {
+		if id, effects, quorum = l.core.Request(time.Now(), event); quorum {
+			l.replies[id] = ch
+		}
+		return effects
+	})
+	switch {
+	case !ok:
+		return reply{}, errStopping
+	case !quorum:
+		return reply{Result: cluster.NoQuorum}, nil
+	}
+	select {
+	case r := <-ch:
+		return r, nil
+	case <-ctx.Done():
+		withdrawn := false
+		if !l.query(context.WithoutCancel(ctx), func() { delete(l.replies, id); withdrawn = l.core.Withdraw(id) }) {
+			withdrawn = !l.core.handedOn(id) // the loop has ended, which owned the core
+		}
+		select {
+		case r := <-ch: // at the same time
+			return r, nil
+		default:
+		}
+		l.log.Warn("request timed out or was canceled", "id", id, "withdrawn", withdrawn)
+		if !withdrawn {
+			return reply{}, fmt.Errorf("%w; %s", context.Cause(ctx), unsure)
+		}
+		return reply{}, fmt.Errorf("%w; the request was withdrawn", context.Cause(ctx))
+	case <-l.stopped:
+		if l.core.handedOn(id) {
+			return reply{}, &wire.Refusal{Code: wire.Internal, Message: errStopping.Message + "; " + unsure}
+		}
+		return reply{}, errStopping
+	}
+}
+
+// Act carries out what clusvcadm asks for.
+func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
+	if refusal := ""; a.Verb == cluster.MaintenanceOn && !a.Force {
+		if d.query(ctx, func() { refusal = d.core.maintenanceRefusal() }); refusal != "" {
+			return wire.Answer{Result: cluster.InvalidOperation, Problem: refusal}, nil
+		}
+	}
+	if a.Verb != cluster.Lock && a.Verb != cluster.Unlock {
+		d.awaitJoiners(ctx)
+	}
+	if refusal := d.keptLocks(ctx, a); refusal != "" {
+		d.log.Warn("refusing to relocate the VM", "service", a.Service, "reason", refusal)
+		answer := wire.Answer{Result: cluster.RunsOnOriginal, Problem: refusal}
+		if a.DryRun {
+			answer.DryRun = &cluster.DryRun{Steps: []string{}, Problem: refusal, NotReady: true}
+		}
+		return answer, nil
+	}
+	if a.DryRun {
+		answers, err := d.dryRuns(ctx, []wire.Action{a})
+		return answers[0], err
+	}
+	by := server.Caller(ctx)
+	if refusal := ""; a.Verb == cluster.Relocate {
+		if d.query(ctx, func() { refusal = d.relocationRefusal(a.Service) }); refusal != "" {
+			d.log.Warn("refusing to relocate the VM", "service", a.Service, "reason", refusal)
+			return wire.Answer{Result: cluster.RunsOnOriginal, Problem: refusal}, nil
+		}
+	}
+	caller := ctx
+	if a.Verb == cluster.Lock || a.Verb == cluster.Unlock {
+		var cancel func()
+		ctx, cancel = context.WithTimeoutCause(ctx, lockTime, errSilent)
+		defer cancel()
+	}
+	r, err := d.request(ctx, func(id string) rgmanager.Event { return d.toRequest(id, by, a) })
+	if errors.Is(err, errSilent) && caller.Err() == nil {
+		return wire.Answer{Result: cluster.TryAgain, Problem: err.Error()}, nil
+	}
+	return wire.Answer{Result: r.Result, Owner: r.Owner, Problem: r.Problem}, err
+}
+
+// joinWait is how long after a membership change a request waits for the nodes that are joining.
+// It covers their first health check.
+const joinWait = 12 * time.Second
+
+// awaitJoiners keeps a request that follows a node's start from being refused with "try again".
+func (d *Daemon) awaitJoiners(ctx context.Context) {
+	pending := false
+	check := func() {
+		m := d.core.replica.Manager()
+		pending = m != nil && m.AwaitsProbe() && time.Since(d.lastView) < joinWait
+	}
+	for d.query(ctx, check) && pending && ctx.Err() == nil {
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
+// node finds a node of the configuration in force by its name, in any case;
+// without a name it is the local one. The caller may read both.
+func (l *link) node(ctx context.Context, name string) (c *conf.Config, node conf.Node, err error) {
+	if c, err = l.ActiveConfig(ctx); err != nil {
+		return nil, node, err
+	}
+	found := false
+	for _, n := range c.Nodes {
+		if strings.EqualFold(n.Name, name) || name == "" && n.ID == l.local {
+			node, found = n, true
+		}
+	}
+	if !found {
+		return nil, node, &wire.Refusal{Code: wire.UnknownNode, Message: fmt.Sprintf("no node %q in cluster.conf%s", name, suggestNodes(c.Nodes, name))}
+	}
+	return c, node, nil
+}
+
+// suggestNodes returns a message suffix that lists the nodes for which name is a short form.
+func suggestNodes(nodes []conf.Node, name string) string {
+	var matches []string
+	for _, n := range nodes {
+		if rest, ok := strings.CutPrefix(strings.ToLower(n.Name), strings.ToLower(name)); ok && strings.IndexAny(rest, ".-_") == 0 {
+			matches = append(matches, n.Name)
+		}
+	}
+	if len(matches) == 0 {
+		return ""
+	}
+	return "; did you mean " + strings.Join(matches, " or ") + "?"
+}
+
+// userAtNode names a user of this node: root@node1. The loop's alone.
+func (l *link) userAtNode(user string) string {
+	name := l.local.String()
+	if n := l.conf().NodeByID(l.local); n != nil {
+		name = n.Name
+	}
+	return cmp.Or(user, "unknown") + "@" + name
+}
+
+// toRequest is an action of clusvcadm as the manager hears it. The loop's alone.
+func (l *link) toRequest(id, user string, a wire.Action) rgmanager.Request {
+	return rgmanager.Request{ID: id, From: l.local, At: now(), By: l.userAtNode(user), Verb: a.Verb, Service: a.Service,
+		Target: a.Target, ByDomain: a.ByDomain}
+}

@@ -1,0 +1,111 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
+)
+
+// Update checks a new cluster.conf and distributes it.
+func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.UpdateAnswer, error) {
+	text = conf.Portable(text)
+	doc, err := conf.Parse(file, text)
+	if err != nil {
+		return wire.UpdateAnswer{Faults: strings.Split(err.Error(), "\n")}, nil
+	}
+	v, err := d.validate(ctx, doc, true)
+	c, _ := doc.Config()
+	switch {
+	case errors.Is(err, errUnchecked):
+		return wire.UpdateAnswer{From: v.active.Version, To: c.Version, Problem: "Nothing was changed: " + errUnchecked.Message + "."}, nil
+	case err != nil:
+		return wire.UpdateAnswer{}, err
+	}
+	faults := v.findings
+	if c.Name == v.active.Name && c.Version > v.active.Version { // otherwise the manager refuses it with the RHCS message
+		faults = append(faults, v.effects...)
+	}
+	faults.Sort()
+	var errs, warnings []string
+	if err := c.Runnable(); err != nil && len(faults.Errors()) == 0 {
+		errs = append(errs, file+": "+err.Error())
+	}
+	for _, f := range faults {
+		switch f.Severity {
+		case conf.Error, conf.Unpushable:
+			errs = append(errs, f.String())
+		case conf.Warning:
+			warnings = append(warnings, f.String())
+		}
+	}
+	if len(errs) > 0 {
+		return wire.UpdateAnswer{To: c.Version, Faults: errs, Warnings: warnings}, nil
+	}
+	by := server.Caller(ctx)
+	r, err := d.request(ctx, func(id string) rgmanager.Event {
+		return rgmanager.Proposed{ID: id, From: d.local, At: now(), By: d.userAtNode(by), Text: string(text)}
+	})
+	answer := wire.UpdateAnswer{From: r.From, To: r.To, Problem: r.Problem, Warnings: warnings}
+	switch {
+	case r.Result == cluster.NoQuorum:
+		answer.Problem = wire.UpdateNeedsQuorum
+	case r.Result == cluster.InvalidOperation:
+		answer.Problem = wire.VersionNotGreater(r.From, c.Version)
+	case r.Result == cluster.Failure && r.Problem == "":
+		answer.Problem = "A member rejected the new configuration, or could not check or store it; nothing was changed."
+	}
+	names := map[cluster.NodeID]string{}
+	for _, n := range c.Nodes {
+		names[n.ID] = n.Name
+	}
+	for _, id := range slices.Sorted(maps.Keys(r.Errors)) {
+		answer.Nodes = append(answer.Nodes, wire.NodeProblem{Node: names[id], Problem: r.Errors[id]})
+	}
+	return answer, err
+}
+
+// hostCheckTime bounds what is asked of the host's own programs.
+const hostCheckTime = 30 * time.Second
+
+// objections is what keeps this node from staging a configuration, including an unfinished check.
+func (d *Daemon) objections(ctx context.Context, now *conf.Config, text string) []string {
+	against, err := d.findObjections(ctx, now, text)
+	if err != nil {
+		return []string{errUnchecked.Message}
+	}
+	return against
+}
+
+// findObjections says why this node cannot follow the text of a configuration while it runs.
+// The only error is errUnchecked.
+func (d *Daemon) findObjections(ctx context.Context, now *conf.Config, text string) (against []string, err error) {
+	doc, err := conf.Parse("cluster.conf", []byte(text))
+	if err != nil {
+		return nil, nil // it was parsed when it was proposed
+	}
+	for _, f := range doc.NeedsFullStop(now) {
+		against = append(against, f.Message)
+	}
+	if len(against) > 0 || d.o.Objections == nil {
+		return against, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, hostCheckTime)
+	defer cancel()
+	against, err = wait.Call(ctx, func(ctx context.Context) ([]string, error) {
+		return d.o.Objections(ctx, doc), ctx.Err() // an interrupted check may mistake silence for a fault
+	})
+	if err != nil {
+		return nil, errUnchecked
+	}
+	return against, nil
+}

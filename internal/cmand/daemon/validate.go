@@ -1,0 +1,75 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
+)
+
+// Validator checks next as the successor of active; see package confcheck. applying is
+// set for an update and unset for a check.
+type Validator func(ctx context.Context, next, active *conf.Document, st *cluster.Status, applying bool) (findings, effects conf.Faults)
+
+// verdict is a Validator's result, and the configuration that was active then.
+type verdict struct {
+	findings, effects conf.Faults
+	active            *conf.Config
+}
+
+// Check validates a cluster.conf as Update would, and changes nothing.
+func (d *Daemon) Check(ctx context.Context, text []byte) (wire.CheckAnswer, error) {
+	doc, err := conf.Parse("cluster.conf", text)
+	if err != nil {
+		return wire.CheckAnswer{Findings: toWire(err.(conf.Faults))}, nil
+	}
+	v, err := d.validate(ctx, doc, false)
+	return wire.CheckAnswer{Findings: toWire(v.findings), Effects: toWire(v.effects)}, err
+}
+
+// errUnchecked says that this node was too slow to check a cluster.conf. That is no fault of the file.
+var errUnchecked = &wire.Refusal{Code: wire.Busy,
+	Message: fmt.Sprintf("the node could not check the file within %v; try again, or check its load, disks and agents", hostCheckTime)}
+
+// validate runs the Validator outside the loop. If it hangs, as on a failed disk, the error is errUnchecked.
+func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying bool) (verdict, error) {
+	text, err := d.Config(ctx, 0)
+	if err != nil {
+		return verdict{}, err
+	}
+	active, err := conf.Parse("active", text.Text)
+	if err != nil {
+		return verdict{}, err
+	}
+	config, _ := active.Config()
+	if d.o.Validate == nil {
+		return verdict{next.Check().Since(active.Check()), next.Beside(active, nil, nil), config}, nil
+	}
+	st, err := d.Status(ctx)
+	if err != nil {
+		return verdict{}, err
+	}
+	end, cancel := context.WithTimeout(ctx, hostCheckTime+time.Second) // it may report its own timeout
+	defer cancel()
+	v, err := wait.Call(end, func(ctx context.Context) (verdict, error) {
+		ctx, cancel := context.WithTimeout(ctx, hostCheckTime)
+		defer cancel()
+		findings, effects := d.o.Validate(ctx, next, active, &st, applying)
+		return verdict{findings, effects, config}, nil
+	})
+	if err != nil {
+		return verdict{active: config}, errUnchecked
+	}
+	return v, nil
+}
+
+func toWire(faults conf.Faults) (findings []wire.Finding) {
+	for _, f := range faults {
+		findings = append(findings, wire.Finding{Severity: f.Severity.String(), Line: f.Line, Column: f.Column, Message: f.Message})
+	}
+	return findings
+}

@@ -1,0 +1,237 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"time"
+
+	"fangnetz/internal/api/server"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
+)
+
+const (
+	// syncTime limits clusvcadm --sync.
+	syncTime = 60 * time.Second
+	// syncPoll is the interval at which it reads the local replica.
+	syncPoll = 20 * time.Millisecond
+)
+
+// recordSync asks a member to multicast its changes to a VM, and then to answer.
+type recordSync struct {
+	question
+	Service string
+}
+
+// recordSyncer connects this node's store of VM records with the executor and the clients.
+type recordSyncer struct {
+	*link
+	executor    *Executor
+	definitions *definitions
+	redefined   func(service string) // called when a VM's definition or disks have changed
+	checked     sync.Map             // by service: a hash of the definition and disks at the last such call
+}
+
+// openRecords opens the record store and connects it to the executor and to o.Self.
+func (s *recordSyncer) openRecords(o *Options) {
+	store, err := vmrecord.Open(vmrecord.InStateDir(o.StateDir, o.Disk), s.local)
+	if err != nil {
+		s.log.Error("cannot read some VM records; requesting them from other nodes", "err", err)
+	}
+	keys := vmrecord.NewKeyPair()
+	s.executor.Records, s.executor.Cipher, s.executor.RecordStored = store, keys, s.recordStored
+	o.Self.Records, o.Self.RecordKey, o.Self.Definitions = store.Versions(), keys.PublicKey(), s.definitions.services()
+	o.Self.Leftovers = store.Leftovers()
+}
+
+// recordStored runs off the loop after a generation has been written.
+func (s *recordSyncer) recordStored(service string) {
+	s.definitions.remove(service)
+	stored, _ := s.executor.Records.Newest(service) // a start reports an unreadable record
+	requirements := vmrecord.Hash(fmt.Append(nil, stored.Definition, stored.Disks))
+	if before, _ := s.checked.Swap(service, requirements); before != requirements { // not at every TPM write
+		s.redefined(service)
+	}
+}
+
+// awaitRecord waits for the record that a task needs.
+func (s *recordSyncer) awaitRecord(ctx context.Context, t *Task) {
+	if service, version := t.NeedsRecord(); !version.IsZero() {
+		ctx, cancel := context.WithTimeout(ctx, RecordWait)
+		defer cancel()
+		s.executor.Records.Await(ctx, service, version)
+	}
+}
+
+// recordRefusal returns why the record of a service cannot be used now. It runs on the loop.
+func (s *recordSyncer) recordRefusal(service string) wire.Answer {
+	switch m, svc := s.replica.Manager(), s.conf().Service(service); {
+	case svc == nil:
+		return wire.Answer{Result: cluster.NoService}
+	case svc.VM == nil:
+		return wire.Answer{Result: cluster.InvalidOperation, Problem: service + " is not a VM"}
+	case m == nil || !m.Quorate:
+		return wire.Answer{Result: cluster.NoQuorum}
+	}
+	return wire.Answer{}
+}
+
+// SyncRecord returns when all members have stored the state that a VM had at the time of the call.
+func (s *recordSyncer) SyncRecord(ctx context.Context, service string) (wire.Answer, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, syncTime, fmt.Errorf("timed out after %v", syncTime))
+	defer cancel()
+	var refusal wire.Answer
+	var sources cluster.NodeIDs
+	var c *conf.Config
+	if !s.query(ctx, func() {
+		if c, refusal = s.conf(), s.recordRefusal(service); refusal.Result == cluster.Success {
+			sources, refusal = s.recordSources(service)
+		}
+	}) {
+		return wire.Answer{}, errStopping
+	}
+	if refusal.Result != cluster.Success {
+		return refusal, nil
+	}
+	for _, id := range sources {
+		if a := s.askMember(ctx, id, syncTime, func(q *question) aside { return aside{Sync: &recordSync{*q, service}} }); a.Problem != "" {
+			return wire.Answer{Result: cluster.Failure, Problem: c.NodeName(id) + ": " + a.Problem}, nil
+		}
+	}
+	return s.awaitStored(ctx, service, c)
+}
+
+// recordSources returns the nodes on which a VM can have changed. It runs on the loop.
+func (s *recordSyncer) recordSources(service string) (cluster.NodeIDs, wire.Answer) {
+	m, members := s.replica.Manager(), s.replica.Members()
+	sources := m.MayRunOn(service)
+	for _, id := range sources {
+		if !members.Has(id) {
+			return nil, wire.Answer{Result: cluster.TryAgain, Problem: "the VM may be running on " + s.conf().NodeName(id) + ", which is unreachable"}
+		}
+	}
+	if len(sources) > 0 {
+		return sources, wire.Answer{}
+	}
+	if status := m.RecordStatus(service); status != nil && members.Has(status.Holder) {
+		return cluster.NodeIDs{s.local}.With(status.Holder), wire.Answer{}
+	}
+	return members, wire.Answer{}
+}
+
+// awaitStored waits until every member has stored the current generation or a later one.
+func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.Config) (wire.Answer, error) {
+	var behind []string
+	for {
+		var refusal wire.Answer
+		var status *cluster.RecordStatus
+		inStep, stamped := false, false
+		if !s.query(context.WithoutCancel(ctx), func() {
+			if inStep, refusal = s.replica.InStep(), s.recordRefusal(service); refusal.Result == cluster.Success {
+				status, stamped = s.replica.Manager().RecordStatus(service), s.replica.Manager().StampDurable()
+			}
+		}) {
+			return wire.Answer{}, errStopping
+		}
+		switch {
+		case refusal.Result != cluster.Success:
+			return refusal, nil
+		case !inStep:
+		case status == nil:
+			return wire.Answer{Result: cluster.Failure, Problem: "there is no record, because no node's libvirt knows the VM"}, nil
+		case status.Problem != "":
+			return wire.Answer{Result: cluster.Failure, Problem: status.Problem}, nil
+		case status.Current() && !stamped && c.QuorumDisk == nil:
+			behind = []string{"the node that has left"}
+		case status.Current() && !stamped:
+			behind = []string{"the quorum disk"}
+		case status.Current():
+			return wire.Answer{Owner: status.Holder}, nil
+		default:
+			behind = nil
+			for _, id := range status.Behind {
+				behind = append(behind, c.NodeName(id))
+			}
+		}
+		select {
+		case <-time.After(syncPoll):
+		case <-ctx.Done():
+			return wire.Answer{Result: cluster.TryAgain, Problem: fmt.Sprintf("%v: the record is not stored on %s; see the log there", context.Cause(ctx), strings.Join(behind, ", "))}, nil
+		}
+	}
+}
+
+// answerSync refreshes a record for SyncRecord. The answer is sent like an event, so that it
+// cannot overtake the change.
+func (c *Core) answerSync(q recordSync) {
+	c.afterRefresh([]string{q.Service}, func(failed map[string]error) {
+		a := answer{ID: q.ID}
+		if _, ok := c.recordRole(q.Service); !ok {
+			a.Problem = "the cluster membership is changing; try again"
+		} else if err := failed[q.Service]; err != nil {
+			a.Problem = c.Conf().Secrets.Redact(err.Error())
+		}
+		c.sendInOrder(aside{Answer: &a})
+	})
+}
+
+// RestoreRecord makes a copy from this node's store the newest record of a stopped VM.
+func (s *recordSyncer) RestoreRecord(ctx context.Context, req wire.RestoreRecord) (wire.Answer, error) {
+	by := server.Caller(ctx)
+	var refusal wire.Answer
+	var c *conf.Config
+	var recipients [][]byte
+	if !s.query(ctx, func() {
+		if refusal = s.recordRefusal(req.Service); refusal.Result == cluster.Success {
+			c, recipients = s.conf(), s.replica.Manager().RecordRecipients()
+		}
+	}) {
+		return wire.Answer{}, errStopping
+	}
+	if refusal.Result != cluster.Success {
+		return refusal, nil
+	}
+	payload, err := s.executor.keeper(c).Restore(c.Service(req.Service), req.Copy, req.ForgetDisks)
+	change, sealErr := s.executor.proposal(vmrecord.Change{Payload: payload, Modified: now(), Partial: true}, recipients)
+	if err = errors.Join(err, sealErr); err != nil {
+		return wire.Answer{Result: cluster.Failure, Problem: err.Error()}, nil
+	}
+	change.Node, change.Service = s.local, req.Service
+	r, err := s.request(ctx, func(id string) rgmanager.Event {
+		return rgmanager.RecordRestored{ID: id, By: s.userAtNode(by), Copy: req.Copy, Change: change}
+	})
+	return wire.Answer{Result: r.Result, Problem: r.Problem}, err
+}
+
+// Disks lists the disks in the record of a VM.
+func (s *recordSyncer) Disks(ctx context.Context, service string) ([]cluster.VMDisk, error) {
+	c, err := s.ActiveConfig(ctx)
+	if err != nil {
+		return nil, err
+	}
+	svc := c.Service(service)
+	if svc == nil || svc.VM == nil {
+		return nil, &wire.Refusal{Code: wire.Invalid, Message: "cluster.conf has no VM " + service}
+	}
+	return domxml.DisksOf(s.executor.keeper(c).Definition(svc)), nil
+}
+
+// relocationRefusal returns why a running VM must not be stopped for a relocation: its state
+// could not follow it. It runs on the loop.
+func (s *recordSyncer) relocationRefusal(service string) string {
+	m := s.replica.Manager()
+	if m == nil || len(m.MayRunOn(service)) == 0 {
+		return ""
+	}
+	if status := m.RecordStatus(service); status != nil {
+		return status.Problem
+	}
+	return ""
+}

@@ -1,0 +1,177 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	// RecordWait is how long a task waits for a record that is on its way to this node.
+	RecordWait = 15 * time.Second
+	// refreshTime limits a refresh, in which libvirt or a disk may hang.
+	refreshTime = 10 * time.Second
+	// installTime limits the installation of a record before a start.
+	installTime = time.Minute
+)
+
+// RefreshRecord compares this node's libvirt with the record of a VM. Its result is Refreshed.
+type RefreshRecord struct {
+	On      cluster.NodeID
+	Service string
+	Role    cluster.RecordRole
+}
+
+// Node is this node.
+func (a RefreshRecord) Node() cluster.NodeID { return a.On }
+
+func (a RefreshRecord) String() string { return "refresh record of " + a.Service }
+
+// Refreshed is the result of RefreshRecord.
+type Refreshed struct {
+	rgmanager.Event                         // nil: the result is local
+	Change          rgmanager.RecordChanged // its Hash is empty if nothing has changed
+	Next            vmrecord.NextRefresh
+	Err             error
+}
+
+// NeedsRecord returns the record that should have arrived before a task is executed. The
+// caller waits for it for at most RecordWait. The version is zero if the task needs none.
+func (t *Task) NeedsRecord() (service string, version cluster.RecordVersion) {
+	if t.recordLost { // the wait would hold a start slot, and delay other VMs
+		return "", cluster.RecordVersion{}
+	}
+	switch a := t.Action.(type) {
+	case rgmanager.Start:
+		return a.Service, a.Record.Version
+	case RefreshRecord:
+		return a.Service, a.Role.Version
+	}
+	return "", cluster.RecordVersion{}
+}
+
+func (x *Executor) keeper(c *conf.Config) vmrecord.Keeper {
+	return vmrecord.Keeper{Host: x.Hypervisor, Store: x.Records, Conf: c, Legacy: x.Kept, Warn: x.Warn}
+}
+
+func (x *Executor) refreshRecord(ctx context.Context, a RefreshRecord, t *Task) rgmanager.Event {
+	ctx, cancel := context.WithTimeoutCause(ctx, refreshTime, fmt.Errorf("libvirt or the disk did not respond within %v", refreshTime))
+	defer cancel()
+	result, err := wait.Call(ctx, func(ctx context.Context) (r Refreshed, err error) {
+		var change *vmrecord.Change
+		if change, r.Next, r.Err = x.keeper(t.Conf).Refresh(ctx, *t.Conf.Service(a.Service), a.Role); change != nil {
+			r.Change, err = x.proposal(*change, t.recipients)
+		}
+		return r, err
+	})
+	result.Err = cmp.Or(err, result.Err)
+	return result
+}
+
+// proposal encrypts a change. The caller sets the node and the service.
+func (x *Executor) proposal(c vmrecord.Change, recipients [][]byte) (rgmanager.RecordChanged, error) {
+	sealed, err := x.Cipher.Seal(c.Payload, recipients)
+	if err != nil {
+		return rgmanager.RecordChanged{}, err
+	}
+	return rgmanager.RecordChanged{Hash: vmrecord.Hash(c.Payload), Sealed: sealed, Modified: c.Modified, Running: c.Running, Edit: c.Edit, Partial: c.Partial, OnlyMoved: c.OnlyMoved}, nil
+}
+
+// storeRecords accepts all records in memory before it writes the first, because a start may be waiting.
+func (x *Executor) storeRecords(a rgmanager.StoreRecords) rgmanager.RecordsReported {
+	report := rgmanager.RecordsReported{Stored: map[string]cluster.RecordVersion{}}
+	var received []string
+	for _, r := range a.Records {
+		if err := x.receive(r); err == nil {
+			received = append(received, r.Service)
+		} else if !a.Resent {
+			report.Missing = append(report.Missing, r.Service)
+		}
+	}
+	for _, name := range received {
+		version, err := x.Records.Flush(name)
+		if x.Records.BeginsFailing(name, err) {
+			x.Warn("cannot store the VM record; retrying at the next status check", "service", name, "err", err)
+		} else if err == nil && !version.IsZero() {
+			report.Stored[name] = version
+			x.RecordStored(name)
+		}
+	}
+	return report
+}
+
+func (x *Executor) receive(r rgmanager.RecordData) error {
+	if x.Records.Has(r.Service, r.Version) {
+		return nil
+	}
+	if own, _ := x.Records.Load(r.Service); own.Version.Hash == r.Version.Hash { // only the version is new
+		return x.Records.Receive(r.Service, vmrecord.Encoded{Version: r.Version, Payload: own.Payload})
+	}
+	payload, err := x.Cipher.Open(r.Sealed)
+	if err != nil {
+		return err
+	}
+	return x.Records.Receive(r.Service, vmrecord.Encoded{Version: r.Version, Payload: payload})
+}
+
+func (x *Executor) sendRecords(a rgmanager.SendRecords, t *Task) rgmanager.RecordsReported {
+	var report rgmanager.RecordsReported
+	size := 0
+	for _, name := range a.Services {
+		e, err := x.Records.Load(name)
+		var sealed []byte
+		if err == nil {
+			sealed, err = x.Cipher.Seal(e.Payload, t.recipients)
+		}
+		if err != nil {
+			x.Warn("cannot send the VM record", "service", name, "err", err)
+		}
+		if err != nil || e.Version.IsZero() {
+			report.Missing = append(report.Missing, name)
+			continue
+		}
+		report.Sent = append(report.Sent, rgmanager.RecordData{Service: name, Version: e.Version, Sealed: sealed})
+		if size += len(sealed); size >= sendBytes {
+			break
+		}
+	}
+	return report
+}
+
+// notStarted is an error that occurred before libvirt was asked to start a VM.
+type notStarted struct{ error }
+
+func (notStarted) Is(target error) bool { return target == cluster.ErrUnstarted }
+
+// startVM installs the record of a VM and starts it.
+func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.Start, c *conf.Config) error {
+	switch r := a.Record; {
+	case r.Problem != "" && r.Holder == a.On:
+		return x.Hypervisor.StartFrom(ctx, svc, vmrecord.Record{})
+	case r.Problem != "":
+		return notStarted{fmt.Errorf("the VM record is stale (%s: %s); start the VM on that node, or accept the record with 'cmand record restore %s current'",
+			c.NodeName(r.Holder), r.Problem, a.Service)}
+	}
+	limited, cancel := context.WithTimeoutCause(ctx, installTime, fmt.Errorf("libvirt or the disk did not respond within %v", installTime))
+	defer cancel()
+	record, err := wait.Call(limited, func(ctx context.Context) (vmrecord.Record, error) {
+		return x.keeper(c).Prepare(ctx, svc, a.Record.Version, a.Definition)
+	})
+	if err != nil {
+		return notStarted{fmt.Errorf("cannot start VM %q: %w", svc.Name, err)}
+	}
+	if err = x.Hypervisor.StartFrom(ctx, svc, record); err != nil && ctx.Err() == nil {
+		if err := inTime(ctx, filesTime, func(context.Context) error { return x.keeper(c).StartFailed(svc, record) }); err != nil {
+			x.Warn("the failed start may leave a definition in libvirt", "service", a.Service, "err", err)
+		}
+		return record.ExplainStart(a.Service, err)
+	}
+	return err
+}

@@ -1,0 +1,75 @@
+package daemon
+
+import (
+	"context"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/sys/wait"
+)
+
+// watchTime is how long changes are gathered for a watcher.
+const watchTime = 50 * time.Millisecond
+
+// Watch emits the status now, and again whenever it has changed.
+func (d *Daemon) Watch(ctx context.Context, emit func(wire.Event) error) error {
+	notify := make(chan struct{}, 1)
+	if !d.query(ctx, func() { d.watchers[notify], d.stale = true, true }) {
+		return errStopping
+	}
+	defer d.query(context.WithoutCancel(ctx), func() { delete(d.watchers, notify) })
+	var last *wire.Event
+	for {
+		var ev *wire.Event
+		if !d.query(ctx, func() { ev = d.event() }) {
+			return errStopping
+		}
+		if ev != last {
+			if err := emit(*ev); err != nil {
+				return err
+			}
+			last = ev
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-d.stopped:
+			return errStopping
+		case <-notify:
+		}
+		time.Sleep(watchTime)
+	}
+}
+
+// event is what all watchers see now. It is made when the first of them looks after a
+// change, and is the same one when nothing is different.
+func (d *Daemon) event() *wire.Event {
+	if d.shown != nil && !d.stale {
+		return d.shown
+	}
+	d.stale = false
+	ev := wire.Event{Status: d.status(), Migrations: slices.SortedFunc(maps.Values(d.migrations),
+		func(a, b wire.Migration) int { return strings.Compare(a.Service, b.Service) })}
+	if d.shown == nil || !reflect.DeepEqual(ev.Status, d.shown.Status) || !reflect.DeepEqual(ev.Migrations, d.shown.Migrations) {
+		ev = ev.Shared()
+		d.shown = &ev
+	}
+	return d.shown
+}
+
+// changed notifies the watchers: something has happened.
+func (d *Daemon) changed() {
+	d.protection.current.Store(false)
+	d.stale = true
+	maps.DeleteFunc(d.migrations, func(name string, m wire.Migration) bool {
+		record, ok := d.replica.Manager().Record(name)
+		return !ok || record.Started || record.Owner != m.From
+	})
+	for notify := range d.watchers {
+		wait.Wake(notify)
+	}
+}

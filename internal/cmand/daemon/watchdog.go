@@ -1,0 +1,81 @@
+package daemon
+
+import (
+	"context"
+	"time"
+
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/timing"
+	"fangnetz/internal/sys/wait"
+)
+
+// feed feeds the watchdog as long as the loop answers, and this node is well or runs
+// nothing. Where the watchdog hangs, it kills the machines itself.
+func (d *Daemon) feed(ctx context.Context) {
+	if d.o.Watchdog == nil {
+		return
+	}
+	for unfed := 0; ; { // times in a row: a clock would count when this process slept
+		var well bool
+		var machines []string
+		var late int
+		if !d.query(ctx, func() {
+			well, machines = d.core.Feeds(time.Now()), Machines(d.conf())
+			late = int((d.conf().InquorateTimeout/2 + timing.BackupKill) / timing.Feed)
+		}) {
+			return
+		}
+		if unfed++; well || d.idle(machines) {
+			d.o.Watchdog.Feed()
+			unfed = 0
+		}
+		if unfed > late {
+			if pids, err := d.o.Watchdog.Kill(machines); len(pids) > 0 || err != nil {
+				d.log.Warn("the watchdog process has not killed the VMs of this node in time; cmand is killing them", "pids", pids, "err", err)
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(wait.Aligned(timing.Feed)):
+		}
+	}
+}
+
+// idle reports whether it is known that none of the machines runs here.
+func (d *Daemon) idle(machines []string) bool {
+	pids, err := d.o.Watchdog.Running(machines)
+	return err == nil && len(pids) == 0
+}
+
+// Feeds reports whether the watchdog of this node is to be fed: it has a quorum and its
+// storage, and hears itself. That last one counts because a corosync that hangs does
+// not tell of a lost quorum.
+func (c *Core) Feeds(now time.Time) bool {
+	if c.Disarmed() {
+		return true
+	}
+	if m := c.replica.Manager(); m != nil && m.CutOff(c.local) {
+		return false
+	}
+	return c.lostAt.IsZero() && now.Sub(c.replica.LastHeard(c.local)) <= c.timeouts().Lease
+}
+
+// hears reports whether this node has heard itself through the ring for as long
+// as a change of the ring takes.
+func (c *Core) hears(now time.Time) bool {
+	return now.Sub(c.replica.LastHeard(c.local)) <= c.timeouts().Stale
+}
+
+// Machines are the names of the configuration's machines, as QEMU has them, those
+// inside services too.
+func Machines(c *conf.Config) []string {
+	var names []string
+	for _, svc := range c.Services {
+		if svc.VM != nil {
+			names = append(names, svc.Name)
+		}
+		names = append(names, svc.Machines...)
+	}
+	return names
+}

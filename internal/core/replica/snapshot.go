@@ -1,0 +1,144 @@
+package replica
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// Job is work on a copy of the manager that takes too long for the loop.
+type Job struct {
+	Name string                 // snapshot, restore or hash
+	Do   func() rgmanager.Event // for Replica.Finished; no other node hears of it
+}
+
+// Results of a Job.
+type (
+	// encoded is a snapshot as it is sent.
+	encoded struct {
+		rgmanager.Event
+		key  string
+		data []byte
+		err  error
+	}
+	// restored is a manager that was read from one.
+	restored struct {
+		rgmanager.Event
+		from    snapshot
+		manager *rgmanager.Manager
+		err     error
+	}
+	// hashed is the hash of a manager, for an audit.
+	hashed struct {
+		rgmanager.Event
+		of    *rgmanager.Manager
+		audit audit
+	}
+)
+
+func (r *Replica) begin(name string, do func() rgmanager.Event) {
+	r.out.Jobs = append(r.out.Jobs, Job{Name: name, Do: do})
+}
+
+// snapshot begins to make a snapshot, and has it sent when it is made.
+func (r *Replica) snapshot(key string) {
+	state, err := r.manager.Snapshot()
+	if err != nil {
+		r.out.Fatal = err
+		return
+	}
+	s := &snapshot{Key: key, State: state, Awaiting: maps.Clone(r.recovering), Chain: slices.Clone(r.digest[:]), Applied: r.applied}
+	for id := range r.recovering {
+		s.Behind = s.Behind.With(id)
+	}
+	r.making = append(r.making, key)
+	r.begin("snapshot", func() rgmanager.Event {
+		end := encoded{key: key}
+		end.data, end.err = json.Marshal(Message{Snapshot: s})
+		return end
+	})
+}
+
+// Finished takes the result of a Job.
+func (r *Replica) Finished(ev rgmanager.Event) Output {
+	r.out = Output{}
+	switch end := ev.(type) {
+	case encoded:
+		switch {
+		case !slices.Contains(r.making, end.key): // no member waits for it any more
+		case end.err != nil:
+			r.out.Fatal = end.err
+		default:
+			r.out.Encoded = end.data
+		}
+	case restored:
+		r.install(end)
+	case hashed:
+		if r.manager == end.of {
+			r.audited = end.audit
+		}
+	}
+	return r.output()
+}
+
+// install takes over a manager that was read from a snapshot, and what was delivered
+// since that was made.
+func (r *Replica) install(end restored) {
+	r.reading = false
+	if end.err != nil {
+		r.out.Fatal = end.err
+		return
+	}
+	r.status, r.manager, r.applied, r.recovering = Normal, end.manager, end.from.Applied, end.from.Awaiting
+	if r.recovering == nil {
+		r.recovering = map[cluster.NodeID]string{}
+		for _, id := range end.from.Behind {
+			r.recovering[id] = end.from.Key
+		}
+	}
+	r.audited, r.out.Loaded = audit{}, true
+	copy(r.digest[:], end.from.Chain)
+	r.adopt(r.manager.Config)
+	r.out.Actions = append(r.out.Actions, r.manager.Resume(r.local)...)
+	backlog := r.backlog
+	r.backlog = nil
+	for _, d := range backlog {
+		r.handle(d)
+	}
+}
+
+// snapshotKey reports whether a message is a snapshot, and which. It does not
+// read the whole, which may be large.
+func snapshotKey(data []byte) (key string, ok bool) {
+	rest, ok := bytes.CutPrefix(data, []byte(`{"Snapshot":{"Key":`))
+	if !ok {
+		return "", false
+	}
+	end := bytes.Index(rest, []byte(`,"State":"`))
+	if end < 0 || json.Unmarshal(rest[:end], &key) != nil {
+		return "", false
+	}
+	return key, true
+}
+
+// restore reads a snapshot that is for this node.
+func restore(data []byte) rgmanager.Event {
+	var msg Message
+	var end restored
+	if end.err = json.Unmarshal(data, &msg); end.err == nil && msg.Snapshot == nil {
+		end.err = fmt.Errorf("the snapshot is empty")
+	}
+	if end.err == nil {
+		end.manager, end.err = rgmanager.Restore(msg.Snapshot.State)
+	}
+	if msg.Snapshot != nil {
+		end.from = *msg.Snapshot
+		end.from.State = nil
+	}
+	return end
+}

@@ -1,0 +1,230 @@
+package rgmanager
+
+import (
+	"fmt"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// A VM that should run and does not is tried again, without a limit. Failed starts, crash loops
+// and resumes after I/O errors share one set of delays and one timer per service. The timer is
+// derived from the state after each event, so no path that stops a VM can forget it.
+
+var whyCrashLoop = define("crash-loop", "the VM keeps stopping; the next start is in {0}")
+
+// retryDelays are the pauses before consecutive attempts. The last one repeats.
+var retryDelays = [...]time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second, 30 * time.Second}
+
+const (
+	// stableTime is how long a VM must work before its earlier failures are forgotten.
+	stableTime = 2 * time.Minute
+	// resumeTime is the same after a resume. A resume that does not help fails at the next write.
+	resumeTime = 15 * time.Second
+	// crashLoop is the number of crashes in a row from which the status reports an incident.
+	crashLoop = 3
+)
+
+// backoff counts the recent failures of a service.
+type backoff struct {
+	Timer Op `json:",omitzero"`
+	// Attempts counts the retries since the service last ran, or the resumes that have not lasted.
+	Attempts int `json:",omitempty"`
+	// Crashes counts the recoveries since the VM was last stable.
+	Crashes int `json:",omitempty"`
+	// Reported: the log and the history have a failed start, and omit the retries.
+	Reported bool `json:",omitempty"`
+	// Origin is the node on which a delayed recovery began; 0: none is delayed. Relocating says
+	// that its policy has chosen another node.
+	Origin     cluster.NodeID `json:",omitempty"`
+	Relocating bool           `json:",omitempty"`
+}
+
+func (b backoff) delay() time.Duration {
+	return retryDelays[min(b.Attempts+max(0, b.Crashes-2), len(retryDelays)-1)]
+}
+
+// reset forgets the failures. The timer is left to Manager.supervise.
+func (b *backoff) reset() { *b = backoff{Timer: b.Timer} }
+
+// markRetried marks the services that are retried: those that run a VM, and what they depend on.
+func (m *Manager) markRetried() {
+	for _, s := range m.order {
+		s.retried = false
+	}
+	for _, s := range m.order {
+		if !s.hasGuest() {
+			continue
+		}
+		for ; s != nil && s.conf != nil && !s.retried; s = m.Services[s.conf.Depend] {
+			s.retried = true
+		}
+	}
+}
+
+// hasGuest reports whether a service is a VM or contains one.
+func (s *service) hasGuest() bool { return s.conf.VM != nil || len(s.conf.Machines) > 0 }
+
+// unattended reports whether a service has no operation and may get an automatic one.
+func (m *Manager) unattended(s *service) bool {
+	return s.Job == nil && s.SlotWait == nil && !s.Frozen && !m.paused()
+}
+
+func (m *Manager) awaitsRetry(s *service) bool {
+	down := s.State == cluster.Stopped && s.retried && m.unattended(s)
+	return down && !m.Locked && m.shouldRun(s) && m.startable(s)
+}
+
+func (m *Manager) awaitsResume(s *service) bool {
+	paused := s.Impairment.pausedByStorage() && m.unattended(s) && len(s.DuplicateOn) == 0
+	return paused && m.node(s.Owner).answers() && !m.suffers(s, s.Owner, isStorageFault)
+}
+
+// backoffPurpose returns what the back-off timer of a service should be counting; empty: nothing.
+func (m *Manager) backoffPurpose(s *service) (purpose, time.Duration) {
+	working := s.State == cluster.Started && s.Impairment.Fault == ""
+	switch {
+	case working && s.Backoff.Attempts > 0 && s.Job == nil:
+		return resumedTimer, resumeTime
+	case working && s.Backoff.Crashes > 0:
+		return stableTimer, stableTime
+	case working, len(s.AwaitsRoom) > 0 && !s.Backoff.Reported: // see Manager.useFreedRoom
+	case m.awaitsRetry(s) && (s.Backoff.Timer != Op{} || len(m.candidates(s, m.eligible())) > 0):
+		return retryTimer, s.Backoff.delay()
+	case m.awaitsResume(s):
+		return resumeTimer, s.Backoff.delay()
+	}
+	return "", 0
+}
+
+// supervise starts and cancels the timers of the services.
+func (m *Manager) supervise() {
+	if !m.Quorate || !m.has(featureHealth) {
+		return
+	}
+	anyProblems := m.anyProblems()
+	for _, s := range m.awake() {
+		untroubled := s.State == cluster.Started && s.Impairment.Fault == "" && !anyProblems
+		if untroubled && s.Backoff == (backoff{}) && s.FaultTimer == (Op{}) && !s.Impairment.ProgramFails {
+			continue
+		}
+		p, d := m.backoffPurpose(s)
+		m.keepTimer(s, &s.Backoff.Timer, p, d)
+		p, d = m.faultPurpose(s)
+		m.keepTimer(s, &s.FaultTimer, p, d)
+	}
+}
+
+// backoffElapsed makes the next attempt, unless the service no longer waits for it.
+func (m *Manager) backoffElapsed(s *service, expired purpose) {
+	b := &s.Backoff
+	if p, _ := m.backoffPurpose(s); p != expired {
+		return
+	}
+	b.Timer = Op{}
+	switch {
+	case expired == stableTimer:
+		b.reset()
+	case expired == resumedTimer:
+		b.Attempts = 0
+	case expired == resumeTimer:
+		if b.Attempts++; b.Attempts == 1 {
+			m.note(s.Owner, "notice", "Resuming %s, because its storage responds", s.name)
+		}
+		m.do(Resume{On: s.Owner, Service: s.name})
+	case b.Origin != 0 && len(m.blockers(s, 0)) == 0 && len(s.MayRun) == 0:
+		m.transition(s, cluster.Recovering)
+		m.begin(s, &job{Kind: start, Origin: b.Origin, Relocating: b.Relocating || m.passedOver(s, b.Origin)})
+	default:
+		b.Attempts++
+		m.consider(s, m.eligible())
+	}
+}
+
+// Resuming reports whether a VM has been resumed repeatedly and is not stable yet.
+func (m *Manager) Resuming(name string) bool { return m.Services[name].Backoff.Attempts > 1 }
+
+// restartNow continues a recovery whose policy has chosen between its node and another one.
+// From the second crash in a row, the VM stays stopped for the back-off delay.
+func (m *Manager) restartNow(s *service) {
+	j := s.Job
+	switch b := &s.Backoff; {
+	case b.Crashes > 1:
+		b.Origin, b.Relocating = j.Origin, j.Relocating
+		m.addReason(j, m.because(whyCrashLoop, b.delay()))
+		m.giveUp(s, cluster.TryAgain)
+	case j.Relocating:
+		m.tryNextNode(s)
+	default:
+		m.startOn(s, j.Origin)
+	}
+}
+
+// countJob updates the back-off of a service whose job begins.
+func (m *Manager) countJob(s *service, j *job) {
+	switch b := &s.Backoff; {
+	case !m.has(featureHealth) || j.Kind == look || j.Kind == migrate:
+	case j.Request != nil:
+		b.reset()
+	case j.Kind == recovery && s.conf.VM != nil:
+		b.Crashes++
+	default:
+		j.Retry, b.Origin, b.Relocating = j.Kind == start && b.Reported, 0, false
+	}
+}
+
+// countResult updates the back-off of a service whose job has ended.
+func (m *Manager) countResult(s *service, j *job) {
+	switch b := &s.Backoff; {
+	case !m.has(featureHealth) || j.Kind == look || j.Kind == migrate:
+	case s.State == cluster.Started:
+		b.Attempts, b.Reported = 0, false
+	case s.State != cluster.Stopped:
+		b.reset()
+	case s.retried && !j.Fault.IsZero():
+		b.Reported = true
+	}
+}
+
+// noteAttempt is Manager.note for the messages that every retry would repeat.
+func (m *Manager) noteAttempt(s *service, id cluster.NodeID, level, format string, args ...any) {
+	if !s.Job.Retry {
+		m.note(id, level, format, args...)
+	}
+}
+
+// BackoffKind says what a Wait is for, if it belongs to the back-off of a service.
+type BackoffKind int
+
+// The kinds of back-off waits.
+const (
+	NoBackoff BackoffKind = iota
+	UntilAttempt
+	UntilStable
+)
+
+var backoffKinds = map[purpose]BackoffKind{retryTimer: UntilAttempt, resumeTimer: UntilAttempt, resumedTimer: UntilStable, stableTimer: UntilStable}
+
+// Quiet reports whether an action or an event belongs to an attempt that is repeated without a
+// limit. The daemon leaves those out of its log. No decision depends on it.
+func Quiet(x fmt.Stringer) bool {
+	switch x := x.(type) {
+	case Find:
+		return x.Quiet
+	case Found:
+		return x.Quiet
+	case Start:
+		return x.Quiet
+	case Stop:
+		return x.Quiet
+	case Done:
+		return x.Quiet
+	case Elapsed:
+		return x.Quiet
+	case Broken:
+		return x.ProgramFailed // a recovery that it causes has its own messages
+	case Resume, Impaired:
+		return true
+	}
+	return false
+}

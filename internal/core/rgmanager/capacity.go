@@ -1,0 +1,154 @@
+package rgmanager
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// byMemory reports whether <rm placement="memory"> is in effect.
+func (m *Manager) byMemory() bool { return m.conf.Placement.ByMemory }
+
+// rank sorts the services by priority. With memory placement, larger VMs go first within a
+// priority, because small ones can fill the gaps afterwards.
+func (m *Manager) rank() {
+	m.ranked = slices.Clone(m.order)
+	slices.SortStableFunc(m.ranked, func(a, b *service) int {
+		if a.conf.Priority == b.conf.Priority && m.byMemory() {
+			return cmp.Compare(b.Demand.Memory, a.Demand.Memory)
+		}
+		return cmp.Compare(a.conf.Priority, b.conf.Priority)
+	})
+}
+
+// placementOrder is the order in which services get their targets when a node is emptied.
+func (m *Manager) placementOrder() []*service {
+	if m.constrains() {
+		return m.ranked
+	}
+	return m.moveOrder()
+}
+
+// moveOrder is the order in which services take the free slots.
+func (m *Manager) moveOrder() []*service {
+	if m.has(featureMovePriority) {
+		return m.ranked
+	}
+	return m.order
+}
+
+// footprint returns the nodes on which a service needs room: wherever it may be running, the
+// node that its job has chosen, and the node to which a failed move would return it.
+func (s *service) footprint() cluster.NodeIDs {
+	j := s.Job
+	if j == nil || j.Kind == look {
+		return s.MayRun
+	}
+	ids := s.MayRun
+	for _, id := range [...]cluster.NodeID{s.location(), j.Node, j.From} {
+		if id != 0 {
+			ids = ids.With(id)
+		}
+	}
+	return ids
+}
+
+// keepsPlace reports whether the service is on a node, or was when its job began. Running there
+// again needs no further room.
+func (s *service) keepsPlace(id cluster.NodeID) bool {
+	return s.Owner == id || s.Job != nil && s.Job.From == id
+}
+
+// ledger has the capacity of each node that has reported its size. It is computed on demand,
+// and is valid until Manager.freeSlot or the end of the step.
+type ledger map[cluster.NodeID]*cluster.Capacity
+
+func (l ledger) add(ids cluster.NodeIDs, size cluster.Size) {
+	for _, id := range ids {
+		if c := l[id]; c != nil {
+			c.Allocated = c.Allocated.Plus(size)
+		}
+	}
+}
+
+// capacity returns the ledger entry of a node; nil if its size is unknown.
+func (m *Manager) capacity(id cluster.NodeID) *cluster.Capacity {
+	if m.ledger != nil {
+		return m.ledger[id]
+	}
+	m.ledger = make(ledger, len(m.Nodes))
+	for id, n := range m.Nodes {
+		if n.Size.Memory == 0 || !n.takesPart() {
+			continue
+		}
+		c := &cluster.Capacity{Host: n.Size.Size, Usable: m.conf.Placement.Usable(n.Size.Memory), Unmanaged: n.Size.Unmanaged}
+		for _, g := range c.Unmanaged {
+			if g.Running {
+				c.Allocated = c.Allocated.Plus(g.Size)
+			}
+		}
+		m.ledger[id] = c
+	}
+	for _, s := range m.order {
+		s.booked = s.footprint()
+		m.ledger.add(s.booked, s.Demand.Size)
+	}
+	return m.ledger[id]
+}
+
+// book updates the ledger after a job has chosen a node.
+func (m *Manager) book(s *service) {
+	if m.ledger != nil {
+		m.ledger.add(s.booked, cluster.Size{Memory: -s.Demand.Memory, CPUs: -s.Demand.CPUs})
+		s.booked = s.footprint()
+		m.ledger.add(s.booked, s.Demand.Size)
+	}
+}
+
+// freeFor returns the memory of a node that no other service claims. A node of unknown size
+// has no limit, so that a missing measurement never prevents a recovery.
+func (m *Manager) freeFor(s *service, id cluster.NodeID) cluster.MiB {
+	switch c := m.capacity(id); {
+	case c == nil:
+		return math.MaxInt64
+	case s.booked.Has(id):
+		return c.Free() + s.Demand.Memory
+	default:
+		return c.Free()
+	}
+}
+
+// lacksMemory reports whether a service exceeds the free memory of a node, under any policy.
+func (m *Manager) lacksMemory(s *service, id cluster.NodeID) bool {
+	return s.Demand.Memory > 0 && s.Demand.Memory > m.freeFor(s, id)
+}
+
+// fullLoad is the load of a node without free memory. Loads are integers, so that replicas on
+// different architectures agree.
+const fullLoad = 1_000_000
+
+// load returns how full a node would be with more (or less) memory allocated.
+func load(c *cluster.Capacity, more cluster.MiB) int64 {
+	if c == nil {
+		return fullLoad
+	}
+	return int64((c.Allocated.Memory + more) * fullLoad / max(1, c.Usable))
+}
+
+// compareLoad orders two nodes for a service, the less loaded first.
+func (m *Manager) compareLoad(s *service, a, b cluster.NodeID) int {
+	if order := m.compareMemory(s, a, b); order != 0 {
+		return order
+	}
+	return cmp.Compare(m.serviceCount(a), m.serviceCount(b))
+}
+
+// compareMemory orders two nodes by how full a service would leave them, if the policy says so.
+func (m *Manager) compareMemory(s *service, a, b cluster.NodeID) int {
+	if !m.byMemory() || s.Demand.Memory == 0 {
+		return 0
+	}
+	return cmp.Compare(load(m.capacity(a), s.Demand.Memory), load(m.capacity(b), s.Demand.Memory))
+}

@@ -1,0 +1,204 @@
+package rgmanager
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// A node that leaves takes its vote with it, and nodes without quorum destroy their VMs. One rule
+// makes every planned stop safe:
+//
+//	A leaving node keeps its vote until the staying nodes have quorum by themselves, or until
+//	no member runs a service or DLM.
+//
+// In the second case the cluster is stopping: nothing starts or migrates, and all members stop
+// their services as if they were leaving. That changes no Intent, so the next quorum starts them
+// again. The cluster resumes as soon as enough nodes return.
+
+var (
+	whyClusterStopping = define("cluster-stopping", "the cluster is stopping, because the nodes that stay would have no quorum")
+	whyDestroyed       = define("destroyed-without-quorum", "forced power-off: {0} lost quorum")
+)
+
+// DeviceChanged reports whether a node has lost the vote of the quorum device.
+type DeviceChanged struct {
+	Node cluster.NodeID
+	Lost bool
+}
+
+func (DeviceChanged) kind() string { return "device" }
+
+// Since returns the protocol version that introduced the event.
+func (DeviceChanged) Since() int { return int(featurePlannedStop) }
+
+func (e DeviceChanged) String() string {
+	if e.Lost {
+		return "quorum device lost on " + e.Node.String()
+	}
+	return "quorum device votes on " + e.Node.String()
+}
+
+func (m *Manager) deviceChanged(ev DeviceChanged) {
+	if n := m.node(ev.Node); m.AwaitsDevice(ev) {
+		n.DeviceLost = ev.Lost
+	}
+}
+
+// AwaitsDevice reports whether an event would tell the manager something new.
+func (m *Manager) AwaitsDevice(ev DeviceChanged) bool {
+	n := m.node(ev.Node)
+	return m.has(featurePlannedStop) && n.takesPart() && n.DeviceLost != ev.Lost
+}
+
+// withdraws reports whether the node's vote is about to go.
+func (n *node) withdraws() bool { return n.leaves() || n.Departed }
+
+// stays reports whether the node's vote can be relied on.
+func (n *node) stays() bool { return n.takesPart() && !n.leaves() && !n.evicted() || n.Lingers }
+
+// mayStay also counts a node whose cmand may be starting or restarting.
+func (n *node) mayStay() bool {
+	return n.stays() || n.State == lost || n.down() && n.Online && !n.Departed
+}
+
+// quorateAlone reports whether some nodes would keep the quorum without the others.
+func (m *Manager) quorateAlone(ids cluster.NodeIDs) bool {
+	t := m.conf.Tally(ids, ids, m.ExpectedByHand)
+	hasDevice := slices.ContainsFunc(ids, func(id cluster.NodeID) bool { return !m.node(id).DeviceLost })
+	uncounted := !m.tally(m.conf, m.online()).Enough() // cman_tool votes has given the quorum
+	return len(ids) > 0 && (t.EnoughWithoutDevice() || hasDevice && t.Enough() || uncounted)
+}
+
+// followStop begins and ends the stop of the cluster.
+func (m *Manager) followStop() {
+	stopping := m.has(featurePlannedStop) && m.Quorate && m.anyNode((*node).withdraws) && !m.quorateAlone(m.nodesWhere((*node).mayStay))
+	if stopping == m.Stopping {
+		return
+	}
+	m.Stopping = stopping
+	switch {
+	case stopping && len(m.strandedNodes()) > 0:
+		why := "stopping all services, because " + m.names(m.strandedNodes()) + " would have no quorum without " + m.names(m.nodesWhere((*node).withdraws))
+		m.note(0, "warning", "%s", why)
+		m.record(cluster.Entry{What: "quorum", Reason: why})
+	case !stopping && m.Quorate:
+		m.later(m.evaluate)
+	}
+}
+
+// strandedNodes returns the nodes that must stop their services although they stay.
+func (m *Manager) strandedNodes() cluster.NodeIDs {
+	return filter(m.nodeIDs(), func(id cluster.NodeID) bool { return m.Empties(id) && !m.node(id).leaves() })
+}
+
+// Empties reports whether a planned stop takes all services off a member. In maintenance mode
+// the staying nodes keep theirs without quorum.
+func (m *Manager) Empties(id cluster.NodeID) bool {
+	n := m.node(id)
+	return m.has(featurePlannedStop) && (n.leaves() || m.Stopping && n.takesPart() && !m.Maintenance.On)
+}
+
+// mustStop reports whether a planned stop has to take a service off a node. A leaving node
+// leaves frozen and disabled services running. On a staying node, quorum loss would destroy them.
+func (m *Manager) mustStop(s *service, id cluster.NodeID) bool {
+	stranded := m.Empties(id) && !m.node(id).leaves()
+	return s.MayRun.Has(id) && (!unmanaged(s) || stranded && s.State != cluster.Failed)
+}
+
+// servicesStopped reports whether no node that is being emptied has anything left to stop.
+func (m *Manager) servicesStopped() bool {
+	return all(m.nodeIDs(), func(id cluster.NodeID) bool {
+		n := m.node(id)
+		return n.State != lost && (!m.Empties(id) || n.answers() && !m.busy(id))
+	})
+}
+
+// StopsStorage reports whether a member must stop its shared storage now, because that needs quorum.
+func (m *Manager) StopsStorage(id cluster.NodeID) bool {
+	return m.Stopping && m.Empties(id) && m.servicesStopped()
+}
+
+// votesNeeded reports whether the leaving nodes must keep their votes.
+func (m *Manager) votesNeeded() bool {
+	if !m.has(featurePlannedStop) || m.quorateAlone(m.nodesWhere((*node).stays)) {
+		return false
+	}
+	runsDLM := func(id cluster.NodeID) bool { return m.Empties(id) && m.node(id).runsDLM() }
+	return !m.Stopping || !m.servicesStopped() || slices.ContainsFunc(m.nodeIDs(), runsDLM)
+}
+
+// Leaves reports whether a node's cmand has been told to end.
+func (m *Manager) Leaves(id cluster.NodeID) bool { return m.node(id).leaves() }
+
+// OnlyVotes reports whether a leaving node runs nothing, and remains only for the others.
+func (m *Manager) OnlyVotes(id cluster.NodeID) bool {
+	n := m.node(id)
+	return m.has(featurePlannedStop) && n.State == leaving && n.answers() && !m.busy(id)
+}
+
+// StopSteps counts what the planned stops of all nodes still have to do. It changes whenever a
+// service begins or ends its stop.
+func (m *Manager) StopSteps() (steps int) {
+	for _, id := range filter(m.nodeIDs(), m.Empties) {
+		if m.OnlyVotes(id) {
+			steps++
+		}
+		for _, s := range m.order {
+			switch {
+			case !m.mustStop(s, id) || s.State == cluster.Uninitialized:
+			case s.Job != nil && s.Job.Phase == stopping:
+				steps += 2
+			default:
+				steps += 3
+			}
+		}
+	}
+	return steps
+}
+
+// stopsCluster reports whether a node's departure would stop the services of other nodes.
+func (m *Manager) stopsCluster(id cluster.NodeID) bool {
+	rest := m.nodesWhere((*node).mayStay).Without(id)
+	return m.Quorate && !m.Maintenance.On && m.node(id).stays() && len(rest) > 0 && !m.quorateAlone(rest)
+}
+
+// stopsLater reports whether a service must wait for others that a planned stop takes away: for
+// its dependants, and for VMs, which may use it without saying so. Those are the VMs of its
+// node, or all VMs while the cluster is stopping.
+func (m *Manager) stopsLater(s *service, id cluster.NodeID) bool {
+	if !m.Empties(id) {
+		return false
+	}
+	circular, needsGuest := false, s.hasGuest()
+	for o, left := m.Services[s.conf.Depend], len(m.dependent); o != nil && left > 0; o, left = m.Services[o.conf.Depend], left-1 {
+		circular, needsGuest = circular || o == s, needsGuest || o.hasGuest()
+	}
+	goes := func(o *service) bool {
+		return slices.ContainsFunc(o.MayRun, func(on cluster.NodeID) bool { return m.Empties(on) && m.mustStop(o, on) })
+	}
+	guest := func(o *service) bool { return o.hasGuest() && (m.mustStop(o, id) || m.Stopping && goes(o)) }
+	dependant := func(o *service) bool { return o.conf.Depend == s.name && !m.storageHangs(o) && goes(o) }
+	return !needsGuest && slices.ContainsFunc(m.order, guest) || !circular && slices.ContainsFunc(m.dependent, dependant)
+}
+
+// recordDestroyed reports a VM that its node destroys at quorum loss.
+func (m *Manager) recordDestroyed(s *service, id cluster.NodeID) {
+	if m.has(featurePlannedStop) && s.hasGuest() && s.Owner == id {
+		m.note(id, "warning", "Destroying %s without a shutdown, because this node has lost quorum", s.name)
+		m.record(cluster.Entry{Service: s.name, What: "destroy", From: id, Reason: m.because(whyDestroyed, m.nodeName(id)).String()})
+	}
+}
+
+// forgetPlannedStop clears the state of featurePlannedStop.
+func (st *state) forgetPlannedStop() {
+	st.Stopping = false
+	for _, n := range st.Nodes {
+		n.Departed, n.Lingers, n.DeviceLost = false, false, false
+	}
+	for op, w := range st.Timers {
+		if n := st.Nodes[w.Node]; w.Purpose == departTimer && n != nil && n.State != leaving {
+			delete(st.Timers, op)
+		}
+	}
+}

@@ -1,0 +1,237 @@
+package rgmanager
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// drain empties a node: nothing is started there any more, and what runs there
+// is migrated, or stopped and started elsewhere if it cannot be migrated. What
+// has nowhere to go, and what is frozen, stays.
+func (m *Manager) drain(r Request) {
+	n := m.node(r.Target)
+	switch {
+	case m.conf.NodeByID(r.Target) == nil:
+		m.refuse(&r, cluster.TargetDead, 0, "")
+		return
+	case !m.Quorate:
+		m.refuse(&r, cluster.NoQuorum, 0, "")
+		return
+	case n.Drain != nil:
+		m.refuse(&r, cluster.TryAgain, 0, m.nodeName(r.Target)+" is being drained or undrained")
+		return
+	}
+	n.Drained, n.Drain = r.Verb == cluster.Drain, &drain{Request: r, Began: m.Now, Failed: map[string]reason{}}
+	m.intentChanged()
+	if n.Drained {
+		for _, s := range m.placementOrder() {
+			m.evacuate(s)
+		}
+		return
+	}
+	for _, s := range m.moveOrder() {
+		m.bringBack(s)
+	}
+	m.evaluate()
+	m.failback(r.Target)
+}
+
+// drain is an administrator's request to empty a node or to fill it again, until
+// it is answered: by where its services then are.
+type drain struct {
+	Request Request
+	Began   Time
+	// Failed is why a service was not moved, or why its move failed, by full name.
+	Failed map[string]reason
+}
+
+// noteUnmoved notes why a service is not where a drain of id wants it, for the answer
+// to that drain.
+func (m *Manager) noteUnmoved(id cluster.NodeID, name string, why reason) {
+	if n := m.node(id); n.Drain != nil {
+		n.Drain.Failed[name] = why
+	}
+}
+
+// evacuate moves a service away from a node that is to be empty.
+func (m *Manager) evacuate(s *service) {
+	id := s.Owner
+	n := m.node(id)
+	movable := s.Job == nil && s.State == cluster.Started && !m.dependencyLost(s)
+	if m.paused() || !n.Drained || !movable {
+		return
+	}
+	online := m.eligible()
+	target, ok := m.bestTarget(s, online.Without(id), online)
+	k := s.moveKind()
+	switch {
+	case s.Frozen:
+		m.noteUnmoved(id, s.name, m.because(whyFrozen))
+	case len(s.DuplicateOn) > 1:
+		m.noteUnmoved(id, s.name, m.because(whyDuplicate))
+	case !ok:
+		m.noteUnmoved(id, s.name, m.combine(whyDetail, m.because(whyNoTarget), m.stuck(s)))
+	case m.storageHangs(s):
+		m.noteUnmoved(id, s.name, m.whyPinned(s))
+	case k == relocate && !m.safeToMove(s, target):
+		m.noteUnmoved(id, s.name, m.combine(whyDetail, m.because(whyNoTarget), m.whyUnfit(s, target)))
+	case m.Locked && k == relocate:
+		m.noteUnmoved(id, s.name, m.because(whyLockedNoMigration))
+	case !n.takesPart():
+		m.noteUnmoved(id, s.name, m.because(whyUnreachable, m.nodeName(id)))
+	default:
+		m.setHome(s, id)
+		m.begin(s, &job{Kind: k, Origin: id, Target: target, Drain: id,
+			Why: m.because(whyNodeDrained, m.nodeName(id), m.why(s, target, online))})
+	}
+}
+
+// setHome notes the node that a service has to leave, unless it had to leave another one
+// before.
+func (m *Manager) setHome(s *service, id cluster.NodeID) {
+	if s.Home == 0 {
+		s.Home = id
+	}
+}
+
+// updateHome takes in what the end of a job means for the way home.
+func (m *Manager) updateHome(s *service, j *job) {
+	returning := j.Drain != 0 && j.Drain == j.Target
+	switch {
+	case j.Request != nil && j.From != s.Owner && j.Kind != restart:
+		s.Home = 0 // an administrator has taken it from there
+	case returning && s.Owner != j.Target && (s.Owner == 0 || j.Phase == queued || !m.eligible().Has(j.Target)):
+		s.Home = j.Target // that node has gone again, or the service has to wait, or gave way
+	case j.Tried.Has(s.Home) && m.eligible().Has(s.Home):
+		s.Home = 0 // it does not start there
+	case j.Request == nil && j.Drain == 0 && j.Target != 0 && j.Target == s.Owner:
+		s.Home = 0 // a better node has it now
+	}
+}
+
+// bringBack moves a service back to the node that it had to leave, if that is
+// drained no more. One for which it is too early returns later.
+func (m *Manager) bringBack(s *service) {
+	id := s.Home
+	n := m.node(id)
+	if m.paused() || id == 0 || n.Drained {
+		return
+	}
+	k, dependency := s.moveKind(), m.Services[s.conf.Depend]
+	staysOff := s.State == cluster.Disabled || s.State == cluster.Failed
+	switch online := m.eligible(); {
+	case s.Job != nil:
+		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterJob))
+	case n.leaves():
+		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterJoin, m.nodeName(id)))
+	case !m.lists(id) || s.Owner == id || staysOff:
+		s.Home = 0
+	case s.State != cluster.Started || m.dependencyLost(s):
+		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterStart))
+	case dependency != nil && dependency.Job != nil:
+		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterDependency, s.conf.Depend))
+	case s.Frozen:
+		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterUnfreeze))
+	case len(s.DuplicateOn) > 1:
+		m.noteUnmoved(id, s.name, m.because(whyDuplicate))
+	case m.Locked && k == relocate:
+		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterUnlock))
+	case !online.Has(id):
+		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterJoin, m.nodeName(id)))
+	case m.storageHangs(s):
+		m.noteUnmoved(id, s.name, m.whyPinned(s))
+	case !m.safeToMove(s, id):
+		m.noteUnmoved(id, s.name, m.because(whyReturnsWhenFit, m.problems(s, id, anyProblem)))
+	case m.onProbation(id):
+		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterDelay))
+	case !m.fit(s, id, online).allowed() || s.comparePeers(id, s.Owner) > 0:
+		s.Home = 0
+		why := m.explain(s, m.rater(s, online)(id))
+		m.noteUnmoved(id, s.name, m.because(whyHomeIneligible, why))
+	default:
+		s.Home = 0
+		why := whyNodeBack
+		if n.Drain != nil {
+			why = whyNodeUndrained
+		}
+		m.begin(s, &job{Kind: k, Origin: s.Owner, Target: id, Drain: id, Why: m.because(why, m.nodeName(id))})
+	}
+}
+
+// answerDrains answers the requests that wait for a node to be empty, or full again.
+func (m *Manager) answerDrains() {
+	for _, id := range m.nodeIDs() {
+		d := m.node(id).Drain
+		if d == nil || m.moving(id) {
+			continue
+		}
+		result := cluster.Success
+		failed, later := m.remains(id)
+		if len(failed) > 0 {
+			result = cluster.Failure
+		}
+		why := strings.Join(slices.Concat(failed, later, m.unmanagedGuests(id)), "\n")
+		m.node(id).Drain = nil
+		m.do(Reply{On: d.Request.From, ID: d.Request.ID, Result: result, Problem: why})
+		m.record(cluster.Entry{Began: d.Began, What: string(d.Request.Verb), By: d.Request.By, To: id, Result: result, Reason: why})
+	}
+}
+
+// unmanagedGuests warns of the guests that a drain cannot move, because cluster.conf does not list them.
+func (m *Manager) unmanagedGuests(id cluster.NodeID) (warnings []string) {
+	n := m.node(id)
+	for _, g := range n.Size.Unmanaged {
+		if m.has(featurePlannedStop) && n.Drained && n.takesPart() && g.Running {
+			warnings = append(warnings, g.Name+": this unmanaged guest keeps running on "+m.nodeName(id)+", and a reboot would stop it")
+		}
+	}
+	return warnings
+}
+
+// remains says what keeps a drain or undrain from having succeeded, now that
+// nothing is on its way any more: what may run on a node that should be empty,
+// or was to be moved and does not run. What returns later is no failure.
+func (m *Manager) remains(id cluster.NodeID) (failed, later []string) {
+	n := m.node(id)
+	for _, s := range m.order {
+		cause, noted := n.Drain.Failed[s.name]
+		why := cause.String()
+		switch there := s.MayRun.Has(id); {
+		case !there && (!noted || n.Drained && s.State == cluster.Started), !n.Drained && (!noted || s.Owner == id):
+			continue
+		case there && n.Drained && !n.takesPart():
+			why = "the service may be running there until " + m.nodeName(id) + " has been fenced"
+		case s.State == cluster.Failed:
+			why = m.combine(whyDetail, literal("the service has failed"), cause).String()
+		case s.State == cluster.Disabled && there:
+			why = "the service is disabled but may be running there"
+		case there && s.Frozen:
+			why = "the service is frozen"
+		case s.State != cluster.Started:
+			why = m.combine(whyDetail, literal("the service is "+s.State.String()), cause).String()
+		}
+		line := s.name + ": " + cmp.Or(why, "the service may be running there")
+		if !n.Drained && s.Home == id {
+			later = append(later, line)
+		} else {
+			failed = append(failed, line)
+		}
+	}
+	return failed, later
+}
+
+// moving reports whether a service is still on its way from or to a node that
+// is drained or undrained.
+func (m *Manager) moving(id cluster.NodeID) bool {
+	drained := m.node(id).Drained
+	for name, s := range m.Services {
+		_, noted := m.node(id).Drain.Failed[name] // it is on its way after all
+		if j := s.Job; j != nil && (j.Drain == id || drained && (noted || s.Owner == id || s.MayRun.Has(id) || j.Node == id || j.Target == id || j.Origin == id)) {
+			return true
+		}
+	}
+	return false
+}

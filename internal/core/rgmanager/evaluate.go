@@ -1,0 +1,176 @@
+package rgmanager
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// evaluate considers starting every service, on every ready node, lowest id
+// first (rgmanager, "Events and what they trigger"). The lowest priority number
+// gets the first slot.
+func (m *Manager) evaluate() { m.considerThose(func(*service) bool { return true }) }
+
+// considerThose is evaluate for some of the services.
+func (m *Manager) considerThose(which func(*service) bool) {
+	online := m.eligible()
+	for _, s := range m.ranked {
+		if which(s) {
+			m.consider(s, online)
+		}
+	}
+}
+
+// transitional reports whether a state is one of passage: without a job it would
+// never end.
+func transitional(st cluster.State) bool {
+	switch st {
+	case cluster.Starting, cluster.Stopping, cluster.Recoverable, cluster.Recovering:
+		return true
+	}
+	return false
+}
+
+// unaccounted reports whether a service may be running and no start will search for it.
+// blocked says that no service can start now.
+func (m *Manager) unaccounted(s *service, blocked bool) bool {
+	if s.State != cluster.Uninitialized {
+		return s.State == cluster.Stopped && s.removed && len(s.MayRun) > 0
+	}
+	held := s.Frozen || blocked
+	unmeasured := m.constrained(s) // the search reports its size, and rules out the nodes that do not run it
+	return len(s.MayRun) > 0 && (s.removed || held || unmeasured || m.unwanted(s))
+}
+
+// consider starts a service that is stopped, or has it looked for when its job
+// was given up as a node went down. What is blocked is considered again when
+// the nodes have answered or are fenced.
+func (m *Manager) consider(s *service, online cluster.NodeIDs) {
+	if !m.Quorate || s.Job != nil || len(s.DuplicateOn) > 1 || len(m.blockers(s, 0)) > 0 {
+		return
+	}
+	blocked := m.Locked || m.paused() || len(online) == 0 || m.awaitsStorage(s)
+	if transitional(s.State) || m.unaccounted(s, blocked) {
+		if len(s.MayRun) > 0 {
+			m.begin(s, &job{Kind: look, Origin: s.MayRun[0], Why: m.because(whyStateUnknown)})
+			return
+		}
+		m.transition(s, cluster.Stopped)
+	}
+	inactive := s.State == cluster.Stopped || s.State == cluster.Uninitialized
+	if !inactive || s.removed {
+		return
+	}
+	switch {
+	case m.unwanted(s):
+		m.transition(s, cluster.Disabled)
+	case s.State == cluster.Uninitialized:
+		m.transition(s, cluster.Stopped)
+	}
+	if blocked {
+		return
+	}
+	ids := m.candidates(s, online)
+	if len(ids) == 0 {
+		if m.startable(s) {
+			m.awaitRoom(s, online)
+		}
+		if len(s.MayRun) > 0 && m.startable(s) {
+			m.begin(s, &job{Kind: look, Origin: s.MayRun[0], Why: m.because(whyNoNodeMayRun)})
+		}
+		return
+	}
+	if slices.Contains(ids, s.Home) { // its home is free again
+		ids = cluster.NodeIDs{s.Home}
+	}
+	chosen := m.startNode(s, ids)
+	if chosen == 0 {
+		m.awaitSlot(s, startSlot, ids...)
+		return
+	}
+	m.begin(s, &job{Kind: start, Origin: chosen, Why: m.why(s, chosen, online)})
+}
+
+// considerLater considers a service after the requests that waited for its job.
+func (m *Manager) considerLater(s *service) {
+	m.laterWith(s, func() { m.consider(s, m.eligible()) })
+}
+
+// considerRivals considers the services that exclusive has kept off a node, because another
+// one might run there, which does not.
+func (m *Manager) considerRivals(s *service) {
+	if len(m.exclusive) == 0 {
+		return
+	}
+	m.later(func() {
+		m.considerThose(func(o *service) bool { return o != s && (s.conf.Exclusive > 0 || o.conf.Exclusive > 0) })
+	})
+}
+
+// stay has the services whose domain has nofailback remain where a shutdown of the node that
+// came up has moved them. An undrain brings them back all the same.
+func (m *Manager) stay(id cluster.NodeID) {
+	if m.node(id).Drained {
+		return
+	}
+	for _, s := range m.order {
+		moves := s.State == cluster.Started || s.Job != nil && s.Job.Drain != id
+		if s.Home == id && moves && s.domain.NoFailback {
+			s.Home = 0
+		}
+	}
+}
+
+// failback moves services to a node that came up where they belong. One that
+// something is being done with is looked at when that has ended.
+func (m *Manager) failback(id cluster.NodeID) {
+	for _, s := range m.moveOrder() {
+		m.offerNode(s, id)
+	}
+}
+
+// offerNode is failback for one service.
+func (m *Manager) offerNode(s *service, id cluster.NodeID) {
+	if j := s.Job; j != nil {
+		if j.Drain != id { // else it is on its way back
+			j.Joined = j.Joined.With(id)
+		}
+		return
+	}
+	if s.Home == id {
+		m.bringBack(s)
+	}
+	m.moveTo(s, id)
+}
+
+// stopsToo reports whether what a service depends on is being stopped for a move: then it is
+// stopped as well, and starts where it suits best.
+func (m *Manager) stopsToo(s *service) bool {
+	o := m.Services[s.conf.Depend]
+	return o != nil && o.Job != nil && o.Job.Kind == relocate
+}
+
+// moveTo moves a service to a node, if it runs and that node suits it better. An owner
+// that has not answered yet suits it as well as when it has.
+func (m *Manager) moveTo(s *service, id cluster.NodeID) {
+	if m.paused() || m.onProbation(id) || m.awaitsLibvirt(s, s.Owner) || m.storageHangs(s) || !m.safeToMove(s, id) {
+		return
+	}
+	movable := s.State == cluster.Started && s.Job == nil && !s.Frozen && len(s.DuplicateOn) < 2
+	if !movable || m.outlivesDependency(s) || m.Locked || s.Owner == id || m.stopsToo(s) || s.comparePeers(id, s.Owner) > 0 {
+		return
+	}
+	online := m.eligible()
+	if owner := m.node(s.Owner); s.Owner != 0 && (!owner.answers() || owner.storageBlocks()) {
+		online = online.With(s.Owner)
+	}
+	if v := m.fit(s, id, online); !v.allowed() || v.Score <= m.fit(s, s.Owner, online).Score {
+		return
+	}
+	word, kind := "Relocating", s.moveKind()
+	if kind == migrate {
+		word = "Migrating"
+	}
+	m.note(s.Owner, "notice", "%s %s to better node %s", word, s.name, m.nodeName(id))
+	m.begin(s, &job{Kind: kind, Origin: s.Owner, Target: id, Why: m.why(s, id, online)})
+}

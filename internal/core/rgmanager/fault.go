@@ -1,0 +1,183 @@
+package rgmanager
+
+import (
+	"fmt"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// A started VM can stop working while its node stays a member. By default the status only reports
+// that. With fault_timeout, the VM is moved once its owner has been unfit, and another node fit,
+// for that long. If all nodes have the same fault, nothing is done.
+
+var whyOwnerUnfit = define("owner-unfit", "fault_timeout expired on {0}: {1}")
+
+// minFaultTimeout exceeds the time by which the probes of two nodes can differ. A shorter timeout
+// could mistake a fault of all nodes for one of the owner.
+const minFaultTimeout = 30 * time.Second
+
+// Impaired reports a change in the fault of a started VM.
+type Impaired struct {
+	Node    cluster.NodeID
+	Service string
+	Op      Op // as in Broken
+	Fault   cluster.Fault
+	Detail  string
+}
+
+func (Impaired) kind() string { return "impaired" }
+
+// Since returns the protocol version that introduced the event.
+func (Impaired) Since() int { return int(featureHealth) }
+
+func (e Impaired) String() string {
+	if e.Fault == "" {
+		return fmt.Sprintf("working %s on %d", e.Service, e.Node)
+	}
+	return fmt.Sprintf("impaired %s on %d: %s", e.Service, e.Node, e.Detail)
+}
+
+// impairment is what the owner reports of a started VM that does not work.
+type impairment struct {
+	Fault  cluster.Fault `json:",omitempty"`
+	Detail string        `json:",omitempty"`
+	// ProgramFails: the status_program has failed while the owner had a fault.
+	ProgramFails bool `json:",omitempty"`
+}
+
+func (i impairment) pausedByStorage() bool {
+	return i.Fault == cluster.FaultIO || i.Fault == cluster.FaultFull
+}
+
+func (m *Manager) impaired(ev Impaired) {
+	s := m.Services[ev.Service]
+	if s == nil || !m.has(featureHealth) {
+		return
+	}
+	if current := s.Owner == ev.Node && s.State == cluster.Started && s.LastOp == ev.Op; current {
+		s.Impairment.Fault, s.Impairment.Detail = ev.Fault, shorten(ev.Detail)
+	}
+}
+
+// Fault returns the fault that the owner of a VM has reported.
+func (m *Manager) Fault(name string) cluster.Fault { return m.Services[name].Impairment.Fault }
+
+// ownerFault reports whether the storage or an uplink of a VM has failed on its owner.
+func (m *Manager) ownerFault(s *service) bool {
+	return m.suffers(s, s.Owner, isStorageFault) || m.suffers(s, s.Owner, isLostUplink)
+}
+
+// lostDisks reports whether failed storage keeps a VM from working on a node. A guest that still
+// runs and has lost only a mount that it reads, such as that of an ISO image, can be live-migrated.
+func (m *Manager) lostDisks(s *service, id cluster.NodeID) bool {
+	return m.suffers(s, id, func(p *cluster.Problem) bool {
+		return isStorageFault(p) && (!p.Need.ReadOnly || s.Impairment.pausedByStorage())
+	})
+}
+
+// excusesProgram reports whether a fault of the host explains a failed status_program. A restart
+// would then lose the guest for nothing, so the failure only acts as a fault_timeout.
+func (m *Manager) excusesProgram(s *service) bool {
+	s.Impairment.ProgramFails = m.ownerFault(s)
+	return s.Impairment.ProgramFails || s.Impairment.pausedByStorage()
+}
+
+// remedy is the reaction to the expiry of fault_timeout.
+type remedy int
+
+const (
+	noRemedy remedy = iota
+	restartGuest
+	moveAway         // by live migration, if the VM allows it
+	restartElsewhere // after the VM is destroyed
+	fenceOwner
+)
+
+// remedy returns what would make a VM work again, and the node that would then run it.
+func (m *Manager) remedy(s *service) (remedy, cluster.NodeID) {
+	if !m.unattended(s) || m.Locked || s.removed || len(s.MayRun) != 1 {
+		return noRemedy, 0
+	}
+	on, r := s.MayRun[0], noRemedy
+	switch stopFailed := s.State == cluster.Failed && s.StoppedBy != stop && s.StoppedBy != disable; {
+	case stopFailed:
+		r = fenceOwner
+	case s.State != cluster.Started || s.Impairment.Fault == cluster.FaultFull:
+	case m.storageHangs(s):
+		r = fenceOwner
+	case s.Impairment.Fault == cluster.FaultDead && m.ready().Has(on) && m.hostProblem(on) == "":
+		return restartGuest, on
+	case m.lostDisks(s, on):
+		r = restartElsewhere
+	case s.Impairment.Fault == cluster.FaultWatchdog && m.ready().Has(on):
+		return restartGuest, on
+	case m.ownerFault(s):
+		r = moveAway
+	}
+	restarts := r != moveAway || !s.migratory()
+	losesData := m.suffers(s, on, isUnshared)
+	forbidden := r == fenceOwner && !m.fencesFor(s) || restarts && !m.dependencyMet(s)
+	if r == noRemedy || losesData || forbidden || !m.ready().Has(on) {
+		return noRemedy, 0
+	}
+	if target, ok := m.alternative(s, on, fit); ok {
+		return r, target
+	}
+	return noRemedy, 0
+}
+
+// faultPurpose returns what the fault timer of a service should be counting; empty: nothing.
+func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
+	if s.Impairment.ProgramFails && !m.ownerFault(s) {
+		s.Impairment.ProgramFails = false
+	}
+	dead := s.Impairment.Fault == cluster.FaultDead
+	if s.conf.VM == nil || s.conf.VM.FaultTimeout == 0 && !s.Impairment.ProgramFails && !dead {
+		return "", 0
+	}
+	switch r, _ := m.remedy(s); {
+	case r == noRemedy:
+		return "", 0
+	case dead && r == restartGuest: // there is no guest to lose
+		return deadTimer, retryDelays[0]
+	case dead && s.conf.VM.FaultTimeout == 0:
+		return "", 0
+	}
+	return faultTimer, max(s.conf.VM.FaultTimeout, minFaultTimeout)
+}
+
+// faultTimedOut applies the remedy. If that fails, the timer begins again.
+func (m *Manager) faultTimedOut(s *service) {
+	r, target := m.remedy(s)
+	j := &job{Kind: relocate, Origin: s.Owner, Target: target, Remedy: true,
+		Why: m.because(whyOwnerUnfit, m.nodeName(s.Owner), m.problems(s, s.Owner, harmsRunningVM))}
+	switch r {
+	case noRemedy:
+		return
+	case fenceOwner:
+		m.condemn(s.MayRun[0], s)
+		return
+	case restartGuest:
+		j.Kind, j.Target, j.Why = recovery, 0, m.because(whyStatusCheck, m.nodeName(s.Owner), s.Impairment.Detail)
+	case moveAway:
+		j.Kind = s.moveKind()
+	}
+	m.note(s.Owner, "warning", "Recovering %s: %s", s.name, j.Why)
+	m.begin(s, j)
+}
+
+// destroys reports whether the stop of a job skips the shutdown, which the guest could not carry out.
+func (m *Manager) destroys(s *service) bool {
+	return s.Job.Remedy && (s.Job.Kind == recovery || m.suffers(s, s.Job.Node, isStorageFault))
+}
+
+// stopRefused ends a job whose Stop did nothing, because the storage of the running VM hangs.
+func (m *Manager) stopRefused(s *service) {
+	m.transition(s, cluster.Started)
+	s.Owner = s.Job.Node
+	if s.Job.Kind == recovery && s.Backoff.Crashes > 0 {
+		s.Backoff.Crashes-- // the next attempt counts the same crash
+	}
+	m.finish(s, cluster.TryAgain)
+}

@@ -1,0 +1,174 @@
+package rgmanager
+
+import (
+	"cmp"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// With fault_fencing, a node is fenced for a VM that it can neither run nor stop. The node is
+// first condemned: it accepts nothing, and its other VMs leave as at a shutdown. It is then evicted
+// from the membership, and from there on it is fenced like any lost node.
+
+var (
+	whyCondemned     = define("condemned", "about to be fenced by fault_fencing")
+	whyNodeCondemned = define("node-condemned", "{0} is about to be fenced by fault_fencing; {1}")
+)
+
+// condemnation is the state of a member that fault_fencing has chosen.
+type condemnation struct {
+	// For is the VM whose fault_timeout has expired.
+	For string
+	// Evicted: the node has been told to leave the membership.
+	Evicted bool `json:",omitempty"`
+}
+
+func (n *node) evicted() bool { return n.Condemned != nil && n.Condemned.Evicted }
+
+// fencesFor reports whether cluster.conf allows fencing for a service.
+func (m *Manager) fencesFor(s *service) bool {
+	return m.has(featureHealth) && m.conf.FaultFencing && s.conf.VM != nil && !s.removed && s.conf.VM.FaultTimeout > 0
+}
+
+// condemn begins the evacuation of a node, unless fencing it would do harm.
+func (m *Manager) condemn(id cluster.NodeID, s *service) {
+	n := m.node(id)
+	if n.Condemned != nil {
+		return
+	}
+	if why := m.fencingObstacle(id); why != "" {
+		m.noteSpared(id, why)
+		return
+	}
+	n.Condemned, n.Spared = &condemnation{For: s.name}, ""
+	n.Policy, n.Until = conf.ShutdownMigrate, m.Now+m.conf.ShutdownTimeout.Milliseconds()
+	m.forgetVacated(id)
+	m.note(0, "warning", "%s cannot run or stop %s; moving its other VMs before it is fenced", m.nodeName(id), s.name)
+}
+
+// reprieve ends a condemnation.
+func (m *Manager) reprieve(id cluster.NodeID) {
+	if n := m.node(id); n.Condemned != nil {
+		n.Condemned, n.Policy, n.Until = nil, "", 0
+		m.stopTimer(evictTimer, id)
+	}
+}
+
+func (m *Manager) noteSpared(id cluster.NodeID, why string) {
+	if n := m.node(id); n.Spared != why {
+		n.Spared = why
+		m.note(0, "warning", "not fencing %s: %s", m.nodeName(id), why)
+	}
+}
+
+// spare ends a condemnation and lets the VMs return.
+func (m *Manager) spare(id cluster.NodeID, why string) {
+	m.noteSpared(id, why)
+	m.reprieve(id)
+	m.later(func() {
+		m.considerThose(m.awaitsRetry)
+		m.failback(id)
+	})
+}
+
+// fencingObstacle returns why fault_fencing must leave a node alone; empty if it need not.
+func (m *Manager) fencingObstacle(id cluster.NodeID) string {
+	busy := m.nodesWhere(func(n *node) bool { return n.State != ready && !n.down() || n.Condemned != nil }).Without(id)
+	if len(busy) > 0 {
+		return m.names(busy) + " is joining, leaving or being fenced"
+	}
+	if why := cmp.Or(m.quorumRisk(id, "fault_fencing does not rely on it"), m.fencingRisk(id)); why != "" {
+		return why
+	}
+	if i := slices.IndexFunc(m.node(id).Size.Unmanaged, func(g cluster.Guest) bool { return g.Running }); i >= 0 {
+		return "the unmanaged guest " + m.node(id).Size.Unmanaged[i].Name + " runs there"
+	}
+	for _, s := range m.order {
+		if why := m.stranded(s, id); why != "" {
+			return s.name + " " + why
+		}
+	}
+	return ""
+}
+
+// stranded returns why the fencing of a node would leave a service down that may run there.
+func (m *Manager) stranded(s *service, id cluster.NodeID) string {
+	limit := unshared
+	if m.storageHangs(s) {
+		limit = fit // it cannot migrate
+	}
+	switch {
+	case !s.MayRun.Has(id) || s.Job != nil:
+		return ""
+	case s.Frozen || s.State == cluster.Disabled:
+		return "runs there outside cluster control"
+	case !s.hasGuest() || s.State == cluster.Failed:
+		return ""
+	case m.suffers(s, id, isUnshared) && limit == fit:
+		return "has a disk that is not shared"
+	}
+	if _, ok := m.alternative(s, id, limit); !ok {
+		return "has no other node that could run it"
+	}
+	return ""
+}
+
+// advanceCondemnations moves the VMs off a condemned node, and evicts it when none is left that can move.
+func (m *Manager) advanceCondemnations() {
+	for _, id := range m.nodeIDs() {
+		c := m.node(id).Condemned
+		if c == nil || c.Evicted {
+			continue
+		}
+		if why := m.whySpared(id, m.Services[c.For]); why != "" {
+			m.spare(id, why)
+			continue
+		}
+		for _, s := range m.placementOrder() {
+			if s.Job == nil && m.worksOn(s, id) && m.stranded(s, id) == "" {
+				m.vacate(s)
+			}
+		}
+		waits := func(s *service) bool { return s.MayRun.Has(id) && s.Job != nil || m.worksOn(s, id) }
+		if !slices.ContainsFunc(m.order, waits) {
+			m.evict(id)
+		}
+	}
+}
+
+// worksOn reports whether a service has a guest on a node that fencing would harm.
+func (m *Manager) worksOn(s *service, id cluster.NodeID) bool {
+	return s.Owner == id && s.hasGuest() && !m.storageHangs(s) && s.Impairment.Fault != cluster.FaultDead
+}
+
+// whySpared returns why a condemnation for a service no longer holds; empty if it does.
+func (m *Manager) whySpared(id cluster.NodeID, s *service) string {
+	if s == nil {
+		return "the VM was removed"
+	}
+	if r, _ := m.remedy(s); r != fenceOwner && s.Job == nil {
+		return "it would no longer help " + s.name
+	}
+	return m.fencingObstacle(id)
+}
+
+func (m *Manager) evict(id cluster.NodeID) {
+	c, by := m.node(id).Condemned, m.memberAfter(id)
+	c.Evicted = true
+	why := "fault_fencing: the node can neither run nor stop " + c.For
+	m.note(0, "err", "evicting %s: %s", m.nodeName(id), why)
+	m.record(cluster.Entry{What: "evict", From: by, To: id, Reason: why})
+	m.do(Evict{On: by, Victim: id})
+	m.startTimer(m.conf.RingTimeout()+GraceTime, evictTimer, id)
+}
+
+// recoverFailed lets a VM start again whose stop failed on a node that is now known to be off.
+func (m *Manager) recoverFailed(s *service, id cluster.NodeID) {
+	onlyThere := s.State == cluster.Failed && s.Job == nil && slices.Equal(s.MayRun, cluster.NodeIDs{id}) && s.PendingMigration == nil
+	requested := s.StoppedBy == stop || s.StoppedBy == disable
+	if onlyThere && !requested && m.fencesFor(s) {
+		m.transition(s, cluster.Stopped)
+	}
+}

@@ -1,0 +1,57 @@
+package rgmanager
+
+import (
+	"fmt"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// FenceChecked reports the status queries that Node has made of fence devices.
+type FenceChecked struct {
+	Node cluster.NodeID
+	// Problems says, by victim, why no method passed. An empty text means that one did.
+	Problems map[cluster.NodeID]string
+}
+
+func (FenceChecked) kind() string { return "fence-check" }
+
+// Since returns the protocol version that introduced the event.
+func (FenceChecked) Since() int { return int(featureHealth) }
+
+func (e FenceChecked) String() string {
+	return fmt.Sprintf("fence devices of %s checked by %d", cluster.Plural(len(e.Problems), "node"), e.Node)
+}
+
+// fenceCheck is the latest result for the fence devices of one node.
+type fenceCheck struct {
+	Problem string `json:",omitempty"`
+	By      cluster.NodeID
+	At      Time
+}
+
+// fenceCheckOverlap is how long a success from one member outweighs failures from others, in milliseconds.
+const fenceCheckOverlap = 60_000
+
+// fenceChecked stores results. Members take turns at fencing, so it is enough if one of them,
+// other than the victim, reaches the devices.
+func (m *Manager) fenceChecked(ev FenceChecked) {
+	if !m.has(featureHealth) {
+		return
+	}
+	for victim, problem := range ev.Problems {
+		n := m.node(victim)
+		last := n.FenceCheck
+		otherSucceeded := last != nil && last.Problem == "" && last.By != ev.Node && m.Now-last.At < fenceCheckOverlap
+		if victim != ev.Node && (problem == "" || !otherSucceeded) {
+			n.FenceCheck = &fenceCheck{problem, ev.Node, m.Now}
+		}
+	}
+}
+
+// FenceProblem returns why no fence method of a node passed its last status query.
+func (m *Manager) FenceProblem(id cluster.NodeID) (problem string, checked bool) {
+	if c := m.node(id).FenceCheck; c != nil {
+		return c.Problem, true
+	}
+	return "", false
+}

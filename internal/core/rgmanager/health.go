@@ -1,0 +1,243 @@
+package rgmanager
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Each node reports the needs of VMs that it does not meet. Placement, dry runs, the protection
+// report and the status all read that report through fitness and startObstacle. A report never
+// proves that a VM is off.
+
+var (
+	whyNotReady       = define("not-ready", "not ready: {0}")
+	whyNoLibvirt      = define("no-libvirt", "libvirtd has not reported its VMs yet")
+	whyStorageHangs   = define("storage-hangs", "{1} on {0}; stopping or moving the VM would block libvirtd there")
+	whyReturnsWhenFit = define("returns-when-fit", "will move back when the node is ready for it: {0}")
+)
+
+// HealthChanged replaces the problems of a node. It precedes the node's Probed.
+type HealthChanged struct {
+	Node   cluster.NodeID
+	Health cluster.NodeHealth
+}
+
+func (HealthChanged) kind() string { return "health" }
+
+// Since returns the protocol version that introduced the event.
+func (HealthChanged) Since() int { return int(featureHealth) }
+
+func (e HealthChanged) String() string {
+	return fmt.Sprintf("health of %d: %s", e.Node, cluster.Plural(len(e.Health.Problems), "problem"))
+}
+
+// health is the latest report of a member.
+type health struct {
+	cluster.NodeHealth
+	// byService indexes Problems on demand. The key "" has those of the whole node.
+	byService map[string][]*cluster.Problem
+}
+
+func (h health) IsZero() bool { return len(h.Problems) == 0 && !h.Hooks }
+
+// of returns the problems that affect a service.
+func (h *health) of(s *service) []*cluster.Problem {
+	if len(h.Problems) == 0 {
+		return nil
+	}
+	if h.byService == nil {
+		h.byService = map[string][]*cluster.Problem{}
+		for i, p := range h.Problems {
+			if len(p.Services) == 0 {
+				h.byService[""] = append(h.byService[""], &h.Problems[i])
+			}
+			for _, name := range p.Services {
+				h.byService[name] = append(h.byService[name], &h.Problems[i])
+			}
+		}
+	}
+	if whole := h.byService[""]; len(whole) > 0 && s.conf.VM != nil {
+		return slices.Concat(whole, h.byService[s.name])
+	}
+	return h.byService[s.name]
+}
+
+// fitness ranks a node for a VM by its worst problem; lower is better.
+type fitness int
+
+const (
+	fit      fitness = iota
+	unshared         // the VM would start on a disk of that node alone
+	lacking          // an object is missing, but a hook may supply it
+	failing          // storage, an uplink or the system disk has failed
+	hanging          // a probe does not return, which forbids the node
+)
+
+var fitnessOf = map[cluster.Severity]fitness{
+	cluster.Unshared: unshared, cluster.Blocker: lacking, cluster.StartBlocker: lacking, cluster.Failing: failing, cluster.Hung: hanging,
+}
+
+func (h *health) fitness(s *service) (worst fitness) {
+	for _, p := range h.of(s) {
+		worst = max(worst, fitnessOf[p.Severity])
+	}
+	return worst
+}
+
+func (m *Manager) fitness(s *service, id cluster.NodeID) fitness {
+	if m.awaitsLibvirt(s, id) {
+		return hanging
+	}
+	if n := m.Nodes[id]; n != nil {
+		return n.Health.fitness(s)
+	}
+	return fit
+}
+
+func (m *Manager) anyProblems() bool {
+	return m.anyNode(func(n *node) bool { return len(n.Health.Problems) > 0 })
+}
+
+// compareFitness orders two nodes for a service, the fitter first.
+func (m *Manager) compareFitness(s *service, a, b cluster.NodeID) int {
+	return cmp.Compare(m.fitness(s, a), m.fitness(s, b))
+}
+
+// The classes of problems that rules ask for.
+
+func anyProblem(*cluster.Problem) bool { return true }
+
+func harmsRunningVM(p *cluster.Problem) bool {
+	return p.Severity == cluster.Failing || p.Severity == cluster.Hung
+}
+
+func isStorageFault(p *cluster.Problem) bool { return harmsRunningVM(p) && p.Need.Kind.IsStorage() }
+
+func isHungStorage(p *cluster.Problem) bool {
+	return p.Severity == cluster.Hung && p.Need.Kind.IsStorage()
+}
+
+func isLostUplink(p *cluster.Problem) bool {
+	return p.Severity == cluster.Failing && p.Need.Kind == cluster.NeedUplink
+}
+
+func isUnshared(p *cluster.Problem) bool { return p.Severity == cluster.Unshared }
+
+func preventsStart(p *cluster.Problem) bool { return !isUnshared(p) && !isLostUplink(p) }
+
+func preventsArrival(p *cluster.Problem) bool {
+	return p.Severity == cluster.Blocker || harmsRunningVM(p)
+}
+
+// suffers reports whether a VM has a problem of a class on a node.
+func (m *Manager) suffers(s *service, id cluster.NodeID, class func(*cluster.Problem) bool) bool {
+	n := m.Nodes[id]
+	return n != nil && slices.ContainsFunc(n.Health.of(s), class)
+}
+
+// problems describes the problems of a class that a VM has on a node; empty if there are none.
+func (m *Manager) problems(s *service, id cluster.NodeID, class func(*cluster.Problem) bool) string {
+	var texts []string
+	for _, p := range m.node(id).Health.of(s) {
+		if class(p) {
+			texts = append(texts, p.Text)
+		}
+	}
+	return shorten(strings.Join(texts, "; "))
+}
+
+// storageHangs reports whether the owner of a VM cannot stop or migrate it without blocking libvirtd.
+func (m *Manager) storageHangs(s *service) bool { return m.suffers(s, s.Owner, isHungStorage) }
+
+func (m *Manager) whyPinned(s *service) reason {
+	return m.because(whyStorageHangs, m.nodeName(s.Owner), m.problems(s, s.Owner, isHungStorage))
+}
+
+func (m *Manager) whyUnfit(s *service, id cluster.NodeID) reason {
+	return m.because(whyDetail, m.nodeName(id), m.because(whyNotReady, m.problems(s, id, anyProblem)))
+}
+
+// alternative returns the best node other than id that accepts a VM and is no less fit than limit.
+func (m *Manager) alternative(s *service, id cluster.NodeID, limit fitness) (cluster.NodeID, bool) {
+	others := filter(m.eligible(), func(o cluster.NodeID) bool { return o != id && m.fitness(s, o) <= limit })
+	return m.bestTarget(s, others, others)
+}
+
+// passedOver reports whether a start that would stay on a node should go to a fit one instead.
+// A VM on a local disk stays, because its data is there.
+func (m *Manager) passedOver(s *service, id cluster.NodeID) bool {
+	if m.fitness(s, id) < lacking || m.suffers(s, id, isUnshared) {
+		return false
+	}
+	_, ok := m.alternative(s, id, fit)
+	return ok
+}
+
+// safeToMove reports whether a running VM may be sent to a node without a request that names it.
+func (m *Manager) safeToMove(s *service, id cluster.NodeID) bool {
+	target := m.fitness(s, id)
+	hookMaySupply := target == lacking && m.node(id).Health.Hooks
+	return hookMaySupply || target < lacking && target <= m.fitness(s, s.Owner)
+}
+
+// healthChanged stores a report. For the VMs that the node now suits better, it is like a join.
+func (m *Manager) healthChanged(ev HealthChanged) {
+	n := m.node(ev.Node)
+	if !n.takesPart() || !m.has(featureHealth) {
+		return
+	}
+	before := n.Health
+	n.Health, n.Spared = health{NodeHealth: ev.Health}, ""
+	if !m.Quorate || !n.answers() {
+		return
+	}
+	m.freeSlot() // the queue has chosen its nodes by the old report
+	improved := filter(m.ranked, func(s *service) bool { return n.Health.fitness(s) < before.fitness(s) })
+	if slices.ContainsFunc(improved, func(s *service) bool { return before.fitness(s) >= failing }) {
+		m.noteNodeFailed(ev.Node)
+		m.beginProbation(ev.Node)
+	}
+	online := m.eligible()
+	for _, s := range improved {
+		if m.awaitsRetry(s) {
+			m.consider(s, online)
+		}
+		m.evacuate(s)
+		m.offerNode(s, ev.Node)
+	}
+}
+
+// TracksHealth reports whether all members understand health reports.
+func (m *Manager) TracksHealth() bool { return m.has(featureHealth) }
+
+// Health returns the latest report of a member. The caller may not change it.
+func (m *Manager) Health(id cluster.NodeID) cluster.NodeHealth { return m.node(id).Health.NodeHealth }
+
+// forgetHealth clears what protocol 10 lacks.
+func (st *state) forgetHealth() {
+	newer := []purpose{failbackTimer, evictTimer, retryTimer, resumeTimer, resumedTimer, stableTimer, faultTimer, deadTimer}
+	for n, w := range st.Timers {
+		if w.Service = ""; slices.Contains(newer, w.Purpose) {
+			delete(st.Timers, n)
+		}
+	}
+	for _, n := range st.Nodes {
+		if n.Condemned != nil && n.State == ready {
+			n.Policy, n.Until = "", 0
+		}
+		n.Health, n.FenceCheck, n.Failed, n.Condemned, n.Spared = health{}, nil, false, nil, ""
+	}
+	for _, s := range st.Services {
+		s.Backoff, s.FaultTimer, s.Impairment = backoff{}, Op{}, impairment{}
+		if j := s.Job; j != nil {
+			j.Retry, j.Remedy = false, false
+		}
+	}
+	if r := st.Rebalance; r != nil {
+		r.Refused = nil
+	}
+}

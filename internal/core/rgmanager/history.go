@@ -1,0 +1,70 @@
+package rgmanager
+
+import (
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// maxReason bounds the words of one entry of the history, in bytes.
+const maxReason = 1000
+
+// record adds an entry to the history of every node. It ends now, and began
+// now when it does not say otherwise.
+func (m *Manager) record(e cluster.Entry) {
+	if e.Began == 0 {
+		e.Began = m.Now
+	}
+	e.Began, e.Ended = min(m.shown(e.Began), m.shown(m.Now)), m.shown(m.Now)
+	m.do(History{e})
+}
+
+// recordJob adds a job that has ended.
+func (m *Manager) recordJob(s *service, j *job, r cluster.Result, owner cluster.NodeID) {
+	if j.Kind == look && (j.AlreadyReported || len(j.RunningOn) < 2 && owner == j.From) {
+		return // nothing new
+	}
+	if j.Retry && s.State == cluster.Stopped {
+		return // the incident has the latest cause
+	}
+	e := cluster.Entry{Began: j.Began, Service: s.name, What: j.what(), From: j.From, To: owner, Result: r, Reason: j.Why.summary(),
+		Failure: m.shownFailure(s, j.Began)}
+	if j.Request != nil {
+		e.By = j.Request.By
+	}
+	if r != cluster.Success && owner == 0 && j.Kind != stop && j.Kind != disable {
+		e.To = j.Node // where it failed
+	}
+	m.record(e)
+}
+
+// what is the history's word for the job.
+func (j *job) what() string {
+	switch {
+	case j.Request != nil:
+		return string(j.Request.Verb)
+	case j.Remedy:
+		return string(recovery)
+	case j.Kind == look && len(j.RunningOn) > 1:
+		return "doubled"
+	case j.Kind == look:
+		return "adopt"
+	case j.Drain != 0 && j.Drain == j.Target && j.Kind != recovery:
+		return "undrain"
+	case j.Drain != 0 && j.Kind != recovery:
+		return "drain"
+	case j.rebalances():
+		return string(cluster.Rebalance)
+	case j.Kind == migrate || j.Kind == relocate:
+		return "failback"
+	}
+	return string(j.Kind)
+}
+
+// shorten cuts a text to maxReason.
+func shorten(text string) string {
+	if text = strings.TrimSpace(text); len(text) > maxReason {
+		text = text[:maxReason] + "..."
+	}
+	return strings.ToValidUTF8(text, "")
+}

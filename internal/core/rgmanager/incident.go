@@ -1,0 +1,122 @@
+package rgmanager
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// incident reports a service that should run and is not known to be running completely.
+// It is derived from the state for display, and no decision depends on it.
+func (m *Manager) incident(s *service) *cluster.Incident {
+	switch {
+	case !m.Quorate || m.Maintenance.On || s.Frozen:
+		return nil
+	case m.impairedCause(s) != "":
+		return &cluster.Incident{Kind: cluster.IncidentImpaired, Cause: m.impairedCause(s)}
+	case s.Backoff.Reported && (s.Job != nil || s.SlotWait != nil): // an attempt resolves nothing yet
+		return &cluster.Incident{Kind: cluster.IncidentDown, Cause: m.downCause(s)}
+	case s.Job != nil || s.SlotWait != nil:
+		return nil
+	case s.State == cluster.Failed:
+		return &cluster.Incident{Kind: cluster.IncidentFailed, Cause: cmp.Or(m.lastFailure(s), "it may still be running on "+m.nodeName(s.LastOwner))}
+	case s.State == cluster.Started && s.Partial:
+		return &cluster.Incident{Kind: cluster.IncidentDegraded, Cause: m.degradedCause(s)}
+	case s.State == cluster.Started || !m.shouldRun(s):
+		return nil
+	}
+	if len(s.MayRun) > 0 {
+		return &cluster.Incident{Kind: cluster.IncidentBlocked, Cause: "it may still be running on " + m.names(s.MayRun)}
+	}
+	return &cluster.Incident{Kind: cluster.IncidentDown, Cause: m.downCause(s)}
+}
+
+// impairedCause explains why a VM does not work although it starts; empty if nothing is known.
+func (m *Manager) impairedCause(s *service) string {
+	var causes []string
+	if s.Backoff.Crashes >= crashLoop && !s.Backoff.Reported && s.State != cluster.Failed {
+		causes = append(causes, strings.TrimSuffix(fmt.Sprintf("it has stopped %d times in a row; %s", s.Backoff.Crashes, m.lastFailure(s)), "; "))
+	}
+	if s.Impairment.Fault != "" {
+		causes = append(causes, s.Impairment.Detail)
+	} else if s.State == cluster.Started && s.Backoff.Attempts > 0 && s.Job == nil {
+		causes = append(causes, "it has just been resumed after an I/O error")
+	}
+	if s.State == cluster.Started && m.suffers(s, s.Owner, harmsRunningVM) {
+		causes = append(causes, "on "+m.nodeName(s.Owner)+", "+m.problems(s, s.Owner, harmsRunningVM))
+	}
+	if m.storageHangs(s) && m.node(s.Owner).Spared != "" {
+		causes = append(causes, "the node is not fenced: "+m.node(s.Owner).Spared)
+	}
+	return strings.Join(causes, "; ")
+}
+
+// shouldRun is false for a service that is off by request or by its configuration.
+func (m *Manager) shouldRun(s *service) bool {
+	if s.State == cluster.Disabled {
+		return s.StoppedBy == recovery // recovery="disable" or "restart-disable"
+	}
+	return !s.removed && !m.unwanted(s) && s.StoppedBy != stop
+}
+
+// noteStopper records at the end of a job whether a request or a recovery left the service off.
+func (m *Manager) noteStopper(s *service, j *job) {
+	if j.Kind == look {
+		return
+	}
+	s.StoppedBy = ""
+	failedDisable := j.Kind == disable && s.State == cluster.Failed && m.has(featureHealth)
+	requested := j.Kind == stop && j.Request != nil || failedDisable
+	if s.Owner == 0 && (requested || j.Kind == recovery) {
+		s.StoppedBy = j.Kind
+	}
+}
+
+// downCause explains why a service runs on no node.
+func (m *Manager) downCause(s *service) string {
+	switch {
+	case s.State == cluster.Disabled:
+		return strings.TrimSuffix("its recovery policy disabled it; "+m.lastFailure(s), "; ")
+	case m.paused():
+		return m.maintenancePhase().Notice()
+	case m.Locked:
+		return "the cluster is locked (clusvcadm -l)"
+	case !m.dependencyMet(s):
+		return "its dependency " + s.conf.Depend + " is not started"
+	}
+	if why := m.whyFull(s, s.AwaitsRoom); !why.IsZero() {
+		return m.because(whyAwaitsRoom, why).String()
+	}
+	var reasons []string
+	rate := m.rater(s, m.eligible())
+	for _, id := range m.nodeIDs() {
+		v := rate(id)
+		if v.Rule == "" {
+			return cmp.Or(m.lastFailure(s), m.problems(s, id, preventsStart), "it was not restarted; see clustat --history "+s.name)
+		}
+		reasons = append(reasons, m.nodeName(id)+": "+m.explain(s, v).String())
+	}
+	if len(reasons) > maxOthers {
+		reasons = append(reasons[:maxOthers], "...")
+	}
+	return "no node is eligible (" + strings.Join(reasons, ", ") + ")"
+}
+
+// lastFailure describes the latest failure in one line, or returns "".
+func (m *Manager) lastFailure(s *service) string {
+	f := s.Failure
+	if f == nil {
+		return ""
+	}
+	output := cmp.Or(strings.Join(strings.Fields(f.Output), " "), fmt.Sprintf("exit status %d", f.Code))
+	return fmt.Sprintf("%s of %s failed on %s: %s", f.Operation, f.Resource, m.nodeName(f.Node), output)
+}
+
+func (m *Manager) degradedCause(s *service) string {
+	if s.FailedResources == "" {
+		return "a non-critical resource failed"
+	}
+	return strings.TrimSuffix("non-critical resource "+s.FailedResources+" failed; "+m.lastFailure(s), "; ")
+}

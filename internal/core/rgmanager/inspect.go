@@ -1,0 +1,132 @@
+package rgmanager
+
+import "fangnetz/internal/model/cluster"
+
+// These functions answer questions about the manager, or put it into a given state.
+// The daemon, scenarios and simulations use them.
+
+// Activity is what is being done with a service, in words; empty: nothing.
+func (m *Manager) Activity(name string) string {
+	if s := m.Services[name]; s != nil && s.Job != nil {
+		return s.Job.String()
+	}
+	return ""
+}
+
+// Moving reports whether a migration of a service may be under way, during
+// which it is on two nodes.
+func (m *Manager) Moving(name string) bool {
+	s := m.Services[name]
+	return s != nil && s.Job != nil && (s.Job.Phase == migrating || s.Job.Phase == settling)
+}
+
+// Keeps reports whether a service keeps a node from leaving. One of which nothing is known
+// yet does not count.
+func (m *Manager) Keeps(name string, id cluster.NodeID) bool {
+	s := m.Services[name]
+	return s != nil && s.MayRun.Has(id) && !unmanaged(s) && s.State != cluster.Uninitialized
+}
+
+// MayRunOn returns the nodes that may be running a service. The caller may not
+// change them.
+func (m *Manager) MayRunOn(name string) cluster.NodeIDs {
+	if s := m.Services[name]; s != nil {
+		return s.MayRun
+	}
+	return nil
+}
+
+// Passed is the manager's own time, milliseconds since a beginning of its choice.
+func (m *Manager) Passed() Time { return m.Now }
+
+// MustBeFenced reports whether a node is to be fenced.
+func (m *Manager) MustBeFenced(id cluster.NodeID) bool {
+	return m.node(id).victim()
+}
+
+// TimerPending reports whether the end of a Wait still matters.
+func (m *Manager) TimerPending(id Op) bool {
+	w := m.Timers[id.N]
+	return w != nil && w.Op == id
+}
+
+// BestTarget is the node that would be chosen for a service; some nodes may be
+// left out. It reports false when no node may run it.
+func (m *Manager) BestTarget(name string, without cluster.NodeIDs) (cluster.NodeID, bool) {
+	s := m.Services[name]
+	if s == nil {
+		return 0, false
+	}
+	online := m.eligible()
+	candidates := filter(online, func(id cluster.NodeID) bool { return !without.Has(id) })
+	return m.bestTarget(s, candidates, online)
+}
+
+// StartCandidates returns the nodes that would by themselves start a service
+// that does not run, sorted. What is about to be started does not count as
+// running: all nodes looked at once.
+func (m *Manager) StartCandidates(name string) cluster.NodeIDs {
+	s := m.Services[name]
+	if s == nil {
+		return nil
+	}
+	online := m.eligible()
+	rate := m.rater(s, online)
+	return filter(online, func(id cluster.NodeID) bool {
+		running := id == s.Owner && s.State == cluster.Started
+		return m.startable(s) && !running && rate(id).Score == best && m.rival(s, id, (*service).has) == ""
+	})
+}
+
+// LoadState makes the manager believe that st is how things stand and that
+// nothing is under way: members with a resource manager take part, all other
+// nodes are known to run nothing, and a service is at most where it says. What
+// st does not name stays unchanged. What is under way is forgotten.
+func (m *Manager) LoadState(st cluster.Status) {
+	m.Quorate, m.state.Formed, m.Locked = st.Quorate, true, st.Manager.Locked
+	if st.Manager.Maintenance == cluster.InMaintenance {
+		m.Maintenance = Maintenance{On: true, Disarmed: append(cluster.NodeIDs{}, m.nodeIDs()...)}
+	}
+	m.Timers, m.Update, m.Queued = map[uint64]*timer{}, nil, nil
+	for _, member := range st.Members {
+		n := &node{State: down, Drained: member.Drained}
+		if member.Online && member.Manager {
+			n = &node{State: ready, Online: true, Incarnation: m.nextOp().N, Drained: member.Drained}
+		}
+		m.Nodes[member.ID] = n
+	}
+	m.ids, m.ledger, m.agenda = nil, nil, nil
+	for _, svc := range st.Services {
+		s := m.Services[svc.Name]
+		if s == nil {
+			continue
+		}
+		*s = service{configured: s.configured, observed: observed{State: svc.State, Owner: svc.Owner, LastOwner: svc.LastOwner}}
+		s.setFlags(svc.Flags)
+		s.Restarts, s.Changed = svc.Restarts, max(0, svc.LastTransition*1000-m.Shift)
+		m.inferWant(s)
+		switch {
+		case s.Owner != 0:
+			s.MayRun = cluster.NodeIDs{s.Owner}
+		case s.State == cluster.Failed && m.node(s.LastOwner).takesPart():
+			s.MayRun = cluster.NodeIDs{s.LastOwner} // its stop failed there
+		}
+	}
+}
+
+// Consider has one node alone look at every service, as each of the original's
+// nodes did when it became ready; Step decides for all nodes at once. It returns
+// what is to be done.
+func (m *Manager) Consider(id cluster.NodeID) []Action {
+	m.actions, m.finds, m.slotUse, m.placed, m.work = nil, nil, nil, nil, nil
+	for _, s := range m.order {
+		switch {
+		case s.Job != nil || s.State != cluster.Stopped && s.State != cluster.Recoverable:
+		case m.unwanted(s) && !s.Frozen:
+			m.transition(s, cluster.Disabled)
+		case m.candidates(s, m.eligible()).Has(id):
+			m.begin(s, &job{Kind: start, Origin: id})
+		}
+	}
+	return m.actions
+}

@@ -1,0 +1,157 @@
+package rgmanager
+
+import (
+	"cmp"
+	"fmt"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Intent is what administrators have ordered. Every member of a quorum keeps it on disk, and
+// a quorum that forms adopts the newest one among its members.
+type Intent struct {
+	Revision Revision
+	Locked   bool            `json:",omitempty"`
+	Drained  cluster.NodeIDs `json:",omitempty"`
+	// Services has the services that differ from their defaults, by full name.
+	Services map[string]serviceIntent `json:",omitempty"`
+	// Maintenance also survives a cold start, because a node outside the quorum may be disarmed.
+	Maintenance Maintenance `json:",omitzero"`
+}
+
+// serviceIntent is the stored part of wanted.
+type serviceIntent struct {
+	Want        want           `json:",omitempty"`
+	Frozen      bool           `json:",omitempty"`
+	UnmanagedOn cluster.NodeID `json:",omitempty"`
+}
+
+// want says whether a service should run.
+type want string
+
+const (
+	wantDefault  want = "" // autostart decides
+	wantEnabled  want = "enabled"
+	wantDisabled want = "disabled"
+)
+
+// Revision orders intents.
+type Revision struct {
+	Epoch uint64 // of the quorum that made the change
+	// Serial rises with every change and follows the wall clock, which orders the changes of a
+	// two-node cluster: it has no epochs.
+	Serial Time
+}
+
+// Compare is negative if r is older than other, and positive if it is newer.
+func (r Revision) Compare(other Revision) int {
+	return cmp.Or(cmp.Compare(r.Epoch, other.Epoch), cmp.Compare(r.Serial, other.Serial))
+}
+
+// IntentStored reports that a node has a revision of the Intent on disk.
+type IntentStored struct {
+	Node        cluster.NodeID
+	Incarnation uint64
+	Revision    Revision
+}
+
+func (IntentStored) kind() string     { return "intent stored" }
+func (e IntentStored) String() string { return fmt.Sprintf("intent stored on %d", e.Node) }
+
+// Intent returns a copy of the current intent.
+func (m *Manager) Intent() Intent {
+	i := Intent{Revision: m.Revision, Locked: m.Locked && !m.conf.Disabled, Maintenance: m.Maintenance, Services: map[string]serviceIntent{}}
+	i.Drained = m.nodesWhere(func(n *node) bool { return n.Drained })
+	for _, s := range m.order {
+		if of := s.intent(); of != (serviceIntent{}) && !s.removed {
+			i.Services[s.name] = of
+		}
+	}
+	return i
+}
+
+func (s *service) intent() serviceIntent {
+	i := serviceIntent{Want: s.Want, Frozen: s.Frozen && s.FrozenUntil == 0, UnmanagedOn: s.UnmanagedOn}
+	if i.Want == wantEnabled && s.conf.Autostart {
+		i.Want = wantDefault // so that automatic starts cause no disk writes
+	}
+	return i
+}
+
+// restoreIntent adopts a stored intent if it is newer. After a cold start the orders are
+// dropped as in RHCS, unless remember_state is set.
+func (m *Manager) restoreIntent(i Intent, coldStart bool) {
+	if i.Revision.Compare(m.Revision) <= 0 {
+		return
+	}
+	if coldStart && !m.conf.RememberState {
+		i.Locked, i.Drained, i.Services = false, nil, nil
+	}
+	m.Revision, m.Locked, m.Maintenance = i.Revision, i.Locked || m.conf.Disabled, i.Maintenance
+	for id, n := range m.Nodes {
+		n.Drained = i.Drained.Has(id)
+	}
+	for _, s := range m.order {
+		of := i.Services[s.name]
+		s.wanted = wanted{Want: of.Want, Frozen: of.Frozen, UnmanagedOn: of.UnmanagedOn}
+	}
+}
+
+// intentChanged begins a new revision, which the daemons then store.
+func (m *Manager) intentChanged() {
+	if m.Quorate {
+		m.stateChanged()
+		m.Revision = Revision{max(m.Revision.Epoch, m.Latest()), max(m.Revision.Serial+1, m.shown(m.Now))}
+	}
+}
+
+func (m *Manager) setWant(s *service, w want) {
+	before := s.intent()
+	if s.Want = w; s.intent() != before {
+		m.intentChanged()
+	}
+}
+
+func (m *Manager) setUnmanagedOn(s *service, id cluster.NodeID) {
+	if s.UnmanagedOn != id {
+		s.UnmanagedOn = id
+		m.intentChanged()
+	}
+}
+
+// inferWant sets Want for a record that comes without it: from a status.
+func (m *Manager) inferWant(s *service) {
+	switch {
+	case s.State == cluster.Disabled:
+		m.setWant(s, wantDisabled)
+	case s.Changed != 0:
+		m.setWant(s, wantEnabled)
+	}
+}
+
+// unwanted reports whether a service that runs nowhere is disabled rather than stopped.
+func (m *Manager) unwanted(s *service) bool {
+	return s.Want == wantDisabled || s.Want == wantDefault && !s.conf.Autostart
+}
+
+// startedManually reports whether a disabled service was started outside the cluster before the
+// quorum formed. Such a service is not adopted.
+func (s *service) startedManually() bool { return s.Want == wantDisabled && s.UnmanagedOn != 0 }
+
+func (m *Manager) intentStored(ev IntentStored) {
+	if n := m.node(ev.Node); n.Incarnation == ev.Incarnation {
+		n.Stored = ev.Revision
+	}
+}
+
+// Durable reports whether every later quorum will include a node that has stored a revision, or wait for one.
+// Where votes cannot guarantee that, as with two_node or a quorum device, all members must have stored it too.
+func (m *Manager) Durable(r Revision) bool {
+	has := func(n *node) bool { return n.Stored.Compare(r) >= 0 }
+	byVotes := m.tally(m.conf, m.online()).Enough()
+	if byVotes && !m.tally(m.conf, m.nodesWhere(has)).Enough() {
+		return false
+	}
+	allMembers := !m.anyNode(func(n *node) bool { return n.takesPart() && !has(n) })
+	return byVotes && !m.conf.DisjointQuorums() || allMembers && m.StampDurable()
+}

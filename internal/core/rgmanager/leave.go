@@ -1,0 +1,199 @@
+package rgmanager
+
+import (
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// leaving stops what a node runs, so that others can start it, and then lets
+// the node go.
+func (m *Manager) leaving(ev Leaving) {
+	if !m.node(ev.Node).takesPart() {
+		return
+	}
+	if ev.All && m.has(featurePlannedStop) {
+		for _, id := range m.nodeIDs() {
+			m.beginLeave(Leaving{Node: id})
+		}
+	}
+	m.beginLeave(ev)
+	m.depart()
+}
+
+func (m *Manager) beginLeave(ev Leaving) {
+	n := m.node(ev.Node)
+	if !n.takesPart() || n.leaves() {
+		return
+	}
+	m.move(ev.Node, leaving)
+	m.forgetVacated(ev.Node)
+	if ev.Host {
+		n.Policy = m.conf.ShutdownPolicy
+	}
+	if n.Policy == conf.ShutdownMigrate {
+		n.Until = m.Now + m.conf.ShutdownTimeout.Milliseconds()
+		m.startTimer(m.conf.ShutdownTimeout, evacuateTimer, ev.Node)
+	}
+	for _, id := range m.nodesWhere((*node).takesPart) {
+		m.note(id, "notice", "Member %d shutting down", ev.Node)
+	}
+}
+
+// forgetVacated lets the VMs migrate again that an earlier shutdown of a node has tried to migrate.
+func (m *Manager) forgetVacated(id cluster.NodeID) {
+	for _, s := range m.order {
+		if s.Vacated == id {
+			s.Vacated = 0
+		}
+	}
+}
+
+// depart stops what runs on each node that is being emptied, and releases the leaving nodes
+// that nothing needs any more.
+func (m *Manager) depart() {
+	m.followStop()
+	for _, id := range m.nodeIDs() {
+		n := m.node(id)
+		stranded := n.State == ready && m.Empties(id)
+		if n.State != leaving && !stranded {
+			continue
+		}
+		if m.Quorate {
+			m.vacateNode(id, stranded)
+		}
+		if !stranded && (!m.Quorate || n.answers() && !m.busy(id) && !m.votesNeeded()) {
+			m.move(id, released)
+			m.do(Depart{On: id})
+		} else if len(m.unresolved(id)) > 0 && !m.timerRuns(departTimer, id) {
+			m.startTimer(3*time.Second, departTimer, id)
+		}
+	}
+}
+
+func (m *Manager) vacateNode(id cluster.NodeID, stranded bool) {
+	for _, s := range m.placementOrder() {
+		switch {
+		case s.Job != nil:
+		case s.Owner == id && (!s.Frozen || stranded):
+			m.vacate(s)
+		case stranded && s.State == cluster.Disabled && s.MayRun.Has(id) && s.PendingMigration == nil:
+			m.begin(s, &job{Kind: disable, Origin: id, Relocating: true, Why: m.because(whyClusterStopping)})
+		}
+	}
+}
+
+// vacate does to one service what its owner, which is leaving, wants done.
+func (m *Manager) vacate(s *service) {
+	id := s.Owner
+	n := m.node(id)
+	hangs := m.storageHangs(s)
+	if hangs && slices.ContainsFunc(m.order, func(o *service) bool { return o.Owner == id && o.hasGuest() && !o.Frozen && !m.storageHangs(o) }) {
+		return // its stop can block libvirtd, so the other VMs leave first
+	}
+	wanted := n.Policy == conf.ShutdownMigrate && s.Vacated != id && !s.removed && !m.dependencyLost(s)
+	possible := s.State == cluster.Started && s.migratory() && len(s.DuplicateOn) < 2 && !hangs
+	if wanted && possible {
+		if len(m.blockers(s, id)) > 0 {
+			return // it may have been on its way to a node that is to be fenced first
+		}
+		online := m.eligible()
+		if target, ok := m.bestTarget(s, online, online); ok {
+			m.setHome(s, id)
+			s.Vacated = id
+			why := whyNodeShutdown
+			if n.Condemned != nil {
+				why = whyNodeCondemned
+			}
+			m.begin(s, &job{Kind: migrate, Origin: id, Target: target, Drain: id,
+				Why: m.because(why, m.nodeName(id), m.why(s, target, online))})
+			return
+		}
+	}
+	if m.stopsLater(s, id) {
+		return
+	}
+	j := &job{Kind: leave, Origin: id}
+	if m.Stopping && !n.leaves() {
+		j.Why = m.because(whyClusterStopping)
+	}
+	m.begin(s, j)
+}
+
+// evacuationOver has what has not begun to migrate from a node that is shutting
+// down stopped instead.
+func (m *Manager) evacuationOver(id cluster.NodeID) {
+	n := m.node(id)
+	if n.Policy != conf.ShutdownMigrate {
+		return
+	}
+	n.Policy = ""
+	for _, s := range m.order {
+		if j := s.Job; j != nil && j.Kind == migrate && j.Phase == queued && s.Owner == id {
+			m.addReason(j, m.because(whyShutdownTimeout, m.nodeName(id)))
+			m.finish(s, cluster.Failure)
+		}
+	}
+}
+
+// holdFor freezes a service that was stopped because its node is shut down, if it is
+// to wait for that node.
+func (m *Manager) holdFor(id cluster.NodeID, s *service) {
+	unwanted := slices.ContainsFunc(s.Queue, func(r Request) bool { return r.Verb == cluster.Stop || r.Verb == cluster.Disable })
+	if n := m.node(id); n.Policy == conf.ShutdownFreeze && !unwanted {
+		s.Frozen, s.FrozenUntil = true, id
+		m.addReason(s.Job, m.because(whyAwaitsNode, m.nodeName(id)))
+	}
+}
+
+// thaw has a service start again that waited for its node, which has now said
+// what it runs.
+func (m *Manager) thaw(s *service, id cluster.NodeID) {
+	if n := m.node(id); s.FrozenUntil != id || n.takesPart() && !n.cutOff() && (m.keptOut(id) || n.Shared.FailbackDue) { // unfencing and storage come first
+		return
+	}
+	s.Frozen, s.FrozenUntil = false, 0
+	s.Home = id // if it cannot start yet
+	idle := s.Job == nil && s.State == cluster.Stopped
+	mayStart := !m.Locked && !m.paused() && m.dependencyMet(s) && len(m.blockers(s, 0)) == 0
+	if idle && mayStart && m.fit(s, id, m.eligible()).allowed() && !m.passedOver(s, id) {
+		m.begin(s, &job{Kind: start, Origin: id, Why: m.because(whyNodeBack, m.nodeName(id))})
+	}
+}
+
+// departAgain looks for what may run on a node that is leaving.
+func (m *Manager) departAgain(id cluster.NodeID) {
+	if n := m.node(id); !n.leaves() && !m.Empties(id) || !n.answers() || !m.Quorate {
+		return
+	}
+	for _, s := range m.unresolved(id) {
+		if m.Maintenance.On && s.Owner == 0 { // adoption could wait for a node that is never fenced
+			m.begin(s, &job{Kind: leave, Origin: id})
+			continue
+		}
+		if len(s.DuplicateOn) > 1 { // an administrator has started it there a second time
+			m.do(Stop{Op: m.nextOp(), On: id, Service: s.name})
+		}
+		m.begin(s, &job{Kind: look, Origin: id, Why: m.because(whyNodeLeaving, m.nodeName(id))})
+	}
+}
+
+// unresolved returns the services that keep a node from leaving, though nothing
+// is being done with them: whether they run there is not known.
+func (m *Manager) unresolved(id cluster.NodeID) []*service {
+	return filter(m.order, func(s *service) bool { return s.Job == nil && s.Owner != id && m.mustStop(s, id) })
+}
+
+// unmanaged reports whether a service is left alone wherever it may run, also
+// when cmand leaves: it is frozen, its stop failed, or it is disabled and an
+// administrator started it himself.
+func unmanaged(s *service) bool {
+	return s.Frozen || s.Job == nil && (s.State == cluster.Failed || s.State == cluster.Disabled)
+}
+
+// busy reports whether a managed service may run on the node.
+func (m *Manager) busy(id cluster.NodeID) bool {
+	return slices.ContainsFunc(m.order, func(s *service) bool { return m.mustStop(s, id) })
+}

@@ -1,0 +1,280 @@
+package rgmanager
+
+import (
+	"reflect"
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// In maintenance mode a node keeps its services running without quorum. Fabric fencing,
+// watchdog fencing and clean_start assume the opposite, and a partition during the switch
+// can leave the two sides in different modes. One rule keeps ownership exclusive anyway:
+//
+//	A node disarms itself only after all members of a quorum have stored it in Disarmed,
+//	and it stays in that set until it has confirmed that it is armed, or is down.
+//
+// Every later quorum therefore knows which nodes may not stop by themselves. It starts
+// nothing while the set is not empty, and accepts only power fencing for those nodes.
+//
+// A node confirms by answering a probe: its daemon applies WatchdogMode before it sends
+// any further event.
+
+// Maintenance is the part of maintenance mode that is stored with the Intent.
+type Maintenance struct {
+	On bool `json:",omitempty"`
+	// Disarmed are the nodes that may keep services running without quorum.
+	Disarmed cluster.NodeIDs `json:",omitempty"`
+}
+
+// Active reports whether the mode is on, or is being turned on or off.
+func (m Maintenance) Active() bool { return len(m.Disarmed) > 0 }
+
+// maintenanceSwitch is a request to change the mode that has not been answered yet.
+type maintenanceSwitch struct {
+	Request Request
+	// Probing is set in the last step, which waits for the answers of Unconfirmed.
+	Probing     bool
+	Unconfirmed cluster.NodeIDs
+}
+
+// switchTimeout is how long members have to confirm a change of the mode.
+const switchTimeout = time.Minute
+
+// WatchdogMode says whether a node stops its services when it is isolated.
+type WatchdogMode string
+
+// The watchdog modes. The empty value leaves the mode unchanged.
+const (
+	Armed    WatchdogMode = "armed"
+	Disarmed WatchdogMode = "disarmed"
+)
+
+// WatchdogMode returns the mode that a node must apply. Without quorum the state may be
+// stale, so the node keeps its current mode.
+func (m *Manager) WatchdogMode(id cluster.NodeID) WatchdogMode {
+	switch {
+	case !m.Quorate:
+		return ""
+	case !m.Maintenance.On || m.CutOff(id):
+		return Armed
+	case len(m.unstored()) == 0:
+		return Disarmed
+	}
+	return ""
+}
+
+func (r Request) switchesMaintenance() bool {
+	return r.Verb == cluster.MaintenanceOn || r.Verb == cluster.MaintenanceOff
+}
+
+// allowedInMaintenance reports whether a request can neither start nor move a service.
+func (r Request) allowedInMaintenance() bool {
+	switch r.Verb {
+	case cluster.Stop, cluster.Disable, cluster.Freeze, cluster.Unfreeze, cluster.Lock, cluster.Unlock:
+		return true
+	}
+	return false
+}
+
+// paused reports whether automatic operations on services are suspended.
+func (m *Manager) paused() bool { return m.Maintenance.Active() }
+
+func (m *Manager) maintenancePhase() cluster.Maintenance {
+	switch {
+	case m.Switch != nil && m.Switch.Request.Verb == cluster.MaintenanceOn:
+		return cluster.EnteringMaintenance
+	case m.Maintenance.On:
+		return cluster.InMaintenance
+	case m.paused():
+		return cluster.LeavingMaintenance
+	}
+	return ""
+}
+
+// unstored returns the members that do not have the current intent on disk.
+func (m *Manager) unstored() cluster.NodeIDs {
+	return m.nodesWhere(func(n *node) bool { return n.takesPart() && n.Stored.Compare(m.Revision) < 0 })
+}
+
+// switchMaintenance handles clusvcadm --maintenance. Repeating a request confirms the mode again.
+func (m *Manager) switchMaintenance(r Request) {
+	if result, why := m.switchRefusal(r); result != cluster.Success {
+		m.refuse(&r, result, 0, why)
+		return
+	}
+	m.Switch = &maintenanceSwitch{Request: r}
+	m.startTimer(switchTimeout, switchTimer, 0)
+	if r.Verb == cluster.MaintenanceOff {
+		m.leaveMaintenance()
+		return
+	}
+	m.Maintenance.Disarmed = slices.Clone(m.nodeIDs()) // offline nodes can join later
+	m.intentChanged()
+}
+
+func (m *Manager) switchRefusal(r Request) (cluster.Result, string) {
+	missing := m.nodesWhere(func(n *node) bool { return !n.takesPart() && !n.down() })
+	unready := m.nodesWhere(func(n *node) bool { return n.takesPart() && n.State != ready })
+	offline := m.nodesWhere((*node).down)
+	busy := slices.IndexFunc(m.order, func(s *service) bool { return s.Job != nil || s.SlotWait != nil })
+	switch {
+	case !m.Quorate:
+		return cluster.NoQuorum, ""
+	case m.Switch != nil:
+		return cluster.TryAgain, "another request is changing maintenance mode"
+	case r.Verb == cluster.MaintenanceOff:
+	case len(missing) > 0:
+		return cluster.FencePending, m.names(missing) + " must rejoin or be fenced first"
+	case m.conf.CouldFormQuorum(offline):
+		return cluster.TryAgain, m.names(offline) + " could gain quorum without learning of maintenance mode and must join first"
+	case len(unready) > 0:
+		return cluster.TryAgain, m.names(unready) + " must finish joining or leaving first"
+	case m.Update != nil:
+		return cluster.TryAgain, "a configuration update is in progress"
+	case busy >= 0:
+		return cluster.TryAgain, "an operation on " + m.order[busy].name + " is in progress"
+	}
+	return cluster.Success, ""
+}
+
+// leaveMaintenance has the members arm themselves and fences the missing nodes.
+func (m *Manager) leaveMaintenance() {
+	if m.Maintenance.On {
+		m.Maintenance.On = false
+		m.intentChanged()
+		for _, id := range m.nodesWhere(func(n *node) bool { return n.State == awaitAck }) {
+			m.move(id, fencePending)
+			m.node(id).Victim.Error = reason{}
+			m.fence(id)
+		}
+	}
+	m.probeMembers()
+}
+
+// suspendFencing parks a node that would be fenced until the mode ends.
+func (m *Manager) suspendFencing(id cluster.NodeID) {
+	m.move(id, awaitAck)
+	m.node(id).Victim.Error = m.because(whyMaintenance)
+	m.note(0, "warning", "not fencing %s: maintenance mode is on", m.nodeName(id))
+}
+
+func (m *Manager) probeMembers() {
+	members := m.nodesWhere((*node).takesPart)
+	for _, id := range members {
+		m.probe(id)
+	}
+	if m.Switch != nil {
+		m.Switch.Probing, m.Switch.Unconfirmed = true, members
+	}
+}
+
+// confirmMode takes the answer to a node's latest probe as confirmation of its WatchdogMode.
+func (m *Manager) confirmMode(id cluster.NodeID) {
+	if m.Switch != nil {
+		m.Switch.Unconfirmed = m.Switch.Unconfirmed.Without(id)
+	}
+	m.markArmed(id)
+}
+
+// markArmed removes a node from Disarmed while the mode ends. After the last node, a new
+// probe finds the services that failed in the meantime.
+func (m *Manager) markArmed(id cluster.NodeID) {
+	if m.maintenancePhase() != cluster.LeavingMaintenance || !m.Maintenance.Disarmed.Has(id) {
+		return
+	}
+	m.Maintenance.Disarmed = m.Maintenance.Disarmed.Without(id)
+	m.intentChanged()
+	if m.paused() {
+		return
+	}
+	m.Maintenance = Maintenance{}
+	m.note(0, "notice", "maintenance mode has ended; monitoring and recovery resume")
+	m.later(func() {
+		m.probeMembers()
+		for _, s := range m.order {
+			m.resettle(s)
+		}
+	})
+}
+
+// advanceMaintenance takes the next step of a switch. It runs after every event.
+func (m *Manager) advanceMaintenance() {
+	for _, id := range slices.Clone(m.Maintenance.Disarmed) {
+		if m.Quorate && m.node(id).down() {
+			m.markArmed(id)
+		}
+	}
+	switch sw := m.Switch; {
+	case sw == nil || len(sw.Unconfirmed) > 0 || len(m.unstored()) > 0:
+	case sw.Probing:
+		m.endSwitch(cluster.Success, m.awaitedFencing())
+	case m.Maintenance.On: // the members disarm themselves now
+		m.probeMembers()
+	default: // all members have stored Disarmed
+		m.Maintenance.On = true
+		m.intentChanged()
+	}
+}
+
+func (m *Manager) awaitedFencing() string {
+	if m.maintenancePhase() != cluster.LeavingMaintenance {
+		return ""
+	}
+	return "no service starts until these nodes are fenced or rejoin: " + m.names(m.Maintenance.Disarmed)
+}
+
+func (m *Manager) endSwitch(result cluster.Result, why string) {
+	m.refuse(&m.Switch.Request, result, 0, why)
+	m.Switch = nil
+	m.stopTimer(switchTimer, 0)
+}
+
+// interruptSwitch fails the pending request. The first step of entering is rolled back.
+func (m *Manager) interruptSwitch(cause string) {
+	switch {
+	case m.Switch == nil:
+	case m.Switch.Request.Verb == cluster.MaintenanceOff:
+		m.endSwitch(cluster.TryAgain, cause+"; not all nodes have confirmed the end of maintenance mode; check clustat")
+	case m.Maintenance.On:
+		m.endSwitch(cluster.TryAgain, cause+"; maintenance mode is on, but not all nodes have confirmed it; repeat the request or turn the mode off")
+	default:
+		m.endSwitch(cluster.TryAgain, cause+"; maintenance mode was not turned on")
+		m.later(func() {
+			if m.Quorate {
+				m.probeMembers()
+			}
+		})
+	}
+}
+
+func (m *Manager) switchTimedOut() {
+	late := m.unstored()
+	if len(late) == 0 {
+		late = m.Switch.Unconfirmed
+	}
+	m.interruptSwitch("timed out waiting for the disk or libvirt of " + m.names(late))
+}
+
+// maintenanceForbids reports whether an update must wait for the end of the mode. It could
+// stop a service, or add a node that is not in Disarmed.
+func (m *Manager) maintenanceForbids(next *conf.Config) bool {
+	if !m.paused() {
+		return false
+	}
+	sameNodes := slices.EqualFunc(m.conf.Nodes, next.Nodes, func(a, b conf.Node) bool { return a.ID == b.ID })
+	active, err := parse(m.Config) // m.conf also lists removed services
+	return err != nil || !sameNodes || !reflect.DeepEqual(active.Services, next.Services)
+}
+
+// AwaitedStore returns the next IntentStored that a switch waits for, or nil. Dry runs and
+// scenarios have no disks and apply it at once.
+func (m *Manager) AwaitedStore() Event {
+	if m.Switch == nil || len(m.unstored()) == 0 {
+		return nil
+	}
+	id := m.unstored()[0]
+	return IntentStored{Node: id, Incarnation: m.Incarnation(id), Revision: m.Revision}
+}

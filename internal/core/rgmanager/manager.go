@@ -1,0 +1,335 @@
+package rgmanager
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/timing"
+)
+
+// Manager is one node's replica of all decisions. It is not safe for
+// concurrent use: one goroutine owns it.
+type Manager struct {
+	state
+	// protocol is the version that the cluster speaks (speak).
+	protocol int
+
+	// conf is what state.Config says, with the services of state.Removed.
+	conf *conf.Config
+	// order has the services as conf lists them, and ranked has them by priority.
+	// dependent and exclusive are the services with depend= and exclusive=.
+	order, ranked, dependent, exclusive []*service
+	groups                              []*group
+	// ids are the keys of state.Nodes, sorted; nil: they have changed.
+	ids []cluster.NodeID
+	// agenda is nil unless the latest event has kept it.
+	agenda *agenda
+
+	// What follows is of one Step.
+
+	actions []Action
+	// finds is the index in actions of the Find for a node.
+	finds map[cluster.NodeID]int
+	// work is what is left to do, in order.
+	work []func()
+	// slotUse counts the slots in use; nil: to be counted when it is asked for.
+	slotUse slotUse
+	// placed counts the services that each node has, or gets; nil: likewise.
+	placed map[cluster.NodeID]int
+	ledger ledger
+	// slotFreed: what is queued may find a slot.
+	slotFreed bool
+
+	// unlisted is the first move of a node that lifecycleMoves does not have.
+	unlisted error
+}
+
+// New returns a manager that knows the configuration and nothing else: the
+// state of a cluster that is just forming. The text must have passed
+// conf.Parse.
+func New(config string) (*Manager, error) {
+	m := &Manager{protocol: NewestProtocol, state: state{
+		Nodes:    map[cluster.NodeID]*node{},
+		Services: map[string]*service{},
+		Timers:   map[uint64]*timer{},
+	}}
+	if err := m.load(config); err != nil {
+		return nil, err
+	}
+	for _, n := range m.conf.Nodes {
+		m.Nodes[n.ID] = &node{State: unknown}
+	}
+	for _, s := range m.conf.Services {
+		m.Services[s.FullName()] = newService()
+	}
+	m.index()
+	return m, nil
+}
+
+// load makes text the configuration that the rules read. Services that it no longer
+// lists stay in conf until they have stopped (state.Removed).
+func (m *Manager) load(text string) error {
+	c, err := parse(text)
+	if err != nil {
+		return err
+	}
+	if wasDisabled := m.conf != nil && m.conf.Disabled; wasDisabled != c.Disabled {
+		m.Locked = c.Disabled
+	}
+	m.Config, m.conf = text, c
+	m.Removed = slices.DeleteFunc(m.Removed, func(c conf.Service) bool { return m.conf.Service(c.FullName()) != nil })
+	if len(m.Removed) > 0 {
+		m.list(slices.Concat(m.conf.Services, m.Removed))
+	}
+	return nil
+}
+
+// index links each service to its configuration and rebuilds the lists of services.
+func (m *Manager) index() {
+	domains := map[string]*domain{}
+	m.order = make([]*service, 0, len(m.conf.Services))
+	for i := range m.conf.Services {
+		config := &m.conf.Services[i]
+		if s := m.Services[config.FullName()]; s != nil {
+			s.name, s.conf, s.removed = config.FullName(), config, i >= len(m.conf.Services)-len(m.Removed)
+			if domains[config.Domain] == nil {
+				domains[config.Domain] = resolveDomain(m.conf, config.Domain)
+			}
+			s.domain, s.index = domains[config.Domain], len(m.order)
+			m.order = append(m.order, s)
+		}
+	}
+	m.exclusive = filter(m.order, func(s *service) bool { return s.conf.Exclusive > 0 })
+	m.dependent = filter(m.order, func(s *service) bool { return s.conf.Depend != "" })
+	for _, name := range m.Queued {
+		if s := m.Services[name]; s != nil {
+			s.mayBeQueued = true
+		}
+	}
+	m.ledger, m.agenda = nil, nil
+	m.indexGroups()
+	m.markRetried()
+	m.rank()
+}
+
+// filter returns a new list of the elements that keep accepts.
+func filter[S ~[]E, E any](list S, keep func(E) bool) S {
+	return slices.DeleteFunc(slices.Clone(list), func(e E) bool { return !keep(e) })
+}
+
+// union returns the nodes that are in either set.
+func union(a, b cluster.NodeIDs) cluster.NodeIDs {
+	for _, id := range b {
+		a = a.With(id)
+	}
+	return a
+}
+
+// Formed reports whether there ever was a quorum. Before that a manager knows only
+// its cluster.conf.
+func (m *Manager) Formed() bool { return m.state.Formed }
+
+// Epochs are those of the quorums that there were.
+func (m *Manager) Epochs() Epochs { return m.state.Epochs }
+
+// SetEpochs says, before the first event, which they were.
+func (m *Manager) SetEpochs(e Epochs) { m.state.Epochs = e }
+
+// Conf is the configuration in force. The caller may not change it.
+func (m *Manager) Conf() *conf.Config { return m.conf }
+
+// Step applies ev, the next event in the order that all nodes share, and
+// returns what is to be done, in order. An event that makes no sense now is
+// dropped.
+func (m *Manager) Step(ev Event) []Action {
+	m.actions, m.finds, m.slotUse, m.placed, m.slotFreed = nil, nil, nil, nil, false
+	m.ledger = nil
+	ev, current := m.current(ev)
+	if !current {
+		return nil
+	}
+	m.prepareAgenda(ev)
+	m.apply(ev)
+	m.finishStep()
+	m.completeReboots()
+	if _, searched := ev.(Found); !searched || m.slotFreed { // most events of a failover change no timer
+		m.supervise()
+	}
+	m.ledger = nil
+	m.updateRoster()
+	return m.actions
+}
+
+// apply passes an event to its handler.
+func (m *Manager) apply(ev Event) {
+	switch ev := ev.(type) {
+	case View:
+		m.membership(ev)
+	case Request:
+		m.request(ev)
+	case Done:
+		m.done(ev)
+	case Found:
+		m.found(ev)
+	case Fenced:
+		m.fenced(ev)
+	case PoweredOn:
+		m.poweredOn(ev)
+	case Expected:
+		m.ExpectedByHand, m.Stale.Overridden = ev.Votes, !m.Quorate && m.keepsRoster()
+		m.note(0, "warning", "expected votes set to %d by %s", ev.Votes, ev.By)
+		m.record(cluster.Entry{What: "expected", By: ev.By, Reason: cluster.Plural(ev.Votes, "vote")})
+	case Unfenced:
+		m.unfenced(ev)
+	case Probed:
+		m.probed(ev)
+	case Broken:
+		m.broken(ev)
+	case Sighted:
+		m.sighted(ev)
+	case Partial:
+		m.partial(ev)
+	case RecordChanged:
+		m.recordChanged(ev)
+	case RecordRestored:
+		m.recordRestored(ev)
+	case RecordsReported:
+		m.recordsReported(ev)
+	case Proposed:
+		m.proposed(ev)
+	case Acknowledged:
+		m.acknowledged(ev)
+	case StorageChanged:
+		m.storageChanged(ev)
+	case DLMFenceRequested:
+		m.dlmFenceRequested(ev)
+	case Leaving:
+		m.leaving(ev)
+	case DeviceChanged:
+		m.deviceChanged(ev)
+	case IntentStored:
+		m.intentStored(ev)
+	case StoreFailed:
+		m.storeFailed(ev)
+	case DiskEpoch:
+		m.diskEpoch(ev)
+	case Measured:
+		m.measured(ev.Node, ev.Measurement)
+	case HealthChanged:
+		m.healthChanged(ev)
+	case FenceChecked:
+		m.fenceChecked(ev)
+	case Impaired:
+		m.impaired(ev)
+	case Elapsed:
+		m.elapsed(ev)
+	}
+}
+
+// do adds an action to those of this step.
+func (m *Manager) do(a Action) { m.actions = append(m.actions, m.stamped(a)) }
+
+// note logs on node id, or on all members when that is 0.
+func (m *Manager) note(id cluster.NodeID, level, format string, args ...any) {
+	n := Note{On: id, Level: level, Text: fmt.Sprintf(format, args...)}
+	if id == 0 {
+		n.On, n.Everywhere = m.lowestMember(), true
+	}
+	m.do(n)
+}
+
+// nextOp returns a number that no other operation has.
+func (m *Manager) nextOp() Op {
+	m.LastOp++
+	return Op{N: m.LastOp}
+}
+
+// node returns what is known of a node, never nil: one that was removed from
+// cluster.conf, or was never in it, is down, and what is written to it is lost.
+func (m *Manager) node(id cluster.NodeID) *node {
+	if n := m.Nodes[id]; n != nil {
+		return n
+	}
+	return &node{State: down}
+}
+
+// lists reports whether a node is in cluster.conf, or was and still takes part.
+func (m *Manager) lists(id cluster.NodeID) bool { return m.Nodes[id] != nil }
+
+// nodeIDs returns all known nodes, sorted. The caller may not change the list.
+func (m *Manager) nodeIDs() []cluster.NodeID {
+	if m.ids == nil {
+		m.ids = slices.Sorted(maps.Keys(m.Nodes))
+	}
+	return m.ids
+}
+
+// ready returns the nodes that may be given work, sorted.
+func (m *Manager) ready() cluster.NodeIDs {
+	return slices.DeleteFunc(m.answering(), func(id cluster.NodeID) bool { return m.Stopping || m.node(id).leaves() || m.keptOut(id) })
+}
+
+// answering returns the nodes that can be asked what they run, sorted: also
+// those that are leaving.
+func (m *Manager) answering() cluster.NodeIDs {
+	return m.nodesWhere((*node).answers)
+}
+
+// nodesWhere returns the nodes that something holds for, sorted.
+func (m *Manager) nodesWhere(is func(*node) bool) cluster.NodeIDs {
+	return m.nodesAmong(m.nodeIDs(), is)
+}
+
+// nodesAmong returns the nodes of a list for which is holds.
+func (m *Manager) nodesAmong(list cluster.NodeIDs, is func(*node) bool) cluster.NodeIDs {
+	var ids cluster.NodeIDs
+	for _, id := range list {
+		if is(m.node(id)) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
+}
+
+// lowestMember is the lowest node whose cmand takes part; 0 if there is none. It
+// counts time for all, and logs what concerns no node.
+func (m *Manager) lowestMember() cluster.NodeID {
+	for _, id := range m.nodeIDs() {
+		if m.node(id).takesPart() {
+			return id
+		}
+	}
+	return 0
+}
+
+// nodeName returns the name that cluster.conf gives a node, for the log.
+func (m *Manager) nodeName(id cluster.NodeID) string { return m.conf.NodeName(id) }
+
+// names lists nodes by name, for the log.
+func (m *Manager) names(ids cluster.NodeIDs) string {
+	names := make([]string, len(ids))
+	for i, id := range ids {
+		names[i] = m.nodeName(id)
+	}
+	return strings.Join(names, ", ")
+}
+
+// anyNode reports whether is holds for any node.
+func (m *Manager) anyNode(is func(*node) bool) bool {
+	return slices.ContainsFunc(m.nodeIDs(), func(id cluster.NodeID) bool { return is(m.node(id)) })
+}
+
+func mapValues[K comparable, From, To any](from map[K]From, convert func(From) To) map[K]To {
+	to := make(map[K]To, len(from))
+	for key, value := range from {
+		to[key] = convert(value)
+	}
+	return to
+}
+
+// Timeouts returns the safety timeouts that all members use.
+func (m *Manager) Timeouts() timing.Timeouts { return timing.Derive(m.conf.Timing()) }

@@ -1,0 +1,214 @@
+package rgmanager
+
+import (
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// migrateOn moves a running service to the node that its job prefers, as soon
+// as both ends have a slot.
+func (m *Manager) migrateOn(s *service) {
+	j := s.Job
+	j.Node = s.Owner
+	m.book(s)
+	if others := s.MayRun.Without(s.Owner); len(others) > 0 { // seen there, while the owner could not tell
+		m.addReason(j, m.because(whyMayAlsoRun, m.names(others)))
+		m.laterFor(s, func(s *service) { m.finish(s, cluster.Failure) })
+		return
+	}
+	if !m.hasSlot(moveSlot, j.Node) || !m.hasSlot(moveSlot, j.Target) {
+		j.Phase, j.Then = queued, migrating
+		m.awaitSlot(s, moveSlot, j.Node, j.Target)
+		return
+	}
+	j.Phase = migrating
+	m.acquire(s)
+	s.MayRun = s.MayRun.With(j.Target)
+	m.note(s.Owner, "notice", "Migrating %s to %s", s.name, m.nodeName(j.Target))
+	s.PendingMigration = &pendingMigration{Op: m.opOf(s), From: j.Node, To: j.Target}
+	a := Migrate{Op: j.Op, On: j.Node, Service: s.name, To: j.Target}
+	if n := m.node(j.Node); n.Policy == conf.ShutdownMigrate {
+		a.Within = time.Duration(max(1, n.Until-m.Now)) * time.Millisecond
+	}
+	m.do(a)
+}
+
+// pendingMigration is a migration of which its source has not told the end. Until then,
+// or until the source is off, the VM may arrive at the target at any time,
+// whatever that has said before.
+type pendingMigration struct {
+	Op       Op
+	From, To cluster.NodeID
+}
+
+// ruleOut takes in that a node does not run the service, for now.
+func (s *service) ruleOut(id cluster.NodeID) {
+	if s.PendingMigration == nil || s.PendingMigration.To != id {
+		s.MayRun = s.MayRun.Without(id)
+	}
+}
+
+// migrationResolved ends what a node was sending: it is off, or has nothing under way. The
+// target has to be asked now.
+func (m *Manager) migrationResolved(s *service, from cluster.NodeID) {
+	if s.PendingMigration == nil || s.PendingMigration.From != from {
+		return
+	}
+	to := s.PendingMigration.To
+	s.PendingMigration = nil
+	switch n := m.node(to); {
+	case n.down():
+		m.clearOwner(s, to)
+	case n.answers() && s.Job == nil && s.State == cluster.Disabled && !s.Frozen:
+		m.begin(s, &job{Kind: disable, Origin: to, Why: m.because(whyDisabledInMigration, m.nodeName(to))})
+	case n.answers() && s.Job != nil && s.Job.Phase == finding:
+		m.locate(s, finding, m.answering())
+	}
+}
+
+// migrateNow begins a migration that had to wait, if its target still suits.
+func (m *Manager) migrateNow(s *service) {
+	j := s.Job
+	online := m.eligible()
+	if j.Drain != 0 && j.Drain == s.Owner && !m.fit(s, j.Target, online).allowed() { // any other node will do
+		j.Target, _ = m.bestTarget(s, j.untried(online.Without(s.Owner)), online)
+	}
+	switch {
+	case s.removed:
+		m.finish(s, cluster.NoService)
+	case !online.Has(j.Target):
+		m.finish(s, cluster.TargetDead)
+	case !m.fit(s, j.Target, online).allowed():
+		m.finish(s, cluster.DependencyRule)
+	default:
+		m.migrateOn(s)
+	}
+}
+
+// migrated ends a Migrate. When it is not certain where the VM runs now,
+// both ends are asked.
+func (m *Manager) migrated(s *service, ev Done) {
+	j := s.Job
+	s.PendingMigration = nil
+	if m.node(j.Target).down() { // fenced while it may have been arriving there
+		s.MayRun = s.MayRun.Without(j.Target)
+	}
+	if ev.Error == "" {
+		m.arrived(s)
+		return
+	}
+	m.note(j.Node, "err", "Migration of %s to %s failed: %s", s.name, m.nodeName(j.Target), ev.Error)
+	if ev.Running && m.node(j.Target).answers() {
+		s.MayRun = s.MayRun.Without(j.Target)
+		if !ev.Unstarted || !m.has(featureHealth) || !m.tryNextTarget(s) {
+			m.finish(s, cluster.RunsOnOriginal)
+		}
+		return
+	}
+	m.locate(s, settling, m.ends(j))
+}
+
+// tryNextTarget continues a refused migration with another node, if any other node will do. A
+// migration that has transferred memory is not repeated: the guest is then the likely cause.
+func (m *Manager) tryNextTarget(s *service) bool {
+	j, owner := s.Job, m.node(s.Owner)
+	if j.rebalances() && m.Rebalance != nil {
+		m.Rebalance.refused(s.name, j.Target)
+	}
+	outOfTime := owner.leaves() && owner.Policy != conf.ShutdownMigrate
+	if anyNode := j.Drain == s.Owner || j.Remedy; !anyNode || outOfTime || s.removed || m.storageHangs(s) {
+		return false
+	}
+	j.Tried = j.Tried.With(j.Target)
+	left := filter(j.untried(m.eligible().Without(s.Owner)), func(id cluster.NodeID) bool { return !j.Remedy || m.safeToMove(s, id) })
+	target, ok := m.bestTarget(s, left, left)
+	if ok {
+		j.Target, j.Phase = target, ""
+		m.freeSlot()
+		m.migrateOn(s)
+	}
+	return ok
+}
+
+func (j *job) untried(ids cluster.NodeIDs) cluster.NodeIDs {
+	return filter(ids, func(id cluster.NodeID) bool { return !j.Tried.Has(id) })
+}
+
+// arrived ends a migration that its source calls a success. The target may have
+// gone down since, and the VM with it.
+func (m *Manager) arrived(s *service) {
+	j := s.Job
+	if n := m.node(j.Target); n.down() || n.victim() {
+		m.disown(s, j.Target, cluster.Recoverable)
+		s.Changed, s.MayRun = m.Now, cluster.NodeIDs{j.Target}
+		if n.down() {
+			m.transition(s, cluster.Stopped)
+			s.MayRun = nil
+		}
+		m.addReason(j, m.because(whyNodeDown, m.nodeName(j.Target)))
+		m.finish(s, cluster.TargetDead)
+		m.considerLater(s)
+		return
+	}
+	m.note(j.Node, "notice", "Migration of %s to %s completed", s.name, m.nodeName(j.Target))
+	m.adopt(s, j.Target)
+	m.finish(s, cluster.Success)
+}
+
+// settleRounds is how often both ends of a broken migration are asked, three
+// seconds apart, while libvirt may still be cleaning up.
+const settleRounds = 10
+
+// resolveMigration decides, from what both ends of a broken migration have said, where
+// the VM runs.
+func (m *Manager) resolveMigration(s *service) {
+	j := s.Job
+	m.freeSlot()
+	source := j.Node
+	sure := len(j.Unknown) == 0 || len(j.RunningOn) == 1 && j.RunningOn.Has(source)
+	if j.Rounds++; (!sure || len(j.RunningOn) > 1) && j.Rounds < settleRounds {
+		j.Op = m.startTimer(3*time.Second, settleTimer, source)
+		return
+	}
+	switch {
+	case len(j.RunningOn) > 1:
+		m.duplicateFound(s)
+	case !sure && !slices.ContainsFunc(j.Unknown, m.answering().Has): // they will be heard, or fenced
+		m.disown(s, source, cluster.Recoverable)
+		s.Changed = m.Now
+		m.addReason(j, m.because(whyNotYetKnownOn, m.names(j.Unknown)))
+		m.finish(s, cluster.Failure)
+		m.considerLater(s)
+	case !sure:
+		m.disown(s, source, cluster.Failed)
+		s.Changed = m.Now
+		m.note(source, "crit", "cannot determine where %s is running; intervention required", s.name)
+		m.addReason(j, m.because(whyLocationUnknown))
+		m.finish(s, cluster.Failure)
+	case j.RunningOn.Has(j.Target):
+		m.arrived(s)
+	case j.RunningOn.Has(source):
+		m.finish(s, cluster.RunsOnOriginal)
+	default: // gone at both ends: recovered like any other that failed
+		m.answer(j.Request, cluster.Failure, 0)
+		m.recordJob(s, j, cluster.Failure, 0)
+		m.begin(s, &job{Kind: recovery, Origin: source, Drain: j.Drain, Why: m.because(whyLostInMigration)})
+	}
+}
+
+// askEndsAgain asks both ends once more.
+func (m *Manager) askEndsAgain(op Op) {
+	for _, s := range m.order {
+		if s.Job != nil && s.Job.Phase == settling && s.Job.Op == op {
+			m.locate(s, settling, m.ends(s.Job))
+		}
+	}
+}
+
+// ends returns the ends of a migration that can be asked.
+func (m *Manager) ends(j *job) cluster.NodeIDs {
+	return m.nodesAmong(cluster.NodeIDs{j.Node}.With(j.Target), (*node).answers)
+}

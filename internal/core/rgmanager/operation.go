@@ -1,0 +1,228 @@
+package rgmanager
+
+import (
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// done ends an operation.
+func (m *Manager) done(ev Done) {
+	if ev.Op == (Op{}) || m.updateDone(ev) { // Resume has stopped something that no job is about
+		return
+	}
+	for _, s := range m.awake() {
+		if s.Job != nil && s.Job.Op == ev.Op {
+			m.jobDone(s, ev)
+			return
+		}
+	}
+}
+
+// jobDone takes the end of the operation that a job waits for, and begins its
+// next phase. An error never leads to a start: first it must be certain that
+// nothing runs (stopFailed, or the Stop of the phase cleaning).
+func (m *Manager) jobDone(s *service, ev Done) { m.endOperation(s, ev, literal(ev.Error)) }
+
+// interrupt fails the operation that a job waits for.
+func (m *Manager) interrupt(s *service, why reason) {
+	m.endOperation(s, Done{Error: why.String()}, why)
+}
+
+func (m *Manager) endOperation(s *service, ev Done, cause reason) {
+	m.freeSlot()
+	j := s.Job
+	if ev.Error != "" {
+		j.Fault = m.because(whyOperationFailed, j.Phase, m.nodeName(j.Node), cause)
+		m.addReason(j, j.Fault)
+		m.failed(s, j.Node, ev.Failure)
+	}
+	switch j.Phase {
+	case starting:
+		if ev.Error != "" {
+			m.noteAttempt(s, j.Node, "warning", "#68: Failed to start %s; %s", s.name, ev.Error)
+			m.disown(s, j.Node, cluster.Recoverable)
+			if j.Phase = cleaning; ev.Unstarted { // a stop that gets no answer either would end in failed
+				if !j.Suspect { // else it may still run there
+					s.ruleOut(j.Node)
+				}
+				m.tryNext(s)
+				return
+			}
+			m.do(Stop{Op: m.opOf(s), On: j.Node, Service: s.name, Quiet: j.Retry})
+			return
+		}
+		m.note(j.Node, "notice", "Service %s started", s.name)
+		m.noteRelocated(s)
+		m.transition(s, cluster.Started)
+		s.DefinedOn = j.Node
+		m.finish(s, cluster.Success)
+	case cleaning, stopping:
+		if ev.Error != "" && ev.Unstarted && m.has(featureHealth) {
+			m.stopRefused(s)
+			return
+		}
+		if ev.Error != "" {
+			m.stopFailed(s, ev.Error)
+			return
+		}
+		s.ruleOut(j.Node)
+		if j.Phase == cleaning {
+			m.tryNext(s)
+			return
+		}
+		j.Phase = "" // holds no slot
+		m.afterStop(s)
+	case migrating:
+		m.migrated(s, ev)
+	case convalescing:
+		m.finish(s, m.convalesced(s, ev))
+	}
+}
+
+// tryNext continues after a failed start of which nothing is left.
+func (m *Manager) tryNext(s *service) {
+	s.Job.Phase = "" // holds no slot
+	m.transition(s, cluster.Recovering)
+	s.Changed = m.Now
+	m.startFailed(s)
+}
+
+// stopFailed keeps the service where it is: it is not started again before
+// an administrator has disabled it.
+func (m *Manager) stopFailed(s *service, why string) {
+	j := s.Job
+	result := cluster.Aborted
+	m.disown(s, j.Node, cluster.Failed)
+	s.Changed = m.Now
+	m.note(j.Node, "crit", "#12: RG %s failed to stop; intervention required: %s", s.name, why)
+	m.noteState(s)
+	switch {
+	case j.Kind == disable && j.Relocating: // was failed before
+		m.transition(s, cluster.Disabled)
+		result = cluster.Warning
+		// what is left of it is the administrator's affair now
+		m.setUnmanagedOn(s, j.Node)
+		m.note(j.Node, "alert", "Marking %s as 'disabled', but some resources may still be allocated!", s.name)
+	case j.Kind == stop || j.Kind == disable || j.Kind == enableByDomain,
+		j.Phase == cleaning && (j.Node != j.Origin || j.LastResort): // another node than the one that was asked
+		result = cluster.Failure
+	}
+	if j.Phase == cleaning || j.Kind == relocate {
+		s.Restarts = 0
+	}
+	m.finish(s, result)
+}
+
+// afterStop continues a job whose service has been stopped in good order.
+func (m *Manager) afterStop(s *service) {
+	j := s.Job
+	if s.Owner != 0 {
+		s.Owner, s.LastOwner = 0, s.Owner
+	}
+	m.transition(s, cluster.Stopped)
+	s.Changed = m.Now
+	s.Partial = false
+	recovers := j.Kind == recovery && !strings.EqualFold(s.conf.Recovery, "disable")
+	if n := m.node(j.Node); n.leaves() && (j.Kind == restart || recovers) { // as if it had been stopped for that
+		switch n.Policy {
+		case conf.ShutdownFreeze:
+			m.holdFor(j.Node, s)
+			m.finish(s, cluster.TryAgain)
+			return
+		case conf.ShutdownMigrate:
+			m.setHome(s, j.Node)
+		}
+	}
+	switch j.Kind {
+	case disable, remove:
+		for _, id := range s.MayRun { // it turned up there meanwhile
+			if s.PendingMigration == nil && m.node(id).answers() {
+				m.stopOn(s, id, cluster.Stopping)
+				return
+			}
+		}
+		m.transition(s, cluster.Disabled)
+		m.note(j.Node, "notice", "Service %s is %s", s.name, s.State)
+		if j.Kind == remove && !s.removed { // it was added again meanwhile
+			m.reinitialize(s)
+		}
+		m.finish(s, cluster.Success)
+	case stop, leave:
+		m.note(j.Node, "notice", "Service %s is %s", s.name, s.State)
+		if j.Kind == leave {
+			m.holdFor(j.Origin, s)
+		}
+		m.finish(s, cluster.Success)
+	case restart:
+		m.noteState(s)
+		m.startOn(s, j.Origin)
+	case relocate:
+		m.noteState(s)
+		m.tryNextNode(s)
+	case recovery:
+		m.transition(s, cluster.Recovering)
+		m.noteState(s)
+		m.recover(s)
+	}
+}
+
+// adopt notes that a service runs on one node, and on no other.
+func (m *Manager) adopt(s *service, id cluster.NodeID) {
+	if s.Owner != id && s.Owner != 0 {
+		s.LastOwner, s.Impairment = s.Owner, impairment{}
+	}
+	m.transition(s, cluster.Started)
+	s.Owner, s.MayRun, s.DefinedOn = id, cluster.NodeIDs{id}, id
+	s.AwaitsRoom = nil
+	if s.Changed == 0 { // else it counts as never started, and without autostart is not recovered
+		s.Changed = m.Now
+	}
+}
+
+// resumeJob repeats the operation that a node was on when its cmand died;
+// runs says whether the service runs there now.
+func (m *Manager) resumeJob(s *service, runs bool) {
+	j := s.Job
+	switch j.Phase {
+	case starting:
+		if runs && s.conf.VM == nil { // some of it
+			switch {
+			case m.Locked: // the rest may not be started
+				m.interrupt(s, m.because(whyRestartedAnd, m.because(whyLocked)))
+				return
+			case !m.dependencyMet(s):
+				m.interrupt(s, m.because(whyRestartedAnd, m.unmet(s)))
+				return
+			case m.ready().Has(j.Node): // the node resumes the start
+				m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name})
+				return
+			}
+		}
+		if runs {
+			m.jobDone(s, Done{Op: j.Op, Node: j.Node})
+			return
+		}
+		// An administrator may have started it elsewhere meanwhile, with virsh.
+		m.transition(s, cluster.Stopped)
+		s.Owner = 0
+		s.ruleOut(j.Node)
+		if s.Restarts > 0 {
+			m.transition(s, cluster.Recovering)
+			s.Restarts = s.Restarts - 1
+		}
+		m.locate(s, finding, m.answering())
+	case stopping, cleaning:
+		if !runs {
+			m.jobDone(s, Done{Op: j.Op, Node: j.Node})
+			return
+		}
+		m.sendStop(s, m.opOf(s))
+	case migrating:
+		m.addReason(j, m.because(whyRestartedOn, m.nodeName(j.Node)))
+		m.migrated(s, Done{Op: j.Op, Node: j.Node, Error: "cmand was restarted"})
+	case convalescing:
+		m.interrupt(s, m.because(whyRestarted))
+	}
+}

@@ -1,0 +1,122 @@
+package rgmanager
+
+import (
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Most agents reboot a node by switching it off and on. The cluster runs the two steps
+// separately, so that recovery does not wait for the second.
+//
+// The power-on is owed as soon as the power-off is ordered, because the fencing node can die
+// before it reports. Only the agent's metadata tells whether a method is split, so PowerOn
+// does nothing for other methods.
+
+// PowerOn completes the reboot that a Fence with Split may have begun. Answer: PoweredOn.
+type PowerOn struct {
+	Op     Op
+	On     cluster.NodeID
+	Victim cluster.NodeID
+	Method int
+}
+
+// Node is the member that runs the agent.
+func (a PowerOn) Node() cluster.NodeID { return a.On }
+
+func (a PowerOn) String() string { return fmt.Sprintf("power on %d by %d", a.Victim, a.On) }
+
+func (a PowerOn) stamped(i uint64) Action { a.Op.Incarnation = i; return a }
+
+// PoweredOn ends a PowerOn.
+type PoweredOn struct {
+	Op    Op
+	Error string `json:",omitempty"`
+}
+
+func (PoweredOn) kind() string { return "power-on" }
+
+// Since returns the protocol version that introduced the event.
+func (PoweredOn) Since() int { return int(featureSplitReboot) }
+
+func (e PoweredOn) String() string { return "power-on ended" + failure(e.Error) }
+
+func (e PoweredOn) op() Op { return e.Op }
+
+func (e PoweredOn) bare() Event { e.Op.Incarnation = 0; return e }
+
+// reboot is a fence method that may have left its victim off.
+type reboot struct {
+	Victim cluster.NodeID
+	Method int
+	By     cluster.NodeID // the member that is to switch the victim on
+	Off    Op             // of the Fence
+	On     Op             // of the PowerOn; zero: it has not been ordered
+}
+
+func (r *reboot) powerOn() PowerOn {
+	return PowerOn{Op: r.On, On: r.By, Victim: r.Victim, Method: r.Method}
+}
+
+// beginReboot notes that the method under way may leave its victim off.
+func (m *Manager) beginReboot(id cluster.NodeID) {
+	v := &m.node(id).Victim
+	switchesPower := v.Method < len(m.methods(id)) && !v.Fabric && !v.Watchdog
+	if switchesPower && m.has(featureSplitReboot) {
+		m.dropReboots(func(r *reboot) bool { return r.Victim == id && r.Method == v.Method })
+		m.Reboots = append(m.Reboots, &reboot{Victim: id, Method: v.Method, By: v.By, Off: v.Op})
+	}
+}
+
+// poweredOff takes the result of the method under way, whether or not it proves to be true:
+// a device that is wired to the wrong host has switched that one off.
+func (m *Manager) poweredOff(ev Fenced) {
+	switch v := &m.node(ev.Victim).Victim; {
+	case !ev.LeftOff:
+		m.dropReboots(func(r *reboot) bool { return r.Off == ev.Op })
+	case !m.has(featureSplitReboot): // an older member has joined meanwhile, so the state must not change
+		m.do(PowerOn{Op: ev.Op, On: v.By, Victim: ev.Victim, Method: v.Method})
+	}
+}
+
+// completeReboots orders each power-on whose power-off has ended or was interrupted. That needs
+// no quorum: a host that boots runs nothing, and its vote may be the one that is missing.
+func (m *Manager) completeReboots() {
+	m.dropReboots(func(r *reboot) bool { return m.conf.NodeByID(r.Victim) == nil })
+	for _, r := range m.Reboots {
+		if r.On == (Op{}) && m.node(r.Victim).Victim.Op != r.Off {
+			r.On = m.nextOp()
+			m.do(r.powerOn())
+		}
+	}
+}
+
+// poweredOn ends a reboot. A failure is not retried, because an administrator may be at the host by then.
+func (m *Manager) poweredOn(ev PoweredOn) {
+	i := slices.IndexFunc(m.Reboots, func(r *reboot) bool { return r.On == ev.Op })
+	if i < 0 {
+		return
+	}
+	r := m.Reboots[i]
+	m.Reboots = slices.Delete(m.Reboots, i, i+1)
+	if ev.Error != "" {
+		m.note(0, "err", "%s may still be off after fencing; switch it on manually: %s", m.nodeName(r.Victim), ev.Error)
+		m.record(cluster.Entry{What: "power-on", From: r.By, To: r.Victim, Result: cluster.Failure, Reason: shorten(ev.Error)})
+	}
+}
+
+// leavePowerAlone cancels the power-on of a node that has rejoined, or that an administrator has dealt with.
+func (m *Manager) leavePowerAlone(id cluster.NodeID) {
+	m.dropReboots(func(r *reboot) bool { return r.Victim == id })
+}
+
+// dropReboots forgets the matching reboots and stops their agents.
+func (m *Manager) dropReboots(match func(*reboot) bool) {
+	m.Reboots = slices.DeleteFunc(m.Reboots, func(r *reboot) bool {
+		if match(r) && r.On != (Op{}) {
+			m.do(StopFencing{Op: r.On, On: r.By, Victim: r.Victim})
+		}
+		return match(r)
+	})
+}

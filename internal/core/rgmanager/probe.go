@@ -1,0 +1,161 @@
+package rgmanager
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// probe asks a node what it runs; it gets no work before it has answered.
+func (m *Manager) probe(id cluster.NodeID) {
+	n := m.node(id)
+	if n.State == dormant {
+		m.move(id, joining)
+	}
+	n.Probe = m.nextOp()
+	m.do(Probe{Op: n.Probe, On: id, VMsOptional: m.vmsOptional(n)})
+}
+
+// vmsOptional reports whether a node may answer its probe before libvirtd does.
+func (m *Manager) vmsOptional(n *node) bool {
+	plainService := slices.ContainsFunc(m.order, func(s *service) bool { return !s.hasGuest() })
+	return m.has(featureVMsUnknown) && plainService && (!n.answers() || n.VMsUnknown)
+}
+
+// Since keeps an answer without VMs from older members, which would read it as "no VM runs here".
+func (e Probed) Since() int {
+	if e.VMsUnknown {
+		return int(featureVMsUnknown)
+	}
+	return 0
+}
+
+// ProbesWithoutVMs reports whether all members understand Probed.VMsUnknown.
+func (m *Manager) ProbesWithoutVMs() bool { return m.has(featureVMsUnknown) }
+
+// awaitsLibvirt reports whether a node has reported its other services, but not this one, which has a VM.
+func (m *Manager) awaitsLibvirt(s *service, id cluster.NodeID) bool {
+	n := m.Nodes[id]
+	return n != nil && n.VMsUnknown && s.hasGuest()
+}
+
+// answersFor reports whether a node has said if it runs a service, and so can be asked again.
+func (m *Manager) answersFor(s *service, id cluster.NodeID) bool {
+	return m.node(id).answers() && !m.awaitsLibvirt(s, id)
+}
+
+// probed takes in what a node runs. What was begun after the question is not
+// touched by the answer.
+func (m *Manager) probed(ev Probed) {
+	n := m.node(ev.Node)
+	if !n.takesPart() || ev.Op != n.Probe || !m.Quorate {
+		return
+	}
+	cameUp, libvirtCameUp := !n.answers(), n.VMsUnknown && !ev.VMsUnknown
+	if m.recordStorage(ev.Node, ev.Storage) && !cameUp {
+		m.later(func() { m.storageStateChanged(ev.Node) })
+	}
+	if n.State == joining {
+		m.move(ev.Node, ready)
+	} else {
+		n.Probed = n.leaves()
+	}
+	if n.VMsUnknown = ev.VMsUnknown; n.VMsUnknown { // one of its services may start libvirtd
+		n.Probe = m.nextOp()
+		m.do(Probe{Op: n.Probe, On: ev.Node})
+	}
+	m.establish()
+	m.freeSlot() // what waited for this answer
+	m.measured(ev.Node, ev.Measurement)
+	m.probedOrphans(ev)
+	for _, s := range m.order {
+		if m.awaitsLibvirt(s, ev.Node) {
+			continue
+		}
+		if s.PendingMigration != nil && s.PendingMigration.Op.N < ev.Op.N && (s.Job == nil || s.Job.Phase != migrating) {
+			m.migrationResolved(s, ev.Node)
+		}
+		if s.LastOp.N > ev.Op.N {
+			continue
+		}
+		_, runs := slices.BinarySearch(ev.Running, s.name)
+		m.applyProbe(s, ev.Node, runs)
+		m.updateDefinition(s, ev.Node, ev.Definitions[s.name])
+	}
+	if !ev.VMsUnknown {
+		m.confirmMode(ev.Node)
+	}
+	if cameUp {
+		m.note(0, "info", "State change: %s UP", m.nodeName(ev.Node))
+		m.stay(ev.Node)
+		m.beginProbation(ev.Node)
+	}
+	if cameUp || libvirtCameUp {
+		m.nodeAvailable(ev.Node)
+		return
+	}
+	m.evaluate()
+}
+
+// nodeAvailable starts and moves the services that were waiting for a node.
+func (m *Manager) nodeAvailable(id cluster.NodeID) {
+	m.node(id).Shared.FailbackDue = m.node(id).storageBlocks()
+	for _, s := range m.order {
+		if !m.awaitsLibvirt(s, id) {
+			m.thaw(s, id)
+		}
+	}
+	m.evaluate()
+	m.failback(id)
+}
+
+// runsByHand notes that an administrator runs a service that is disabled or has failed.
+func (m *Manager) runsByHand(s *service, id cluster.NodeID) {
+	if s.State == cluster.Disabled {
+		m.setUnmanagedOn(s, id)
+	}
+	m.note(id, "warning", "%s is %s but is running on this node", s.name, s.State)
+}
+
+// applyProbe takes in whether one node runs a service, after that node looked.
+func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
+	switch {
+	case s.Job != nil && s.Job.Node == id && s.Job.Phase != queued:
+		m.resumeJob(s, runs)
+	case runs && s.State == cluster.Disabled && m.paused() && s.MayRun.Has(id): // decided when the mode ends
+	case runs && s.State == cluster.Disabled && s.Job == nil:
+		if s.MayRun.Has(id) && !s.Frozen && s.UnmanagedOn != id { // it was disabled while the node was away
+			m.begin(s, &job{Kind: disable, Origin: id, Why: m.because(whyDisabledButRunning, m.nodeName(id))})
+			return
+		}
+		s.MayRun = s.MayRun.With(id)
+		m.runsByHand(s, id)
+	case runs:
+		s.MayRun = s.MayRun.With(id)
+		adoptable := s.Job == nil && s.State != cluster.Failed && !s.startedManually()
+		if adoptable && s.Owner != id && len(s.MayRun) == 1 {
+			m.note(id, "notice", "Migration: %s is running on %d", s.name, id)
+			m.record(cluster.Entry{Service: s.name, What: "adopt", From: s.Owner, To: id, Reason: "the service was already running"})
+			m.adopt(s, id)
+		}
+	case s.Owner == id && s.State == cluster.Started && s.Job == nil && !s.Frozen:
+		m.fail(s, m.because(whyNotRunningOn, m.nodeName(id)))
+	case s.Owner == id && s.State == cluster.Started && s.Job != nil && s.Job.Phase == queued && !s.Frozen:
+		m.finish(s, cluster.Failure) // there is nothing left to move
+		m.later(func() {
+			if s.Job == nil && s.State == cluster.Started { // no queued request took over
+				m.fail(s, m.because(whyNotRunningOn, m.nodeName(id)))
+			}
+		})
+	default: // also what was being started or stopped when its cmand died
+		m.clearOwner(s, id)
+	}
+}
+
+// updateDefinition takes a node's definition of a VM that has no record. It accepts the node that
+// had the VM last, or the first node that reports one.
+func (m *Manager) updateDefinition(s *service, from cluster.NodeID, d Definition) {
+	if d.XML != "" && (s.DefinedOn == 0 || s.DefinedOn == from) {
+		s.Definition, s.DefinedOn = d.XML, from
+	}
+}

@@ -1,0 +1,214 @@
+package rgmanager
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// Protection lets each node fail in a copy of the manager, and reports the started services that
+// do not come back. Operations in progress are completed first. deviceProblem says why the quorum
+// device cannot be relied on; it is the only input that is not replicated.
+func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
+	report := cluster.Protection{Risks: []cluster.Risk{}}
+	t, err := m.forecast()
+	if err != nil {
+		return report, err
+	}
+	t.underWay()
+	t.run()
+	m = t.m
+	var examined []*service
+	for _, s := range m.ranked {
+		switch {
+		case s.State != cluster.Started || s.removed:
+		case len(m.conf.Nodes) == 1 || s.domain.Restricted && len(s.domain.Members) == 1:
+			report.Pinned = append(report.Pinned, s.name)
+		default:
+			examined = append(examined, s)
+		}
+	}
+	report.Services = len(examined)
+	for _, id := range m.nodesWhere(func(n *node) bool { return n.Online }) {
+		risks, err := m.risks(id, examined, deviceProblem)
+		if err != nil {
+			return report, err
+		}
+		report.Risks = append(report.Risks, risks...)
+		if m.node(id).FenceCheck == nil && len(m.conf.Nodes) > 1 {
+			report.FenceUnchecked = append(report.FenceUnchecked, m.nodeName(id))
+		}
+	}
+	return report, nil
+}
+
+// risks returns what the failure of one node would do. Services with the same cause share a risk.
+func (m *Manager) risks(id cluster.NodeID, examined []*service, deviceProblem string) (risks []cluster.Risk, err error) {
+	add := func(kind cluster.RiskKind, cause string, services ...*service) {
+		for _, s := range services {
+			i := slices.IndexFunc(risks, func(r cluster.Risk) bool { return r.Cause == cause })
+			if i < 0 {
+				i, risks = len(risks), append(risks, cluster.Risk{Node: m.nodeName(id), Kind: kind, Cause: cause})
+			}
+			risks[i].Services = append(risks[i].Services, s.name)
+		}
+	}
+	own := filter(examined, func(s *service) bool { return s.Owner == id })
+	if m.paused() {
+		add(cluster.RiskSuspended, "maintenance mode suspends recovery", own...)
+		return risks, nil
+	}
+	if cause := m.quorumRisk(id, deviceProblem); cause != "" {
+		add(cluster.RiskQuorum, cause, examined...)
+		return risks, nil
+	}
+	if cause := m.fencingRisk(id); cause != "" {
+		add(cluster.RiskFencing, cause, own...)
+	}
+	t, err := m.forecast()
+	if err != nil {
+		return nil, err
+	}
+	t.m.assumeFenced(id)
+	t.take(t.m.actions)
+	t.run()
+	t.retryUnplaced()
+	for _, before := range examined {
+		s := t.m.Services[before.name]
+		switch kind, defect := m.defect(before, before.Owner, s.Owner); {
+		case s.State != cluster.Started:
+			kind, cause := t.m.whyLost(s)
+			add(kind, cause, s)
+		case s.Owner == before.Owner:
+		case defect != "":
+			add(kind, defect, s)
+		case t.m.lacksMemory(s, s.Owner):
+			add(cluster.RiskOvercommit, t.m.shortfall(s, s.Owner).String(), s)
+		}
+	}
+	return risks, nil
+}
+
+// assumeFenced is a step in which a node is lost and successfully fenced.
+func (m *Manager) assumeFenced(id cluster.NodeID) {
+	m.node(id).Online = false
+	m.move(id, unknown)
+	m.abandonNode(id)
+	m.confirmDown(id)
+	m.finishStep()
+}
+
+// retryUnplaced lets the back-off expire for the VMs that found no node. A later step of the
+// recovery may have freed one, such as the stop of an exclusive dependant.
+func (t *trial) retryUnplaced() {
+	for _, s := range t.m.ranked {
+		if b := s.Backoff; b.Timer != (Op{}) && !b.Reported && t.m.awaitsRetry(s) {
+			t.step(Elapsed{Wait: b.Timer, At: t.m.Now})
+			t.run()
+		}
+	}
+}
+
+// quorumRisk returns why the other nodes would have no quorum without this one.
+func (m *Manager) quorumRisk(id cluster.NodeID, deviceProblem string) string {
+	ring := m.nodesWhere(func(n *node) bool { return n.Online })
+	rest := ring.Without(id)
+	if len(rest) == 0 {
+		return "no other node is online"
+	}
+	switch t := m.conf.Tally(rest, ring, m.ExpectedByHand); {
+	case !t.Enough():
+		return fmt.Sprintf("quorum needs %d votes and %d would remain", t.Needed, t.Votes())
+	case !t.EnoughWithoutDevice() && deviceProblem != "":
+		return "quorum would depend on the quorum device, which is unavailable: " + deviceProblem
+	}
+	return ""
+}
+
+// fencingRisk returns why a node cannot be fenced automatically.
+func (m *Manager) fencingRisk(id cluster.NodeID) string {
+	cause := m.nodeName(id) + " has no fence device"
+	for _, method := range m.methods(id) {
+		manual := slices.ContainsFunc(m.conf.FenceDevices, func(d conf.FenceDevice) bool {
+			return path.Base(d.Agent) == "fence_manual" && slices.ContainsFunc(method.Devices, func(of conf.Device) bool { return of.Name == d.Name })
+		})
+		switch ineffective := m.ineffective(method, id, m.memberAfter(id)); {
+		case len(method.Devices) == 0:
+		case manual:
+			cause = "fencing of " + m.nodeName(id) + " waits for fence_ack_manual"
+		case m.selfFencing(method) && m.selfFence(m.node(id)) == 0:
+			cause = "the watchdog cannot fence " + m.nodeName(id)
+		case !ineffective.IsZero():
+			cause = ineffective.String()
+		default:
+			problem, _ := m.FenceProblem(id)
+			return problem
+		}
+	}
+	return cause
+}
+
+// whyLost explains why a service is not started after a simulated failure.
+func (m *Manager) whyLost(s *service) (cluster.RiskKind, string) {
+	switch {
+	case s.Frozen:
+		return cluster.RiskSuspended, "frozen services do not fail over"
+	case m.Locked:
+		return cluster.RiskSuspended, m.downCause(s)
+	}
+	kind, causes := cluster.RiskPlacement, []string{}
+	if why := m.whyFull(s, s.AwaitsRoom); !why.IsZero() {
+		if causes = append(causes, why.String()); why.Code == whyShortfall {
+			kind = cluster.RiskMemory
+		}
+	}
+	for _, id := range m.eligible() {
+		if problem := m.startObstacle(s, id); problem != "" && len(causes) < maxOthers {
+			causes = append(causes, "on "+m.nodeName(id)+", "+problem)
+		}
+	}
+	if len(causes) == 0 {
+		return kind, m.downCause(s)
+	}
+	return kind, strings.Join(causes, "; ")
+}
+
+// forecast returns a trial without a request. A rebalance does not continue in it.
+func (m *Manager) forecast() (*trial, error) {
+	copied, err := m.clone()
+	if err == nil {
+		copied.Rebalance = nil
+	}
+	return &trial{m: copied}, err
+}
+
+// clone is a fast Restore of a Snapshot. Idle services are copied without encoding them: of what
+// they refer to, only the restart history is ever modified in place.
+func (m *Manager) clone() (*Manager, error) {
+	c := &Manager{protocol: m.protocol, conf: m.conf, state: state{Services: make(map[string]*service, len(m.Services))}}
+	rest := m.state
+	rest.Config, rest.VMRecords, rest.Services = "", nil, map[string]*service{}
+	for name, s := range m.Services {
+		if s.Job != nil || len(s.Queue) > 0 || len(s.History) > 0 {
+			rest.Services[name] = s
+		} else {
+			c.Services[name] = new(*s)
+		}
+	}
+	data, err := json.Marshal(rest)
+	if err == nil {
+		err = json.Unmarshal(data, &c.state)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot copy the cluster state: %v", err)
+	}
+	c.Config, c.VMRecords = m.Config, maps.Clone(m.VMRecords)
+	c.index()
+	return c, nil
+}

@@ -1,0 +1,141 @@
+package rgmanager
+
+import (
+	"encoding/binary"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// slotWait is what a service waits for.
+type slotWait struct {
+	Slot slot
+	On   []cluster.NodeID
+}
+
+// awaitSlot lets a service wait until one of the nodes has a slot of that kind, or
+// for a migration all of them.
+func (m *Manager) awaitSlot(s *service, k slot, ids ...cluster.NodeID) {
+	s.SlotWait = &slotWait{Slot: k, On: ids}
+	m.wake(s)
+	if s.mayBeQueued && slices.Contains(m.Queued, s.name) {
+		return
+	}
+	at := len(m.Queued)
+	for ; at > 0; at-- { // from the end: most have the same priority, and there may be thousands
+		if o := m.Services[m.Queued[at-1]]; o == nil || o.conf.Priority <= s.conf.Priority {
+			break
+		}
+	}
+	m.Queued, s.mayBeQueued = slices.Insert(m.Queued, at, s.name), true
+}
+
+// unqueue takes a service out of the queue for slots.
+func (m *Manager) unqueue(name string) {
+	if i := slices.Index(m.Queued, name); i >= 0 {
+		m.Queued = slices.Delete(m.Queued, i, i+1)
+	}
+}
+
+// line has the entries of Manager.Queued that wait for the same condition. If one of them must
+// keep waiting, so must all.
+type line struct{ waiters []waiter }
+
+type waiter struct {
+	place int // orders the waiters of all lines
+	name  string
+}
+
+// lines sorts the queue into lines. Entries that no longer wait form a line too.
+func (m *Manager) lines() []*line {
+	if m.agenda != nil && m.agenda.lines != nil {
+		return m.agenda.lines
+	}
+	var lines []*line
+	var key []byte
+	byCondition := map[string]*line{}
+	for place, name := range m.Queued {
+		key = m.Services[name].appendCondition(key[:0])
+		l := byCondition[string(key)]
+		if l == nil {
+			l = &line{}
+			byCondition[string(key)], lines = l, append(lines, l)
+		}
+		l.waiters = append(l.waiters, waiter{place, name})
+	}
+	if m.agenda != nil {
+		m.agenda.lines = lines
+	}
+	return lines
+}
+
+// appendCondition appends a key for everything that Manager.mayResume reads of a service.
+func (s *service) appendCondition(key []byte) []byte {
+	if s == nil || s.SlotWait == nil {
+		return key
+	}
+	if key = append(key, byte(s.SlotWait.Slot)); s.Job != nil {
+		key = append(key, 'j')
+	}
+	for _, id := range s.SlotWait.On {
+		key = binary.BigEndian.AppendUint32(key, uint32(id))
+	}
+	return key
+}
+
+// dispatchQueue continues what waits, the lowest priority number first, as far as
+// there are slots. It passes over the queue once.
+func (m *Manager) dispatchQueue() {
+	if len(m.Queued) == 0 || !m.Quorate || !m.slotFreed {
+		return
+	}
+	willing, lines := m.eligible(), m.lines()
+	for from := 0; ; {
+		w, ok := m.takeWaiter(lines, from, willing)
+		if !ok {
+			return
+		}
+		from = w.place + 1
+		m.unqueue(w.name)
+		if s := m.Services[w.name]; s != nil && s.SlotWait != nil {
+			s.SlotWait, s.mayBeQueued = nil, false
+			m.wake(s)
+			m.resume(s)
+		}
+	}
+}
+
+// takeWaiter removes from its line the first waiter, at or behind a place, that can leave the queue.
+func (m *Manager) takeWaiter(lines []*line, from int, willing cluster.NodeIDs) (waiter, bool) {
+	type head struct {
+		waiter
+		line *line
+		at   int
+	}
+	heads := make([]head, 0, len(lines))
+	for _, l := range lines {
+		at, _ := slices.BinarySearchFunc(l.waiters, from, func(w waiter, place int) int { return w.place - place })
+		if at < len(l.waiters) {
+			heads = append(heads, head{l.waiters[at], l, at})
+		}
+	}
+	slices.SortFunc(heads, func(a, b head) int { return a.place - b.place })
+	for _, h := range heads {
+		if s := m.Services[h.name]; s == nil || s.SlotWait == nil || m.mayResume(s, willing) {
+			copy(h.line.waiters[1:], h.line.waiters[:h.at]) // it is usually the first
+			h.line.waiters = h.line.waiters[1:]
+			return h.waiter, true
+		}
+	}
+	return waiter{}, false
+}
+
+// mayResume reports whether the slot that a service waits for is free.
+func (m *Manager) mayResume(s *service, willing cluster.NodeIDs) bool {
+	w := s.SlotWait
+	free := func(id cluster.NodeID) bool { return m.hasSlot(w.Slot, id) }
+	if w.Slot == moveSlot && !all(w.On, free) || !slices.ContainsFunc(w.On, free) {
+		return false
+	}
+	return s.Job != nil || !m.noneFree(w.On, willing) // otherwise it would only wait again
+}

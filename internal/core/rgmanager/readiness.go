@@ -1,0 +1,143 @@
+package rgmanager
+
+import (
+	"cmp"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// The status, dry runs and the protection report predict operations with these functions.
+
+// startObstacle returns why a start on a node is known to fail; empty if nothing is known.
+func (m *Manager) startObstacle(s *service, id cluster.NodeID) string {
+	if r := m.VMRecords[s.name]; r.Problem != "" && m.holder(s.name) != id {
+		return "the VM record is stale: " + r.Problem
+	}
+	return m.problems(s, id, preventsStart)
+}
+
+// defect returns what would be wrong with a VM that moves from one node to another and does start there.
+func (m *Manager) defect(s *service, from, to cluster.NodeID) (cluster.RiskKind, string) {
+	on := func(id cluster.NodeID, class func(*cluster.Problem) bool) string {
+		return "on " + m.nodeName(id) + ", " + m.problems(s, id, class)
+	}
+	switch {
+	case m.suffers(s, from, isUnshared):
+		return cluster.RiskUnshared, on(from, isUnshared)
+	case m.suffers(s, to, isUnshared):
+		return cluster.RiskUnshared, on(to, isUnshared)
+	case m.suffers(s, to, isLostUplink):
+		return cluster.RiskNetwork, on(to, isLostUplink)
+	}
+	return "", ""
+}
+
+// predict returns why an operation is known to fail; empty if nothing is known.
+func (m *Manager) predict(a Action) string {
+	switch a := a.(type) {
+	case Start:
+		if s := m.Services[a.Service]; s != nil {
+			return m.startObstacle(s, a.On)
+		}
+	case Migrate:
+		if s := m.Services[a.Service]; s != nil {
+			return m.problems(s, a.To, preventsArrival)
+		}
+	}
+	return ""
+}
+
+// notReady returns why a node would not run a VM correctly; empty if nothing is known.
+func (m *Manager) notReady(s *service, id cluster.NodeID) string {
+	if id == s.Owner {
+		return m.problems(s, id, preventsStart)
+	}
+	_, defect := m.defect(s, s.Owner, id)
+	return cmp.Or(m.startObstacle(s, id), m.problems(s, id, anyProblem), defect)
+}
+
+// showReadiness sets NotReady and NoFailoverTarget in the status of a VM. A member that has
+// reported no problem counts as a working target.
+func (m *Manager) showReadiness(shown *cluster.Service, s *service, online cluster.NodeIDs, anyProblems bool) {
+	if s.conf.VM == nil {
+		return
+	}
+	if anyProblems || m.VMRecords[s.name].Problem != "" {
+		for _, id := range m.allowedNodes(s) {
+			if text := m.notReady(s, id); text != "" {
+				shown.NotReady = append(shown.NotReady, cluster.NotReady{Node: id, Reason: text})
+			}
+		}
+	}
+	if s.State != cluster.Started {
+		return
+	}
+	remains := func(o *service, id cluster.NodeID) bool { return o.takes(id) && !m.stopsWithNode(o, s.Owner) }
+	for _, id := range online {
+		works := id != s.Owner && (len(shown.NotReady) == 0 || m.notReady(s, id) == "")
+		if works && m.fitBeside(s, id, online, remains).allowed() {
+			return
+		}
+	}
+	allowed := m.allowedNodes(s)
+	if shown.NoFailoverTarget = len(allowed) > 1; !shown.NoFailoverTarget {
+		return
+	}
+	shown.NotReady = nil
+	for _, id := range allowed {
+		text := m.notReady(s, id)
+		if id != s.Owner {
+			text = cmp.Or(text, m.absence(id), m.explain(s, m.fitBeside(s, id, online, remains)).String())
+		}
+		if text != "" {
+			shown.NotReady = append(shown.NotReady, cluster.NotReady{Node: id, Reason: text})
+		}
+	}
+}
+
+// stopsWithNode reports whether the failure of a node stops a service through its dependencies.
+func (m *Manager) stopsWithNode(s *service, id cluster.NodeID) bool {
+	for range m.dependent { // the count ends a cycle
+		needed := m.Services[s.conf.Depend]
+		if needed == nil || s.Frozen || m.softDependency(s) {
+			return false
+		}
+		if needed.Owner == id {
+			return true
+		}
+		s = needed
+	}
+	return false
+}
+
+// allowedNodes returns the nodes on which cluster.conf lets a service run.
+func (m *Manager) allowedNodes(s *service) cluster.NodeIDs {
+	return filter(m.nodeIDs(), func(id cluster.NodeID) bool {
+		score, _ := s.domain.score(id, 0, m.nodeIDs())
+		return score != illegal
+	})
+}
+
+// absence words the common reasons for which a node accepts no service.
+func (m *Manager) absence(id cluster.NodeID) string {
+	switch n := m.node(id); {
+	case !n.Online:
+		return "the node is offline"
+	case !n.takesPart():
+		return "cmand is not running"
+	case n.Drained:
+		return "the node is drained"
+	default:
+		return n.Problem.String()
+	}
+}
+
+// hostProblem describes the problems that make a node unfit for every VM.
+func (m *Manager) hostProblem(id cluster.NodeID) string {
+	for _, p := range m.node(id).Health.Problems {
+		if len(p.Services) == 0 && harmsRunningVM(&p) {
+			return p.Text
+		}
+	}
+	return ""
+}

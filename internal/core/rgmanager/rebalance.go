@@ -1,0 +1,180 @@
+package rgmanager
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// A rebalance makes the best single live migration, waits for it, and repeats until no migration
+// helps. Each one reduces the anti-affinity violations, or else the higher load of its two
+// nodes. The run therefore ends, and a second run finds nothing to do.
+
+// A migration must be worth its cost. Both limits are percentages of the load of the source.
+const (
+	maxTargetLoadBefore = 80
+	maxTargetLoadAfter  = 95
+)
+
+// rebalance is the state of clusvcadm --rebalance.
+type rebalance struct {
+	Request Request
+	Began   Time
+	Moved   int
+	// Service is being migrated to Target; empty between migrations.
+	Service string
+	Target  cluster.NodeID
+	// Failed has the target of each VM whose last migration failed.
+	Failed map[string]cluster.NodeID
+	// Refused has the targets that have refused a VM. Only after a refusal is a VM tried again.
+	Refused map[string]cluster.NodeIDs `json:",omitempty"`
+}
+
+func (r *rebalance) refused(name string, target cluster.NodeID) {
+	if r.Refused == nil {
+		r.Refused = map[string]cluster.NodeIDs{}
+	}
+	r.Refused[name] = r.Refused[name].With(target)
+}
+
+// mayTry reports whether the earlier migrations of a VM allow one to a target.
+func (r *rebalance) mayTry(name string, target cluster.NodeID) bool {
+	failedOn, refused := r.Failed[name], r.Refused[name]
+	return (failedOn == 0 || refused.Has(failedOn)) && !refused.Has(target)
+}
+
+// improvement is a migration and its benefit.
+type improvement struct {
+	service   *service
+	target    cluster.NodeID
+	separated int   // how many fewer members of its group the target has
+	score     score // of the target, if the migration separates
+	relief    int64 // how much the higher load of the two nodes falls
+}
+
+func (a improvement) compare(b improvement) int {
+	return cmp.Or(cmp.Compare(a.separated, b.separated), cmp.Compare(a.score, b.score), cmp.Compare(a.relief, b.relief))
+}
+
+func (m *Manager) beginRebalance(r Request) {
+	if m.Rebalance != nil {
+		m.refuse(&r, cluster.TryAgain, 0, "a rebalance is already in progress")
+		return
+	}
+	m.Rebalance = &rebalance{Request: r, Began: m.Now, Failed: map[string]cluster.NodeID{}}
+}
+
+// advanceRebalance begins the next migration, or answers the request.
+func (m *Manager) advanceRebalance() {
+	r := m.Rebalance
+	if r == nil {
+		return
+	}
+	switch s := m.Services[r.Service]; {
+	case s == nil:
+	case s.Job != nil:
+		return
+	case s.Owner == r.Target:
+		r.Moved++
+		delete(r.Failed, s.name)
+	default:
+		r.Failed[s.name] = r.Target
+	}
+	r.Service = ""
+	switch {
+	case !m.Quorate:
+		m.endRebalance(cluster.NoQuorum, "")
+	case m.paused():
+		m.endRebalance(cluster.TryAgain, m.maintenancePhase().Notice())
+	case m.Locked:
+		m.endRebalance(cluster.TryAgain, m.because(whyLocked).String())
+	case m.anyNode((*node).victim):
+		m.endRebalance(cluster.FencePending, "")
+	default:
+		m.improve(m.safeImprovement())
+	}
+}
+
+func (m *Manager) improve(next improvement, skipped []string) {
+	s := next.service
+	if s == nil {
+		m.endRebalance(cluster.Success, "", skipped...)
+		return
+	}
+	why := m.because(whyUneven, m.nodeName(s.Owner), m.nodeName(next.target))
+	if next.separated > 0 {
+		why = m.because(whySeparate, s.group.name)
+	}
+	m.Rebalance.Service, m.Rebalance.Target = s.name, next.target
+	m.begin(s, &job{Kind: migrate, Origin: s.Owner, Target: next.target, Why: why})
+}
+
+// rebalances reports whether the job is a migration of a rebalance.
+func (j *job) rebalances() bool {
+	first := j.Why.parts()[0].Code
+	return first == whyUneven || first == whySeparate
+}
+
+func (m *Manager) endRebalance(result cluster.Result, interruption string, skipped ...string) {
+	r := m.Rebalance
+	m.Rebalance = nil
+	lines := append([]string{cluster.Plural(r.Moved, "live migration")}, skipped...)
+	if interruption != "" {
+		lines = slices.Insert(lines, 0, interruption)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.Failed)) {
+		result = cmp.Or(result, cluster.Failure)
+		lines = append(lines, fmt.Sprintf("%s did not migrate to %s; see clustat --history %[1]s", name, m.nodeName(r.Failed[name])))
+	}
+	for _, v := range m.violations() {
+		lines = append(lines, v.Describe(m.nodeName(v.Node)))
+	}
+	m.do(Reply{On: r.Request.From, ID: r.Request.ID, Result: result, Problem: strings.Join(lines, "\n")})
+	m.record(cluster.Entry{Began: r.Began, What: string(cluster.Rebalance), By: r.Request.By, Result: result, Reason: shorten(strings.Join(lines, "; "))})
+}
+
+// bestImprovement returns the most useful migration; its service is nil if there is none.
+func (m *Manager) bestImprovement(risky riskyMoves) (chosen improvement) {
+	online := m.eligible()
+	for _, s := range m.order {
+		idle := s.State == cluster.Started && s.Job == nil && len(s.MayRun) == 1 && online.Has(s.Owner)
+		live := s.migratory() && s.conf.VM.Migrate != "pause"
+		if !idle || !live || s.Frozen || s.removed || m.storageHangs(s) {
+			continue
+		}
+		for _, id := range online {
+			next, helps := m.benefit(s, id, online)
+			leads := helps && (chosen.service == nil || next.compare(chosen) > 0)
+			if !leads || risky.covers(s, id) || !m.Rebalance.mayTry(s.name, id) {
+				continue
+			}
+			if m.safeToMove(s, id) && !m.lacksMemory(s, id) && m.fit(s, id, online).allowed() {
+				chosen = next
+			}
+		}
+	}
+	return chosen
+}
+
+// benefit rates the migration of a VM to a node. Only anti-affinity can take a VM to a node that
+// its failover domain rates lower.
+func (m *Manager) benefit(s *service, id cluster.NodeID, online cluster.NodeIDs) (_ improvement, helps bool) {
+	from, to := m.capacity(s.Owner), m.capacity(id)
+	source, target := load(from, 0), load(to, s.Demand.Memory)
+	i := improvement{service: s, target: id, separated: s.comparePeers(s.Owner, id), relief: source - max(target, load(from, -s.Demand.Memory))}
+	rating := func(id cluster.NodeID) score {
+		score, _ := s.domain.score(id, 0, online)
+		return score
+	}
+	if i.separated != 0 {
+		i.score = rating(id)
+		return i, i.separated > 0
+	}
+	uneven := load(to, 0)*100 <= source*maxTargetLoadBefore && target*100 <= source*maxTargetLoadAfter
+	worthwhile := to != nil && i.relief > 0 && (uneven || source > fullLoad)
+	return i, worthwhile && rating(id) >= rating(s.Owner)
+}

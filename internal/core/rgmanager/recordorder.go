@@ -1,0 +1,121 @@
+package rgmanager
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// The rules in this file order the generations of a VM record that different quorums have made
+// (internal/model/vmrecord/README.md, "Order of generations").
+
+// branch is the work that the present quorum has done on a record. It is zero if there is none.
+type branch struct {
+	Base cluster.RecordVersion // what the quorum found
+	Term uint64                // of its first generation
+}
+
+// quorumTerm is the lowest term for work of the present quorum. Its upper half is the epoch.
+// Where quorums have no epochs, its lower half is the time in seconds, as in a Revision.
+func (m *Manager) quorumTerm() uint64 {
+	term := m.Latest() << 32
+	if !m.numbersQuorums() {
+		term += uint64(uint32(max(m.shown(m.Now)/1000, 0)))
+	}
+	return term
+}
+
+// isWork reports whether a change shows that the VM is in use here. Other changes are what a
+// node finds in libvirt while other nodes may have gone further.
+func (m *Manager) isWork(ev RecordChanged) bool {
+	onlyHere := len(m.Services[ev.Service].MayRun.Without(ev.Node)) == 0
+	compared := !slices.ContainsFunc(m.nodeIDs(), m.AwaitsInventory)
+	return m.has(featureRecordOrder) && compared && (ev.Running || onlyHere && !m.VMRecords[ev.Service].Version.IsZero())
+}
+
+// unreportedVoters returns the online nodes whose records a VM must wait for. Only a quorum of
+// inventories is sure to include the newest record, and a node can vote without having sent its own.
+func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
+	if s.conf.VM == nil || s.Owner != 0 || len(m.RecordKeys) == 0 || !m.has(featureRecordOrder) {
+		return nil
+	}
+	reported := func(id cluster.NodeID) bool { return m.RecordKeys[id].Public != nil }
+	voters := filter(m.nodeIDs(), func(id cluster.NodeID) bool { return m.node(id).Online && !reported(id) })
+	if len(voters) == 0 || m.tally(m.conf, filter(m.nodeIDs(), reported)).Enough() {
+		return nil
+	}
+	return voters
+}
+
+// closeBranches ends the work of a quorum. The next one compares its members' records again.
+func (st *state) closeBranches() {
+	for name, r := range st.VMRecords {
+		r.Branch, r.Renumbered = branch{}, false
+		st.VMRecords[name] = r
+	}
+}
+
+// inUse reports whether the present quorum has changed a record, or runs the VM on it.
+func (m *Manager) inUse(name string) bool {
+	r, s := m.VMRecords[name], m.Services[name]
+	return s != nil && (r.Branch.Term != 0 || s.Owner != 0 && r.Stored.Has(s.Owner))
+}
+
+// reconcile compares the record of a joining node with the cluster's. A record that is in use
+// wins. Otherwise the later one does.
+func (m *Manager) reconcile(name string, id cluster.NodeID, theirs cluster.RecordVersion) {
+	r := m.VMRecords[name]
+	ours := r.Version
+	later := theirs.Compare(ours) > 0
+	missed := theirs.Compare(r.Branch.Base) > 0 && theirs.Term < r.Branch.Term
+	switch {
+	case later && m.inUse(name):
+		m.renumber(name, theirs.Term+1, ours.Holder)
+		m.warnDiverged(name, m.nodeName(id), theirs, ours)
+		return
+	case later && theirs.Generation <= ours.Generation:
+		m.warnDiverged(name, m.names(r.Stored), ours, theirs)
+	case !later && (missed || theirs.Generation >= ours.Generation):
+		m.warnDiverged(name, m.nodeName(id), theirs, ours)
+	}
+	m.recordStored(name, id, theirs)
+}
+
+func (m *Manager) warnDiverged(name, losers string, lost, kept cluster.RecordVersion) {
+	if lost.Hash == kept.Hash || lost.Term == 0 || m.Services[name] == nil {
+		return
+	}
+	text := fmt.Sprintf("the VM record on %s has changes that the cluster's record lacks, and is kept there as a copy; compare them with 'cmand record list %s'", losers, name)
+	m.note(0, "warning", "%s: %s", name, text)
+	m.record(cluster.Entry{Service: name, What: "record", Result: cluster.Warning, Reason: text})
+}
+
+// inventoryReported takes the records of a joining node. A holder that lacks its own latest
+// generation has gone back in time, so its libvirt no longer counts as the newest state.
+func (m *Manager) inventoryReported(ev RecordsReported) {
+	before := mapValues(m.VMRecords, func(r vmRecord) cluster.RecordVersion { return r.Version })
+	for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
+		m.reconcile(name, ev.Node, ev.Stored[name])
+	}
+	for _, s := range m.order {
+		r, holder := m.VMRecords[s.name], m.holder(s.name)
+		isNews := holder == ev.Node || r.Version != before[s.name]
+		lacksIt := m.node(holder).takesPart() && !m.AwaitsInventory(holder) && !r.Stored.Has(holder)
+		if isNews && lacksIt && len(r.Stored) > 0 && r.Problem == "" && s.Owner != holder {
+			m.renumber(s.name, r.Version.Term, 0)
+			s.DefinedOn = 0
+		}
+	}
+}
+
+// renumber makes a generation with the same content. Each node that has the content stores it
+// under the new version, and the first of them sends it to the others.
+func (m *Manager) renumber(name string, term uint64, holder cluster.NodeID) {
+	r := m.VMRecords[name]
+	r.Version.Term, r.Version.Holder, r.Stored, r.Renumbered = term, holder, nil, true
+	r.Version.Generation++
+	m.VMRecords[name] = r
+	m.do(StoreRecords{Records: []RecordData{{Service: name, Version: r.Version}}})
+}

@@ -1,0 +1,129 @@
+package rgmanager
+
+import (
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// broken takes a service that does not run any more where it should. A report
+// that is older than the service's newest operation says nothing.
+func (m *Manager) broken(ev Broken) {
+	if m.paused() {
+		return
+	}
+	s := m.Services[ev.Service]
+	if s == nil || s.Owner != ev.Node || s.State != cluster.Started ||
+		s.LastOp != ev.Op || s.Frozen || !m.node(ev.Node).answers() {
+		return
+	}
+	if ev.ProgramFailed && m.has(featureHealth) && m.excusesProgram(s) {
+		return
+	}
+	if j := s.Job; j != nil {
+		if j.Phase != queued {
+			return
+		}
+		m.finish(s, cluster.Failure) // it waited for its turn, and has nothing to move now
+		m.later(func() { m.broken(ev) })
+		return
+	}
+	m.failed(s, ev.Node, ev.Failure)
+	if s.conf.VM != nil {
+		m.note(ev.Node, "notice", "status on %s %q returned 7 (unspecified): %s", s.conf.Type, s.conf.Name, ev.Reason)
+	} else {
+		m.note(ev.Node, "notice", "%s", ev.Reason) // it names the resource
+	}
+	if len(s.DuplicateOn) > 0 {
+		m.begin(s, &job{Kind: look, Origin: ev.Node, Why: m.because(whyEndedOn, m.nodeName(ev.Node))})
+		return
+	}
+	m.fail(s, m.because(whyStatusCheck, m.nodeName(ev.Node), ev.Reason))
+}
+
+// failed notes what has failed of a service on a node, for clustat.
+func (m *Manager) failed(s *service, on cluster.NodeID, f *cluster.ResourceFailure) {
+	if f != nil {
+		of := *f
+		of.Node, of.At = on, m.Now
+		s.Failure = &of
+	}
+}
+
+// shownFailure is the latest failure of a service since a time, as people see it;
+// nil: none.
+func (m *Manager) shownFailure(s *service, since Time) *cluster.ResourceFailure {
+	if s == nil || s.Failure == nil || s.Failure.At < since {
+		return nil
+	}
+	f := *s.Failure
+	f.At = m.shown(f.At)
+	return &f
+}
+
+// fail stops a service whose check failed; recover decides what is next.
+func (m *Manager) fail(s *service, why reason) {
+	if m.paused() {
+		return
+	}
+	m.begin(s, &job{Kind: recovery, Origin: s.Owner, Why: why})
+}
+
+// recover applies the recovery policy to a service that failed and has been
+// stopped (rgmanager, "Failure, recovery policy, restart limits").
+func (m *Manager) recover(s *service) {
+	j := s.Job
+	policy := strings.ToLower(s.conf.Recovery)
+	switch {
+	case policy == "disable" && len(s.MayRun) == 0: // else it is looked for first: it may have moved
+		m.transition(s, cluster.Disabled)
+		m.finish(s, cluster.Success)
+	case m.Locked:
+		m.note(j.Origin, "warning", "Not initiating failover of %s: Resource groups locked!", s.name)
+		m.transition(s, cluster.Stopped)
+		m.finish(s, cluster.TryAgain)
+	case !m.dependencyMet(s):
+		m.note(j.Origin, "info", "Dependency for %s missing during recovery; marking as stopped", s.name)
+		m.transition(s, cluster.Stopped)
+		m.finish(s, cluster.DependencyRule)
+	case policy == "relocate":
+		j.Relocating = true
+		m.restartNow(s)
+	case !m.exceeded(s, j.Origin):
+		j.Relocating = m.passedOver(s, j.Origin)
+		m.restartNow(s)
+	case strings.Contains(policy, "disable"):
+		m.note(j.Origin, "notice", "Restart threshold for %s exceeded; disabling", s.name)
+		m.addReason(j, m.because(whyRestartLimit))
+		m.transition(s, cluster.Disabled)
+		m.finish(s, cluster.Success)
+	default:
+		m.note(j.Origin, "notice", "Restart threshold for %s exceeded; attempting to relocate", s.name)
+		m.addReason(j, m.because(whyRestartLimit))
+		j.Relocating = true
+		m.restartNow(s)
+	}
+}
+
+// exceeded counts one more restart on a node and reports whether that is more
+// than max_restarts within restart_expire_time; the count then begins again.
+func (m *Manager) exceeded(s *service, id cluster.NodeID) bool {
+	if s.conf.MaxRestarts <= 0 {
+		return false
+	}
+	recent := s.History[id]
+	if s.conf.RestartExpire > 0 {
+		limit := m.Now - s.conf.RestartExpire.Milliseconds()
+		recent = slices.DeleteFunc(recent, func(t Time) bool { return t <= limit })
+	}
+	if len(recent) >= s.conf.MaxRestarts {
+		delete(s.History, id)
+		return true
+	}
+	if s.History == nil {
+		s.History = map[cluster.NodeID][]Time{}
+	}
+	s.History[id] = append(recent, m.Now)
+	return false
+}

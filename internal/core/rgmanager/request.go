@@ -1,0 +1,408 @@
+package rgmanager
+
+import (
+	"cmp"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// RequestID is the id that the Reply to an administrator's request carries; empty for
+// events that are none.
+func RequestID(ev Event) string {
+	switch ev := ev.(type) {
+	case Request:
+		return ev.ID
+	case DLMFenceRequested:
+		return ev.ID
+	case RecordRestored:
+		return ev.ID
+	case Proposed:
+		return ev.ID
+	case Acknowledged:
+		return ev.ID
+	case Fenced:
+		if ev.ByHand != nil {
+			return ev.ByHand.ID
+		}
+	}
+	return ""
+}
+
+// request begins what an administrator asked for, or refuses it with the
+// original's code (clusvcadm, "What each request does, by service state").
+func (m *Manager) request(r Request) {
+	s := m.Services[r.Service]
+	switch {
+	case r.switchesMaintenance():
+		m.switchMaintenance(r)
+	case m.Quorate && m.paused() && !r.allowedInMaintenance():
+		m.refuse(&r, cluster.TryAgain, 0, m.maintenancePhase().Notice())
+	case m.Stopping && !r.allowedInMaintenance():
+		m.refuse(&r, cluster.TryAgain, 0, m.because(whyClusterStopping).String())
+	case (r.Verb == cluster.Lock || r.Verb == cluster.Unlock) && r.Service == "":
+		m.lock(r)
+	case (r.Verb == cluster.Drain || r.Verb == cluster.Undrain) && r.Service == "":
+		m.drain(r)
+	case r.Verb == cluster.Rebalance:
+		m.beginRebalance(r)
+	case s == nil || s.removed && r.Verb != cluster.Disable:
+		m.refuse(&r, cluster.NoService, 0, "")
+	case !m.Quorate:
+		m.refuse(&r, cluster.NoQuorum, 0, "")
+	case s.Job != nil && s.Job.Kind == relocate && (r.Verb == cluster.Enable || r.Verb == cluster.Relocate):
+		m.refuse(&r, cluster.Deadlock, 0, "")
+	case s.Job != nil && s.Job.Kind == relocate:
+		m.refuse(&r, cluster.TryAgain, 0, "the service is being relocated")
+	case s.Job != nil && s.Job.Phase == queued && s.Job.Then == migrating && s.Job.Request == nil: // a failback or drain that has not begun
+		if r.Verb == cluster.Freeze {
+			s.Queue = append(s.Queue, r)
+			m.finish(s, cluster.Failure)
+		} else if next := m.accept(r, s); next != nil {
+			old := s.Job
+			m.finish(s, cluster.Failure)
+			if d := m.node(old.Drain).Drain; d != nil {
+				delete(d.Failed, r.Service) // what becomes of it now decides
+			}
+			if next.Kind == restart { // it is moved after that
+				next.Joined = old.Joined.With(old.Target)
+			}
+			m.begin(s, next)
+		}
+	case s.Job != nil:
+		s.Queue = append(s.Queue, r)
+	default:
+		if j := m.accept(r, s); j != nil {
+			m.begin(s, j)
+		}
+	}
+}
+
+// accept returns the job for a request. One that leads to none has been answered; nil.
+func (m *Manager) accept(r Request, s *service) *job {
+	j, result := m.plan(r, s)
+	if j != nil && m.Locked && j.starts() {
+		j, result = nil, cluster.TryAgain // before anything is stopped
+	}
+	if j != nil && m.storageHangs(s) {
+		m.refuse(&r, cluster.TryAgain, s.Owner, m.whyPinned(s).String())
+		return nil
+	}
+	if j == nil {
+		m.refuse(&r, result, m.ownerFor(r, s, result), m.objection(r, s, result))
+		if r.Verb == cluster.Unfreeze && result == cluster.Success {
+			m.resettle(s)
+		}
+		return nil
+	}
+	if why := m.lacksData(s, j); why != "" {
+		m.refuse(&r, cluster.TryAgain, s.Owner, why)
+		return nil
+	}
+	j.Request = &r
+	return j
+}
+
+// objection says in words what stands against a request, where its result
+// alone does not; empty: nothing more is to be said.
+func (m *Manager) objection(r Request, s *service, result cluster.Result) string {
+	node := r.Target
+	if node == 0 && r.Verb == cluster.Enable && !r.ByDomain {
+		node = r.From
+	}
+	switch blocked := m.blockers(s, 0); {
+	case result == cluster.Success || result == cluster.AlreadyRunning || result == cluster.FrozenService:
+		return ""
+	case len(s.DuplicateOn) > 1:
+		return m.because(whyDuplicateOn, m.names(s.DuplicateOn)).String()
+	case len(blocked) > 0 && !slices.ContainsFunc(blocked, func(id cluster.NodeID) bool { return !m.node(id).takesPart() }):
+		return "waiting for the service status from " + m.names(blocked)
+	case len(m.unreportedVoters(s)) > 0:
+		return "waiting for the VM records from " + m.names(m.unreportedVoters(s))
+	case len(blocked) > 1:
+		return "the service may be running on " + m.names(blocked) + ", which are unreachable and not yet fenced"
+	case len(blocked) > 0:
+		return "the service may be running on " + m.names(blocked) + ", which is unreachable and not yet fenced"
+	case !m.dependencyMet(s):
+		return m.unmet(s).String()
+	case !m.awaitsRemoval(s).IsZero():
+		return m.awaitsRemoval(s).String()
+	case m.Locked:
+		return "resource groups are locked"
+	case s.State == cluster.Failed || s.State == cluster.Recoverable:
+		return "the service is " + s.State.String()
+	case r.Verb == cluster.Relocate && !m.eligible().Has(node) && !m.stuck(s).IsZero():
+		return m.stuck(s).String()
+	case m.lists(node):
+		if why := m.explain(s, m.fit(s, node, m.eligible())).String(); why != "" {
+			return m.nodeName(node) + ": " + why
+		}
+	}
+	if s.State != cluster.Started && s.State != cluster.Stopped {
+		return "the service is " + s.State.String()
+	}
+	return ""
+}
+
+// ownerFor is the owner that an answer names that needed no work.
+func (m *Manager) ownerFor(r Request, s *service, result cluster.Result) cluster.NodeID {
+	if result == cluster.Success && s.State == cluster.Recovering {
+		return r.From
+	}
+	return s.Owner
+}
+
+// plan returns the job for a request, or the answer when there is none.
+func (m *Manager) plan(r Request, s *service) (*job, cluster.Result) {
+	switch r.Verb {
+	case cluster.Stop, cluster.Disable:
+		return m.planStop(r, s)
+	case cluster.Freeze, cluster.Unfreeze:
+		return nil, m.freeze(s, r.Verb == cluster.Freeze)
+	case cluster.Convalesce:
+		return m.planConvalesce(s)
+	}
+	if blocked := m.blockers(s, 0); len(blocked) > 0 {
+		return nil, m.whyBlocked(blocked)
+	}
+	if len(s.DuplicateOn) > 1 {
+		return nil, cluster.Failure
+	}
+	if m.Locked && r.Verb != cluster.Migrate && !s.Frozen && s.Owner == 0 {
+		return nil, cluster.TryAgain
+	}
+	switch r.Verb {
+	case cluster.Enable:
+		if r.ByDomain || r.Target == 0 && s.Owner == 0 && m.constrained(s) {
+			return m.planByDomain(r, s)
+		}
+		return m.planEnable(r, s)
+	case cluster.Relocate:
+		return m.planRelocate(r, s)
+	case cluster.Restart:
+		return m.planRestart(r, s)
+	case cluster.Migrate:
+		return m.planMigrate(r, s)
+	}
+	return nil, cluster.InvalidOperation
+}
+
+// lock sets or clears the administrator's lock (clusvcadm, "Locking").
+func (m *Manager) lock(r Request) {
+	if !m.Quorate {
+		m.refuse(&r, cluster.NoQuorum, 0, "")
+		return
+	}
+	if m.conf.Disabled && r.Verb == cluster.Unlock {
+		m.refuse(&r, cluster.Failure, 0, "cluster.conf disables the resource manager; remove disabled from <rm>")
+		return
+	}
+	word := "Unlocked"
+	if m.Locked = r.Verb == cluster.Lock; m.Locked {
+		word = "Locked"
+	}
+	m.intentChanged()
+	for _, id := range m.nodesWhere((*node).takesPart) {
+		m.note(id, "notice", "Resource Groups %s", word)
+	}
+	m.refuse(&r, cluster.Success, 0, "")
+	if !m.Locked {
+		for _, s := range m.order {
+			m.resettle(s)
+		}
+	}
+}
+
+// resettle does what a freeze or the lock has held back: the first start in this quorum, and
+// the moves of a drain.
+func (m *Manager) resettle(s *service) {
+	if s.Changed == 0 || len(s.AwaitsRoom) > 0 {
+		m.considerLater(s)
+	}
+	m.bringBack(s)
+	m.evacuate(s)
+}
+
+// freeze forbids, or allows again, that anything is done to a service.
+func (m *Manager) freeze(s *service, frozen bool) cluster.Result {
+	switch s.State {
+	case cluster.Stopped, cluster.Started, cluster.Disabled:
+	default:
+		return cluster.TryAgain
+	}
+	s.Frozen, s.FrozenUntil = frozen, 0
+	m.intentChanged()
+	return cluster.Success
+}
+
+// planEnable is clusvcadm -e: the service starts on the node that was asked for,
+// or else where the request was made; with an exclusive service in its way, on
+// another one.
+func (m *Manager) planEnable(r Request, s *service) (*job, cluster.Result) {
+	origin := r.From
+	if r.Target != 0 && r.Target != r.From {
+		switch {
+		case s.Owner == r.Target:
+			return nil, cluster.AlreadyRunning
+		case s.Owner != 0 || !m.eligible().Has(r.Target):
+			return nil, cluster.TryAgain
+		}
+		origin = r.Target
+	}
+	elsewhere := r.Target == 0 && (m.node(origin).Drained || m.passedOver(s, origin)) // any other node will do
+	v := m.fit(s, origin, m.eligible())
+	conflict := elsewhere || v.Rival != ""
+	switch {
+	case !s.Frozen && m.eligible().Has(origin) && found(s, origin):
+		return nil, cluster.Success
+	case !elsewhere && v.Score == illegal:
+		return nil, cluster.Failure
+	case conflict && !elsewhere && (s.State == cluster.Disabled || s.State == cluster.Uninitialized):
+		return nil, cluster.InvalidOperation
+	case !m.dependencyMet(s):
+		return nil, cluster.DependencyRule
+	case s.Frozen:
+		return nil, cluster.FrozenService
+	}
+	switch s.State {
+	case cluster.Stopped, cluster.Recoverable, cluster.Disabled, cluster.Uninitialized:
+		return &job{Kind: enable, Origin: origin, Relocating: conflict}, 0
+	case cluster.Recovering:
+		return nil, cluster.Success
+	case cluster.Failed:
+		return nil, cluster.Aborted
+	}
+	if found(s, origin) {
+		return nil, cluster.Success
+	}
+	return nil, cluster.AlreadyRunning
+}
+
+// found reports whether a machine runs on another node than one that is to enable
+// it. The original looked for that first, whatever the domain.
+func found(s *service, by cluster.NodeID) bool {
+	return s.conf.VM != nil && s.State == cluster.Started && s.Owner != by
+}
+
+// planByDomain is clusvcadm -e -F: the failover domain chooses the node.
+func (m *Manager) planByDomain(r Request, s *service) (*job, cluster.Result) {
+	switch {
+	case s.Frozen:
+		return nil, cluster.FrozenService
+	case found(s, r.From):
+		return nil, cluster.Success
+	case s.Owner != 0:
+		return nil, cluster.AlreadyRunning
+	case s.State == cluster.Failed:
+		return nil, cluster.Failure
+	}
+	return &job{Kind: enableByDomain}, 0
+}
+
+// planRelocate is clusvcadm -r: the service is stopped, and started on the node
+// that was asked for, or on any other one.
+func (m *Manager) planRelocate(r Request, s *service) (*job, cluster.Result) {
+	target := r.Target
+	if !m.eligible().Has(target) {
+		target = 0
+	}
+	switch {
+	case s.State == cluster.Disabled || s.State == cluster.Uninitialized:
+		return nil, cluster.InvalidOperation
+	case s.Frozen:
+		return nil, cluster.FrozenService
+	case s.State == cluster.Failed || s.State == cluster.Recoverable:
+		m.transition(s, cluster.Failed)
+		return nil, cluster.Aborted
+	case target != 0 && target != s.Owner && m.fit(s, target, m.eligible()).Rival != "":
+		return nil, cluster.DependencyRule
+	case target != 0 && (m.noRoom(s, target) != "" || m.fitness(s, target) == hanging), target == 0 && !m.stuck(s).IsZero():
+		return nil, cluster.DependencyRule
+	case m.outlivesDependency(s):
+		return nil, cluster.DependencyRule
+	}
+	return &job{Kind: relocate, Origin: cmp.Or(s.Owner, r.From), Target: target}, 0
+}
+
+// planRestart is clusvcadm -R: the service is stopped and started where it is.
+func (m *Manager) planRestart(r Request, s *service) (*job, cluster.Result) {
+	switch {
+	case s.Frozen:
+		return nil, cluster.FrozenService
+	case s.State == cluster.Disabled || s.State == cluster.Uninitialized:
+		return nil, cluster.InvalidOperation
+	case s.State == cluster.Failed || s.State == cluster.Recoverable:
+		return nil, cluster.Failure
+	case m.outlivesDependency(s):
+		return nil, cluster.DependencyRule
+	}
+	return &job{Kind: restart, Origin: cmp.Or(s.Owner, r.From)}, 0
+}
+
+// planMigrate is clusvcadm -M: a VM moves while it runs. Nothing is begun when
+// the target may not run it.
+func (m *Manager) planMigrate(r Request, s *service) (*job, cluster.Result) {
+	online := m.eligible()
+	switch {
+	case !s.migratory() || m.conf.NodeByID(r.Target) == nil:
+		return nil, cluster.InvalidOperation
+	case !online.Has(r.Target):
+		return nil, cluster.TargetDead
+	case !m.fit(s, r.Target, online).allowed():
+		return nil, cluster.DependencyRule
+	case s.Owner == r.Target && s.State == cluster.Started:
+		return nil, cluster.Success
+	case s.State != cluster.Started: // without an owner the original asked the target, which is not it either
+		return nil, cluster.TryAgain
+	case s.Frozen:
+		return nil, cluster.FrozenService
+	}
+	return &job{Kind: migrate, Origin: s.Owner, Target: r.Target}, 0
+}
+
+// planStop is clusvcadm -s and -d: the service is stopped wherever it may run.
+// One whose stop failed is stopped where that was.
+func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
+	k := stop
+	if r.Verb == cluster.Disable {
+		k = disable
+	}
+	on := s.Owner
+	switch {
+	case s.Frozen:
+		return nil, cluster.FrozenService
+	case k == stop && (s.State == cluster.Stopped || s.State == cluster.Disabled || s.State == cluster.Uninitialized):
+		if len(s.AwaitsRoom) > 0 || s.State == cluster.Stopped && m.has(featureHealth) {
+			s.AwaitsRoom, s.StoppedBy = nil, stop
+			s.Backoff.reset()
+		}
+		return nil, cluster.Success
+	case k == stop && (s.State == cluster.Failed || s.State == cluster.Recoverable):
+		return nil, cluster.Failure
+	case on == 0 && s.LastOwner != 0 && s.MayRun.Has(s.LastOwner):
+		on = s.LastOwner // a failed service is stopped where it is
+	case on == 0 && len(s.MayRun) > 0 && s.State != cluster.Disabled: // where no node has looked yet
+		if blocked := m.blockers(s, 0); len(blocked) > 0 && s.State != cluster.Failed {
+			return nil, m.whyBlocked(blocked)
+		}
+		on = s.MayRun[0]
+	case on == 0:
+		on = r.From
+	}
+	if !m.answersFor(s, on) {
+		if s.State == cluster.Failed && k == disable {
+			m.transition(s, cluster.Disabled) // its node is fenced or will be; MayRun remembers
+			return nil, cluster.Warning
+		}
+		return nil, m.whyBlocked(cluster.NodeIDs{on})
+	}
+	return &job{Kind: k, Origin: on, Relocating: s.State == cluster.Failed}, 0
+}
+
+// whyBlocked is what a request is told that has to wait for these nodes.
+func (m *Manager) whyBlocked(ids cluster.NodeIDs) cluster.Result {
+	if slices.ContainsFunc(ids, m.MustBeFenced) {
+		return cluster.FencePending
+	}
+	return cluster.TryAgain
+}

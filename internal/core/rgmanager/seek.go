@@ -1,0 +1,224 @@
+package rgmanager
+
+import (
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// startOn starts the service on id, once every ready node has looked for it
+// (rgmanager, "Virtual machines seen by rgmanager": Found elsewhere).
+func (m *Manager) startOn(s *service, id cluster.NodeID) {
+	j := s.Job
+	j.Node = id
+	defer m.book(s)
+	if !m.hasSlot(startSlot, id) {
+		j.Phase, j.Then = queued, finding
+		m.awaitSlot(s, startSlot, id)
+		return
+	}
+	m.locate(s, finding, m.answering())
+	m.acquire(s)
+}
+
+// locate asks nodes whether they run a service; located acts on their answers. A
+// node that cannot be asked may run it.
+func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
+	j := s.Job
+	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.NodeID) bool { return m.awaitsLibvirt(s, id) })
+	j.Phase, j.Awaiting, j.RunningOn, j.Unknown = p, ids, nil, nil
+	for _, id := range []cluster.NodeID{j.Node, j.Target} {
+		if n := m.node(id); p == settling && n.takesPart() && !m.answersFor(s, id) {
+			j.Unknown = j.Unknown.With(id) // it would not hear the question
+		}
+	}
+	op := m.opOf(s)
+	for _, id := range ids {
+		m.find(id, Sought{op, s.name}, j.Retry)
+	}
+	if len(ids) == 0 {
+		m.laterFor(s, m.located)
+	}
+}
+
+// answerLost continues without the answer of a node whose cmand is gone. What it has said
+// already does not count any more.
+func (m *Manager) answerLost(s *service, id cluster.NodeID) {
+	j := s.Job
+	if j != nil && j.RunningOn.Has(id) {
+		j.RunningOn, j.Unknown = j.RunningOn.Without(id), j.Unknown.With(id)
+	}
+	if j != nil && j.Awaiting.Has(id) {
+		if !m.node(id).down() {
+			s.MayRun = s.MayRun.With(id)
+		}
+		j.Awaiting, j.Unknown = j.Awaiting.Without(id), j.Unknown.With(id)
+		if len(j.Awaiting) == 0 {
+			m.located(s)
+		}
+	}
+}
+
+// located acts on what the nodes that were asked have said.
+func (m *Manager) located(s *service) {
+	j := s.Job
+	if j.Phase == settling {
+		m.resolveMigration(s)
+		return
+	}
+	if j.Kind == look {
+		m.looked(s)
+		return
+	}
+	m.suspectLastOwner(s)
+	disables := j.Kind == recovery && strings.EqualFold(s.conf.Recovery, "disable")
+	switch blockers := m.blockers(s, j.Node); {
+	case len(j.RunningOn) == 1 && len(s.MayRun.Without(j.RunningOn[0])) == 0:
+		id := j.RunningOn[0]
+		m.note(id, "notice", "Migration: %s is running on %d", s.name, id)
+		m.addReason(j, m.because(whyFoundOn, m.nodeName(id)))
+		m.adopt(s, id)
+		m.duplicateCleared(s)
+		m.finish(s, cluster.Success)
+	case len(j.RunningOn) > 1:
+		m.duplicateFound(s)
+	case disables && len(j.RunningOn) == 0:
+		m.transition(s, cluster.Disabled)
+		if len(s.MayRun) > 0 { // if it runs there, it is adopted
+			m.reinitialize(s)
+			m.setWant(s, wantDisabled)
+		}
+		m.finish(s, cluster.Success)
+	case len(blockers) > 0:
+		m.giveUp(s, m.whyBlocked(blockers))
+	case len(s.MayRun.Without(j.Node)) > 0: // a ready node that could not tell
+		id := s.MayRun.Without(j.Node)[0]
+		m.note(j.Node, "err", "cannot determine whether %s is running on %s; not starting it", s.name, m.nodeName(id))
+		m.addReason(j, m.because(whyUnknownOn, m.nodeName(id)))
+		m.askAgain(id)
+		m.giveUp(s, cluster.Failure)
+	case s.removed:
+		m.addReason(j, m.because(whyRemoved))
+		m.giveUp(s, cluster.NoService)
+	case m.startNodeLost(s):
+		m.transition(s, cluster.Recovering)
+		j.Phase = "" // holds no slot
+		m.freeSlot()
+		m.startFailed(s)
+	case disables:
+		m.transition(s, cluster.Disabled)
+		m.finish(s, cluster.Success)
+	case m.Locked:
+		m.addReason(j, m.because(whyLocked))
+		m.giveUp(s, cluster.TryAgain)
+	case !m.dependencyMet(s):
+		m.addReason(j, m.unmet(s))
+		m.giveUp(s, cluster.DependencyRule)
+	case !m.awaitsRemoval(s).IsZero():
+		m.addReason(j, m.awaitsRemoval(s))
+		m.giveUp(s, cluster.TryAgain)
+	case m.noRoom(s, j.Node) != "": // a size has changed during the search
+		j.Phase, j.Relocating, j.LastResort = "", true, false
+		m.freeSlot()
+		m.tryNextNode(s)
+	default:
+		m.startNow(s)
+	}
+}
+
+// suspectLastOwner blocks a start if the search failed on the node where the service last ran.
+// libvirt may be busy there because another program, such as fence_virtd, is restarting the VM.
+func (m *Manager) suspectLastOwner(s *service) {
+	j := s.Job
+	if len(j.RunningOn) > 0 {
+		return
+	}
+	for _, id := range j.Unknown {
+		ranThere := id == j.From || id == s.LastOwner && !j.Tried.Has(id) // a failed start also sets LastOwner
+		if ranThere && m.node(id).answers() {
+			s.MayRun = s.MayRun.With(id)
+		}
+	}
+}
+
+// startNodeLost reports whether the node chosen for a start has become unusable during the search.
+func (m *Manager) startNodeLost(s *service) bool {
+	id, online := s.Job.Node, m.eligible()
+	switch {
+	case m.fitness(s, id) == hanging, m.node(id).Condemned != nil:
+		return true
+	case s.Job.LastResort:
+		return !m.ready().Has(id)
+	}
+	return !online.Has(id) || m.fit(s, id, online).Rival != ""
+}
+
+// askAgain has a node that could not tell asked again after a pause.
+func (m *Manager) askAgain(id cluster.NodeID) {
+	if m.node(id).State == ready && !m.timerRuns(doubtTimer, id) {
+		m.startTimer(15*time.Second, doubtTimer, id)
+	}
+}
+
+// lookAgain considers the services that a node could not tell of, and no other: one that an
+// administrator has stopped stays so until a node comes or goes.
+func (m *Manager) lookAgain(id cluster.NodeID) {
+	m.considerThose(func(s *service) bool { return s.MayRun.Has(id) })
+}
+
+// find adds a question to those that the same event has led to.
+func (m *Manager) find(id cluster.NodeID, q Sought, quiet bool) {
+	if i, ok := m.finds[id]; ok {
+		a := m.actions[i].(Find)
+		q.Op.Incarnation = m.node(id).Incarnation // there may be thousands: only this one is not stamped yet
+		a.Services, a.Quiet = append(a.Services, q), a.Quiet && quiet
+		m.actions[i] = a
+		return
+	}
+	if m.finds == nil {
+		m.finds = map[cluster.NodeID]int{}
+	}
+	m.finds[id] = len(m.actions)
+	m.do(Find{On: id, Services: []Sought{q}, Quiet: quiet})
+}
+
+// found takes a node's answers.
+func (m *Manager) found(ev Found) {
+	m.measured(ev.Node, ev.Measurement)
+	asked := map[Op]Sighting{}
+	for _, s := range ev.Services {
+		asked[s.Op] = s
+	}
+	services := m.placementOrder()
+	if !m.constrains() { // that is the order of the agenda
+		services = slices.Clone(m.awake())
+	}
+	for _, s := range services {
+		j := s.Job
+		if j == nil || j.Phase != finding && j.Phase != settling || !j.Awaiting.Has(ev.Node) {
+			continue
+		}
+		seen, ok := asked[j.Op]
+		if !ok {
+			continue
+		}
+		j.Awaiting = j.Awaiting.Without(ev.Node)
+		m.updateDefinition(s, ev.Node, seen.Definition)
+		switch {
+		case seen.Error != "":
+			j.Unknown = j.Unknown.With(ev.Node)
+		case seen.Running:
+			j.RunningOn, s.MayRun = j.RunningOn.With(ev.Node), s.MayRun.With(ev.Node)
+		default:
+			if s.unlocated(ev.Node) {
+				m.considerRivals(s)
+			}
+			s.ruleOut(ev.Node)
+		}
+		if len(j.Awaiting) == 0 {
+			m.located(s)
+		}
+	}
+}

@@ -1,0 +1,175 @@
+package rgmanager
+
+import (
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// DLM may release the locks of a failed node only when that node cannot use them. A node
+// therefore reports Storage.DLM, and sees its report applied, before it starts dlm_controld.
+// Only a later report of its own, or confirmed fencing, clears the flag.
+
+var (
+	whyStorageNotReady    = define("storage-not-ready", "storage not ready")
+	whyHoldsLocks         = define("holds-locks", "it left the cluster without releasing its DLM locks")
+	whyWatchdogKeepsLocks = define("watchdog-keeps-locks", "the watchdog of {0} does not release DLM locks; use power or storage fencing")
+)
+
+// sharedStorage is what is known about a node's DLM, shared volume groups and GFS2 mounts.
+type sharedStorage struct {
+	// Report is the latest one. It remains when the node is lost.
+	Report cluster.Storage `json:",omitzero"`
+	// FailbackDue: the node has joined, and its storage has not been ready since.
+	FailbackDue bool `json:",omitempty"`
+	// Unverified: the node was exempted from startup fencing, so it may hold locks.
+	Unverified bool `json:",omitempty"`
+	// Evicted: the node is being removed from the membership at DLM's request.
+	Evicted bool `json:",omitempty"`
+}
+
+// StorageChanged reports a node's shared storage. Probed carries the first report.
+type StorageChanged struct {
+	Node    cluster.NodeID
+	At      Time
+	Storage cluster.Storage
+}
+
+func (StorageChanged) kind() string { return "storage" }
+
+func (e StorageChanged) String() string {
+	return fmt.Sprintf("storage of %d: %s %q, lockspaces %v", e.Node, e.Storage.State, e.Storage.Reason, e.Storage.Lockspaces)
+}
+
+// DLMFenceRequested says that DLM on From waits for the fencing of Node. The Reply only confirms
+// receipt. From then on, Manager.LockHolder tells when DLM may continue.
+type DLMFenceRequested struct {
+	ID         string
+	From, Node cluster.NodeID
+	At         Time
+	// Evict is an incarnation of Node that is to be fenced even if it is a member; 0: none.
+	Evict uint64 `json:",omitempty"`
+}
+
+func (DLMFenceRequested) kind() string { return "dlm-fence" }
+
+func (e DLMFenceRequested) String() string {
+	return fmt.Sprintf("DLM on %d requests the fencing of %d", e.From, e.Node)
+}
+
+func (m *Manager) storageChanged(ev StorageChanged) {
+	if m.node(ev.Node).takesPart() && m.recordStorage(ev.Node, ev.Storage) {
+		m.storageStateChanged(ev.Node)
+	}
+}
+
+// recordStorage stores a report and returns whether it changes the storage state.
+func (m *Manager) recordStorage(id cluster.NodeID, report cluster.Storage) bool {
+	shared := &m.node(id).Shared
+	changed := shared.Report.State != report.State
+	shared.Report, shared.Unverified = report, false
+	return changed
+}
+
+// storageStateChanged starts the services that were waiting. Storage that is restarted on a
+// running node causes no failback.
+func (m *Manager) storageStateChanged(id cluster.NodeID) {
+	switch n := m.node(id); {
+	case !m.Quorate || !n.answers():
+	case n.Shared.FailbackDue && !n.storageBlocks():
+		m.nodeAvailable(id)
+	default:
+		m.evaluate()
+	}
+}
+
+func (n *node) runsDLM() bool { return n.Shared.Report.DLM }
+
+func (n *node) storageBlocks() bool { return n.Shared.Report.Blocks() }
+
+// awaitsStorage reports whether the first start of a service waits for nodes whose storage is
+// starting. Otherwise the fastest node would get all services after a cold start.
+func (m *Manager) awaitsStorage(s *service) bool {
+	return s.LastOwner == 0 && slices.ContainsFunc(m.nodeIDs(), func(id cluster.NodeID) bool {
+		return m.node(id).Shared.Report.State == cluster.StorageStarting && m.StorageWait(id) == ""
+	})
+}
+
+// showStorage adds a node's storage to its status.
+func (m *Manager) showStorage(member *cluster.Member) {
+	n := m.node(member.ID)
+	if report := n.Shared.Report; n.takesPart() && report.State != "" {
+		member.Storage = &report
+		if report.Blocks() && member.Problem == "" {
+			member.Problem = m.because(whyDetail, m.because(whyStorageNotReady), report.Reason).String()
+		}
+	}
+}
+
+// Storage returns a node's latest report.
+func (m *Manager) Storage(id cluster.NodeID) cluster.Storage { return m.node(id).Shared.Report }
+
+// StorageWait returns why a node may not join DLM lockspaces now; empty if it may. A node that
+// has not been fenced yet could be using the same lockspaces in another partition.
+func (m *Manager) StorageWait(id cluster.NodeID) string {
+	missing := m.nodesWhere(func(n *node) bool { return !n.takesPart() && !n.down() })
+	switch n := m.node(id); {
+	case !m.Quorate || !n.takesPart():
+		return "waiting for quorum"
+	case n.leaves():
+		return "the node is leaving the cluster"
+	case len(missing) > 0:
+		return "waiting for " + m.names(missing) + " to join or be fenced"
+	case m.keptOut(id):
+		return "waiting for unfencing"
+	}
+	return ""
+}
+
+// KnownDown reports whether a quorum knows that a node was fenced or has left the cluster.
+func (m *Manager) KnownDown(id cluster.NodeID) bool {
+	return m.Quorate && m.lists(id) && m.node(id).down()
+}
+
+// LockHolder classifies a node that DLM considers failed.
+type LockHolder int
+
+// The values of LockHolder.
+const (
+	HolderPending  LockHolder = iota // fencing, quorum or the node's report is awaited
+	HolderReleased                   // fenced, or known to hold no locks
+	HolderUnfenced                   // gone, and fenced only if DLM requests it
+	HolderMember                     // a member that runs DLM
+)
+
+// LockHolder tells whether DLM may release the locks of a node.
+func (m *Manager) LockHolder(id cluster.NodeID) LockHolder {
+	switch n := m.node(id); {
+	case !m.Quorate || !m.lists(id), !n.down() && !n.answers():
+		return HolderPending
+	case !n.runsDLM() && !n.Shared.Unverified:
+		return HolderReleased
+	case n.down():
+		return HolderUnfenced
+	}
+	return HolderMember
+}
+
+// dlmFenceRequested fences a node that the manager itself has no reason to fence. After a healed
+// partition two members request each other's fencing, and the first request wins.
+func (m *Manager) dlmFenceRequested(ev DLMFenceRequested) {
+	if from := m.node(ev.From); !m.Quorate || !from.takesPart() || from.cutOff() || from.Shared.Evicted {
+		m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.NoQuorum})
+		return
+	}
+	m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.Success})
+	switch n, holder := m.node(ev.Node), m.LockHolder(ev.Node); {
+	case holder == HolderUnfenced:
+		m.scheduleFencing(ev.Node, 0, m.because(whyHoldsLocks))
+	case holder == HolderMember && ev.Evict == n.Incarnation && !m.paused():
+		m.note(ev.From, "err", "evicting %s: DLM cannot recover its locks until it is fenced", m.nodeName(ev.Node))
+		n.Shared.Evicted = true
+		m.do(Evict{On: ev.From, Victim: ev.Node})
+	}
+}

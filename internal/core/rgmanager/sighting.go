@@ -1,0 +1,107 @@
+package rgmanager
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Expects reports whether what node id sees of a service agrees with this state. If
+// not, the node sends Sighted; it also does so at every look at a service that runs
+// twice. While something is being done with a service, all that is seen agrees.
+func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
+	s := m.Services[name]
+	switch {
+	case s == nil || s.Job != nil || !m.Quorate || !m.node(id).answers():
+		return true
+	case s.DuplicateOn.Has(id):
+		return false
+	case !running:
+		movedAway := s.State == cluster.Started && s.Owner != id && s.MayRun.Has(id) && s.PendingMigration == nil
+		return !movedAway // an owner sends Broken instead
+	case s.State == cluster.Started || s.State == cluster.Stopped:
+		return s.Owner == id
+	case len(s.MayRun) > 1 && all(s.MayRun, func(id cluster.NodeID) bool { return m.node(id).answers() }):
+		return false // it may run twice, and they can tell
+	}
+	return s.MayRun.Has(id)
+}
+
+// sighted looks for a service everywhere that was seen where it is not
+// expected.
+func (m *Manager) sighted(ev Sighted) {
+	s := m.Services[ev.Service]
+	if s == nil || m.Expects(ev.Node, ev.Service, ev.Running) {
+		return
+	}
+	if ev.Running {
+		if s.State == cluster.Disabled && !s.MayRun.Has(ev.Node) {
+			m.setUnmanagedOn(s, ev.Node)
+		}
+		s.MayRun = s.MayRun.With(ev.Node)
+	}
+	m.begin(s, &job{Kind: look, Origin: ev.Node, Why: m.because(whySeenOn, m.nodeName(ev.Node))})
+}
+
+// looked ends a look: a VM that was moved with virsh is adopted, one
+// that runs twice raises the alarm.
+func (m *Manager) looked(s *service) {
+	j := s.Job
+	if s.conf.VM == nil && len(j.RunningOn) > 0 { // what has some of its resources cannot tell either
+		j.RunningOn = union(j.RunningOn, m.nodesAmong(j.Unknown, (*node).answers))
+	}
+	if len(j.RunningOn) > 1 {
+		m.duplicateFound(s)
+		return
+	}
+	m.duplicateCleared(s)
+	for _, id := range j.Unknown {
+		if s.MayRun.Has(id) {
+			m.askAgain(id)
+		}
+	}
+	switch {
+	case len(j.RunningOn) == 0 && s.State == cluster.Started && !s.Frozen && !s.MayRun.Has(s.Owner) && !m.paused():
+		s.Job = nil
+		m.fail(s, m.because(whyNotRunning))
+		return
+	case len(s.MayRun) == 0 && (transitional(s.State) || s.State == cluster.Uninitialized):
+		m.transition(s, cluster.Stopped)
+		m.finish(s, cluster.Success)
+		m.considerLater(s)
+		return
+	case len(j.RunningOn) == 0 || len(s.MayRun.Without(j.RunningOn[0])) > 0 || s.Owner == j.RunningOn[0]:
+	case s.State == cluster.Disabled || s.State == cluster.Failed:
+		m.runsByHand(s, j.RunningOn[0])
+	case s.startedManually():
+		m.transition(s, cluster.Disabled)
+		m.runsByHand(s, j.RunningOn[0])
+	default:
+		m.note(j.RunningOn[0], "notice", "Migration: %s is running on %d", s.name, j.RunningOn[0])
+		m.adopt(s, j.RunningOn[0])
+	}
+	m.finish(s, cluster.Success)
+}
+
+// duplicateFound raises the alarm: the service runs on several nodes. It is left as
+// it is, and neither started nor migrated until it is seen on one node alone.
+func (m *Manager) duplicateFound(s *service) {
+	if s.Job.AlreadyReported = slices.Equal(s.DuplicateOn, s.Job.RunningOn); !s.Job.AlreadyReported {
+		s.DuplicateOn = s.Job.RunningOn
+		m.note(0, "crit", "%s is active on %d nodes (%s); it is unmanaged until you stop all instances but one", s.name, len(s.DuplicateOn), m.names(s.DuplicateOn))
+	}
+	m.addReason(s.Job, m.because(whyDuplicateOn, m.names(s.DuplicateOn)))
+	if s.State != cluster.Started && s.State != cluster.Failed && s.State != cluster.Disabled {
+		m.transition(s, cluster.Started) // it does run
+		s.Owner = s.DuplicateOn[0]
+	}
+	m.finish(s, cluster.Failure)
+}
+
+// duplicateCleared ends the alarm.
+func (m *Manager) duplicateCleared(s *service) {
+	if len(s.DuplicateOn) > 0 {
+		s.DuplicateOn = nil
+		m.note(0, "notice", "%s is no longer active on multiple nodes", s.name)
+	}
+}

@@ -1,0 +1,139 @@
+package rgmanager
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Status is what clustat shows on node local. The caller may keep it.
+func (m *Manager) Status(local cluster.NodeID) cluster.Status {
+	st := cluster.Status{
+		Cluster: cluster.Info{Name: m.conf.Name, ID: m.conf.ClusterID, Generation: m.Ring.Seq,
+			ConfigVersion: m.conf.Version},
+		Local:          local,
+		Quorate:        m.Quorate,
+		Members:        make([]cluster.Member, 0, len(m.Nodes)),
+		Services:       make([]cluster.Service, 0, len(m.order)),
+		ConfigReadable: true,
+		Violations:     m.violations(),
+		Manager:        cluster.Manager{Running: true, Locked: m.Locked, Maintenance: m.maintenancePhase(), Stopping: m.Stopping},
+	}
+	if !m.Quorate {
+		st.Manager.ServiceRefusal, st.Manager.MemberRefusal = cluster.NoQuorum, cluster.NoQuorum
+	}
+	member := func(id cluster.NodeID, name string, configured bool) {
+		n := m.node(id)
+		st.Members = append(st.Members, cluster.Member{Name: name, ID: id, Configured: configured,
+			Known: configured || n.Online || n.takesPart(), Online: n.Online, Local: id == local, Manager: n.takesPart() && !n.leaves() && !m.keptOut(id),
+			Drained: n.Drained, Problem: cmp.Or(n.Problem.String(), m.hostProblem(id)), ClockOffset: m.offset(n), Capacity: m.capacity(id),
+			NeededForQuorum: m.stopsCluster(id)})
+		m.showStorage(&st.Members[len(st.Members)-1])
+	}
+	for _, n := range m.conf.Nodes {
+		member(n.ID, n.Name, true)
+	}
+	if i := slices.IndexFunc(st.Members, func(o cluster.Member) bool { return o.Local }); i >= 0 && len(m.Stale.Awaited) > 0 {
+		st.Members[i].Problem = m.staleProblem()
+	}
+	for _, id := range m.nodeIDs() {
+		n := m.node(id)
+		if m.conf.NodeByID(id) == nil {
+			member(id, m.nodeName(id), false)
+		}
+		if v := n.Victim; n.victim() {
+			f := cluster.Fencing{Node: id, Since: m.shown(v.Since) / 1000, Attempts: v.Attempts, LastError: v.Error.String()}
+			for _, a := range v.Tried {
+				f.Tried = append(f.Tried, a.shown())
+			}
+			if n.State == fencing || n.State == fenceClaimed {
+				f.By = v.By
+			}
+			st.Fencing = append(st.Fencing, f)
+		}
+	}
+	online, anyProblems := m.eligible(), m.anyProblems()
+	for _, s := range m.order {
+		svc := cluster.Service{Name: s.name, State: s.State, Flags: s.flags(),
+			Owner: s.Owner, LastOwner: s.LastOwner, Restarts: s.Restarts, LastTransition: m.shown(s.Changed) / 1000,
+			Failure: m.shownFailure(s, 0), Manual: !s.conf.Autostart, MaxRestarts: s.conf.MaxRestarts, Incident: m.incident(s)}
+		if len(s.DuplicateOn) > 1 {
+			svc.DuplicateOn = s.DuplicateOn
+		}
+		svc.Record, svc.Size, svc.AwaitsRoom = m.RecordStatus(s.name), s.Demand.Size, len(s.AwaitsRoom) > 0
+		if s.Partial {
+			svc.FailedResources = s.FailedResources
+		}
+		m.showReadiness(&svc, s, online, anyProblems)
+		svc.Retrying = m.has(featureHealth) && m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
+		st.Services = append(st.Services, svc)
+	}
+	return st
+}
+
+// Names returns the full names of all services, sorted.
+func (m *Manager) Names() []string { return slices.Sorted(maps.Keys(m.Services)) }
+
+// Record is what the daemon needs to know of a service to watch it.
+type Record struct {
+	Owner   cluster.NodeID
+	Started bool // and nothing is being done with it
+	Op      Op   // its newest operation
+}
+
+// Record returns a service's record; false when there is no such service.
+func (m *Manager) Record(name string) (Record, bool) {
+	s := m.Services[name]
+	if s == nil {
+		return Record{}, false
+	}
+	return Record{Owner: s.Owner, Started: s.State == cluster.Started && s.Job == nil, Op: s.LastOp}, true
+}
+
+// Incarnation numbers the lives of a node's cmand; it is that of the latest one
+// that is known, also when it takes no part any more; 0: it never did. What is
+// said of a node's death holds for that life.
+func (m *Manager) Incarnation(id cluster.NodeID) uint64 { return m.node(id).Incarnation }
+
+// Member returns a node whose cmand takes part as the latest view told of it;
+// without an Incarnation it takes none.
+func (m *Manager) Member(id cluster.NodeID) Member {
+	if n := m.node(id); n.takesPart() {
+		return Member{Node: id, Incarnation: n.Incarnation, Host: n.Host, Unfenced: n.unfenced(), Watchdog: n.Watchdog}
+	}
+	return Member{Node: id}
+}
+
+// CutOff reports whether a node was cut off from its storage and has not been
+// booted since.
+func (m *Manager) CutOff(id cluster.NodeID) bool { return m.node(id).cutOff() }
+
+// Released reports whether a node's cmand may end.
+func (m *Manager) Released(id cluster.NodeID) bool { return m.node(id).State == released }
+
+// ReplyPending reports whether a request is still to be answered.
+func (m *Manager) ReplyPending(id string) bool {
+	if m.Switch != nil && m.Switch.Request.ID == id {
+		return true
+	}
+	if m.Rebalance != nil && m.Rebalance.Request.ID == id {
+		return true
+	}
+	if m.Update != nil && m.Update.ID == id {
+		return true
+	}
+	for _, n := range m.Nodes {
+		if n.Drain != nil && n.Drain.Request.ID == id {
+			return true
+		}
+	}
+	for _, s := range m.Services {
+		if s.Job != nil && s.Job.Request != nil && s.Job.Request.ID == id ||
+			slices.ContainsFunc(s.Queue, func(r Request) bool { return r.ID == id }) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,66 @@
+package rgmanager
+
+import (
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// transitions lists the states that may follow each service state. In addition, quorum loss
+// takes every state to uninitialized. The diagram is in README.md.
+var transitions = map[cluster.State][]cluster.State{
+	cluster.Uninitialized: {cluster.Stopped, cluster.Disabled, cluster.Starting, cluster.Started, cluster.Stopping, cluster.Recovering},
+	cluster.Stopped:       {cluster.Starting, cluster.Started, cluster.Stopping, cluster.Recovering, cluster.Disabled},
+	cluster.Starting:      {cluster.Started, cluster.Recoverable, cluster.Stopped, cluster.Stopping},
+	cluster.Started:       {cluster.Stopping, cluster.Recoverable, cluster.Stopped, cluster.Failed},
+	cluster.Stopping:      {cluster.Stopped, cluster.Failed, cluster.Started, cluster.Recoverable, cluster.Disabled},
+	cluster.Recoverable:   {cluster.Stopped, cluster.Recovering, cluster.Failed, cluster.Started, cluster.Starting, cluster.Stopping},
+	cluster.Recovering:    {cluster.Starting, cluster.Started, cluster.Stopped, cluster.Disabled, cluster.Stopping},
+	cluster.Failed:        {cluster.Stopping, cluster.Disabled, cluster.Stopped},
+	cluster.Disabled:      {cluster.Starting, cluster.Started, cluster.Stopping, cluster.Recovering},
+	cluster.Migrating:     {cluster.Stopping}, // only in a status loaded from RHEL 5
+}
+
+// transition changes the state of a service, and records a start or a disable as its intent.
+// A transition that the table lacks is still made,
+// because a panic would end every cmand at once. Manager.Lifecycle reports it to the tests.
+func (m *Manager) transition(s *service, to cluster.State) {
+	listed := to == s.State || to == cluster.Uninitialized || slices.Contains(transitions[s.State], to)
+	if !listed && m.unlisted == nil {
+		m.unlisted = fmt.Errorf("%s: unexpected transition from %s to %s", s.name, s.State, to)
+	}
+	m.wake(s)
+	if to != s.State {
+		s.Impairment = impairment{}
+	}
+	switch s.State = to; to {
+	case cluster.Starting, cluster.Started, cluster.Recovering:
+		m.setWant(s, wantEnabled)
+	case cluster.Disabled:
+		if byAutostart := s.Job == nil && m.unwanted(s); !byAutostart && !s.removed {
+			m.setWant(s, wantDisabled)
+		}
+	}
+}
+
+// disown is a transition in which the service loses its owner.
+func (m *Manager) disown(s *service, lastOwner cluster.NodeID, to cluster.State) {
+	s.Owner, s.LastOwner = 0, lastOwner
+	m.transition(s, to)
+}
+
+// reinitialize treats a service as newly added to cluster.conf.
+func (m *Manager) reinitialize(s *service) {
+	m.transition(s, cluster.Uninitialized)
+	m.setWant(s, wantDefault)
+	s.Changed = 0
+}
+
+// forgetObserved drops what a quorum knew about a service, except where it may be running.
+func (m *Manager) forgetObserved(s *service) {
+	m.transition(s, cluster.Uninitialized)
+	s.observed = observed{State: s.State, MayRun: s.MayRun, PendingMigration: s.PendingMigration}
+	m.cancelTimers(s)
+	s.activity = activity{}
+}

@@ -1,0 +1,194 @@
+package rgmanager
+
+import (
+	"fmt"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// maxSteps bounds a trial; what takes more goes round in circles.
+const maxSteps = 100_000
+
+// Try says what a request would lead to from now on: its
+// answer, where the service would run then, and each operation on the way. The
+// manager itself does not change. A Start or Migrate fails if the reported problems predict
+// that, or if refuse returns a reason.
+func (m *Manager) Try(r Request, refuse func(Action) string) (cluster.Result, cluster.NodeID, cluster.DryRun) {
+	return m.TryInTurn(refuse)(r)
+}
+
+// TryInTurn returns a Try for consecutive requests: each one meets the state that the previous
+// one has left.
+func (m *Manager) TryInTurn(refuse func(Action) string) func(Request) (cluster.Result, cluster.NodeID, cluster.DryRun) {
+	t, first := &trial{refuse: refuse}, true
+	state, err := m.Snapshot()
+	if err == nil {
+		t.m, err = Restore(state)
+	}
+	return func(r Request) (cluster.Result, cluster.NodeID, cluster.DryRun) {
+		if err != nil {
+			return cluster.Failure, 0, cluster.DryRun{Steps: []string{err.Error()}}
+		}
+		t.request, t.reply, t.DryRun = r, nil, cluster.DryRun{Steps: []string{}, Candidates: t.m.Candidates(r.Service)}
+		if first {
+			t.underWay()
+			first = false
+		}
+		t.step(t.request)
+		t.run()
+		if t.reply == nil {
+			return cluster.TryAgain, 0, t.DryRun
+		}
+		t.Problem = t.reply.Problem
+		return t.reply.Result, t.reply.Owner, t.DryRun
+	}
+}
+
+// trial is a world in which every operation succeeds unless it is predicted to fail.
+type trial struct {
+	cluster.DryRun
+	m       *Manager // a copy
+	request Request
+	refuse  func(Action) string // nil: only the reported problems count
+	todo    []Action
+	reply   *Reply
+}
+
+// failure returns why an operation is predicted to fail; empty if it succeeds.
+func (t *trial) failure(a Action) string {
+	if why := t.m.predict(a); why != "" || t.refuse == nil {
+		return why
+	}
+	return t.refuse(a)
+}
+
+// warnOfDefect reports a start after which the VM would not work correctly.
+func (t *trial) warnOfDefect(a Start) {
+	s := t.m.Services[a.Service]
+	if s == nil || s.LastOwner == a.On {
+		return
+	}
+	if _, text := t.m.defect(s, s.LastOwner, a.On); text != "" {
+		t.Warnings = append(t.Warnings, s.name+": "+text)
+	}
+}
+
+// step feeds an event to the copy, and notes what it leads to.
+func (t *trial) step(ev Event) { t.take(t.m.Step(ev)) }
+
+// run completes operations until the request is answered or none is left.
+func (t *trial) run() {
+	for i := 0; t.reply == nil && len(t.todo) > 0 && i < maxSteps; i++ {
+		next := t.todo[0]
+		t.todo = t.todo[1:]
+		t.end(next)
+	}
+}
+
+func (t *trial) take(actions []Action) {
+	for _, a := range actions {
+		switch a := a.(type) {
+		case Reply:
+			if a.ID == t.request.ID {
+				t.reply = &a
+			}
+		case Start, Stop, Migrate, Convalesce:
+			t.Steps = append(t.Steps, t.m.Named(a.String())) // of other services too: it has led to them
+			if reason := t.failure(a); reason != "" {
+				t.Steps[len(t.Steps)-1] += " (would fail: " + reason + ")"
+				t.NotReady = true
+			} else if start, ok := a.(Start); ok {
+				t.warnOfDefect(start)
+			}
+			t.todo = append(t.todo, a)
+		case Fence: // at the end of maintenance mode
+			t.Steps = append(t.Steps, t.m.Named(a.String()))
+		case Find, Probe:
+			t.todo = append(t.todo, a)
+		}
+	}
+	if stored := t.m.AwaitedStore(); stored != nil {
+		t.step(stored)
+	}
+}
+
+// underWay lists what services are being done with already.
+func (t *trial) underWay() {
+	for _, name := range t.m.Names() {
+		s := t.m.Services[name]
+		j := s.Job
+		if j == nil {
+			continue
+		}
+		switch j.Phase {
+		case starting:
+			t.todo = append(t.todo, t.m.stamped(Start{Op: j.Op, On: j.Node, Service: name}))
+		case stopping, cleaning:
+			t.todo = append(t.todo, t.m.stamped(Stop{Op: j.Op, On: j.Node, Service: name}))
+		case migrating:
+			t.todo = append(t.todo, t.m.stamped(Migrate{Op: j.Op, On: j.Node, Service: name, To: j.Target}))
+		case convalescing:
+			t.todo = append(t.todo, t.m.stamped(Convalesce{Op: j.Op, On: j.Node, Service: name}))
+		case finding, settling:
+			for _, id := range j.Awaiting {
+				t.todo = append(t.todo, t.m.stamped(Find{On: id, Services: []Sought{{j.Op, name}}}))
+			}
+		default:
+			continue
+		}
+		if name == t.request.Service {
+			t.Steps = append(t.Steps, fmt.Sprintf("wait for the current operation: %s on %s", j.Kind, t.m.nodeName(j.Node)))
+		}
+	}
+}
+
+// end completes an operation.
+func (t *trial) end(a Action) {
+	t.m.Now++ // something has passed
+	now := t.m.Now
+	switch a := a.(type) {
+	case Start:
+		reason := t.failure(a)
+		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: reason, Unstarted: reason != ""})
+	case Stop:
+		t.step(Done{Op: a.Op, Node: a.On, At: now})
+	case Migrate:
+		reason := t.failure(a)
+		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: reason, Running: reason != "", Unstarted: reason != ""})
+	case Convalesce:
+		t.step(Done{Op: a.Op, Node: a.On, At: now})
+	case Probe:
+		ev := Probed{Op: a.Op, Node: a.On, At: now}
+		for _, name := range t.m.Names() {
+			if s := t.m.Services[name]; s.Owner == a.On && s.State == cluster.Started {
+				ev.Running = append(ev.Running, name)
+			}
+		}
+		t.step(ev)
+	case Find:
+		ev := Found{Node: a.On, At: now}
+		for _, q := range a.Services {
+			s := t.m.Services[q.Service]
+			ev.Services = append(ev.Services, Sighting{Op: q.Op, Running: s != nil && s.Owner == a.On && s.State == cluster.Started})
+		}
+		t.step(ev)
+	}
+}
+
+// Named writes the names of nodes for their ids, in the text of an event or
+// an action.
+func (m *Manager) Named(text string) string {
+	return nodeIDRef.ReplaceAllStringFunc(text, func(ref string) string {
+		word, id, _ := strings.Cut(ref, " ")
+		n, err := strconv.ParseUint(id, 10, 32)
+		if err != nil {
+			return ref
+		}
+		return word + " " + m.nodeName(cluster.NodeID(n))
+	})
+}
+
+var nodeIDRef = regexp.MustCompile(`\b(on|by|to|from|fence|fencing|unfence|evict|probe|depart) (\d+)\b`)

@@ -1,0 +1,128 @@
+package rgmanager
+
+import (
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// unfencePause is how long a node waits that could not unfence itself, before
+// it tries again.
+const unfencePause = 10 * time.Second
+
+// contestedPause is how long it waits while the other node of two may cut it off.
+const contestedPause = 3 * time.Second
+
+// admit has a node that takes part say what it runs, and unfence itself where
+// its <unfence> says how, once after each boot of its host (fencing-quorum,
+// "Unfencing"). It is given nothing before both have ended well. One that was
+// cut off from its storage, and has not been booted since, may not run
+// anything: what its VMs would write after unfencing is old. A node
+// may not know that it was cut off; so a restart of cmand does not unfence it: a boot
+// of its host does, or fence_node -U.
+func (m *Manager) admit(id cluster.NodeID) {
+	n := m.node(id)
+	switch {
+	case n.cutOff():
+		n.Problem = m.because(whyNeedsReboot, m.nodeName(id))
+		m.note(id, "err", "%s cannot run services: %s", m.nodeName(id), n.Problem)
+		for _, s := range m.order {
+			m.do(Stop{Op: m.nextOp(), On: id, Service: s.name, Hard: true})
+		}
+	case m.needsUnfencing(id) && !n.unfenced():
+		m.unfence(id)
+	}
+	m.probe(id)
+}
+
+// needsUnfencing reports whether a node has something to do before it may use
+// its storage.
+func (m *Manager) needsUnfencing(id cluster.NodeID) bool {
+	return len(m.unfenceDevices(m.conf.NodeByID(id))) > 0
+}
+
+// unfenceDevices returns the unfence devices of a node, which may be nil, that count under the protocol.
+func (m *Manager) unfenceDevices(n *conf.Node) []conf.Device {
+	switch {
+	case n == nil:
+		return nil
+	case m.has(featureImpliedUnfence):
+		return n.Unfence
+	}
+	return filter(n.Unfence, func(d conf.Device) bool { return !d.Implied })
+}
+
+// unfenceImplied registers the members that joined under a protocol that did not ask for it.
+func (m *Manager) unfenceImplied() {
+	for _, c := range m.conf.Nodes {
+		n := m.node(c.ID)
+		implied := slices.ContainsFunc(c.Unfence, func(d conf.Device) bool { return d.Implied })
+		if implied && n.Unfence == (Op{}) && !m.timerRuns(unfenceTimer, c.ID) {
+			m.unfenceAgain(c.ID)
+		}
+	}
+}
+
+// keptOut reports whether a node is given nothing though its cmand takes part.
+func (m *Manager) keptOut(id cluster.NodeID) bool {
+	n := m.node(id)
+	return n.cutOff() || !n.unfenced() && m.needsUnfencing(id)
+}
+
+// contested reports whether the other node of a cluster of two may have the quorum as well,
+// and cut this one off: it is away, and not known to be off.
+func (m *Manager) contested() bool {
+	return m.conf.TwoNode && m.anyNode(func(n *node) bool { return !n.takesPart() && !n.down() })
+}
+
+// unfence has a node run the devices of its <unfence>.
+func (m *Manager) unfence(id cluster.NodeID) {
+	n := m.node(id)
+	if m.contested() {
+		m.startTimer(contestedPause, unfenceTimer, id)
+		return
+	}
+	n.Unfence = m.nextOp()
+	m.do(Unfence{Op: n.Unfence, On: id})
+}
+
+// unfenceAgain is called when the pause after a failure is over.
+func (m *Manager) unfenceAgain(id cluster.NodeID) {
+	if n := m.node(id); n.takesPart() && m.Quorate && m.keptOut(id) && !n.cutOff() {
+		m.unfence(id)
+	}
+}
+
+// unfenced ends an Unfence, or is fence_node -U, an administrator's word that
+// the node may use its storage again.
+func (m *Manager) unfenced(ev Unfenced) {
+	n := m.node(ev.Node)
+	if !m.lists(ev.Node) || ev.ByHand == "" && (!n.takesPart() || n.Unfence != ev.Op) {
+		return
+	}
+	n.Unfence = Op{}
+	if ev.Error != "" {
+		m.note(ev.Node, "err", "unfence %s failed: %s", m.nodeName(ev.Node), ev.Error)
+		if n.Problem.Text != ev.Error {
+			m.record(cluster.Entry{What: "unfence", To: ev.Node, By: ev.ByHand, Result: cluster.Failure, Reason: ev.Error})
+		}
+		n.apply(onUnfenceRequired)
+		n.Problem = literal(ev.Error)
+		m.startTimer(unfencePause, unfenceTimer, ev.Node)
+		return
+	}
+	if ev.ByHand == "" && m.contested() { // the other one may have cut it off since
+		m.unfence(ev.Node)
+		return
+	}
+	m.note(ev.Node, "notice", "unfence %s success", m.nodeName(ev.Node))
+	m.record(cluster.Entry{What: "unfence", To: ev.Node, By: ev.ByHand})
+	m.stopTimer(unfenceTimer, ev.Node)
+	n.apply(onUnfenced)
+	n.Registered, n.Problem = true, reason{}
+	if n.answers() && m.Quorate {
+		m.nodeAvailable(ev.Node)
+	}
+}

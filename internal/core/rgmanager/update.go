@@ -1,0 +1,245 @@
+package rgmanager
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// update is a new cluster.conf on its way: first every member stores it
+// durably (staging), then all activate it, or all drop it.
+type update struct {
+	// ID, From and By are those of the Proposed that it answers.
+	ID   string
+	From cluster.NodeID
+	By   string
+
+	Began Time
+	// Text is the new file, Version its config_version, and Old the one before.
+	Text    string
+	Version int
+	Old     int
+	// Active: enough members have stored it, and it is in force. It cannot fail any more.
+	Active bool
+	// Op is the operation of the phase; Waiting are the members that have not ended it.
+	Op      Op
+	Waiting cluster.NodeIDs
+	// Errors are what members have reported in this phase.
+	Errors map[cluster.NodeID]reason
+	// Stored are the members that have stored it. One that joins meanwhile has not, and is
+	// not waited for: it may fail again and again.
+	Stored cluster.NodeIDs `json:",omitempty"`
+	// LowersQuorum: by the new file, fewer votes can run the cluster. See shrinkMark.
+	LowersQuorum bool `json:",omitempty"`
+}
+
+// proposed begins to distribute a configuration that has a higher version.
+// Its text was checked by the node that was asked.
+func (m *Manager) proposed(ev Proposed) {
+	refuse := func(r cluster.Result, problem string) {
+		m.do(Reply{On: ev.From, ID: ev.ID, Result: r, From: m.conf.Version, Problem: problem})
+	}
+	c, err := parse(ev.Text)
+	switch {
+	case !m.Quorate:
+		refuse(cluster.NoQuorum, "")
+		return
+	case m.Update != nil:
+		refuse(cluster.TryAgain, "another update is in progress")
+		return
+	case err != nil:
+		refuse(cluster.Failure, err.Error())
+		return
+	case c.Name != m.conf.Name:
+		refuse(cluster.Failure, fmt.Sprintf("Cluster names for current and update configs do not match.\n"+
+			"  Current cluster name:: <%s>\n  Proposed update name:: <%s>", m.conf.Name, c.Name))
+		return
+	case c.Version <= m.conf.Version:
+		m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.InvalidOperation, From: m.conf.Version, To: c.Version,
+			Problem: "Proposed updated config file does not have greater version number."})
+		return
+	}
+	if problem := m.rejectReason(c); problem != "" {
+		refuse(cluster.Failure, problem)
+		return
+	}
+	m.Update = &update{ID: ev.ID, From: ev.From, By: ev.By, Began: m.Now, Text: ev.Text, Version: c.Version, Old: m.conf.Version,
+		Errors: map[cluster.NodeID]reason{}, LowersQuorum: m.has(featureStamp) && m.lowersQuorum(c)}
+	m.updatePhase(func(op Op, id cluster.NodeID) Action { return Stage{Op: op, On: id, Text: ev.Text} })
+}
+
+// rejectReason says why a configuration cannot come into force as things stand; empty:
+// it can. A node that is removed must be known to run nothing, for no member could
+// ask or fence it any more. The members must keep their quorum. Those whose
+// cmand takes part must have one too: then each later quorum has one of them in it,
+// and learns of the new version.
+func (m *Manager) rejectReason(c *conf.Config) string {
+	if m.maintenanceForbids(c) {
+		return "Nodes and services cannot be changed in maintenance mode. Run clusvcadm --maintenance off first."
+	}
+	for _, id := range m.nodeIDs() {
+		n := m.node(id)
+		switch {
+		case m.conf.NodeByID(id) == nil || c.NodeByID(id) != nil:
+		case n.takesPart():
+			return fmt.Sprintf("Cannot remove node %s while it is a member. Stop cmand on it first.", m.nodeName(id))
+		case !n.down():
+			return fmt.Sprintf("Cannot remove node %s: it is unreachable and not known to be powered off. Fence it first.", m.nodeName(id))
+		default:
+			if left := m.leftBehind(id); len(left) > 0 {
+				return fmt.Sprintf("Cannot remove node %s: it left the cluster and may still be running %s. Let it rejoin, or power it off and run fence_ack_manual.",
+					m.nodeName(id), strings.Join(left, ", "))
+			}
+		}
+	}
+	if why := m.splits(c); why != "" {
+		return why
+	}
+	if why := m.handover(c); why != "" {
+		return why
+	}
+	if why := m.deviceChangeProblem(c); why != "" {
+		return why
+	}
+	online := m.online()
+	up := m.nodesWhere((*node).takesPart)
+	if u := m.Update; u != nil {
+		up = slices.DeleteFunc(up, func(id cluster.NodeID) bool { return !u.Stored.Has(id) })
+	}
+	if !m.tally(m.conf, online).Enough() {
+		return "" // quorate by other means: the arithmetic says nothing
+	}
+	for _, conf := range []*conf.Config{m.conf, c} {
+		if t := m.tally(conf, up); !t.Enough() && len(up) < len(online) {
+			return fmt.Sprintf("Only %s can store the file now (%d of the %d votes required). Start cmand on the other nodes.", m.names(up), t.Votes(), t.Needed)
+		}
+	}
+	if t := m.tally(c, online); !t.Enough() {
+		return fmt.Sprintf("With this file, the online nodes have %d of the %d votes required. The cluster would lose quorum and stop all services.", t.Votes(), t.Needed)
+	}
+	return ""
+}
+
+// splits says which nodes a configuration would remove that could, with one that does not
+// get the new file, form a cluster by the old one, beside another by the new one.
+func (m *Manager) splits(c *conf.Config) string {
+	removed, all := cluster.NodeIDs{}, m.conf.VotesOf(m.nodeIDs())
+	for _, n := range m.conf.Nodes {
+		if c.NodeByID(n.ID) == nil {
+			removed = removed.With(n.ID)
+		}
+	}
+	for _, n := range c.Nodes {
+		if m.conf.NodeByID(n.ID) == nil {
+			all += n.Votes
+		}
+	}
+	if len(removed) == 0 || m.conf.TwoNode || c.TwoNode || m.conf.Majority()+c.Majority() > all {
+		return ""
+	}
+	return fmt.Sprintf("Removing %s risks a split brain: with the old cluster.conf, the removed nodes could form a second cluster. Remove one node per update and add nodes separately. If a node has several votes, lower them first.", m.names(removed))
+}
+
+// updatePhase gives every member its part of the next phase.
+func (m *Manager) updatePhase(action func(op Op, id cluster.NodeID) Action) {
+	u := m.Update
+	u.Op, u.Waiting = m.nextOp(), m.nodesWhere((*node).takesPart)
+	for _, id := range u.Waiting {
+		m.do(action(u.Op, id))
+	}
+}
+
+// updateDone reports whether the operation was part of an update.
+func (m *Manager) updateDone(ev Done) bool {
+	u := m.Update
+	if u == nil || u.Op != ev.Op {
+		return false
+	}
+	if ev.Error != "" {
+		u.Errors[ev.Node] = literal(ev.Error)
+	}
+	u.Waiting = u.Waiting.Without(ev.Node)
+	if !u.Active && ev.Error == "" {
+		u.Stored = u.Stored.With(ev.Node)
+	}
+	m.updateNext()
+	return true
+}
+
+// updateMembers takes nodes that are gone out of a running update: they fetch
+// the agreed configuration when they come back.
+func (m *Manager) updateMembers(joined []cluster.NodeID) {
+	if m.Update == nil {
+		return
+	}
+	for _, id := range m.Update.Waiting {
+		if m.node(id).takesPart() {
+			continue
+		}
+		m.Update.Waiting = m.Update.Waiting.Without(id)
+		if m.Update.Active {
+			m.Update.Errors[id] = m.because(whyUpdateMissed)
+		}
+	}
+	for _, id := range joined { // in a new incarnation
+		m.Update.Stored = m.Update.Stored.Without(id)
+	}
+	m.updateNext()
+}
+
+// unstage has every member drop what it has stored of an update that came to
+// nothing.
+func (m *Manager) unstage() {
+	for _, id := range m.nodesWhere((*node).takesPart) {
+		m.do(Stage{On: id})
+	}
+}
+
+// updateNext begins the next phase of an update when every member has ended the
+// present one, or ends the update. The new file comes into force only when all
+// members that were asked have stored it, and these have a quorum.
+func (m *Manager) updateNext() {
+	u := m.Update
+	if len(u.Waiting) > 0 {
+		return
+	}
+	reply := Reply{On: u.From, ID: u.ID, From: u.Old, To: u.Version}
+	reply.Errors = mapValues(u.Errors, reason.String)
+	entry := cluster.Entry{Began: u.Began, What: "update", By: u.By, From: u.From, Reason: fmt.Sprintf("version %d to %d", u.Old, u.Version)}
+	for _, id := range slices.Sorted(maps.Keys(u.Errors)) {
+		entry.Reason += fmt.Sprintf(", %s: %s", m.nodeName(id), u.Errors[id])
+	}
+	if !u.Active && len(u.Errors) == 0 {
+		c, _ := parse(u.Text) // it was parsed when it was proposed
+		reply.Problem = m.rejectReason(c)
+		if reply.Problem != "" { // by now
+			entry.Reason += ": " + reply.Problem
+		}
+	}
+	switch failed := len(u.Errors) > 0 || reply.Problem != ""; {
+	case !u.Active && !failed:
+		u.Active = true
+		m.state.Epoch = m.state.Latest() // a quorum has said that it stored the file
+		m.updatePhase(func(op Op, id cluster.NodeID) Action {
+			return Activate{Op: op, On: id, Text: u.Text, Version: u.Version}
+		})
+		m.reconfigure(u.Text)
+		return
+	case !u.Active:
+		m.unstage()
+		if len(u.Errors) == 0 { // a member that is lost now may have it in force: it was the last to store it
+			m.number(0)
+		}
+		reply.Result = cluster.Failure
+	case failed:
+		reply.Result = cluster.Warning
+	}
+	m.Update = nil
+	m.do(reply)
+	entry.Result = reply.Result
+	m.record(entry)
+}

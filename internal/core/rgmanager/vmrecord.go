@@ -1,0 +1,271 @@
+package rgmanager
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// vmRecord is what all nodes know about the record of a VM (package vmrecord). It outlives
+// quorum loss and the removal of the VM from cluster.conf.
+type vmRecord struct {
+	Version cluster.RecordVersion // the newest
+	Stored  cluster.NodeIDs       `json:",omitempty"` // nodes that have it on disk
+	// Problem is why the holder cannot record the VM. The record is then known to be stale.
+	Problem string `json:",omitempty"`
+	Branch  branch `json:",omitzero"`
+	// Renumbered is set until a node has stored a generation that came without its content.
+	Renumbered bool `json:",omitempty"`
+}
+
+// recordKey is the public key of one cmand process.
+type recordKey struct {
+	Incarnation uint64
+	Public      []byte
+}
+
+func (m *Manager) setVMRecord(name string, r vmRecord) {
+	if m.VMRecords == nil {
+		m.VMRecords = map[string]vmRecord{}
+	}
+	m.VMRecords[name] = r
+	if s := m.Services[name]; s != nil && !r.Version.IsZero() {
+		s.Definition = ""
+	}
+}
+
+// AwaitsInventory reports whether a member has yet to report its records and its key.
+func (m *Manager) AwaitsInventory(id cluster.NodeID) bool {
+	n := m.node(id)
+	return n.takesPart() && m.RecordKeys[id].Incarnation != n.Incarnation
+}
+
+// RecordRecipients returns the public keys of the members.
+func (m *Manager) RecordRecipients() [][]byte {
+	var keys [][]byte
+	for _, id := range m.nodesWhere((*node).takesPart) {
+		if !m.AwaitsInventory(id) {
+			keys = append(keys, m.RecordKeys[id].Public)
+		}
+	}
+	return keys
+}
+
+// holder is the node that runs a VM, or where it was last run or edited; 0 if there is none.
+func (m *Manager) holder(name string) cluster.NodeID {
+	return cmp.Or(m.Services[name].DefinedOn, m.VMRecords[name].Version.Holder)
+}
+
+// RecordRole returns what a node may do with the record of a VM. It reports false while the
+// record cannot change: without quorum, while a node that may run the VM has not reported
+// its records, and for the holder while the VM starts elsewhere.
+func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole, bool) {
+	s := m.Services[name]
+	if s == nil || !m.Quorate {
+		return cluster.RecordRole{}, false
+	}
+	if !m.node(id).takesPart() || m.AwaitsInventory(id) || slices.ContainsFunc(s.MayRun, m.AwaitsInventory) {
+		return cluster.RecordRole{}, false
+	}
+	// A start has its record already. What the former holder finds now would be lost again, after it was acknowledged.
+	if startsElsewhere := s.Job != nil && s.Job.Phase == starting && s.Job.Node != id; startsElsewhere && m.holder(name) == id && m.has(featureRecordOrder) {
+		return cluster.RecordRole{}, false
+	}
+	version := m.VMRecords[name].Version
+	// The search before a start also collects edits, so nodes that have yet to answer do not count.
+	seenRunning := s.Owner != 0 || s.UnmanagedOn != 0 || s.State == cluster.Failed
+	allReachable := !slices.ContainsFunc(s.MayRun, func(id cluster.NodeID) bool { return !m.node(id).takesPart() })
+	return cluster.RecordRole{
+		Version:   version,
+		Holder:    m.holder(name) == id,
+		SoleOwner: slices.Equal(s.MayRun, cluster.NodeIDs{id}),
+		Editable:  len(s.MayRun) == 0 || !seenRunning && allReachable,
+		Quiet:     s.Job == nil && !s.MayRun.Has(id) && !s.Frozen,
+		Disabled:  s.State == cluster.Disabled,
+	}, true
+}
+
+// RecordStatus returns the replication status of a VM's record; nil if there is no record.
+func (m *Manager) RecordStatus(name string) *cluster.RecordStatus {
+	r, ok := m.VMRecords[name]
+	if !ok || m.Services[name] == nil {
+		return nil
+	}
+	status := &cluster.RecordStatus{Generation: r.Version.Generation, Holder: m.holder(name), Problem: r.Problem}
+	for _, id := range m.nodeIDs() {
+		// A node whose cmand is down still votes, and can form the next quorum without this one.
+		if !r.Stored.Has(id) && (m.node(id).Online || m.node(id).takesPart()) {
+			status.Behind = append(status.Behind, id)
+		}
+	}
+	return status
+}
+
+// RecordNeeded reports whether a member that could receive the record of a VM lacks it.
+func (m *Manager) RecordNeeded(name string) bool {
+	status := m.RecordStatus(name)
+	return status != nil && slices.ContainsFunc(status.Behind, func(id cluster.NodeID) bool { return m.node(id).takesPart() })
+}
+
+// RecordAvailable reports whether a member has stored the newest record of a VM.
+func (m *Manager) RecordAvailable(name string) bool {
+	return len(m.nodesAmong(m.VMRecords[name].Stored, (*node).takesPart)) > 0
+}
+
+// RecordsMissingOn returns the records of configured VMs that a node has not stored, without payloads.
+func (m *Manager) RecordsMissingOn(id cluster.NodeID) []RecordData {
+	var missing []RecordData
+	for _, e := range m.order {
+		if r := m.VMRecords[e.name]; !r.Version.IsZero() && !r.Stored.Has(id) {
+			missing = append(missing, RecordData{Service: e.name, Version: r.Version})
+		}
+	}
+	return missing
+}
+
+// recordChanged accepts a change from the holder, from the only node that runs the VM, or,
+// while the VM is stopped, from the node with the latest edit.
+func (m *Manager) recordChanged(ev RecordChanged) {
+	role, ok := m.RecordRole(ev.Service, ev.Node)
+	latestEdit := ev.Edit && role.Editable && (role.Version.IsZero() || ev.Modified > role.Version.Modified)
+	authoritative := !ev.Edit && (role.Holder || role.SoleOwner && ev.Running)
+	switch r := m.VMRecords[ev.Service]; {
+	case !ok, !latestEdit && !authoritative:
+	case ev.Hash != "":
+		m.nextGeneration(ev)
+	default:
+		r.Problem = ev.Problem
+		m.setVMRecord(ev.Service, r)
+	}
+}
+
+func (m *Manager) nextGeneration(ev RecordChanged) {
+	old, work := m.VMRecords[ev.Service].Version, m.VMRecords[ev.Service].Branch
+	if ev.Hash != old.Hash && !ev.OnlyMoved {
+		m.stateChanged()
+	}
+	next := cluster.RecordVersion{Term: old.Term, Generation: old.Generation + 1, Hash: ev.Hash, Holder: ev.Node, Modified: ev.Modified}
+	if ev.Partial {
+		next.Holder = 0
+	}
+	firstRun, handedOver := old.Term == 0 && ev.Running, old.Term > 0 && next.Holder != old.Holder
+	switch begins := work.Term == 0; {
+	case m.isWork(ev) && (begins || handedOver):
+		if next.Term = max(old.Term+1, m.quorumTerm()); begins {
+			work = branch{old, next.Term}
+		}
+	case firstRun || handedOver:
+		next.Term++
+	}
+	m.setVMRecord(ev.Service, vmRecord{Version: next, Branch: work})
+	m.Services[ev.Service].DefinedOn = next.Holder
+	m.do(StoreRecords{Records: []RecordData{{ev.Service, next, ev.Sealed}}})
+}
+
+// recordRestored replaces the record of a stopped VM.
+func (m *Manager) recordRestored(ev RecordRestored) {
+	name := ev.Change.Service
+	reply := Reply{On: ev.Change.Node, ID: ev.ID}
+	switch _, ok := m.RecordRole(name, ev.Change.Node); {
+	case !ok:
+		reply.Result, reply.Problem = cluster.TryAgain, "the cluster is still forming; try again"
+	case len(m.Services[name].MayRun) > 0 || m.Services[name].Job != nil:
+		reply.Result, reply.Problem = cluster.Failure, fmt.Sprintf("%s may be running; disable it first with 'clusvcadm -d %s'", name, name)
+	default:
+		m.nextGeneration(ev.Change)
+		m.record(cluster.Entry{Service: name, What: "restore", By: ev.By, Reason: "VM record " + ev.Copy})
+	}
+	m.do(reply)
+}
+
+// recordsReported notes what a node has stored, and has the records sent that members lack.
+func (m *Manager) recordsReported(ev RecordsReported) {
+	if !m.node(ev.Node).takesPart() {
+		return
+	}
+	missing := slices.Clone(ev.Missing)
+	if ev.Key != nil {
+		if m.RecordKeys == nil {
+			m.RecordKeys = map[cluster.NodeID]recordKey{}
+		}
+		m.RecordKeys[ev.Node] = recordKey{m.node(ev.Node).Incarnation, ev.Key}
+		missing = slices.Collect(maps.Keys(m.VMRecords))
+	}
+	for _, name := range missing {
+		if r, ok := m.VMRecords[name]; ok {
+			r.Stored = r.Stored.Without(ev.Node)
+			m.VMRecords[name] = r
+		}
+	}
+	if ev.Key != nil && m.has(featureRecordOrder) {
+		m.inventoryReported(ev)
+	} else {
+		for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
+			m.recordStored(name, ev.Node, ev.Stored[name])
+		}
+	}
+	if len(ev.Sent) > 0 {
+		m.do(StoreRecords{Records: ev.Sent, Resent: true})
+	}
+	switch {
+	case ev.Key == nil:
+		m.resendRecords(ev.Missing, ev.Node)
+	case !slices.ContainsFunc(m.nodeIDs(), m.AwaitsInventory):
+		m.resendRecords(slices.Sorted(maps.Keys(m.VMRecords)), 0)
+	}
+}
+
+// recordStored notes one version on a node's disk. The newest version wins.
+func (m *Manager) recordStored(name string, id cluster.NodeID, version cluster.RecordVersion) {
+	r := m.VMRecords[name]
+	switch version.Compare(r.Version) {
+	case -1:
+		return
+	case 1:
+		if s := m.Services[name]; s != nil && s.Owner == 0 && s.DefinedOn == r.Version.Holder {
+			s.DefinedOn = 0
+		}
+		r = vmRecord{Version: version}
+	}
+	othersWait := r.Renumbered
+	r.Stored, r.Renumbered = r.Stored.With(id), false
+	if m.setVMRecord(name, r); othersWait {
+		m.resendRecords([]string{name}, 0)
+	}
+}
+
+// resendRecords has each of the named records that some member lacks sent by a member other than requester.
+func (m *Manager) resendRecords(names []string, requester cluster.NodeID) {
+	bySender := map[cluster.NodeID][]string{}
+	canSend := func(id cluster.NodeID) bool { return id != requester && m.node(id).takesPart() }
+	for _, name := range names {
+		r := m.VMRecords[name]
+		senders := append(slices.Clone(r.Stored), r.Version.Holder) // the holder has it in memory at least
+		if i := slices.IndexFunc(senders, canSend); i >= 0 && m.RecordNeeded(name) {
+			bySender[senders[i]] = append(bySender[senders[i]], name)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(bySender)) {
+		m.do(SendRecords{On: id, Services: bySender[id]})
+	}
+}
+
+// StartRecord tells a node which record to start a VM from.
+type StartRecord struct {
+	Version cluster.RecordVersion // zero if there is no record
+	// Problem is set if the record is known to be stale. Only Holder may then start the VM,
+	// from its own libvirt.
+	Problem string
+	Holder  cluster.NodeID
+}
+
+func (m *Manager) startRecord(name string) StartRecord {
+	r, ok := m.VMRecords[name]
+	if !ok {
+		return StartRecord{}
+	}
+	return StartRecord{r.Version, r.Problem, m.holder(name)}
+}

@@ -1,0 +1,320 @@
+package corosync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/proc"
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	// resolveInterval is after how long names that did not resolve are asked for
+	// again.
+	resolveInterval = 10 * time.Second
+	// applyTime bounds one attempt to have corosync know its settings.
+	applyTime = 40 * time.Second
+	// toolTime bounds corosync-cfgtool: it waits for corosync without end.
+	toolTime = 30 * time.Second
+	// takeOverTime bounds the reload of a corosync that runs already, before this
+	// node is back in the channel.
+	takeOverTime = 5 * time.Second
+)
+
+func (o Options) note(text string) {
+	if o.Note != nil {
+		o.Note(text)
+	}
+}
+
+// locate finds the addresses of all nodes; trouble is what does not resolve, and
+// what that means, in words.
+func (c *Corosync) locate(ctx context.Context, s RingConfig) (at Addresses, failed map[string]error, trouble string) {
+	at, failed = locate(ctx, c.resolve, s.names(), c.addresses(), len(s.Nodes) == 1)
+	var said []string
+	if mtu, conflict := s.linkMTU(at); conflict != "" {
+		said = append(said, fmt.Sprintf("%s (using %d)", conflict, mtu))
+	}
+	for _, n := range s.Nodes {
+		for link, name := range n.Addresses {
+			switch a, ok := at[name]; {
+			case failed[name] == nil:
+			case ok:
+				said = append(said, fmt.Sprintf("%v: using its last known address %v", failed[name], a))
+			case link == 0:
+				said = append(said, fmt.Sprintf("%v: node %s is omitted from the corosync configuration until its name resolves", failed[name], n.Name))
+			default:
+				said = append(said, fmt.Sprintf("%v: the second link is disabled until the name resolves", failed[name]))
+			}
+		}
+	}
+	c.mu.Lock()
+	c.failed, c.known = failed, maps.Clone(at)
+	c.mu.Unlock()
+	return at, failed, strings.Join(said, "; ")
+}
+
+// addresses are those that the names have or had.
+func (c *Corosync) addresses() Addresses {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return maps.Clone(c.known)
+}
+
+// report notes what is wrong, once, and when nothing is any more.
+func (c *Corosync) report(text string) {
+	c.mu.Lock()
+	before := c.reported
+	c.reported = text
+	c.mu.Unlock()
+	switch {
+	case text == before:
+	case text == "":
+		c.opts.note("the corosync configuration matches cluster.conf again, and all node names resolve")
+	default:
+		c.opts.note(text)
+	}
+}
+
+// recordApplied notes what corosync was given. The next cmand goes by its addresses as
+// long as it runs, and by the latest after a boot.
+func (c *Corosync) recordApplied(s RingConfig, at Addresses) {
+	c.mu.Lock()
+	c.applied, c.at = s, at
+	latest, given := c.known, maps.Clone(c.known)
+	c.mu.Unlock()
+	maps.Copy(given, at)
+	if err := errors.Join(given.keep(c.opts.RunDir), latest.keep(c.opts.StateDir)); err != nil {
+		c.opts.note("cannot save the node addresses: " + err.Error())
+	}
+}
+
+// Reload gives corosync new settings: nodes, votes, time-outs. Nothing is done
+// when it has them. All nodes read their files when one of them is told to, so
+// each must have its new file before the last is told. [Corosync.NeedsRestart]
+// says which settings need a restart.
+//
+// A node whose name does not resolve keeps the address that it had; a new one
+// is taken in when it does. After an error it is tried again, now and then,
+// until there are other settings.
+func (c *Corosync) Reload(ctx context.Context, s RingConfig) error {
+	if s.Local != c.Local() || s.Name != c.opts.Ring.Name {
+		return fmt.Errorf("cannot reload corosync: it is node %d of cluster %q and cannot become node %d of cluster %q",
+			c.Local(), c.opts.Ring.Name, s.Local, s.Name)
+	}
+	ctx, cancel := context.WithTimeout(ctx, applyTime)
+	defer cancel()
+	c.mu.Lock()
+	c.wanted = s
+	c.mu.Unlock()
+	err := c.apply(ctx, true)
+	if err != nil {
+		c.mu.Lock()
+		c.reported = err.Error() // by the caller
+		c.mu.Unlock()
+	}
+	c.notify()
+	return err
+}
+
+// apply has corosync know the settings that are wanted, and with recount has it
+// count the votes as they say.
+func (c *Corosync) apply(ctx context.Context, recount bool) (err error) {
+	select {
+	case c.reloadLock <- struct{}{}:
+		defer func() { <-c.reloadLock }()
+	case <-ctx.Done():
+		return fmt.Errorf("cannot reload corosync: another reload is in progress: %w", context.Cause(ctx))
+	}
+	c.mu.Lock()
+	s, before := c.wanted, maps.Clone(c.at)
+	c.mu.Unlock()
+	if err := s.check(); err != nil {
+		return err
+	}
+	at, failed, trouble := c.locate(ctx, s)
+	if err := c.checkNoneDropped(s, at, failed); err != nil {
+		return err
+	}
+	defer func() {
+		c.mu.Lock()
+		c.outdated = err != nil
+		c.mu.Unlock()
+	}()
+	for _, n := range s.Nodes {
+		for _, name := range n.Addresses {
+			if was := before[name]; was.IsValid() && at[name].IsValid() && was != at[name] { // corosync changes none of a link that it has
+				trouble = strings.TrimPrefix(trouble+fmt.Sprintf("; node address %q now resolves to %v: corosync uses %v until it is restarted", name, at[name], was), "; ")
+				at[name] = was
+			}
+		}
+	}
+	if err := c.load(ctx, s, at, recount); err != nil {
+		return err
+	}
+	c.report(trouble)
+	return nil
+}
+
+// load has corosync read s with these addresses, unless it has, and with recount
+// counts the votes as s has them.
+func (c *Corosync) load(ctx context.Context, s RingConfig, at Addresses, recount bool) error {
+	conf, err := c.conf(s, at, logTo(c.opts.LogFile))
+	if err != nil {
+		return err
+	}
+	o := c.opts
+	o.Ring = s
+	changed, err := o.write(conf)
+	if err != nil {
+		return err
+	}
+	if changed || recount && c.votesDiffer(ctx, s) {
+		if err := cfgtool(ctx, "-R"); err != nil {
+			return fmt.Errorf("cannot reload corosync: %w", err)
+		}
+		if err := c.clearPending(); err != nil { // it costs another reload, and no more
+			o.note(err.Error())
+		}
+	}
+	c.recordApplied(s, at)
+	return c.restoreExpected(ctx, s)
+}
+
+// onlyLocal leaves all nodes but this one without an address.
+func (s RingConfig) onlyLocal(at Addresses) Addresses {
+	own := Addresses{}
+	for _, name := range s.local().Addresses {
+		if a, ok := at[name]; ok {
+			own[name] = a
+		}
+	}
+	return own
+}
+
+// checkNoneDropped makes sure that no node falls out of a running ring because its
+// address is not known any more, and that none comes to a list that is short: it
+// may be in a ring with nodes that this node's list lacks.
+func (c *Corosync) checkNoneDropped(s RingConfig, at Addresses, failed map[string]error) error {
+	if len(s.locate(at).nodes) == len(s.Nodes) {
+		return nil
+	}
+	text, err := os.ReadFile(c.opts.conf())
+	if err != nil {
+		return fmt.Errorf("cannot read the node list of corosync: %v", err)
+	}
+	for _, n := range s.Nodes {
+		name := n.Addresses[0]
+		switch listed := strings.Contains(string(text), fmt.Sprintf("\t\tnodeid: %d\n", n.ID)); {
+		case !listed:
+			delete(at, name)
+		case !at[name].IsValid():
+			return fmt.Errorf("corosync keeps its current configuration: %v", failed[name])
+		}
+	}
+	return nil
+}
+
+// votesDiffer tells whether votequorum counts otherwise than it would after a
+// reload: votes were changed, or came from elsewhere.
+func (c *Corosync) votesDiffer(ctx context.Context, s RingConfig) bool {
+	v, err := answer(ctx, c, func() (cluster.Tally, error) { return votes(s.Local, s.Nodes) })
+	if err != nil {
+		return false
+	}
+	return s.differs(v)
+}
+
+// differs compares a count with what a reload would make of it.
+func (s RingConfig) differs(v cluster.Tally) bool {
+	for _, n := range s.Nodes {
+		if votes, ok := v.Nodes[n.ID]; ok && votes != n.Votes {
+			return true
+		}
+	}
+	expected := s.ExpectedByHand
+	if expected == 0 {
+		expected = s.ExpectedVotes
+	}
+	if expected == 0 {
+		expected = s.votes() + s.Device.Votes
+	}
+	return !s.TwoNode && v.Expected != max(expected, v.Total)
+}
+
+// cfgtool has corosync do something (corosync-cfgtool(8)).
+func cfgtool(ctx context.Context, args ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, toolTime)
+	defer cancel()
+	run := func() (string, error) {
+		cmd, out := exec.Command("corosync-cfgtool", args...), proc.Head(4<<10)
+		cmd.Stdout, cmd.Stderr = out, out
+		err := proc.Run(ctx, cmd)
+		return out.String(), err
+	}
+	out, err := run()
+	// corosync refuses requests while a membership is forming.
+	for strings.Contains(out, "CS_ERR_TRY_AGAIN") && wait.Sleep(ctx, 200*time.Millisecond) == nil {
+		out, err = run()
+	}
+	// The tool of corosync 3.1.9 prints this error, but exits with status 0.
+	if err == nil && strings.Contains(out, "Could not reload configuration") {
+		err = errors.New("request refused")
+	}
+	if err != nil && ctx.Err() != nil {
+		err = errors.New("corosync did not respond in time")
+	}
+	if err != nil {
+		return fmt.Errorf("%w: %s", err, strings.TrimSpace(out))
+	}
+	return nil
+}
+
+// notify has tend look at once.
+func (c *Corosync) notify() {
+	wait.Wake(c.changed)
+}
+
+// retryReloads tries again what could not be done: at first after ten seconds,
+// and what corosync refuses less and less often.
+func (c *Corosync) retryReloads(ctx context.Context) {
+	again := time.Duration(0)
+	for {
+		c.mu.Lock()
+		wrong, open := c.outdated, len(c.failed) > 0
+		c.mu.Unlock()
+		var due <-chan time.Time
+		switch {
+		case wrong:
+			again = min(max(2*again, c.opts.ResolveInterval), time.Hour)
+			due = time.After(again)
+		case open:
+			again = 0
+			due = time.After(c.opts.ResolveInterval)
+		default:
+			again = 0
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.ended:
+			return
+		case <-c.changed:
+			again = 0
+			continue
+		case <-due:
+		}
+		inner, cancel := context.WithTimeout(ctx, applyTime)
+		if err := c.apply(inner, false); err != nil && ctx.Err() == nil {
+			c.report(err.Error())
+		}
+		cancel()
+	}
+}

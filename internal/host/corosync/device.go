@@ -1,0 +1,78 @@
+package corosync
+
+import (
+	"context"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Device is the quorum.device section of corosync.conf. The zero value means no device.
+type Device struct {
+	Votes       int
+	Timeout     time.Duration
+	SyncTimeout time.Duration
+	Net         NetDevice // zero for a quorum disk
+}
+
+// NetDevice holds the settings that corosync-qdevice reads.
+type NetDevice struct {
+	Host       string
+	Port       int
+	Algorithm  string
+	TieBreaker string
+	TLS        bool
+}
+
+func (s RingConfig) hasDevice() bool { return s.Device != Device{} }
+
+// deviceVotes is 0 while cman_tool expected asks for a quorum that the device would prevent:
+// votequorum expects at least the votes of the members and the device, even if the device is dead.
+func (s RingConfig) deviceVotes() int {
+	if s.ExpectedByHand > 0 && s.ExpectedByHand <= s.Device.Votes {
+		return 0
+	}
+	return s.Device.Votes
+}
+
+func (b *sections) device(d Device, votes int) {
+	b.line("\ttwo_node: 0") // a reload keeps the value of a key that is omitted
+	b.line("\tdevice {")
+	b.line("\t\tvotes: %d", votes)
+	b.millis("\ttimeout", d.Timeout)
+	b.millis("\tsync_timeout", d.SyncTimeout)
+	if d.Net.Host == "" {
+		b.line("\t\tmodel: disk")
+	} else {
+		b.netDevice(d.Net)
+	}
+	b.line("\t}")
+}
+
+func (b *sections) netDevice(n NetDevice) {
+	tls := "off"
+	if n.TLS {
+		tls = "required" // "on" falls back to plain text
+	}
+	b.line("\t\tmodel: net")
+	b.line("\t\tnet {")
+	b.line("\t\t\thost: %s", n.Host)
+	b.line("\t\t\tport: %d", n.Port)
+	b.line("\t\t\talgorithm: %s", n.Algorithm)
+	b.line("\t\t\ttie_breaker: %s", n.TieBreaker)
+	b.line("\t\t\ttls: %s", tls)
+	b.line("\t\t}")
+}
+
+// restoreExpected repeats cman_tool expected after a reload. With a device, corosync.conf cannot
+// hold the value: votequorum disables the device if expected_votes is that low.
+func (c *Corosync) restoreExpected(ctx context.Context, s RingConfig) error {
+	if !s.hasDevice() || s.ExpectedByHand == 0 {
+		return nil
+	}
+	v, err := answer(ctx, c, func() (cluster.Tally, error) { return votes(s.Local, nil) })
+	if err != nil {
+		return err
+	}
+	return c.SetExpected(ctx, max(s.ExpectedByHand, v.Total))
+}

@@ -1,0 +1,122 @@
+package corosync
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
+)
+
+// join enters the group.
+func (c *Corosync) join(ctx context.Context) error {
+	c.seq = &sequencer{
+		local:     process{c.lib.local, uint32(os.Getpid())},
+		out:       c.deliver,
+		multicast: func(v quorumState) { c.quorumStates.put(localVerdict{quorumState: v}) },
+		announce:  c.announce,
+		sent:      c.sent,
+	}
+	// The verdict first: that of the present ring must be there when the
+	// group says which ring it is.
+	err := retry(ctx, c.lib.track, retryable)
+	if err == nil {
+		err = retry(ctx, c.lib.join, retryable)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot join the corosync process group: %w", err)
+	}
+	return nil
+}
+
+func (c *Corosync) deliver(d cluster.Delivery) {
+	c.queue.put(d)
+	if d.View != nil {
+		wait.Wake(c.newView)
+	}
+}
+
+// serve starts the goroutines of the channel. They end when it is lost, or
+// when stop is called.
+func (c *Corosync) serve() error {
+	wakeR, wakeW, err := os.Pipe()
+	if err != nil {
+		return fmt.Errorf("cannot wait for corosync: %v", err)
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	c.stop = func() {
+		cancel()
+		wakeW.Close() // dispatch sees the other end hang up
+		c.wg.Wait()
+		wakeR.Close()
+		closed := make(chan struct{})
+		go func() { defer close(closed); c.lib.close() }()
+		select {
+		case <-closed:
+		case <-time.After(time.Second): // a corosync that hangs does not answer
+		}
+	}
+	c.wg.Go(func() {
+		c.err = c.dispatch(int32(wakeR.Fd()))
+		close(c.ended)
+		c.queue.end()
+		c.quorumStates.end()
+	})
+	c.wg.Go(func() { c.queue.run(ctx.Done()) })
+	c.wg.Go(func() { c.quorumStates.run(ctx.Done()) })
+	c.wg.Go(func() { c.retryReloads(ctx) })
+	go c.watchSilence(ctx) // not awaited: it blocks while corosync hangs
+	go c.saveRingIDs(ctx)  // not awaited either
+	c.wg.Go(func() { c.multicastVerdicts(ctx) })
+	return nil
+}
+
+// dispatch feeds the sequencer until wake is closed, which is nil, or until
+// corosync is lost.
+func (c *Corosync) dispatch(wake int32) error {
+	const wanted = unix.POLLIN
+	fds := []unix.PollFd{
+		{Fd: int32(c.lib.fds[0]), Events: wanted},
+		{Fd: int32(c.lib.fds[1]), Events: wanted},
+		{Fd: wake, Events: wanted},
+	}
+	for {
+		patience := -1
+		if c.seq.waiting() {
+			patience = int(c.quorumTimeout().Milliseconds())
+		}
+		n, err := unix.Poll(fds, patience)
+		switch {
+		case err == unix.EINTR:
+			continue
+		case err != nil:
+			return &LostError{fmt.Sprintf("cannot wait for corosync: %v", err)}
+		case n == 0:
+			return &LostError{fmt.Sprintf("corosync did not report the quorum state of the new membership within %v", c.quorumTimeout())}
+		case fds[2].Revents != 0:
+			return nil
+		}
+		err = c.lib.dispatch()
+		if (fds[0].Revents|fds[1].Revents)&^wanted != 0 || err != nil {
+			return &LostError{"corosync exited: " + cmp.Or(c.child.Outcome(), "it closed the connection")}
+		}
+	}
+}
+
+// quorumTimeout bounds the wait for the quorum state of a new membership. A failed link
+// delays it on healthy nodes too.
+func (c *Corosync) quorumTimeout() time.Duration { return c.ringConfig().timeouts().LinkRecovery }
+
+// departed notices this node's own clean departure.
+func (c *Corosync) departed(ev groupChange) {
+	for _, d := range ev.left {
+		if d.process == c.seq.local && d.reason == cluster.LeftCleanly {
+			close(c.left)
+		}
+	}
+}

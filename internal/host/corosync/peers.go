@@ -1,0 +1,55 @@
+package corosync
+
+import (
+	"context"
+	"fmt"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
+)
+
+// SplitRingError says that a node can be heard that does not join this node's ring,
+// nor admits this node to its own.
+type SplitRingError struct {
+	Node string // its name
+}
+
+func (e *SplitRingError) Error() string {
+	return fmt.Sprintf("%s is reachable but does not form a membership with this node: check that both have the same cluster.conf (copy it from that node), "+
+		"that the network passes large packets (totem netmtu), and that all nodes reach each other in both directions", e.Node)
+}
+
+// Peers lists the other nodes in this node's membership, and those that are reachable in
+// both directions: a link is up, and a packet arrives within timing.Timeouts.Probe. Both ends
+// of a one-way link therefore see the same fault, whichever of them corosync excludes.
+// Transports other than knet do not report reachability: there heard equals inRing.
+func (c *Corosync) Peers(ctx context.Context) (inRing, heard cluster.NodeIDs, err error) {
+	set := c.ringConfig()
+	look := func() ([]peerStatus, error) {
+		return answer(ctx, c, func() ([]peerStatus, error) { return peerStatuses(set.Nodes) })
+	}
+	before, err := look()
+	if err == nil {
+		err = wait.Sleep(ctx, set.timeouts().Probe)
+	}
+	var now []peerStatus
+	if err == nil {
+		now, err = look()
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("cannot read the node states from corosync: %w", err)
+	}
+	for i, n := range set.Nodes {
+		if n.ID == set.Local {
+			continue
+		}
+		if now[i].joined {
+			inRing = inRing.With(n.ID)
+		}
+		twoWay := now[i].reached && now[i].packets != before[i].packets
+		if twoWay || set.transport() != "knet" && now[i].joined {
+			heard = heard.With(n.ID)
+		}
+	}
+	return inRing, heard, nil
+}

@@ -1,0 +1,106 @@
+package corosync
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+
+	"fangnetz/internal/model/timing"
+	"fangnetz/internal/sys/proc"
+)
+
+// lockFile is held locked by corosync as long as it runs; the place is
+// compiled into it.
+const lockFile = "/var/run/corosync.pid"
+
+// fewCPUs is the largest host on which corosync can use nearly all CPUs. In a storm of join
+// messages, its main thread and knet's sending and receiving threads are all busy.
+const fewCPUs = 4
+
+// RealTime reports whether corosync gets real-time priority on this host. Otherwise it gets the
+// highest normal priority, so that it cannot starve the processes that supervise it.
+func RealTime() bool { return runtime.NumCPU() > fewCPUs }
+
+// systemSection is the part of corosync.conf that describes the process. corosync reads it only
+// when it starts, and accepts a changed one on a reload.
+func (o Options) systemSection() string {
+	scheduling := "\tsched_rr: no\n\tpriority: max\n"
+	if RealTime() {
+		scheduling = ""
+	}
+	return fmt.Sprintf("system {\n\tstate_dir: %s\n%s}\n", o.memoryStateDir(), scheduling)
+}
+
+// logFile returns where corosync logs: a running one stays with its file, whose disk may hang.
+func (o Options) logFile(running bool) string {
+	if !running {
+		return o.process().UsableLog()
+	}
+	conf, _ := os.ReadFile(o.conf()) // a missing file is written again
+	if inMemory := o.process().MemoryLog(); strings.Contains(string(conf), logTo(inMemory)) {
+		return inMemory
+	}
+	return o.LogFile
+}
+
+func (o Options) process() proc.Daemon {
+	return proc.Daemon{Name: "corosync", LockFile: lockFile, LogFile: o.LogFile}
+}
+
+// ownPID returns the process ID of corosync, or 0. It fails if cmand did not start that process.
+func (o Options) ownPID() (int, error) {
+	pid, err := o.process().PID()
+	if pid != 0 && !proc.HasArgument(pid, o.conf()) {
+		return 0, &AlreadyRunningError{pid}
+	}
+	return pid, err
+}
+
+// Running reports whether a corosync runs on this host that an earlier cmand has
+// started with the files in runDir.
+func Running(runDir string) bool {
+	runDir, err := filepath.Abs(runDir)
+	if err != nil {
+		return false
+	}
+	pid, _ := Options{RunDir: runDir}.ownPID() // 0 after any error
+	return pid != 0
+}
+
+// StopRunning stops the corosync that Running reports, if there is one.
+func StopRunning(ctx context.Context, runDir string) error {
+	if !Running(runDir) {
+		return nil
+	}
+	return Options{}.process().Stop(ctx)
+}
+
+// spawn starts a corosync that outlives cmand.
+func spawn(o Options) (*proc.Child, error) {
+	if err := o.copyRingID(diskStateDir, o.memoryStateDir()); err != nil {
+		return nil, fmt.Errorf("cannot restore corosync's membership number: %v", err)
+	}
+	return o.process().Start([]string{o.Corosync, "-f", "-c", o.conf()}, resolverBounds())
+}
+
+// resolverBounds keep corosync from standing still, which costs it the ring,
+// while names are not answered (resolv.conf(5)). An administrator's own stay.
+func resolverBounds() string {
+	return "RES_OPTIONS=" + cmp.Or(os.Getenv("RES_OPTIONS"), "timeout:1 attempts:1")
+}
+
+// stopChild stops a corosync whose start has failed.
+func (c *Corosync) stopChild(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timing.CorosyncExit)
+	defer cancel()
+	return c.child.Stop(ctx)
+}
+
+// exitReason describes the exit of the corosync that this cmand started.
+func (c *Corosync) exitReason() string {
+	return c.child.Outcome() + ": " + c.child.LastLogLine("Corosync Cluster Engine exiting")
+}

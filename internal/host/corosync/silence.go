@@ -1,0 +1,69 @@
+package corosync
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
+)
+
+// silences measures for how long no packet has arrived from each node. The measurement runs all
+// the time, so a dead node's silence is proven by the time that the token expires.
+type silences struct {
+	mu    sync.Mutex
+	nodes map[cluster.NodeID]silence
+}
+
+type silence struct {
+	packets  uint64
+	at       time.Time // of the latest sample
+	observed time.Duration
+}
+
+// sample takes a node's packet counter and returns for how long the node has been silent. The time
+// between two samples does not count if it exceeds maxGap: this host or its corosync may have paused.
+func (s *silences) sample(node cluster.NodeID, packets uint64, now time.Time, maxGap time.Duration) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	next := silence{packets: packets, at: now}
+	if last, ok := s.nodes[node]; ok && last.packets == packets {
+		next.observed = last.observed
+		if gap := now.Sub(last.at); gap <= maxGap {
+			next.observed += gap
+		}
+	}
+	if s.nodes == nil {
+		s.nodes = map[cluster.NodeID]silence{}
+	}
+	s.nodes[node] = next
+	return next.observed
+}
+
+// watchSilence samples the packet counters once per timing.Timeouts.Sample until the channel ends.
+func (c *Corosync) watchSilence(ctx context.Context) {
+	var counters packetCounters
+	defer counters.close()
+	for {
+		set := c.ringConfig()
+		t := set.timeouts()
+		if set.transport() != "knet" || wait.Sleep(ctx, wait.Aligned(t.Sample)) != nil {
+			return
+		}
+		for _, n := range set.Nodes {
+			if n.ID == set.Local {
+				continue
+			}
+			if packets, err := counters.read(n); err == nil { // a missing sample proves no silence
+				c.silences.sample(n.ID, packets, time.Now(), t.Sample+t.Ping)
+			}
+		}
+	}
+}
+
+// ReachedRecently is like Reaches, but also counts the silence before the call. It answers at once
+// if the node has sent nothing for timing.Timeouts.Probe.
+func (c *Corosync) ReachedRecently(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error) {
+	return c.reaches(ctx, node, true)
+}

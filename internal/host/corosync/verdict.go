@@ -1,0 +1,86 @@
+package corosync
+
+import (
+	"context"
+	"time"
+)
+
+// votequorum counts a quorum device only on the nodes that hold its vote, so the members of one
+// ring can get different verdicts. Replicas need the same one. A ring therefore counts the device
+// if any member holds its vote, and the first verdict that is multicast in it applies to all.
+
+// votePoll is how often a node without quorum checks whether another member holds the vote.
+const votePoll = time.Second
+
+// localVerdict is votequorum's verdict on this node.
+type localVerdict struct {
+	quorumState
+	awaited bool // the view of a new ring waits for it
+}
+
+// announce implements sequencer.announce.
+func (c *Corosync) announce(v quorumState) bool {
+	if !c.ringConfig().hasDevice() {
+		return false
+	}
+	c.quorumStates.put(localVerdict{v, true})
+	return true
+}
+
+// multicastVerdicts sends this node's verdicts until the channel ends.
+func (c *Corosync) multicastVerdicts(ctx context.Context) {
+	send := func(v quorumState) { _ = c.multicast(ctx, v.header(), nil) } // fails only at the end
+	changes := make(chan quorumState)
+	defer close(changes)
+	c.wg.Go(func() { debounceQuorumLoss(changes, lossDelay, send) })
+
+	var local localVerdict
+	var last quorumState
+	var poll <-chan time.Time
+	for {
+		select {
+		case next, ok := <-c.quorumStates.out:
+			if !ok {
+				return
+			}
+			local, poll = next, nil
+		case <-poll:
+			local.awaited = false
+		}
+		v := local.quorumState
+		if set := c.ringConfig(); !v.quorate && set.hasDevice() {
+			v.quorate, _ = answer(ctx, c, func() (bool, error) { return quorateWithSharedVote(set.Nodes) }) // no answer is no vote
+			poll = time.After(votePoll)
+		}
+		if local.awaited {
+			send(v)
+		} else if v != last {
+			changes <- v
+		}
+		last = v
+	}
+}
+
+// agreedVerdict returns the verdict for the ring at the head of the events, given the local one.
+// known is false until a member's verdict arrives. overtaken is set if the ring ended before that.
+func (s *sequencer) agreedVerdict(local quorumState) (quorate, known, overtaken bool) {
+	if s.announced != local.ring {
+		if s.announce == nil || !s.announce(local) {
+			return local.quorate, true, false
+		}
+		s.announced = local.ring
+	}
+	for _, ev := range s.events {
+		switch ev := ev.(type) {
+		case ringChange:
+			if ev.ring != local.ring {
+				return false, false, true
+			}
+		case frame:
+			if h, _, ok := parse(ev.data); ok && h.kind == quorumFrame && h.quorumState().ring == local.ring {
+				return h.quorumState().quorate, true, false
+			}
+		}
+	}
+	return false, false, false
+}

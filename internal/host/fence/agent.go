@@ -1,0 +1,158 @@
+package fence
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/proc"
+)
+
+// ErrNotInstalled says that there is no such agent on this host.
+var ErrNotInstalled = errors.New("not found")
+
+// AgentError is an agent that ran, or was to run, and did not succeed.
+type AgentError struct {
+	Status int    // exit status; -1: killed, or it did not start
+	Stderr string // its last words without secrets, 1 KiB at most
+	Cause  error  // why it did not end by itself; nil: it did
+}
+
+// Error is "exit status 1: Connection timed out".
+func (e *AgentError) Error() string {
+	text := fmt.Sprintf("exit status %d", e.Status)
+	if e.Cause != nil {
+		text = e.Cause.Error()
+	}
+	if e.Stderr != "" {
+		text += ": " + e.Stderr
+	}
+	return text
+}
+
+func (e *AgentError) Unwrap() error { return e.Cause }
+
+// folders is where agents are looked for.
+func (f *Fencer) folders() string { return cmp.Or(f.Path, os.Getenv("PATH")+":/usr/sbin:/sbin") }
+
+// run runs the agent of a line once, for agent_timeout (0: two minutes) and its
+// own delays at most. Standard output goes to out, if there is one.
+//
+// Many switches take one login at a time, so another run of the fencedevice is
+// waited for first; for as long as this one may take, as that one may hang.
+func (f *Fencer) run(ctx context.Context, l line, cfg *conf.Config, out io.Writer) error {
+	path, err := find(l.agent, f.folders())
+	if err == nil {
+		l, err = f.withKey(cfg, l)
+	}
+	if err != nil {
+		return &AgentError{Status: -1, Cause: err}
+	}
+	limit := l.limit(cmp.Or(cfg.FenceDaemon.AgentTimeout, 2*time.Minute))
+	waiting, cancel := context.WithTimeout(ctx, limit)
+	defer f.turn(waiting, l.device)()
+	cancel()
+	ctx, cancel = context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
+	defer cancel()
+	return f.execute(ctx, path, nil, l.input(), l.hide, out)
+}
+
+// turn waits until key serves no other caller, or ctx ends; done lets the next one in.
+func (f *Fencer) turn(ctx context.Context, key any) (done func()) {
+	held, _ := f.turns.LoadOrStore(key, make(chan struct{}, 1))
+	turn := held.(chan struct{})
+	select {
+	case turn <- struct{}{}:
+		return func() { <-turn }
+	case <-ctx.Done():
+		return func() {}
+	}
+}
+
+// execute runs an agent with the given standard input, and kills it when ctx ends.
+func (f *Fencer) execute(ctx context.Context, path string, args []string, input string, hide []string, out io.Writer) error {
+	cmd, stderr := exec.Command(path, args...), proc.Head(64<<10)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), out, stderr
+	cmd.Env = append(os.Environ(), "PATH="+f.folders())
+	cmd.WaitDelay = 3 * time.Second
+	err := proc.Run(ctx, cmd)
+	if err == nil {
+		return nil
+	}
+	text := stderr.String()
+	if stderr.Truncated() { // half a secret would not be redacted
+		text = text[:strings.LastIndexByte(text, '\n')+1]
+	}
+	fail := &AgentError{Status: proc.ExitCode(err), Stderr: tail(agentNoise.ReplaceAllString(scrub(text, hide), ""), 1<<10)}
+	if fail.Status < 0 {
+		fail.Cause = err
+	}
+	return fail
+}
+
+// agentNoise matches warnings that Python agents print on every run, and that would bury the error.
+var agentNoise = regexp.MustCompile(`(?m)^.*: (Deprecation|Syntax)Warning: .*\n(  .*\n)?|^.*Ignoring (unknown )?option '(agent|nodename)\b.*\n+`)
+
+// find looks an agent up in a list of folders; an absolute path is taken literally.
+func find(agent, folders string) (string, error) {
+	if filepath.IsAbs(agent) {
+		path, err := exec.LookPath(agent)
+		if err != nil {
+			return "", fmt.Errorf("%w: %v", ErrNotInstalled, err)
+		}
+		return path, nil
+	}
+	if strings.Contains(agent, "/") {
+		return "", fmt.Errorf("%w: the agent must be a program name or an absolute path", ErrNotInstalled)
+	}
+	for _, dir := range filepath.SplitList(folders) {
+		if !filepath.IsAbs(dir) {
+			continue
+		}
+		if path, err := exec.LookPath(filepath.Join(dir, agent)); err == nil {
+			return path, nil
+		}
+	}
+	return "", fmt.Errorf("%w in %s", ErrNotInstalled, folders)
+}
+
+// tail keeps the last n bytes of a text.
+func tail(text string, n int) string {
+	text = strings.TrimSpace(text)
+	if len(text) > n {
+		text = "..." + strings.ToValidUTF8(text[len(text)-n+3:], "")
+	}
+	return text
+}
+
+// notAgents are programs whose names begin like an agent's.
+var notAgents = []string{"fence_ack_manual", "fence_check", "fence_node", "fence_tool", "fence_virtd", "fence_xvmd"}
+
+// Installed returns the names of the agents that are there, sorted.
+func (f *Fencer) Installed() []string {
+	var names []string
+	for _, dir := range filepath.SplitList(f.folders()) {
+		if !filepath.IsAbs(dir) {
+			continue
+		}
+		found, _ := filepath.Glob(filepath.Join(dir, "fence_*")) // an error would be the pattern's
+		for _, path := range found {
+			name := filepath.Base(path)
+			if _, err := exec.LookPath(path); err == nil && !strings.Contains(name, ".") && !slices.Contains(notAgents, name) {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}

@@ -1,0 +1,100 @@
+package fence
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/conf"
+)
+
+// packages have the programs that agents run, and the agents that are not with
+// the others: Debian's name, and Red Hat's. Those of the agents do not bring all
+// of them along.
+var packages = map[string][2]string{
+	"fence_virt":   {"fence-virt", "fence-virt"},
+	"fence_xvm":    {"fence-virt", "fence-virt"},
+	"gnutls-cli":   {"gnutls-bin", "gnutls-utils"},
+	"ipmitool":     {"ipmitool", "ipmitool"},
+	"mpathpersist": {"multipath-tools", "device-mapper-multipath"},
+	"sbd":          {"sbd", "sbd"},
+	"sg_persist":   {"sg3-utils", "sg3_utils"},
+	"sg_turs":      {"sg3-utils", "sg3_utils"},
+	"snmpget":      {"snmp", "net-snmp-utils"},
+	"snmpset":      {"snmp", "net-snmp-utils"},
+	"snmpwalk":     {"snmp", "net-snmp-utils"},
+	"ssh":          {"openssh-client", "openssh-clients"},
+	"telnet":       {"telnet", "telnet"},
+}
+
+// install is the command that brings a program, or an agent.
+func install(program string) string {
+	program = filepath.Base(program)
+	p, ok := packages[program]
+	switch {
+	case ok:
+	case strings.HasPrefix(program, "fence_"):
+		// Debian 13 has one package per agent, Ubuntu has two, and fence-agents-all lacks several agents.
+		single := strings.ReplaceAll(strings.Replace(program, "fence_", "fence-agents-", 1), "_", "-")
+		p = [2]string{single + " || apt-get install fence-agents || apt-get install fence-agents-base fence-agents-extra", "/usr/sbin/" + program}
+	default:
+		return "apt-cache search " + program + " || dnf provides '*/" + program + "'"
+	}
+	return fmt.Sprintf("apt-get install %s || dnf install %s", p[0], p[1])
+}
+
+// programs are the paths of what a run of l starts: the agent has a parameter for
+// each, such as telnet_path.
+func (l line) programs() []string {
+	if l.meta == nil {
+		return nil
+	}
+	var all []string
+	for _, p := range l.meta.Parameters {
+		path, given := l.value(p.Name)
+		if !given {
+			path = p.Default
+		}
+		name, is := strings.CutSuffix(p.Name, "_path")
+		folder := filepath.Base(filepath.Dir(path))
+		if is && !p.Deprecated && filepath.IsAbs(path) && (folder == "bin" || folder == "sbin") && l.starts(name) {
+			all = append(all, path)
+		}
+	}
+	return all
+}
+
+// starts tells whether l makes use of a program that its agent has a parameter for.
+func (l line) starts(program string) bool {
+	has := func(name string) bool { return l.meta.parameter(name) != nil }
+	switch program {
+	case "telnet":
+		return !l.isOn("ssh")
+	case "ssh":
+		return l.isOn("ssh") || !has("telnet_path")
+	case "sudo":
+		return l.isOn("use_sudo")
+	case "gnutlscli":
+		return has("ribcl_version") // fence_ilo's; others have the parameter, and a library
+	case "vgs":
+		_, given := l.value("devices") // of fence_scsi, which looks for them otherwise
+		return !given
+	}
+	return true
+}
+
+// programs looks for what the agent of a fencedevice needs on this host.
+func (r *report) programs(fd conf.FenceDevice, runs []line) {
+	var missing []string
+	for _, l := range runs {
+		for _, path := range l.programs() {
+			if _, err := exec.LookPath(path); err != nil && !slices.Contains(missing, path) {
+				missing = append(missing, path)
+				r.say(conf.Warning, "", "", fd.Name, "fencedevice %q: %s runs %s, which is not installed, so this host cannot fence with it", fd.Name, l.name(), path)
+				r.found[len(r.found)-1].Command = install(path)
+			}
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package fence
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/conf"
+)
+
+// plugOptional are agents whose metadata requires a plug, although they work without one.
+var plugOptional = []string{"fence_amt", "fence_drac5", "fence_openstack"}
+
+// required warns of a node's devices that lack an address, a user name or a plug.
+func (r *report) required(n *conf.Node) {
+	said := map[[2]string]bool{}
+	for _, l := range slices.Concat(r.uses(n), r.lines(n, n.Unfence)) {
+		for _, name := range l.missing() {
+			if key := [2]string{l.device, name}; !said[key] {
+				said[key] = true
+				r.say(conf.Warning, n.Name, "", l.device, "device %q of clusternode %q lacks the attribute %s, which %s requires", l.device, n.Name, name, l.name())
+			}
+		}
+	}
+}
+
+// missing lists the connection parameters that the agent of a network device needs and does not
+// get. Other parameters are not checked, because agents often derive those marked as required.
+func (l line) missing() (names []string) {
+	if l.meta.parameter("ip") == nil {
+		return nil
+	}
+	unset := func(name string) bool {
+		value, _ := l.value(name)
+		p := l.meta.parameter(name)
+		return value == "" && (p == nil || p.Default == "")
+	}
+	lacks := func(name string) bool {
+		p := l.meta.parameter(name)
+		return p != nil && p.Required && unset(name)
+	}
+	// BMC agents accept the address as plug too, so their metadata requires neither.
+	isBMC := l.meta.parameter("port_as_ip") != nil
+	if lacks("ip") || isBMC && unset("ip") && unset("plug") && unset("target") {
+		names = append(names, "ip")
+	}
+	if lacks("username") {
+		names = append(names, "username")
+	}
+	if lacks("plug") && l.meta.parameter("nodename") == nil && !slices.Contains(plugOptional, l.name()) {
+		names = append(names, "plug")
+	}
+	return names
+}

@@ -1,0 +1,87 @@
+package fence
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/proc"
+)
+
+// Status asks every device of a method, from 0, in file order, whatever its
+// action is there; nothing is switched. The error is or wraps ErrUndefined when
+// there is no such method; what went wrong with a device is in its state.
+func (f *Fencer) Status(ctx context.Context, cfg *conf.Config, node cluster.NodeID, method int) ([]cluster.DeviceState, error) {
+	n, m, err := methodOf(cfg, node, method)
+	if err != nil {
+		return nil, err
+	}
+	var all []cluster.DeviceState
+	meta := f.metadata(ctx)
+	for _, d := range m.Devices {
+		l, err := readLine(cfg, n.Name, d, meta)
+		s := cluster.DeviceState{Attempt: l.attempt(m.Name, nil), Exit: -1}
+		if err == nil {
+			err = l.program()
+		}
+		if err == nil {
+			m, _ := meta(l.agent)
+			s.NoStatus = m.lacksStatus()
+		}
+		if err == nil && !s.NoStatus {
+			s.On, s.Exit, err = f.power(ctx, l.asking("status"), cfg)
+		}
+		if err != nil {
+			s.Error = err.Error()
+		}
+		all = append(all, s)
+	}
+	return all, nil
+}
+
+// lacksStatus reports whether the agent lists its actions without status, as fence_kdump does.
+func (m *Metadata) lacksStatus() bool {
+	return m != nil && len(m.Actions) > 0 && m.action("status").Name == ""
+}
+
+// CutOff reports whether a device of a node's own <unfence> says that the node is
+// off: what it was unfenced for has been taken from it. One that does not answer
+// is ignored.
+func (f *Fencer) CutOff(ctx context.Context, cfg *conf.Config, node cluster.NodeID) bool {
+	n := cfg.NodeByID(node)
+	if n == nil {
+		return false
+	}
+	meta := f.metadata(ctx)
+	for _, d := range n.Unfence {
+		l, err := readLine(cfg, n.Name, d, meta)
+		if err == nil {
+			err = l.program()
+		}
+		if err != nil {
+			continue
+		}
+		if on, _, err := f.power(ctx, l.asking("status"), cfg); err == nil && !on {
+			return true
+		}
+	}
+	return false
+}
+
+// power runs an agent for the status, and returns its exit status as well.
+func (f *Fencer) power(ctx context.Context, l line, cfg *conf.Config) (on bool, exit int, err error) {
+	out := proc.Head(64 << 10)
+	err = f.run(ctx, l, cfg, out)
+	if failed, ok := errors.AsType[*AgentError](err); ok {
+		exit = failed.Status
+	}
+	switch {
+	case (exit == 0 || exit == 2) && strings.Contains(strings.ToLower(out.String()), "status: off"):
+		return false, exit, nil
+	case err != nil:
+		return false, exit, err
+	}
+	return true, exit, nil
+}

@@ -1,0 +1,224 @@
+package health
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	checkInterval = 10 * time.Minute // between checks of all VMs
+	checkDelay    = 2 * time.Second  // collects a burst of changes into one check
+	checkTimeout  = time.Minute      // for one batch
+	checkBatch    = 200              // VMs per request, which bounds the memory of both processes
+	retryInterval = time.Minute      // between checks of VMs with problems, per batch of them
+)
+
+// vm is the latest result of the check of one VM.
+type vm struct {
+	svc        conf.Service
+	problems   readiness.Problems // only those that are replicated
+	uses       []readiness.Target
+	retry      bool   // the VM has a problem, or a need was not checked
+	unfinished bool   // the check ended early
+	suspected  bool   // a fault awaits its confirmation
+	check      uint64 // the number of the check that gave the result; 0: none yet
+}
+
+// Recheck schedules a check of a VM, such as vm:web. It does not block.
+func (m *Monitor) Recheck(service string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.due[service] = true
+	wait.Wake(m.wake)
+}
+
+// RecheckAll schedules a check of all VMs. It does not block.
+func (m *Monitor) RecheckAll() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.checkAll = true
+	wait.Wake(m.wake)
+}
+
+func (m *Monitor) recheckWhere(wanted func(*vm) bool) {
+	for _, svc := range m.selectVMs(wanted) {
+		m.Recheck(svc.FullName())
+	}
+}
+
+// failsAlone reports whether the check of a VM has found a fault that no probe sees, such as I/O errors
+// in one file. Such a VM is checked as often as a need is probed.
+func (m *Monitor) failsAlone(v *vm) bool {
+	return slices.ContainsFunc(v.problems, func(p readiness.Problem) bool { return isFailing(p) && !m.probeCovers(p) })
+}
+
+func isFailing(p readiness.Problem) bool { return p.Severity == cluster.Failing }
+
+// runChecks checks VMs when they are due, until ctx ends.
+func (m *Monitor) runChecks(ctx context.Context) {
+	m.RecheckAll()
+	m.checkDue(ctx)
+	go m.awaitFirstProbes()
+	periodic := time.NewTicker(checkInterval)
+	defer periodic.Stop()
+	var retry, due <-chan time.Time
+	for {
+		if n := len(m.selectVMs(func(v *vm) bool { return v.retry })); n > 0 && retry == nil {
+			retry = time.After(retryInterval * time.Duration(1+n/checkBatch))
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-periodic.C:
+			m.RecheckAll()
+		case <-retry:
+			retry = nil
+			m.recheckWhere(func(v *vm) bool { return v.retry })
+		case <-m.wake:
+			if due == nil {
+				due = time.After(checkDelay)
+			}
+		case <-due:
+			due = nil
+			m.checkDue(ctx)
+		}
+	}
+}
+
+func (m *Monitor) checkDue(ctx context.Context) {
+	m.mu.Lock()
+	all, due := m.checkAll, m.due
+	m.checkAll, m.due = false, map[string]bool{}
+	m.mu.Unlock()
+	if m.configure(ctx) != nil {
+		return
+	}
+	for batch := range slices.Chunk(m.selectVMs(func(v *vm) bool { return all || due[v.svc.FullName()] }), checkBatch) {
+		if _, err := m.check(ctx, readiness.Request{VMs: batch, Timeout: checkTimeout}, true); err != nil && ctx.Err() == nil {
+			m.o.Log.Warn("cannot check whether VMs can start on this node; run cmand doctor", "err", err)
+		}
+	}
+}
+
+// configure adopts the active configuration.
+func (m *Monitor) configure(ctx context.Context) error {
+	m.configuring <- struct{}{}
+	defer func() { <-m.configuring }()
+	c, err := m.o.Cluster.ActiveConfig(ctx)
+	m.mu.Lock()
+	known := c == m.conf
+	m.mu.Unlock()
+	if err != nil || known {
+		return err
+	}
+	m.update(ctx, func() {
+		before := m.vms
+		m.conf, m.pinned, m.vms = c, readiness.Pinned(c), map[string]*vm{}
+		for _, svc := range readiness.VMsOf(c, m.o.Node) {
+			v := before[svc.FullName()]
+			if v == nil {
+				v = &vm{}
+			}
+			v.svc, m.vms[svc.FullName()] = svc, v
+		}
+		m.assignNeeds()
+	})
+	return nil
+}
+
+// selectVMs returns the wanted VMs of this node, sorted by name.
+func (m *Monitor) selectVMs(wanted func(*vm) bool) (selected []conf.Service) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, v := range m.vms {
+		if wanted(v) {
+			selected = append(selected, v.svc)
+		}
+	}
+	slices.SortFunc(selected, func(a, b conf.Service) int { return strings.Compare(a.Name, b.Name) })
+	return selected
+}
+
+// check runs one check. It keeps the results, unless they are about a live definition.
+// If damped is set, a VM that begins to fail must do so in a second check too.
+func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool) (readiness.Report, error) {
+	if len(req.VMs) == 0 || m.o.Prober == nil {
+		return readiness.Report{}, nil
+	}
+	m.mu.Lock()
+	m.checks++
+	number := m.checks
+	req.Pinned = m.pinned
+	for id, n := range m.needs {
+		if n.hangs() {
+			req.Hung = append(req.Hung, id)
+		}
+	}
+	m.mu.Unlock()
+	report, err := m.o.Prober.Check(ctx, req)
+	if req.Live != "" {
+		return report, err
+	}
+	m.update(ctx, func() {
+		for _, svc := range req.VMs {
+			v, found := m.vms[svc.FullName()], report.Problems[svc.FullName()]
+			switch {
+			case v == nil || v.check > number: // removed, or checked again meanwhile
+			case err != nil:
+				v.retry = true
+			case damped && v.beginsToFail(found) && !v.suspected:
+				v.suspected, m.due[svc.FullName()] = true, true
+				wait.Wake(m.wake)
+			default:
+				v.check, v.suspected = number, false
+				v.take(found, report.Uses[svc.FullName()])
+			}
+		}
+		if err == nil {
+			m.hooks = report.Hooks
+			m.assignNeeds()
+		}
+	})
+	return report, err
+}
+
+func (v *vm) beginsToFail(found readiness.Problems) bool {
+	return v.check > 0 && slices.ContainsFunc(found, isFailing) && !slices.ContainsFunc(v.problems, isFailing)
+}
+
+// take replaces the VM's results. What the check could not decide keeps its previous result.
+func (v *vm) take(found readiness.Problems, uses []readiness.Target) {
+	unknown, unfinished := map[cluster.Need]bool{}, false
+	var problems readiness.Problems
+	for _, p := range found {
+		switch {
+		case p.Need.Kind == cluster.NeedLibvirt, p.Need == cluster.Need{} && p.Severity == cluster.Unknown:
+			unfinished = true // the probe of libvirtd reports its problem
+		case p.Severity == cluster.Unknown, p.Severity == cluster.Hung: // only a probe notices when a hang ends
+			unknown[p.Need] = true
+		case p.Severity.Replicated():
+			problems = append(problems, p)
+		}
+	}
+	for _, old := range v.problems {
+		replaced := slices.ContainsFunc(problems, func(p readiness.Problem) bool { return p.Need == old.Need && p.Severity == old.Severity })
+		if (unfinished || unknown[old.Need]) && !replaced {
+			problems = append(problems, old)
+		}
+	}
+	for _, old := range v.uses {
+		if (unfinished || unknown[old.Need]) && !slices.ContainsFunc(uses, func(t readiness.Target) bool { return t.Need == old.Need }) {
+			uses = append(slices.Clip(uses), old)
+		}
+	}
+	mayEnd := func(p readiness.Problem) bool { return p.Severity != cluster.Unshared } // without a new definition
+	v.problems, v.uses, v.unfinished = problems, uses, unfinished
+	v.retry = unfinished || len(unknown) > 0 || slices.ContainsFunc(problems, mayEnd)
+}

@@ -1,0 +1,144 @@
+package health
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
+)
+
+// gateTimeout is how long an operation on a VM waits for the VM's storage to respond.
+const gateTimeout = 5 * time.Second
+
+// Gate probes the storage of a VM now. If some of it hangs, Gate submits that problem and
+// returns it. It returns nil if the storage responds, even with an error, or cannot be probed.
+func (m *Monitor) Gate(ctx context.Context, service string) *cluster.Problem {
+	if m.hungStorage(service) == nil && m.configure(ctx) == nil {
+		m.probeStorage(ctx, service)
+	}
+	p := m.hungStorage(service)
+	if p != nil {
+		m.submit(ctx) // another goroutine may have recorded the problem and not yet submitted it
+	}
+	return p
+}
+
+func (m *Monitor) probeStorage(ctx context.Context, service string) {
+	m.mu.Lock()
+	v := m.vms[service]
+	var unchecked readiness.Request
+	if v != nil && len(v.uses) == 0 && (v.check == 0 || v.unfinished) {
+		unchecked.VMs, unchecked.Timeout = append(unchecked.VMs, v.svc), gateTimeout
+	}
+	m.mu.Unlock()
+	_, _ = m.check(ctx, unchecked, false) // finds the VM's storage; without a result there is nothing to probe
+	m.probeNow(ctx, m.storageOf(service), func(found *readiness.Problem) bool { return severityOf(found) == cluster.Hung })
+}
+
+func (m *Monitor) storageOf(service string) (needs []*need) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if v := m.vms[service]; v != nil {
+		for _, t := range v.uses {
+			if n := m.needs[t.Need]; t.Need.Kind.IsStorage() && !slices.Contains(needs, n) {
+				needs = append(needs, n)
+			}
+		}
+	}
+	return needs
+}
+
+// hungStorage returns the problem of the first of a VM's storage needs whose probe hangs.
+func (m *Monitor) hungStorage(service string) *cluster.Problem {
+	needs := m.storageOf(service)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, n := range needs {
+		if n.hangs() {
+			return &cluster.Problem{Need: n.target.Need, Severity: cluster.Hung, Text: m.display(n.problem.Text), Services: []string{service}}
+		}
+	}
+	return nil
+}
+
+// probeNow probes needs in parallel, and records without confirmation the results that count.
+func (m *Monitor) probeNow(ctx context.Context, needs []*need, counts func(found *readiness.Problem) bool) {
+	var wg sync.WaitGroup
+	for _, n := range needs {
+		wg.Go(func() {
+			if found, known := m.probe(ctx, n, gateTimeout); known && counts(found) && severityOf(found) != m.severity(n) {
+				m.record(ctx, n, found)
+				wait.Wake(n.wake)
+			}
+		})
+	}
+	wg.Wait()
+}
+
+// Question asks a node for fresh results, on behalf of a dry run, a migration or cmand doctor.
+type Question struct {
+	Services  []string            `json:",omitempty"` // empty: all VMs
+	MigrateTo map[string][]string `json:",omitempty"` // as in readiness.Request
+	Live      string              `json:",omitempty"` // as in readiness.Request
+}
+
+// CheckNow probes and checks VMs, submits the changes, and returns the problems of all severities.
+// The check takes at most the given time, of which the probes use up to 5 s.
+func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration) (readiness.Report, error) {
+	deadline := time.Now().Add(limit)
+	if err := m.configure(ctx); err != nil {
+		return readiness.Report{}, err
+	}
+	services := slices.Sorted(slices.Values(q.Services))
+	asked := func(service string) bool {
+		_, found := slices.BinarySearch(services, service)
+		return found || len(services) == 0
+	}
+	var storage, others []*need
+	m.mu.Lock()
+	for id, n := range m.needs {
+		switch concerned := len(n.services) == 0 || slices.ContainsFunc(n.services, asked); {
+		case !concerned || n.hangs(): // its outstanding probe returns as soon as the need recovers
+		case id.Kind.IsStorage():
+			storage = append(storage, n)
+		default:
+			others = append(others, n)
+		}
+	}
+	m.mu.Unlock()
+	var wg sync.WaitGroup
+	wg.Go(func() { m.probeNow(ctx, storage, func(*readiness.Problem) bool { return true }) }) // as Gate would judge it
+	m.probeNow(ctx, others, func(found *readiness.Problem) bool { return severityOf(found) != cluster.Hung })
+	wg.Wait()
+	vms := m.selectVMs(func(v *vm) bool { return asked(v.svc.FullName()) })
+	report, err := m.check(ctx, readiness.Request{VMs: vms, MigrateTo: q.MigrateTo, Live: q.Live, Timeout: time.Until(deadline)}, false)
+	m.submit(ctx)
+	return m.reply(report, asked), err
+}
+
+// reply adds the probes' problems to the report of a check, and prepares it for other nodes.
+func (m *Monitor) reply(report readiness.Report, asked func(service string) bool) readiness.Report {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	reply := readiness.Report{HostUUID: report.HostUUID, Hooks: report.Hooks, Problems: map[string]readiness.Problems{}}
+	for service := range m.vms {
+		if !asked(service) {
+			continue
+		}
+		problems := slices.DeleteFunc(slices.Clone(report.Problems[service]), m.probeCovers)
+		for _, t := range slices.Concat(report.Uses[service], m.o.HostTargets) {
+			if n := m.needs[t.Need]; n != nil && n.problem != nil && !slices.Contains(problems, *n.problem) {
+				problems = append(problems, *n.problem)
+			}
+		}
+		for _, p := range problems {
+			p.Text, p.Command = m.display(p.Text), "" // only cmand doctor shows commands
+			reply.Problems[service] = append(reply.Problems[service], p)
+		}
+	}
+	return reply
+}

@@ -1,0 +1,61 @@
+package health
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+const (
+	fenceInterval = time.Hour
+	fenceRetry    = 5 * time.Minute // after a failure, or a change of members or configuration
+)
+
+// Fencing is what a Monitor needs in order to query fence devices.
+type Fencing interface {
+	FenceView(ctx context.Context) FenceView
+	// QueryDevices asks a node's fence devices for their status, and submits the result if it is new.
+	QueryDevices(ctx context.Context, c *conf.Config, victim conf.Node)
+}
+
+// FenceView is the state of the cluster that decides whether fence devices are queried.
+type FenceView struct {
+	Conf    *conf.Config
+	Cluster cluster.Info // changes with the membership and the configuration
+	Members cluster.NodeIDs
+	Working cluster.NodeIDs // nodes whose devices have passed their last query
+	// Quiet is set if the cluster accepts results, and nothing else needs the devices.
+	Quiet bool
+}
+
+// watchFencing queries the fence devices of the next member until ctx ends. Many devices accept
+// only one session, so members begin at different times, and wait while a node awaits fencing.
+func (m *Monitor) watchFencing(ctx context.Context) {
+	var checked cluster.Info
+	var checkedAt time.Time
+	for pause := fenceRetry - time.Duration(m.o.Node%16)*7*time.Second; sleep(ctx, pause, nil); pause = fenceRetry {
+		query, cancel := context.WithCancel(ctx) // each agent has its own timeout
+		m.mu.Lock()
+		m.stopFenceQuery = cancel
+		m.mu.Unlock()
+		if v := m.o.Fencing.FenceView(query); v.Quiet && len(v.Members) > 1 && !v.Conf.FenceDaemon.NoMonitor {
+			next := v.Members[(slices.Index(v.Members, m.o.Node)+1)%len(v.Members)]
+			due := v.Cluster != checked || !v.Working.Has(next) || time.Since(checkedAt) >= fenceInterval
+			if victim := v.Conf.NodeByID(next); due && victim != nil {
+				checked, checkedAt = v.Cluster, time.Now()
+				m.o.Fencing.QueryDevices(query, v.Conf, *victim)
+			}
+		}
+		cancel()
+	}
+}
+
+// YieldFenceDevices cancels the periodic query, which must not keep a device from fencing. It does not block.
+func (m *Monitor) YieldFenceDevices() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.stopFenceQuery()
+}

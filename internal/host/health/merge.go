@@ -1,0 +1,97 @@
+package health
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+)
+
+// maxText limits the text of a problem, which every node keeps in memory, in bytes.
+const maxText = 400
+
+// problemKey identifies the problems that VMs have in common.
+type problemKey struct {
+	need     cluster.Need
+	severity cluster.Severity
+	text     string
+}
+
+// merge builds the report from the results of probes and checks.
+func (m *Monitor) merge() cluster.NodeHealth {
+	affected := map[problemKey][]string{}
+	for _, service := range slices.Sorted(maps.Keys(m.vms)) {
+		for _, p := range m.vms[service].problems {
+			if key := (problemKey{p.Need, p.Severity, p.Text}); !m.probeCovers(p) {
+				affected[key] = append(affected[key], service)
+			}
+		}
+	}
+	for id, n := range m.needs {
+		if p := n.problem; p != nil {
+			affected[problemKey{id, p.Severity, p.Text}] = slices.Clone(n.services)
+		}
+	}
+	report := cluster.NodeHealth{Hooks: m.hooks}
+	for key, services := range affected {
+		key.need.Name = m.conf.Secrets.Redact(key.need.Name)
+		report.Problems = append(report.Problems, cluster.Problem{Need: key.need, Severity: key.severity, Text: m.display(key.text), Services: slices.Compact(services)})
+	}
+	slices.SortFunc(report.Problems, func(a, b cluster.Problem) int {
+		return cmp.Or(cmp.Compare(a.Need.Kind, b.Need.Kind), cmp.Compare(a.Need.Name, b.Need.Name),
+			cmp.Compare(strconv.FormatBool(a.Need.ReadOnly), strconv.FormatBool(b.Need.ReadOnly)),
+			cmp.Compare(a.Severity, b.Severity), cmp.Compare(a.Text, b.Text), slices.Compare(a.Services, b.Services))
+	})
+	return report
+}
+
+// probeCovers reports whether a probe has found a fault of the need that a problem from a check
+// is about. That fault explains the problem.
+func (m *Monitor) probeCovers(p readiness.Problem) bool {
+	n := m.needs[p.Need]
+	return n != nil && (n.hangs() || severityOf(n.problem) == cluster.Failing)
+}
+
+// display returns a text without secrets and of bounded length.
+func (m *Monitor) display(text string) string {
+	if text = m.conf.Secrets.Redact(text); len(text) > maxText {
+		text = text[:maxText] + "..."
+	}
+	return strings.ToValidUTF8(text, "") // JSON would change invalid bytes, and the report would never equal its replica
+}
+
+// logChanges logs one line for each need that has become unmet, unmet in another way, or met.
+func (m *Monitor) logChanges(before, after cluster.NodeHealth) {
+	seen, unmet := map[problemKey]bool{}, map[cluster.Need]bool{}
+	for _, p := range before.Problems {
+		seen[problemKey{need: p.Need, severity: p.Severity}] = true
+	}
+	for _, p := range after.Problems {
+		unmet[p.Need] = true
+		if key := (problemKey{need: p.Need, severity: p.Severity}); !seen[key] {
+			seen[key] = true
+			m.o.Log.Warn("this node does not meet a need of its VMs; run cmand doctor",
+				"need", describe(p.Need), "severity", p.Severity, "reason", p.Text, "services", listServices(p.Services))
+		}
+	}
+	for _, p := range before.Problems {
+		if !unmet[p.Need] {
+			unmet[p.Need] = true
+			m.o.Log.Info("a need is no longer unmet on this node", "need", describe(p.Need))
+		}
+	}
+}
+
+func describe(n cluster.Need) string { return strings.TrimSpace(string(n.Kind) + " " + n.Name) }
+
+func listServices(services []string) string {
+	const shown = 3
+	if more := len(services) - shown; more > 0 {
+		return strings.Join(services[:shown], ", ") + " and " + cluster.Plural(more, "other")
+	}
+	return cmp.Or(strings.Join(services, ", "), "all")
+}

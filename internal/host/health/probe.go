@@ -1,0 +1,163 @@
+package health
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	probeInterval = 10 * time.Second // between probes of a need that is met
+	unmetInterval = 5 * time.Second  // between probes of a need that is not
+	confirmDelay  = 2 * time.Second  // before the probe that must confirm a change
+	// probeTimeout is how long a probe may take before its need counts as hung. A busy disk or
+	// libvirtd responds well within it, and an incident still shows after at most 30 s.
+	probeTimeout = 20 * time.Second
+)
+
+// need is the state of one probed need. Monitor.mu guards it.
+type need struct {
+	target   readiness.Target
+	services []string           // the VMs that use it, sorted; empty: the whole node
+	problem  *readiness.Problem // nil: the need is met
+	probed   chan struct{}      // closed after the first probe
+	wake     chan struct{}      // holds one when the next probe should not wait
+	stop     func()
+}
+
+func (n *need) hangs() bool { return n.problem != nil && n.problem.Severity == cluster.Hung }
+
+// assignNeeds starts and stops the probes, so that there is one for each need in use.
+func (m *Monitor) assignNeeds() {
+	wanted := map[cluster.Need]*need{}
+	for _, service := range slices.Sorted(maps.Keys(m.vms)) {
+		for _, t := range m.vms[service].uses {
+			if wanted[t.Need] == nil {
+				wanted[t.Need] = &need{target: t}
+			}
+			if n := wanted[t.Need]; len(n.services) == 0 || n.services[len(n.services)-1] != service {
+				n.services = append(n.services, service)
+			}
+		}
+	}
+	for _, t := range m.o.HostTargets {
+		if t.Need.Kind != cluster.NeedLibvirt || len(m.vms) > 0 {
+			wanted[t.Need] = &need{target: t}
+		}
+	}
+	for id, n := range m.needs {
+		if wanted[id] == nil {
+			n.stop()
+			delete(m.needs, id)
+		}
+	}
+	for id, n := range wanted {
+		if known := m.needs[id]; known != nil {
+			known.target, known.services = n.target, n.services
+			continue
+		}
+		ctx, stop := context.WithCancel(m.lifetime)
+		n.probed, n.wake, n.stop = make(chan struct{}), make(chan struct{}, 1), stop
+		m.needs[id] = n
+		go m.watch(ctx, n)
+	}
+}
+
+// watch probes a need until ctx ends. A change counts when two consecutive probes agree on it.
+// A hang needs no confirmation, because it has lasted for probeTimeout.
+func (m *Monitor) watch(ctx context.Context, n *need) {
+	found, known := m.probe(ctx, n, probeTimeout)
+	if known {
+		m.record(ctx, n, found) // there is no earlier result that could flap
+	}
+	close(n.probed)
+	for suspected := false; ; {
+		pause := probeInterval
+		if suspected {
+			pause = confirmDelay
+		} else if m.severity(n) != "" {
+			pause = unmetInterval
+		}
+		if !sleep(ctx, pause, n.wake) {
+			return
+		}
+		switch found, known = m.probe(ctx, n, probeTimeout); {
+		case !known || severityOf(found) == m.severity(n):
+			suspected = false
+		case suspected || severityOf(found) == cluster.Hung:
+			suspected = false
+			m.record(ctx, n, found)
+		default:
+			suspected = true
+		}
+	}
+}
+
+// probe returns the need's problem, or nil if it has none. Without a result, known is false.
+func (m *Monitor) probe(ctx context.Context, n *need, timeout time.Duration) (found *readiness.Problem, known bool) {
+	m.mu.Lock()
+	target := n.target
+	m.mu.Unlock()
+	result, err := m.o.Prober.Probe(ctx, target, timeout)
+	switch severity := severityOf(result.Problem); {
+	case err != nil || severity == cluster.Unknown:
+		return nil, false
+	case !severity.Replicated():
+		return nil, true
+	case severity == cluster.Blocker && target.Need.Kind == cluster.NeedLibvirt: // no hook can supply it
+		failing := *result.Problem
+		failing.Severity = cluster.Failing
+		return &failing, true
+	}
+	return result.Problem, true
+}
+
+// record makes a result count. The text of a problem stays the same until its severity changes.
+func (m *Monitor) record(ctx context.Context, n *need, found *readiness.Problem) {
+	if severityOf(found) == m.severity(n) {
+		return
+	}
+	m.update(ctx, func() {
+		if n.problem = found; found != nil {
+			return
+		}
+		id := n.target.Need
+		outdated := func(p readiness.Problem) bool { return p.Need == id && isFailing(p) }
+		for service, v := range m.vms { // the check may have skipped the need, or seen the same fault
+			if _, uses := slices.BinarySearch(n.services, service); uses || v.retry && len(n.services) == 0 {
+				v.problems = slices.DeleteFunc(v.problems, outdated)
+				m.due[service] = true
+				wait.Wake(m.wake)
+			}
+		}
+	})
+}
+
+func (m *Monitor) severity(n *need) cluster.Severity {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return severityOf(n.problem)
+}
+
+func severityOf(p *readiness.Problem) cluster.Severity {
+	if p == nil {
+		return ""
+	}
+	return p.Severity
+}
+
+// awaitFirstProbes ends the first round.
+func (m *Monitor) awaitFirstProbes() {
+	defer close(m.firstRound)
+	m.mu.Lock()
+	needs := slices.Collect(maps.Values(m.needs))
+	m.mu.Unlock()
+	for _, n := range needs {
+		<-n.probed
+	}
+}

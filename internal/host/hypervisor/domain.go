@@ -1,0 +1,155 @@
+package hypervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// list returns all machines that this libvirtd knows, or those that which selects.
+func (c *conn) list(ctx context.Context, which libvirt.ConnectListAllDomainsFlags) ([]cluster.VM, error) {
+	machines, err := query(ctx, c, "", func(_ context.Context, l *link) ([]cluster.VM, error) {
+		doms, err := l.ListAllDomains(which)
+		if err != nil {
+			return nil, err
+		}
+		defer func() {
+			for i := range doms {
+				doms[i].Free()
+			}
+		}()
+		transient, err := transientUUIDs(l)
+		if err != nil {
+			return nil, err
+		}
+		var machines []cluster.VM
+		for i := range doms {
+			m, err := readState(&doms[i])
+			m.Defined = !transient[m.UUID]
+			if isNoDomain(err) {
+				continue // gone since it was listed
+			}
+			if err != nil {
+				return nil, err
+			}
+			machines = append(machines, m)
+		}
+		return machines, nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot list VMs: %w", err)
+	}
+	return machines, nil
+}
+
+// transientUUIDs returns the domains that have no definition, with one call to libvirtd.
+func transientUUIDs(l *link) (map[string]bool, error) {
+	domains, err := l.ListAllDomains(libvirt.CONNECT_LIST_DOMAINS_TRANSIENT)
+	uuids := map[string]bool{}
+	for i := range domains {
+		uuid, uuidErr := domains[i].GetUUIDString()
+		uuids[uuid], err = true, errors.Join(err, uuidErr)
+		domains[i].Free()
+	}
+	return uuids, err
+}
+
+// lookup returns the machine called name, and whether this libvirtd knows
+// it. It reports false only when libvirtd says so itself.
+func (c *conn) lookup(ctx context.Context, name string) (m cluster.VM, found bool, err error) {
+	m, err = query(ctx, c, name, withDomain(name, read))
+	switch {
+	case isNoDomain(err):
+		return cluster.VM{}, false, nil
+	case err != nil:
+		return cluster.VM{}, false, fmt.Errorf("cannot look up VM %q: %w", name, err)
+	}
+	return m, true, nil
+}
+
+// onDomain runs f, which makes one call, on the domain called name, in the
+// way of do.
+func onDomain[T any](ctx context.Context, c *conn, limit time.Duration, name string, f func(*libvirt.Domain) (T, error)) (T, error) {
+	return do(ctx, c, limit, withDomain(name, f))
+}
+
+// withDomain is f for a connection.
+func withDomain[T any](name string, f func(*libvirt.Domain) (T, error)) func(context.Context, *link) (T, error) {
+	return func(ctx context.Context, l *link) (v T, err error) {
+		d, err := l.LookupDomainByName(name)
+		if err != nil {
+			return v, err
+		}
+		defer d.Free()
+		if err := ctx.Err(); err != nil {
+			return v, err
+		}
+		return f(d)
+	}
+}
+
+// act is onDomain for a call without an answer.
+func act(ctx context.Context, c *conn, limit time.Duration, name string, f func(*libvirt.Domain) error) error {
+	_, err := onDomain(ctx, c, limit, name, func(d *libvirt.Domain) (struct{}, error) { return struct{}{}, f(d) })
+	return err
+}
+
+// read returns the state of d. It makes no call that waits for the domain's job, as reading the
+// XML does from libvirt 11.0: an incoming migration holds that job from beginning to end.
+func read(d *libvirt.Domain) (cluster.VM, error) {
+	m, err := readState(d)
+	if err == nil {
+		m.Defined, err = d.IsPersistent()
+	}
+	return m, err
+}
+
+// readState is read without Defined. A running domain costs one call to libvirtd.
+func readState(d *libvirt.Domain) (cluster.VM, error) {
+	var m cluster.VM
+	var err error
+	if m.Name, err = d.GetName(); err != nil {
+		return m, err
+	}
+	if m.UUID, err = d.GetUUIDString(); err != nil {
+		return m, err
+	}
+	state, reason, err := d.GetState()
+	if err != nil {
+		return m, err
+	}
+	m.State, m.Reason = stateWord(state), reasonWord(state, reason)
+	// A crashed domain may or may not have been kept: active means that a
+	// QEMU is there.
+	if m.Running = state == libvirt.DOMAIN_RUNNING; !m.Running {
+		m.Running, err = d.IsActive()
+	}
+	return m, err
+}
+
+// inTransition reports whether a VM is starting or is one end of a migration.
+func inTransition(m cluster.VM) bool {
+	return m.State == "paused" && (m.Reason == "migrating" || m.Reason == "starting up")
+}
+
+// persistentXML returns the definition of a domain, with secrets such as VNC passwords.
+func persistentXML(d *libvirt.Domain) (string, error) {
+	return d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE | libvirt.DOMAIN_XML_SECURE)
+}
+
+// isNoDomain reports whether libvirtd said that there is no such domain.
+func isNoDomain(err error) bool { return hasCode(err, libvirt.ERR_NO_DOMAIN) }
+
+func hasCode(err error, code libvirt.ErrorNumber) bool {
+	var f fault
+	if errors.As(err, &f) {
+		return f.code == code
+	}
+	var v libvirt.Error
+	return errors.As(err, &v) && v.Code == code
+}

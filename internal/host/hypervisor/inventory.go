@@ -1,0 +1,226 @@
+package hypervisor
+
+import (
+	"context"
+	"encoding/xml"
+	"errors"
+	"path/filepath"
+	"time"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+)
+
+// Inventory returns the libvirtd of a VM for the readiness check.
+func (h *Host) Inventory(svc conf.Service) (readiness.Libvirt, error) {
+	c, err := h.place(svc)
+	return inventory{c}, err
+}
+
+// inventory implements readiness.Libvirt. The check limits the time of its calls.
+type inventory struct{ c *conn }
+
+// inquire is do, with libvirt's definite refusals translated into readiness.Unmet.
+func inquire[T any](ctx context.Context, i inventory, f func(*link) (T, error)) (T, error) {
+	v, err := do(ctx, i.c, 0, func(_ context.Context, l *link) (T, error) { return f(l) })
+	if refusal, ok := errors.AsType[fault](err); ok {
+		switch refusal.code {
+		case libvirt.ERR_NO_STORAGE_POOL, libvirt.ERR_NO_NETWORK, libvirt.ERR_NO_NWFILTER, libvirt.ERR_NO_SECRET:
+			err = readiness.Undefined
+		case libvirt.ERR_NO_STORAGE_VOL:
+			err = readiness.Missing
+		case libvirt.ERR_CPU_INCOMPATIBLE:
+			err = readiness.Unmet("is not available: " + refusal.message)
+		}
+	}
+	return v, err
+}
+
+// inquiries admits one question per domain. It outlives a Host, because every check opens its own.
+var inquiries gate
+
+// inquireDomain is onDomain for a periodic question. While libvirtd holds a domain locked on
+// storage that hangs, each further lookup would occupy one of its workers.
+func inquireDomain[T any](ctx context.Context, i inventory, vm string, f func(*libvirt.Domain) (T, error)) (T, error) {
+	return do(ctx, i.c, 0, func(ctx context.Context, l *link) (none T, _ error) {
+		leave, err := inquiries.enter(ctx, i.c.uri+" "+vm, i.c.limits.ask)
+		if err != nil {
+			return none, err
+		}
+		defer leave()
+		return withDomain(vm, f)(ctx, l)
+	})
+}
+
+// unavailable turns a lost or refused connection into readiness.Unmet.
+func unavailable(ctx context.Context, err error) error {
+	if isUnanswered(err) && ctx.Err() == nil {
+		return readiness.Unmet("is not available: " + err.Error())
+	}
+	return err
+}
+
+func (i inventory) Ping(ctx context.Context) error {
+	_, err := inquire(ctx, i, (*link).GetLibVersion)
+	return unavailable(ctx, err)
+}
+
+func (i inventory) HostUUID(ctx context.Context) (string, error) {
+	text, err := inquire(ctx, i, (*link).GetCapabilities)
+	err = unavailable(ctx, err)
+	var caps struct {
+		UUID string `xml:"host>uuid"`
+	}
+	if err == nil {
+		err = xml.Unmarshal([]byte(text), &caps)
+	}
+	return caps.UUID, err
+}
+
+func (i inventory) Definition(ctx context.Context, vm string, live bool) (string, error) {
+	flags := libvirt.DOMAIN_XML_INACTIVE
+	if live {
+		flags = 0
+	}
+	return inquireDomain(ctx, i, vm, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(flags) })
+}
+
+func (i inventory) Domain(ctx context.Context, vm string) (uuid string, active bool, err error) {
+	type identity struct {
+		uuid   string
+		active bool
+	}
+	found, err := inquireDomain(ctx, i, vm, func(d *libvirt.Domain) (id identity, err error) {
+		if id.uuid, err = d.GetUUIDString(); err == nil {
+			id.active, err = d.IsActive()
+		}
+		return id, err
+	})
+	return found.uuid, found.active, ignore(err, libvirt.ERR_NO_DOMAIN)
+}
+
+func (i inventory) Pool(ctx context.Context, name string) (readiness.Object, error) {
+	return inquire(ctx, i, func(l *link) (o readiness.Object, err error) {
+		p, err := l.LookupStoragePoolByName(name)
+		if err != nil {
+			return o, err
+		}
+		defer p.Free()
+		if o.Active, err = p.IsActive(); err != nil {
+			return o, err
+		}
+		if o.Autostart, err = p.GetAutostart(); err == nil {
+			o.XML, err = p.GetXMLDesc(0)
+		}
+		return o, err
+	})
+}
+
+func (i inventory) VolumePath(ctx context.Context, pool, volume string, refresh bool) (string, error) {
+	return inquire(ctx, i, func(l *link) (string, error) { return volumePath(l, pool, volume, refresh) })
+}
+
+func (i inventory) Network(ctx context.Context, name string) (readiness.Object, error) {
+	return inquire(ctx, i, func(l *link) (o readiness.Object, err error) {
+		n, err := l.LookupNetworkByName(name)
+		if err != nil {
+			return o, err
+		}
+		defer n.Free()
+		if o.Active, err = n.IsActive(); err != nil {
+			return o, err
+		}
+		if o.Autostart, err = n.GetAutostart(); err == nil {
+			o.XML, err = n.GetXMLDesc(0)
+		}
+		return o, err
+	})
+}
+
+func (i inventory) Filter(ctx context.Context, name string) (string, error) {
+	return inquire(ctx, i, func(l *link) (string, error) {
+		f, err := l.LookupNWFilterByName(name)
+		if err != nil {
+			return "", err
+		}
+		defer f.Free()
+		return f.GetXMLDesc(0)
+	})
+}
+
+var secretUsages = map[string]libvirt.SecretUsageType{
+	"passphrase": libvirt.SECRET_USAGE_TYPE_VOLUME, "ceph": libvirt.SECRET_USAGE_TYPE_CEPH, "iscsi": libvirt.SECRET_USAGE_TYPE_ISCSI,
+}
+
+func (i inventory) Secret(ctx context.Context, ref domxml.Secret) error {
+	hasValue, err := inquire(ctx, i, func(l *link) (_ bool, err error) {
+		var s *libvirt.Secret
+		if ref.UUID != "" {
+			s, err = l.LookupSecretByUUIDString(ref.UUID)
+		} else {
+			s, err = l.LookupSecretByUsage(secretUsages[ref.Type], ref.Usage)
+		}
+		if err != nil {
+			return false, err
+		}
+		defer s.Free()
+		return secretHasValue(s)
+	})
+	if err == nil && !hasValue {
+		return readiness.NoValue
+	}
+	return err
+}
+
+// secretHasValue looks at the names of libvirt's files first, because the API does not
+// reveal whether a private secret has a value. A persistent secret is stored as UUID.xml,
+// with its value in a second file. A private ephemeral secret is assumed to have one.
+func secretHasValue(s *libvirt.Secret) (bool, error) {
+	uuid, err := s.GetUUIDString()
+	if err != nil {
+		return false, err
+	}
+	if files, _ := filepath.Glob("/etc/libvirt/secrets/" + uuid + ".*"); len(files) > 0 {
+		return len(files) > 1, nil
+	}
+	value, err := s.GetValue(0)
+	clear(value)
+	return !hasCode(err, libvirt.ERR_NO_SECRET), nil
+}
+
+func (i inventory) Capabilities(ctx context.Context, p readiness.Platform) (string, error) {
+	text, err := inquire(ctx, i, func(l *link) (string, error) {
+		return l.GetDomainCapabilities(p.Emulator, p.Arch, p.Machine, p.Type, 0)
+	})
+	if hasCode(err, libvirt.ERR_INVALID_ARG) {
+		err = readiness.Unmet("is not available: " + err.Error())
+	}
+	return text, err
+}
+
+func (i inventory) CompareCPU(ctx context.Context, p readiness.Platform, cpu string) error {
+	_, err := inquire(ctx, i, func(l *link) (libvirt.CPUCompareResult, error) {
+		return l.CompareHypervisorCPU(p.Emulator, p.Arch, p.Machine, p.Type, cpu, libvirt.CONNECT_COMPARE_CPU_FAIL_INCOMPATIBLE)
+	})
+	return err
+}
+
+// Disconnect is Close for a process that is about to exit. It waits briefly for the idle
+// connections to close, because libvirtd logs an error for each one that just breaks.
+func (h *Host) Disconnect() {
+	defer h.Close()
+	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)
+	defer cancel()
+	for _, c := range h.all() {
+		c.mu.Lock()
+		idle := c.idle
+		c.idle = nil
+		c.mu.Unlock()
+		for _, l := range idle {
+			withDeadline(ctx, func() (struct{}, error) { l.close(); return struct{}{}, nil })
+		}
+	}
+}

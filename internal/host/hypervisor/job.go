@@ -1,0 +1,173 @@
+package hypervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync/atomic"
+	"time"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
+)
+
+// job is one migration under way in libvirt.
+type job struct {
+	*conn
+	name     string
+	progress func(cluster.Progress)
+	sent     *atomic.Uint64 // bytes of memory that the tunnel has taken
+	policy   *convergence
+	applied  time.Duration // the policy's downtime that QEMU has
+	claimed  atomic.Bool   // by the call before it is sent, or by the caller that cancels it
+}
+
+// run has libvirt do the migration and returns when it has ended. It aborts
+// it when ctx ends, nothing moves any more or it cannot converge; then the error says why. When
+// libvirt does not end it even then, ended is false and it may yet succeed.
+func (j *job) run(ctx, after context.Context, uri string, flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) (ended bool, err error) {
+	call, giveUp := context.WithCancel(context.WithoutCancel(ctx))
+	defer giveUp()
+	done := make(chan error, 1)
+	go func() {
+		done <- act(call, j.conn, 0, j.name, func(d *libvirt.Domain) error {
+			if j.policy.limit < initialDowntime {
+				if err := d.MigrateSetMaxDowntime(uint64(j.policy.limit.Milliseconds()), 0); err != nil {
+					return err
+				}
+			}
+			if !j.claimed.CompareAndSwap(false, true) {
+				return errors.New("the migration was cancelled")
+			}
+			return d.MigrateToURI3(uri, params, flags)
+		})
+	}()
+	readings := make(chan cluster.Progress)
+	go j.poll(call, readings)
+	tick := time.NewTicker(j.limits.job)
+	defer tick.Stop()
+	var last cluster.Progress
+	var sent uint64
+	moved, stall := time.Now(), j.limits.prepare // until the first byte
+	if kib, err := onDomain(ctx, j.conn, j.limits.ask, j.name, (*libvirt.Domain).GetMaxMemory); err == nil {
+		stall += time.Duration(kib>>20) * time.Second // the target clears huge pages first, a GiB in a second
+	}
+	for {
+		select {
+		case err := <-done:
+			return true, err
+		case <-ctx.Done():
+			return j.abort(after, context.Cause(ctx), done)
+		case p := <-readings:
+			if p.Processed != last.Processed || p.Remaining != last.Remaining {
+				last, moved, stall = p, time.Now(), j.limits.stall
+			}
+			if j.progress != nil {
+				j.progress(p)
+			}
+			if err := j.converge(ctx, p); err != nil {
+				return j.abort(after, err, done)
+			}
+		case <-tick.C:
+		}
+		if n := j.sent.Load(); n != sent {
+			sent, moved, stall = n, time.Now(), j.limits.stall
+		}
+		if time.Since(moved) >= stall {
+			return j.abort(after, fmt.Errorf("no progress for %v", stall), done)
+		}
+	}
+}
+
+// poll delivers the job's statistics until ctx ends. It waits for each answer, because
+// abandoned calls would occupy all workers of a slow libvirtd.
+func (j *job) poll(ctx context.Context, readings chan<- cluster.Progress) {
+	for wait.Sleep(ctx, j.limits.job) == nil {
+		if info, err := j.stats(ctx, j.conn, 0, 0); err == nil && info.Type != libvirt.DOMAIN_JOB_NONE {
+			select {
+			case readings <- reading(info):
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// converge applies the policy to a reading. A failed adjustment is repeated with the next
+// one. A higher value from virsh migrate-setmaxdowntime stays.
+func (j *job) converge(ctx context.Context, p cluster.Progress) error {
+	if err := j.policy.observe(time.Now(), p); err != nil || j.policy.downtime <= max(j.applied, initialDowntime) {
+		return err
+	}
+	want := uint64(j.policy.downtime.Milliseconds())
+	err := act(ctx, j.conn, j.limits.ask, j.name, func(d *libvirt.Domain) error {
+		if have, err := d.MigrateGetMaxDowntime(0); err != nil || have >= want {
+			return err
+		}
+		return d.MigrateSetMaxDowntime(want, 0)
+	})
+	if err == nil {
+		j.applied = j.policy.downtime
+	}
+	return nil
+}
+
+// abort has libvirt cancel the migration, waits for its end, and returns why.
+// A call that does not end is left behind.
+func (j *job) abort(ctx context.Context, why error, done <-chan error) (ended bool, _ error) {
+	ctx, cancel := withLimit(ctx, j.limits.abort)
+	defer cancel()
+	request := func() error { return act(ctx, j.conn, j.limits.ask, j.name, (*libvirt.Domain).AbortJob) }
+	err := request()
+	for ctx.Err() == nil {
+		select {
+		case <-done:
+			return true, why
+		case <-ctx.Done():
+		case <-time.After(j.limits.again):
+			if err != nil { // libvirt may not have begun the job yet
+				err = request()
+			}
+		}
+	}
+	if err != nil {
+		return false, fmt.Errorf("%w; cannot abort the migration: %v", why, err)
+	}
+	return false, fmt.Errorf("%w; the migration did not stop after the abort request: %v", why, context.Cause(ctx))
+}
+
+// stats reads the job's statistics from a host.
+func (j *job) stats(ctx context.Context, c *conn, limit time.Duration, flags libvirt.DomainGetJobStatsFlags) (libvirt.DomainJobInfo, error) {
+	return onDomain(ctx, c, limit, j.name, func(d *libvirt.Domain) (libvirt.DomainJobInfo, error) {
+		info, err := d.GetJobStats(flags)
+		if err != nil {
+			return libvirt.DomainJobInfo{}, err
+		}
+		return *info, nil
+	})
+}
+
+// report sends the last progress, which the target knows after the end, and
+// switches autostart off there, where an older definition may have it on.
+func (j *job) report(ctx context.Context, there *conn) {
+	info, err := j.stats(ctx, there, time.Second, libvirt.DOMAIN_JOB_STATS_COMPLETED|libvirt.DOMAIN_JOB_STATS_KEEP_COMPLETED)
+	if err == nil && j.progress != nil {
+		j.progress(reading(info))
+	}
+	act(ctx, there, j.limits.ask, j.name, func(d *libvirt.Domain) error { return d.SetAutostart(false) })
+}
+
+// reading translates libvirt's statistics.
+func reading(i libvirt.DomainJobInfo) cluster.Progress {
+	return cluster.Progress{
+		Total:     i.DataTotal,
+		Processed: i.DataProcessed,
+		Remaining: i.DataRemaining,
+		Rate:      float64(i.MemBps),
+		Downtime:  float64(i.Downtime) / 1000,
+		DirtyRate: float64(i.MemDirtyRate * i.MemPageSize),
+		Pass:      i.MemIteration,
+		Throttle:  i.AutoConvergeThrottle,
+	}
+}

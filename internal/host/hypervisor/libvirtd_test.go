@@ -1,0 +1,592 @@
+package hypervisor
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"fangnetz/internal/sys/ssh"
+)
+
+// fate is what becomes of one step of what happens around a host.
+type fate string
+
+const (
+	succeeds fate = ""
+	fails    fate = "fails"    // with an error, and nothing is done
+	hangs    fate = "hangs"    // it is done when the test releases it
+	vanishes fate = "vanishes" // nothing is done, and the connection ends
+	forgets  fate = "forgets"  // it is done, and the connection ends
+)
+
+// world is what surrounds a host in a test: fake libvirtds and a fake
+// SSH. Each step of it, as "source: destroy", may have another fate.
+type world struct {
+	dir  string
+	fate func(step string) fate
+
+	mu   sync.Mutex
+	seen []string // steps taken
+	on   chan struct{}
+	once sync.Once
+}
+
+func newWorld(t *testing.T) *world {
+	t.Helper()
+	dir, err := os.MkdirTemp("", "hv") // short: paths of sockets
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &world{dir: dir, on: make(chan struct{}), fate: func(string) fate { return succeeds }}
+	t.Cleanup(func() {
+		w.goOn()
+		os.RemoveAll(dir)
+	})
+	return w
+}
+
+// goOn ends all that hangs; nothing does from now on.
+func (w *world) goOn() { w.once.Do(func() { close(w.on) }) }
+
+// step tells what becomes of a step. It returns when that is known: what
+// hangs, hangs here, until stop ends as well.
+func (w *world) step(name string, stop <-chan struct{}) fate {
+	w.mu.Lock()
+	w.seen = append(w.seen, name)
+	f := w.fate(name)
+	w.mu.Unlock()
+	if f == hangs {
+		select {
+		case <-w.on:
+		case <-stop:
+		}
+	}
+	return f
+}
+
+// steps returns those taken so far.
+func (w *world) steps() []string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return append([]string(nil), w.seen...)
+}
+
+// onceAt gives step its fate the nth time that it is taken, from 1 on.
+func (w *world) onceAt(step string, n int, f fate) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.fate = func(name string) fate {
+		if name != step {
+			return succeeds
+		}
+		if n--; n == 0 {
+			return f
+		}
+		return succeeds
+	}
+}
+
+// always gives all steps that begin so their fate.
+func (w *world) always(prefix string, f fate) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.fate = func(name string) fate {
+		if strings.HasPrefix(name, prefix) {
+			return f
+		}
+		return succeeds
+	}
+}
+
+// libvirtd is a fake that speaks libvirt's protocol on a socket.
+type libvirtd struct {
+	*world
+	name     string
+	listener net.Listener
+
+	mu      sync.Mutex
+	domains map[string]*domain
+	ran     map[string]int // how often a domain was started
+	abort   chan struct{}  // closed by AbortJob
+	locked  string         // a domain whose disk hangs while it is started; empty: none
+}
+
+type domain struct {
+	uuid          [16]byte
+	state, reason uint32 // libvirt's
+	active        bool
+	deaf          bool // to its power button
+}
+
+func (w *world) libvirtd(t *testing.T, name string) *libvirtd {
+	t.Helper()
+	l, err := net.Listen("unix", w.dir+"/"+name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := &libvirtd{world: w, name: name, listener: l, domains: map[string]*domain{}, ran: map[string]int{}, abort: make(chan struct{})}
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go d.serve(c)
+		}
+	}()
+	return d
+}
+
+func (d *libvirtd) socket() string { return d.listener.Addr().String() }
+
+// host returns a host that this libvirtd serves.
+func (d *libvirtd) host(t *testing.T) *Host {
+	t.Helper()
+	h := Open(Options{URI: "qemu+unix:///system?socket=" + d.socket(), SocketDir: d.dir + "/cmand"})
+	impatient(h)
+	t.Cleanup(h.Close)
+	return h
+}
+
+// runs reports whether a domain runs, whatever libvirtd would say.
+func (d *libvirtd) runs(name string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.domains[name] != nil && d.domains[name].active
+}
+
+func (d *libvirtd) started(name string) int {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.ran[name]
+}
+
+// put makes a domain that runs; deaf: it does not heed its power button.
+func (d *libvirtd) put(name string, deaf bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.domains[name] = &domain{uuid: webUUID, state: 1, reason: 1, active: true, deaf: deaf}
+}
+
+var webUUID = [16]byte{0x11, 0x11, 0x11, 0x11, 0x11, 0x11, 0x41, 0x11, 0x81, 0x11, 0x11, 0x11, 0x11, 0x11, 0x11, 0x11} // of definition
+
+// Procedures of libvirt's remote protocol. Those of a handshake have no name.
+var procedures = map[uint32]string{
+	1: "connect", 10: "create transient", 11: "define", 12: "destroy", 14: "get definition", 23: "look up", 29: "set autostart",
+	33: "shut down", 150: "is active", 151: "is persistent", 164: "abort job", 183: "has saved image", 196: "create", 212: "get state",
+	273: "list", 274: "snapshots", 413: "checkpoints", 298: "get job stats", 304: "prepare", 305: "migrate", rpcFinish: "finish", 316: "watch",
+}
+
+func (d *libvirtd) serve(c net.Conn) {
+	defer c.Close()
+	prepared := ""
+	defer func() { // what waits for a guest ends with the connection that brings it
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		if g := d.domains[prepared]; g != nil && g.state == 3 && g.reason == 11 {
+			delete(d.domains, prepared)
+		}
+	}()
+	for {
+		head, args, err := readCall(c)
+		if err != nil {
+			return
+		}
+		if d.waits(head.proc, args) {
+			<-d.on
+		}
+		f := succeeds
+		if name := procedures[head.proc]; name != "" {
+			stop := make(chan struct{})
+			if head.proc == 305 {
+				stop = d.abort
+			}
+			f = d.step(d.name+": "+name, stop)
+		}
+		var reply []byte
+		rerr := errors.New("made to fail")
+		switch f {
+		case vanishes:
+			return
+		case fails:
+		default:
+			reply, rerr = d.call(head.proc, args)
+			if head.proc == 304 {
+				prepared = "web"
+			}
+		}
+		if f == forgets {
+			return
+		}
+		if writeReply(c, head, reply, rerr) != nil {
+			return
+		}
+	}
+}
+
+// waits reports whether a call needs the domain that is locked: a list of all does.
+func (d *libvirtd) waits(proc uint32, args []byte) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.locked != "" && (proc == 273 || proc == 23 && text(&args) == d.locked)
+}
+
+// rpcHead is the part of a message's head that differs.
+type rpcHead struct{ program, proc, kind, serial, status uint32 }
+
+func readCall(r io.Reader) (head rpcHead, args []byte, err error) {
+	var b [28]byte
+	if _, err := io.ReadFull(r, b[:]); err != nil {
+		return head, nil, err
+	}
+	n := func(i int) uint32 { return binary.BigEndian.Uint32(b[4*i:]) }
+	head = rpcHead{n(1), n(3), n(4), n(5), n(6)}
+	args = make([]byte, n(0)-28)
+	_, err = io.ReadFull(r, args)
+	return head, args, err
+}
+
+func writeCall(w io.Writer, head rpcHead, args []byte) error {
+	var b []byte
+	for _, n := range []uint32{uint32(28 + len(args)), head.program, 1, head.proc, head.kind, head.serial, head.status} {
+		b = binary.BigEndian.AppendUint32(b, n)
+	}
+	_, err := w.Write(append(b, args...))
+	return err
+}
+
+func writeReply(w io.Writer, head rpcHead, reply []byte, rerr error) error {
+	head.kind = 1
+	if rerr != nil {
+		head.status = 1
+		code := uint32(1) // internal error
+		if e, ok := errors.AsType[rpcError](rerr); ok {
+			code = e.code
+		}
+		reply = xdr(code, uint32(10), uint32(1), rerr.Error(), uint32(2), uint32(0), uint32(0), uint32(0), uint32(0), uint32(0), uint32(0), uint32(0))
+	}
+	return writeCall(w, head, reply)
+}
+
+type rpcError struct {
+	code uint32
+	text string
+}
+
+func (e rpcError) Error() string { return e.text }
+
+// xdr encodes numbers, strings and arrays of bytes.
+func xdr(values ...any) []byte {
+	var b []byte
+	for _, v := range values {
+		switch v := v.(type) {
+		case uint32:
+			b = binary.BigEndian.AppendUint32(b, v)
+		case string:
+			b = append(binary.BigEndian.AppendUint32(b, uint32(len(v))), v...)
+			b = append(b, make([]byte, (4-len(v)%4)%4)...)
+		case [16]byte:
+			b = append(b, v[:]...)
+		}
+	}
+	return b
+}
+
+// text takes a string off args.
+func text(args *[]byte) string {
+	a := *args
+	n := binary.BigEndian.Uint32(a)
+	s := string(a[4 : 4+n])
+	*args = a[4+(n+3)/4*4:]
+	return s
+}
+
+func (d *libvirtd) call(proc uint32, args []byte) ([]byte, error) {
+	switch proc {
+	case 66: // AUTH_LIST: none needed
+		return xdr(uint32(1), uint32(0)), nil
+	case 60: // SUPPORTS_FEATURE
+		return xdr(uint32(1)), nil
+	case 1, 2, 317:
+		return nil, nil
+	case 316:
+		return xdr(uint32(0)), nil
+	case 273:
+		return d.list(), nil
+	case 10, 11:
+		return d.define(proc == 10)
+	}
+	name := text(&args)
+	if proc == 305 {
+		return d.migrate(name, args[20:])
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	g := d.domains[name]
+	if proc == 304 {
+		g = &domain{uuid: webUUID, state: 3, reason: 11, active: true}
+		d.domains[name] = g
+		return nil, nil
+	}
+	if g == nil {
+		return nil, rpcError{42, "Domain not found: no domain with matching name"}
+	}
+	id := ^uint32(0)
+	if g.active {
+		id = 1
+	}
+	flag := map[bool]uint32{true: 1}
+	switch proc {
+	case 23:
+		return xdr(name, g.uuid, id), nil
+	case 212:
+		return xdr(g.state, g.reason), nil
+	case 150:
+		return xdr(flag[g.active]), nil
+	case 151:
+		return xdr(uint32(1)), nil
+	case 14:
+		return xdr(definition), nil
+	case 29:
+		return nil, nil
+	case 183:
+		return xdr(uint32(0)), nil
+	case 298, 274, 413: // empty lists: job statistics, snapshots, checkpoints
+		return xdr(uint32(0), uint32(0)), nil
+	case 196:
+		if g.active {
+			return nil, rpcError{55, "Requested operation is not valid: domain is already running"}
+		}
+		g.active, g.state, g.reason = true, 1, 1
+		d.ran[name]++
+		return xdr(name, g.uuid, uint32(1)), nil
+	case 33:
+		if !g.active {
+			return nil, rpcError{55, "Requested operation is not valid: domain is not running"}
+		}
+		if !g.deaf {
+			g.active, g.state, g.reason = false, 5, 1
+		}
+		return nil, nil
+	case 12:
+		if !g.active {
+			return nil, rpcError{55, "Requested operation is not valid: domain is not running"}
+		}
+		g.active, g.state, g.reason = false, 5, 2
+		return nil, nil
+	case 164:
+		select {
+		case <-d.abort:
+		default:
+			close(d.abort)
+		}
+		return nil, nil
+	case rpcFinish:
+		if len(args) > 20 && args[20] != 0 { // cancelled
+			delete(d.domains, name)
+		} else {
+			g.state, g.reason = 1, 2
+		}
+		return nil, nil
+	}
+	return nil, fmt.Errorf("procedure %d is not known", proc)
+}
+
+func (d *libvirtd) list() []byte {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	b := xdr(uint32(len(d.domains)))
+	for name, g := range d.domains {
+		b = append(b, xdr(name, g.uuid, uint32(1))...)
+	}
+	return append(b, xdr(uint32(len(d.domains)))...)
+}
+
+func (d *libvirtd) define(start bool) ([]byte, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.domains["web"] == nil {
+		d.domains["web"] = &domain{uuid: webUUID, state: 5}
+	}
+	if start {
+		d.domains["web"].active, d.domains["web"].state = true, 1
+		d.ran["web"]++
+	}
+	return xdr("web", webUUID, uint32(1)), nil
+}
+
+func (d *libvirtd) set(name string, state, reason uint32, active bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if g := d.domains[name]; g != nil {
+		g.state, g.reason, g.active = state, reason, active
+	}
+}
+
+// migrate does what libvirt's source does, peer to peer: the target is told to
+// prepare, the guest's memory goes to its QEMU, the target is told to resume.
+func (d *libvirtd) migrate(name string, args []byte) (_ []byte, err error) {
+	select {
+	case <-d.abort:
+		return nil, rpcError{78, "operation aborted: migration out job: canceled by client"}
+	default:
+	}
+	args = args[4:] // it is not null
+	_, virt, _ := strings.Cut(text(&args), "socket=")
+	_, rest, _ := strings.Cut(string(args), "unix://")
+	mig, _, _ := strings.Cut(rest, "\x00")
+	c, err := net.Dial("unix", virt)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	d.set(name, 3, 2, true)
+	finishing := false
+	defer func() {
+		switch {
+		case err == nil:
+			d.set(name, 5, 4, false)
+		case finishing: // it cannot know: with a disk of its own it would stay paused, too
+		default:
+			writeCall(c, rpcHead{program: rpcProgram, proc: rpcFinish}, append(xdr(name, webUUID, uint32(1)), 1))
+			readCall(c)
+			d.set(name, 1, 6, true)
+		}
+	}()
+	if err := ask(c, 304, xdr(name, webUUID, uint32(1))); err != nil {
+		return nil, err
+	}
+	memory, err := net.Dial("unix", mig)
+	if err != nil {
+		return nil, err
+	}
+	defer memory.Close()
+	if _, err := memory.Write(make([]byte, 1<<20)); err != nil {
+		return nil, err
+	}
+	memory.(*net.UnixConn).CloseWrite()
+	if got, err := io.ReadAll(memory); err != nil || string(got) != "got it" {
+		return nil, fmt.Errorf("the target's QEMU has not got it all: %q, %v", got, err)
+	}
+	finishing = true
+	if err := ask(c, rpcFinish, xdr(name, webUUID, uint32(1))); err != nil {
+		return nil, err
+	}
+	return xdr(uint32(0)), nil
+}
+
+// ask makes a call of another libvirtd's.
+func ask(c net.Conn, proc uint32, args []byte) error {
+	if err := writeCall(c, rpcHead{program: rpcProgram, proc: proc}, args); err != nil {
+		return err
+	}
+	head, _, err := readCall(c)
+	if err == nil && head.status != 0 {
+		err = errors.New("the target refuses")
+	}
+	return err
+}
+
+// sshTo is a fake SSH connection to the host of a libvirtd.
+type sshTo struct {
+	*libvirtd
+	ended chan struct{}
+	once  sync.Once
+
+	mu    sync.Mutex
+	conns []net.Conn
+}
+
+// reach has h migrate to d's host.
+func (d *libvirtd) reach(h *Host) {
+	h.dial = func(ctx context.Context, to ssh.Destination) (remote, error) {
+		switch f := d.step("ssh: log in", ctx.Done()); {
+		case ctx.Err() != nil:
+			return nil, context.Cause(ctx)
+		case f != succeeds && f != hangs:
+			return nil, fmt.Errorf("ssh to %s: made to fail", to.Host)
+		}
+		return &sshTo{libvirtd: d, ended: make(chan struct{})}, nil
+	}
+}
+
+func (s *sshTo) Dial(_, address string) (net.Conn, error) {
+	what := filepath.Base(address)
+	if strings.Contains(what, forIncoming) {
+		what = "QEMU"
+	}
+	f := s.step("ssh: dial "+what, s.ended)
+	select {
+	case <-s.ended:
+		return nil, net.ErrClosed
+	default:
+	}
+	if f == fails {
+		return nil, errors.New("ssh: rejected: administratively prohibited (open failed)")
+	}
+	var c net.Conn
+	var err error
+	switch what {
+	case "libvirt-sock":
+		c, err = net.Dial("unix", s.socket())
+	case "QEMU":
+		var far *net.UnixConn
+		c, far, err = socketPair()
+		if err == nil {
+			go func() {
+				defer far.Close()
+				if n, err := io.Copy(io.Discard, far); err == nil && n == 1<<20 {
+					io.WriteString(far, "got it")
+				}
+			}()
+		}
+	default:
+		return nil, errors.New("ssh: rejected: connect failed (No such file or directory)")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if f == vanishes || f == forgets {
+		c.Close()
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conns = append(s.conns, c)
+	return c, nil
+}
+
+func (s *sshTo) Run(ctx context.Context, command string) error {
+	what := "rm"
+	if strings.Contains(command, "mkdir") {
+		what = "mkdir"
+	}
+	switch f := s.step("ssh: run "+what, ctx.Done()); {
+	case ctx.Err() != nil:
+		return context.Cause(ctx)
+	case f == vanishes || f == forgets:
+		s.Close()
+		return io.EOF
+	case f == fails:
+		return errors.New("Process exited with status 2: csh: Undefined variable")
+	}
+	return nil
+}
+
+func (s *sshTo) Close() error {
+	s.once.Do(func() { close(s.ended) })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, c := range s.conns {
+		c.Close()
+	}
+	return nil
+}

@@ -1,0 +1,202 @@
+package hypervisor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/url"
+	"sync/atomic"
+	"time"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	migrateTimeout = 600 * time.Second // the vm agent's
+)
+
+// Migrate moves the machine of svc to node, a clusternode's name, without
+// stopping it; with migrate="pause" the guest is paused meanwhile. It returns
+// nil only when the machine runs there and no QEMU of it is left here. Every
+// error is a *MigrateError that says where the machine is.
+//
+// It is libvirt's managed peer-to-peer migration, both connections carried by
+// cmand's own SSH connection. Cancelling ctx aborts it; so does a migration that
+// transfers nothing for 30 s, or not the first byte within two minutes, or
+// cannot converge, or exceeds a configured svc.VM.MigrateTimeout.
+// When ctx is cancelled, and has not timed out, it returns within a second; after
+// cluster.ErrMigrationAborted it waits for a switchover in progress. If it is not
+// known then where the machine is, that is Uncertain, and libvirt loses the target.
+//
+// progress is called at once, four times a second, and at the end with the time that
+// the guest was paused; it may be nil.
+func (h *Host) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) error {
+	if svc.VM == nil {
+		return &MigrateError{svc.Name, node, NoMachine, fmt.Errorf("%s is not a virtual machine", svc.FullName())}
+	}
+	after, cancel := h.cleanupContext(ctx)
+	defer cancel()
+	if progress != nil {
+		progress(cluster.Progress{})
+	}
+	var outcome Outcome
+	var err error
+	if fault := recovered(func() { outcome, err = h.migrate(ctx, after, svc, node, progress) }); fault != nil {
+		outcome, err = Uncertain, fault
+	}
+	if err != nil {
+		return &MigrateError{VM: svc.Name, Node: node, Outcome: outcome, Err: err}
+	}
+	return nil
+}
+
+// migrate uses after for what must be done when ctx has ended.
+func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (Outcome, error) {
+	transfer := ctx
+	ctx, cancel := withLimit(ctx, orDefault(svc.VM.MigrateTimeout, migrateTimeout))
+	defer cancel()
+	if svc.VM.MigrateTimeoutSet {
+		transfer = ctx
+	}
+	m, here, err := h.look(ctx, svc.Name)
+	switch {
+	case err != nil:
+		return StillHere, err // nothing has begun
+	case here == nil:
+		return NoMachine, errors.New("the VM does not exist in libvirt")
+	case !m.Running:
+		return NotRunning, fmt.Errorf("the VM is %s (%s)", m.State, m.Reason)
+	}
+	if job, _ := blockingJob(ctx, here, svc.Name); job != "" { // libvirt would refuse only after 30 s
+		return StillHere, errors.New(job)
+	}
+	moveDefinition := m.Defined
+	if moveDefinition && svc.VM.XMLFile+svc.VM.Path != "" {
+		own, hung := onStorage(ctx, h, svc.FullName()+" definition", func() (bool, error) { return namesLibvirtFile(svc), nil })
+		moveDefinition = !own && hung == nil
+	}
+	flags, params, err := migration(svc.VM, moveDefinition)
+	if err != nil {
+		return StillHere, err
+	}
+	if err := conf.Migratable(here.uri); err != nil {
+		return StillHere, err
+	}
+	to, err := target(svc.VM, node)
+	if err != nil {
+		return StillHere, err
+	}
+	t, err := h.openTunnel(ctx, after, to, m.Name, wantedStreams(flags, params))
+	if err != nil {
+		return StillHere, err
+	}
+	defer t.close(after, h.limits.clean)
+	// The target's libvirtd, asked through the same tunnel.
+	there := newConn("qemu+unix:///system?socket="+t.virt, h.limits)
+	defer there.Close()
+	if err := checkTargetFree(ctx, there, m); err != nil {
+		return StillHere, err
+	}
+	if err := h.prepareTarget(ctx, here, there, svc, node); err != nil {
+		return StillHere, err
+	}
+	unshare, err := h.shareVolumes(ctx, here, t.ssh, m.Name)
+	defer func() { unshare(after, t.arrived) }()
+	if err != nil {
+		return StillHere, err
+	}
+	reattach, err := h.detachMetadata(ctx, here, there, m)
+	defer func() { reattach(after, t.arrived) }()
+	if err != nil {
+		return StillHere, fmt.Errorf("cannot prepare the snapshots for the migration: %w", err)
+	}
+	params.URISet, params.URI = true, (&url.URL{Scheme: "unix", Path: t.mig}).String()
+	j := &job{conn: here, name: m.Name, progress: progress, sent: &t.sent, policy: newConvergence(svc.VM.DowntimeLimit())}
+	t.reapTarget(there, m.Name)
+	ended, err := j.run(transfer, after, there.uri, withStreams(len(t.streams), flags, params), params)
+	switch {
+	case !ended && j.claimed.CompareAndSwap(false, true): // it will not begin any more
+		return StillHere, err
+	case !ended:
+		return Uncertain, err
+	}
+	err = t.explain(err)
+	arrived, outcome := h.locateAfterMigration(after, here, there, m, &t.finishSent)
+	if t.arrived = arrived; arrived {
+		j.report(transfer, there)
+		return 0, nil
+	}
+	if err == nil {
+		err = errors.New("libvirt reported success, but the VM's state on the two nodes does not confirm it")
+	}
+	return outcome, err
+}
+
+// TargetCheck returns an error if node cannot take over the VM with the given live definition.
+type TargetCheck func(ctx context.Context, service, node, live string) error
+
+// BeforeMigration installs a check that can refuse migrations. Call it before the first one.
+func (h *Host) BeforeMigration(check TargetCheck) { h.checkTarget = check }
+
+// prepareTarget starts and refreshes the target's pools and checks its readiness. It uses the live
+// definition, which includes hot-plugged disks.
+func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Service, node string) error {
+	live, err := onDomain(ctx, here, h.limits.ask, svc.Name, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(0) })
+	if err != nil {
+		return nil // the migration itself reports what is wrong
+	}
+	images := imagesOf(live, nil)
+	if err := h.replicasOf(ctx, here, images).CheckMigration(ctx, node); err != nil {
+		return err
+	}
+	_ = cmp.Or(h.startPools(ctx, there, images), startNetworks(ctx, there, live)) // as for a start, a hook may help
+	findVolumes(ctx, there, images)
+	if h.checkTarget == nil {
+		return nil
+	}
+	return h.checkTarget(ctx, svc.FullName(), node, live)
+}
+
+// checkTargetFree makes sure that the target has no other machine of that name and
+// does not run this one.
+func checkTargetFree(ctx context.Context, there *conn, m cluster.VM) error {
+	o, found, err := there.lookup(ctx, m.Name)
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot query libvirtd on the target: %w", err)
+	case found && !domxml.SameUUID(o.UUID, m.UUID):
+		return fmt.Errorf("the target has a different VM with the same name (UUID %s, expected %s); rename or undefine it", o.UUID, m.UUID)
+	case found && o.Running:
+		return fmt.Errorf("the VM is already active on the target: %s (%s)", o.State, o.Reason)
+	}
+	return nil
+}
+
+// locateAfterMigration asks both nodes for the VM until the answer is final,
+// for a while.
+func (h *Host) locateAfterMigration(ctx context.Context, here, there *conn, m cluster.VM, finishSent *atomic.Bool) (arrived bool, outcome Outcome) {
+	ctx, cancel := context.WithTimeout(ctx, h.limits.resolve)
+	defer cancel()
+	see := func(c *conn) (s sighting) {
+		s.VM, s.found, s.err = c.lookup(ctx, m.Name)
+		if s.found && !domxml.SameUUID(s.UUID, m.UUID) {
+			return sighting{}
+		}
+		return s
+	}
+	for {
+		arrived, outcome, final := resolveMigration(see(here), see(there), finishSent.Load())
+		if final {
+			return arrived, outcome
+		}
+		if wait.Sleep(ctx, 2*h.limits.again) != nil {
+			return arrived, outcome
+		}
+	}
+}

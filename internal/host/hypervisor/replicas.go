@@ -1,0 +1,46 @@
+package hypervisor
+
+import (
+	"context"
+
+	"fangnetz/internal/host/drbd"
+	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/domxml"
+)
+
+// RivalCheck returns an error if another node may have a newer copy of the VM's disks.
+type RivalCheck func(ctx context.Context, service string) error
+
+// BeforeIsolatedStart installs the check for a start on a disconnected DRBD replica. Call it
+// before the first start.
+func (h *Host) BeforeIsolatedStart(check RivalCheck) { h.checkRivals = check }
+
+// replicasOf returns the DRBD devices below images.
+func (h *Host) replicasOf(ctx context.Context, c *conn, images []domxml.Disk) storage.Replicas {
+	if !drbd.Loaded("") {
+		return nil
+	}
+	var paths []string
+	for _, image := range images {
+		path := image.Path()
+		if s := image.Source; s.Pool != "" {
+			path, _ = query(ctx, c, "/volume/"+s.Pool+"/"+s.Volume, func(_ context.Context, l *link) (string, error) {
+				return volumePath(l, s.Pool, s.Volume, false)
+			}) // libvirt reports a missing volume itself
+		}
+		if path != "" {
+			paths = append(paths, path)
+		}
+	}
+	return storage.FindReplicas(ctx, paths)
+}
+
+// checkReplicas returns an error if a VM could start on old data.
+func (h *Host) checkReplicas(ctx context.Context, c *conn, service string, images []domxml.Disk) error {
+	return h.replicasOf(ctx, c, images).CheckStart(ctx, func() error {
+		if h.checkRivals == nil {
+			return nil
+		}
+		return h.checkRivals(ctx, service)
+	})
+}

@@ -1,0 +1,111 @@
+package hypervisor
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"slices"
+	"sync"
+	"syscall"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+)
+
+// HostSize returns the memory and CPUs of this host. It works without libvirt.
+func (h *Host) HostSize() cluster.Size {
+	var info syscall.Sysinfo_t
+	if syscall.Sysinfo(&info) != nil {
+		return cluster.Size{}
+	}
+	return cluster.Size{Memory: cluster.MiB(uint64(info.Totalram) * uint64(info.Unit) >> 20), CPUs: runtime.NumCPU()}
+}
+
+// Guests returns all domains of this host with their sizes.
+func (h *Host) Guests(ctx context.Context) ([]cluster.Guest, error) {
+	var all []cluster.Guest
+	for _, c := range h.all() {
+		guests, err := query(ctx, c, sizeQuery, listGuests)
+		if err == nil {
+			h.guests.Store(c, guests)
+		} else if last, listed := h.guests.Load(c); listed && isUnanswered(err) {
+			guests, err = updateGuests(ctx, c, last.([]cluster.Guest), err)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("cannot read the sizes of the VMs: %w", err)
+		}
+		for _, g := range guests {
+			if slices.Contains(h.at(g.Name), c) {
+				all = append(all, g)
+			}
+		}
+	}
+	return all, nil
+}
+
+// updateGuests replaces a listing that one locked domain holds up. It asks for each domain of the
+// last listing, and counts a silent one as running. It returns cause if none answers.
+func updateGuests(ctx context.Context, c *conn, last []cluster.Guest, cause error) (guests []cluster.Guest, err error) {
+	ctx, cancel := withLimit(ctx, c.limits.monitor)
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	for _, before := range last {
+		wg.Go(func() {
+			g, err := query(ctx, c, before.Name, withDomain(before.Name, readGuest))
+			mu.Lock()
+			defer mu.Unlock()
+			switch {
+			case err == nil:
+				guests, cause = append(guests, g), nil
+			case !isNoDomain(err):
+				before.Running = true
+				guests = append(guests, before)
+			}
+		})
+	}
+	wg.Wait()
+	return guests, cause
+}
+
+// sizeQuery is no valid domain name, so a measurement that hangs holds up no other query.
+const sizeQuery = "/sizes"
+
+func listGuests(_ context.Context, l *link) (guests []cluster.Guest, err error) {
+	domains, err := l.ListAllDomains(0)
+	for i := range domains {
+		if err == nil {
+			var g cluster.Guest
+			if g, err = readGuest(&domains[i]); err == nil {
+				guests = append(guests, g)
+			}
+			err = ignore(err, libvirt.ERR_NO_DOMAIN)
+		}
+		domains[i].Free()
+	}
+	return guests, err
+}
+
+// readGuest takes the larger of a running domain's present size, which a migration needs, and the
+// size in its definition, which a restart needs. The definition of a busy domain is skipped; see read.
+func readGuest(d *libvirt.Domain) (g cluster.Guest, err error) {
+	if g.Name, err = d.GetName(); err != nil {
+		return g, err
+	}
+	info, err := d.GetInfo()
+	if err != nil {
+		return g, err
+	}
+	g.Size = cluster.Size{Memory: domxml.Memory(info.MaxMem, "KiB"), CPUs: int(info.NrVirtCpu)}
+	if g.Running = info.State != libvirt.DOMAIN_SHUTOFF; !g.Running {
+		return g, nil
+	}
+	if m, err := read(d); err != nil || !m.Defined || inTransition(m) || requireIdleMonitor(d) != nil {
+		return g, err
+	}
+	definition, err := d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE)
+	g.Size = g.Max(domxml.SizeOf(definition))
+	return g, err
+}

@@ -1,0 +1,301 @@
+package hypervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+)
+
+// savedStateFile is the file that holds the saved state of svc: DIR/NAME, DIR being
+// the attribute snapshot; empty when there is none (rgmanager, "Virtual
+// machines: attributes").
+//
+// While it is being written its name ends in .saving, while a machine is being
+// restored from it in .restoring: a state is never half there, and never
+// restored twice, whatever happens to this process. Beside it is a note of its disks.
+func savedStateFile(svc conf.Service) string {
+	if svc.VM.Snapshot == "" {
+		return ""
+	}
+	return filepath.Join(svc.VM.Snapshot, svc.Name)
+}
+
+// noteFile is the file with what the disks of a saved state were like then.
+func noteFile(state string) string { return state + ".disks" }
+
+// clockSkew is how much newer than a saved state its disks may be: two file
+// servers' clocks may differ.
+const clockSkew = 10 * time.Second
+
+// restore starts the machine from its saved state, and removes that; restored
+// is false when there is none. After an error the file is where it was,
+// except when libvirtd gave no answer and may be reading it yet: then begun is
+// true.
+func (h *Host) restore(ctx context.Context, c *conn, svc conf.Service, from source) (restored, begun bool, err error) {
+	file := savedStateFile(svc)
+	if file == "" {
+		return false, false, nil
+	}
+	saved, err := withDeadline(ctx, func() (time.Time, error) {
+		st, err := os.Stat(file)
+		if err != nil {
+			return time.Time{}, err
+		}
+		return st.ModTime(), nil
+	})
+	switch {
+	case errors.Is(err, os.ErrNotExist):
+		return false, false, nil
+	case err != nil:
+		return false, false, fmt.Errorf("cannot check for a saved state: %w", err)
+	}
+	taken := file + ".restoring"
+	returned, err := begin(ctx, c, func(ctx context.Context, l *link) (struct{}, error) {
+		return struct{}{}, restore(ctx, l, svc.Name, from, saved, file, taken)
+	})
+	if err == nil {
+		select {
+		case a := <-returned:
+			err = a.err
+		case <-ctx.Done():
+			h.leave(svc.Name, returned)
+			return false, true, fmt.Errorf("cannot restore the saved state, which is now in %s or %s: %w", file, taken, c.timeoutError(ctx))
+		}
+	}
+	left, ferr := withDeadline(ctx, func() (string, error) { return h.removeSavedState(ctx, err == nil, svc.Name, file, taken) })
+	switch {
+	case err == nil && ferr != nil:
+		h.note(svc.Name, "the VM was restored, but its saved state cannot be removed: "+ferr.Error())
+		return true, true, nil
+	case err == nil:
+		return true, true, nil
+	case ferr != nil:
+		left = file + " or " + taken
+	}
+	return false, left != file, fmt.Errorf("cannot restore the saved state, which is kept in %s: %w", left, err)
+}
+
+// removeSavedState removes a saved state that the machine was restored from, else
+// it puts it back where it was, unless the machine may have been. It says where
+// it is.
+func (h *Host) removeSavedState(ctx context.Context, restored bool, name, file, taken string) (left string, err error) {
+	if restored {
+		os.Remove(noteFile(file)) // it counts for no other state
+		return "", os.Remove(taken)
+	}
+	if _, err := os.Stat(taken); errors.Is(err, os.ErrNotExist) {
+		return file, nil
+	}
+	m, _, err := h.look(ctx, name)
+	if err != nil || m.Running {
+		return taken, nil
+	}
+	if err := os.Rename(taken, file); err != nil {
+		return taken, nil
+	}
+	return file, nil
+}
+
+func restore(ctx context.Context, l *link, name string, from source, saved time.Time, file, taken string) error {
+	text, err := l.DomainSaveImageGetXMLDesc(file, libvirt.DOMAIN_SAVE_IMAGE_XML_SECURE)
+	if err != nil {
+		return err
+	}
+	if err := checkSavedState(text, name, from.uuid, saved, readNote(file)); err != nil {
+		return err
+	}
+	if !from.transient && from.xml != "" {
+		d, err := define(l, name, from)
+		if err != nil {
+			return err
+		}
+		d.Free()
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if err := os.Rename(file, taken); err != nil {
+		return err
+	}
+	return l.DomainRestoreFlags(taken, "", 0)
+}
+
+// checkSavedState tells whether a state that was saved then, of the definition
+// text, is that machine's present one. What its disks went through since is not
+// in that memory, and it would write the old over the new. Without a note of them only
+// their times tell, and those of one that was brought back from a backup do not.
+func checkSavedState(text, name, uuid string, saved time.Time, note string) error {
+	of, err := domxml.Parse(text)
+	switch {
+	case err != nil:
+		return err
+	case of.Name != name || uuid != "" && !domxml.SameUUID(of.UUID, uuid):
+		return fmt.Errorf("the saved state belongs to a different VM: %s, UUID %s", of.Name, of.UUID)
+	}
+	files, err := writable(text)
+	if err != nil {
+		return err
+	}
+	for _, file := range files {
+		switch now, changed, err := stamp(file); {
+		case errors.Is(err, os.ErrNotExist): // QEMU says so
+		case err != nil:
+			return fmt.Errorf("cannot determine whether a disk has changed since the save: %w", err)
+		case note == "" && changed.After(saved.Add(clockSkew)), note != "" && !strings.Contains(note, now+" "+file+"\n"):
+			return fmt.Errorf("disk %s was modified or replaced after the save", file)
+		}
+	}
+	return nil
+}
+
+// stamp tells one state of a file from another: by its inode, size and time.
+func stamp(file string) (text string, changed time.Time, err error) {
+	if f, err := os.Open(file); err == nil { // an NFS client asks its server then
+		f.Close()
+	}
+	st, err := os.Stat(file)
+	if err != nil {
+		return "", time.Time{}, err
+	}
+	return fmt.Sprint(st.Sys().(*syscall.Stat_t).Ino, st.Size(), st.ModTime().UnixNano()), st.ModTime(), nil
+}
+
+// writeNote notes what a state that was just saved, and its disks, are like.
+func writeNote(state, file string, disks []string) error {
+	own, _, err := stamp(state)
+	note := own + "\n"
+	for _, disk := range disks {
+		now, _, derr := stamp(disk)
+		note += now + " " + disk + "\n"
+		err = errors.Join(err, derr)
+	}
+	if err == nil {
+		err = os.WriteFile(noteFile(file), []byte(note), 0o600)
+	}
+	if err != nil {
+		os.Remove(noteFile(file))
+	}
+	return err
+}
+
+// readNote returns the note of a saved state; empty when there is none, or that of another,
+// as an earlier release leaves it.
+func readNote(file string) string {
+	note, err := os.ReadFile(noteFile(file))
+	own, _, serr := stamp(file)
+	if err != nil || serr != nil || !strings.HasPrefix(string(note), own+"\n") {
+		return ""
+	}
+	return string(note)
+}
+
+// writable returns the image files that a machine writes to. The error names a disk that is no
+// file: nothing tells when that was written to, and old memory over a newer disk destroys it.
+func writable(text string) (files []string, err error) {
+	d, err := domxml.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	for _, disk := range d.Disks {
+		switch {
+		case !disk.Writable():
+		case disk.Source.File != "":
+			files = append(files, disk.Source.File)
+		case disk.Type != "" && disk.Type != "file":
+			return nil, fmt.Errorf("disk %s is not a file, so changes after the save cannot be detected", disk.Target.Dev)
+		}
+	}
+	return files, nil
+}
+
+// placeable reports whether a state that is saved to a file could be given its name: QEMU may
+// write where root may not.
+func placeable(file string) error {
+	probe := file + ".probe"
+	f, err := os.OpenFile(probe, os.O_CREATE|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	f.Close()
+	if err := os.Rename(probe, probe+"~"); err != nil {
+		return errors.Join(err, os.Remove(probe))
+	}
+	return os.Remove(probe + "~")
+}
+
+// save ends the machine and leaves its state in the folder snapshot. It takes
+// timeout at most. After an error the VM runs as before, if it is there.
+func (h *Host) save(ctx context.Context, c *conn, svc conf.Service, timeout time.Duration) error {
+	file := savedStateFile(svc)
+	part := file + ".saving"
+	limited, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	call, giveUp := h.cleanupContext(ctx)
+	defer giveUp()
+	done := make(chan error, 1)
+	var disks []string
+	go func() {
+		done <- act(call, c, 0, svc.Name, func(d *libvirt.Domain) error {
+			text, err := d.GetXMLDesc(0)
+			if err != nil {
+				return err
+			}
+			if disks, err = writable(text); err != nil {
+				return err
+			}
+			if err := placeable(file); err != nil {
+				return err
+			}
+			return d.SaveFlags(part, "", 0)
+		})
+	}()
+	var err error
+	select {
+	case err = <-done:
+	case <-limited.Done():
+		err = fmt.Errorf("timed out after %v", timeout)
+		again := time.NewTicker(50 * time.Millisecond) // what has not begun yet cannot be aborted
+		defer again.Stop()
+		for late := time.After(h.limits.abort); late != nil; { // what is written already goes to the disk first
+			act(call, c, h.limits.ask, svc.Name, (*libvirt.Domain).AbortJob)
+			select {
+			case derr := <-done:
+				if derr == nil {
+					err = nil // too late to abort it
+				}
+				late = nil
+			case <-again.C:
+			case <-late:
+				late = nil
+			}
+		}
+	}
+	ctx, cancel = context.WithTimeout(call, h.limits.ask)
+	defer cancel()
+	if err != nil {
+		if m, _, lerr := h.look(ctx, svc.Name); lerr == nil && m.Running {
+			withDeadline(ctx, func() (struct{}, error) { return struct{}{}, os.Remove(part) })
+		}
+		return err
+	}
+	_, err = withDeadline(ctx, func() (struct{}, error) {
+		if err := writeNote(part, file, disks); err != nil {
+			h.note(svc.Name, "cannot record the state of the disks with the saved state: "+err.Error())
+		}
+		return struct{}{}, os.Rename(part, file)
+	})
+	if err != nil {
+		h.note(svc.Name, "the saved state remains in "+part+", which the next start will not use: "+err.Error())
+	}
+	return nil
+}

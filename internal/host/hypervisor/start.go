@@ -1,0 +1,281 @@
+package hypervisor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
+)
+
+const (
+	startTimeout    = 300 * time.Second // the vm agent's
+	programInterval = 5 * time.Second   // from one try of a status_program to the next
+)
+
+// Start starts the machine of svc and returns when libvirt says that it runs,
+// and its status_program succeeds; when it runs already nothing is done. In
+// this order the first that exists is used (rgmanager, "Virtual machines:
+// actions"): the saved state in the folder snapshot; the xmlfile, or a file in
+// path, created as a transient domain; definition, which becomes the
+// persistent one; the persistent definition on this host. A file of these
+// that exists and cannot be read is an error.
+//
+// Autostart is switched off for what has a persistent definition: libvirtd
+// must not start it at boot behind the cluster's back. A managed save image
+// is discarded, because its disks may have run elsewhere since.
+//
+// A domain of that name with another UUID than the definition's is an error,
+// running or not. A libvirtd that does not answer is asked again; Start takes
+// svc.VM.StartTimeout at most. Its error is a *StartError.
+func (h *Host) Start(ctx context.Context, svc conf.Service, definition string) error {
+	return h.StartFrom(ctx, svc, vmrecord.Record{Definition: definition})
+}
+
+// StartFrom is Start for a record whose state has been installed (InstallState). The VM starts on
+// the disks that it last ran on, and never writes to one of their backing files.
+func (h *Host) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
+	if svc.VM == nil {
+		return &StartError{svc.Name, false, fmt.Errorf("%s is not a virtual machine", svc.FullName())}
+	}
+	ctx, cancel := withLimit(ctx, orDefault(svc.VM.StartTimeout, startTimeout))
+	defer cancel()
+	if begun, err := h.start(ctx, svc, record); err != nil {
+		return &StartError{svc.Name, begun, err}
+	}
+	h.startNotes.Delete(svc.Name)
+	return nil
+}
+
+// noteOnce is note for a text that every retry of a failing start would repeat.
+func (h *Host) noteOnce(name, text string) {
+	noted, _ := h.startNotes.LoadOrStore(name, new(sync.Map))
+	if _, repeated := noted.(*sync.Map).LoadOrStore(text, true); !repeated {
+		h.note(name, text)
+	}
+}
+
+// StartError is the error of a start.
+type StartError struct {
+	VM string
+	// Begun says that the machine may run, now or later: it was there already,
+	// or libvirt was told to start it and has not said that this failed.
+	// Otherwise nothing was started.
+	Begun bool
+	Err   error
+}
+
+func (e *StartError) Error() string {
+	cause := qemuPreamble.ReplaceAllString(e.Err.Error(), "QEMU: ")
+	return fmt.Sprintf("cannot start VM %q: %s", e.VM, strings.ReplaceAll(strings.TrimSpace(cause), "\n", "; "))
+}
+
+// qemuPreamble matches what precedes QEMU's own message: libvirt's words, a time, and a JSON
+// option. Without the time, repeated failures have the same text.
+var qemuPreamble = regexp.MustCompile(`(?:internal error: (?:process exited while connecting to monitor|(?i:qemu) unexpectedly closed the monitor(?: \(vm='[^']*'\))?): )?` +
+	`\d{4}-\d\d-\d\dT[\d:.]+Z \S+: (?:-\w+ \{.*?\}: )?`)
+
+func (e *StartError) Unwrap() error { return e.Err }
+
+// Is tells errors.Is of a start that has begun nothing.
+func (e *StartError) Is(target error) bool { return target == cluster.ErrUnstarted && !e.Begun }
+
+// orDefault is a time-out as configured, or the vm agent's.
+func orDefault(configured, otherwise time.Duration) time.Duration {
+	if configured > 0 {
+		return configured
+	}
+	return otherwise
+}
+
+func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Record) (begun bool, err error) {
+	if err := errors.Join(svc.VM.StartRefusals()...); err != nil {
+		return false, err
+	}
+	own, err := h.place(svc)
+	if err != nil {
+		return false, err
+	}
+	from, err := h.sourceOf(ctx, svc, record.Definition)
+	if err != nil {
+		return false, err
+	}
+	from.record = record
+	definition := from.xml
+	m, err := retryQuery(ctx, h.limits.again, func() (cluster.VM, error) {
+		m, err := h.startable(ctx, own, svc, from)
+		if stopped := m.Defined && !m.Running; err == nil && stopped && from.xml == "" {
+			definition, err = query(ctx, own, svc.Name, withDomain(svc.Name, persistentXML))
+		}
+		return m, err
+	})
+	if err != nil {
+		return m.Running, err
+	}
+	if m.Running {
+		return true, nil
+	}
+	h.recordStop(svc.Name, "") // the next end has a reason of its own
+	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(record.File.Detached, d.Image()) })
+	if from.devices = h.bypassPools(ctx, own, images); len(from.devices) > 0 {
+		from.xml = definition // startXML needs the text
+	}
+	// A pool or network that does not start is no error yet, because a hook may supply what is missing.
+	inactive := cmp.Or(h.startPools(ctx, own, images), startNetworks(ctx, own, definition))
+	defer func() {
+		if !begun {
+			h.releaseVolumes(ctx, svc.Name, nil, volumeTimeout)
+		}
+		if !begun && inactive != nil {
+			err = fmt.Errorf("%w; %v", err, inactive)
+		}
+	}()
+	if err := h.activateVolumes(ctx, svc, images); err != nil {
+		return false, err
+	}
+	findVolumes(ctx, own, images)
+	if err := h.checkReplicas(ctx, own, svc.FullName(), images); err != nil {
+		return false, err
+	}
+	restored, begun, err := h.restore(ctx, own, svc, from)
+	if err != nil {
+		return begun, err
+	}
+	if !restored {
+		pending, err := retryCall(ctx, own, func(made bool) (bool, error) {
+			if made {
+				return true, nil
+			}
+			m, err := h.startable(ctx, own, svc, from)
+			if err == nil && m.State == "paused" && m.Reason == "starting up" {
+				return false, unanswered{errors.New("the VM is still starting")}
+			}
+			return m.Running, err
+		}, func(ctx context.Context, l *link) error { return h.create(ctx, l, svc.Name, from) })
+		if pending != nil && err != nil {
+			h.leave(svc.Name, pending)
+		}
+		if err != nil {
+			return pending != nil, err
+		}
+	}
+	if !record.Empty() {
+		h.definePending(ctx, own, svc.Name)
+	}
+	if svc.VM.StatusProgram == "" {
+		return true, nil
+	}
+	return true, h.awaitProgram(ctx, svc)
+}
+
+// startable looks at the machine before it is started. The error says why it
+// cannot be.
+func (h *Host) startable(ctx context.Context, own *conn, svc conf.Service, from source) (cluster.VM, error) {
+	m, at, err := h.look(ctx, svc.Name)
+	switch {
+	case err != nil:
+		return m, err
+	case at != nil && m.Running && at != own:
+		return m, fmt.Errorf("the VM is already running under %s", at.uri)
+	case at == own && from.uuid != "" && !domxml.SameUUID(m.UUID, from.uuid):
+		return m, fmt.Errorf("this node has a different VM with the same name (UUID %s, expected %s); rename or undefine it", m.UUID, from.uuid)
+	}
+	return m, nil
+}
+
+// create starts a domain that does not run.
+func (h *Host) create(ctx context.Context, l *link, name string, from source) error {
+	if from.transient {
+		text, err := h.startXML(l, name, from)
+		if err != nil {
+			return err
+		}
+		return createXML(ctx, l, text)
+	}
+	d, err := define(l, name, from)
+	if err != nil {
+		return err
+	}
+	defer d.Free()
+	switch text, err := h.startXML(l, name, from); { // after define, so that a refused VM can be edited
+	case err != nil:
+		return err
+	case text != "":
+		return createXML(ctx, l, text)
+	}
+	var flags libvirt.DomainCreateFlags
+	if saved, err := d.HasManagedSaveImage(0); err == nil && saved {
+		h.noteOnce(name, "discarding the managed save image, because the disks may have changed since the save")
+		flags = libvirt.DOMAIN_START_FORCE_BOOT
+	}
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return d.CreateWithFlags(flags)
+}
+
+// createXML starts a domain without changing its persistent definition, if it has one.
+func createXML(ctx context.Context, l *link, text string) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	d, err := l.DomainCreateXML(text, 0)
+	if err == nil {
+		d.Free()
+	}
+	return err
+}
+
+// define returns the persistent domain called name, as from has it, with
+// autostart off.
+func define(l *link, name string, from source) (d *libvirt.Domain, err error) {
+	if from.xml != "" {
+		d, err = l.DomainDefineXML(from.xml)
+	} else {
+		d, err = l.LookupDomainByName(name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := d.SetAutostart(false); err != nil {
+		d.Free()
+		return nil, err
+	}
+	return d, nil
+}
+
+// awaitProgram runs the status_program until it succeeds, for as long as the
+// machine is there and the start may take.
+func (h *Host) awaitProgram(ctx context.Context, svc conf.Service) error {
+	tick := time.NewTicker(programInterval)
+	defer tick.Stop()
+	for {
+		err := askProgram(ctx, svc)
+		if err == nil {
+			return nil
+		}
+		select {
+		case <-tick.C:
+		case <-ctx.Done():
+			if errors.Is(ctx.Err(), context.Canceled) {
+				return context.Cause(ctx)
+			}
+			return fmt.Errorf("status_program: Timeout exceeded while waiting for %q: %w", svc.VM.ProgramName(), err)
+		}
+		m, _, merr := h.look(ctx, svc.Name)
+		if merr == nil && !m.Running {
+			return fmt.Errorf("the VM stopped during startup: %s", h.stopDetail(svc.Name, m))
+		}
+	}
+}

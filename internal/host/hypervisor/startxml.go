@@ -1,0 +1,66 @@
+package hypervisor
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"fangnetz/internal/model/domxml"
+)
+
+// startXML returns the XML from which a domain must be created to be the VM in its record. It
+// is empty if the persistent definition can be started as it is.
+func (h *Host) startXML(l *link, name string, from source) (string, error) {
+	if from.xml == "" {
+		return "", nil
+	}
+	domain, err := domxml.Open(from.xml)
+	if err != nil {
+		return "", err
+	}
+	changed, err := from.record.Apply(domain, l.canonicalImage)
+	if err != nil {
+		return "", fmt.Errorf("%w; correct the disk in %s, or, if the overlay was merged or is to be discarded, "+
+			"run 'cmand record restore --forget-disks vm:%s current'", err, from.origin(name), name)
+	}
+	for _, difference := range changed {
+		h.noteOnce(name, difference+"; starting the VM on the disks that it last ran on")
+	}
+	edited := domain.UseDevices(from.devices) || len(changed) > 0
+	if !from.transient {
+		if !edited {
+			return "", nil
+		}
+		return domain.String(), nil
+	}
+	boundToUUID := domain.KeepTPM() || !from.record.Empty()
+	if boundToUUID && from.uuid == "" && from.record.UUID != "" {
+		domain.SetUUID(from.record.UUID)
+	}
+	if !boundToUUID && !edited {
+		return from.xml, nil
+	}
+	return domain.String(), nil
+}
+
+// origin names the place where the definition is edited.
+func (s source) origin(name string) string {
+	if s.transient {
+		return s.file
+	}
+	return "the definition ('virsh edit " + name + "')"
+}
+
+// canonicalImage is a vmrecord.Resolver.
+func (l *link) canonicalImage(image string) string {
+	if rest, ok := strings.CutPrefix(image, domxml.VolumePrefix); ok {
+		pool, volume, _ := strings.Cut(rest, "/")
+		if path, err := volumePath(l, pool, volume, false); err == nil {
+			image = path
+		}
+	}
+	if real, err := filepath.EvalSymlinks(image); err == nil {
+		return real
+	}
+	return image
+}

@@ -1,0 +1,221 @@
+package hypervisor
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/sys/atomicfile"
+)
+
+// Where libvirt's system QEMU driver keeps the state of its domains.
+const (
+	definitionDir = "/etc/libvirt/qemu"
+	statusDir     = "/run/libvirt/qemu" // rewritten at every change of a running domain
+	snapshotDir   = "/var/lib/libvirt/qemu/snapshot"
+	checkpointDir = "/var/lib/libvirt/qemu/checkpoint"
+	nvramDir      = "/var/lib/libvirt/qemu/nvram"
+	swtpmDir      = "/var/lib/libvirt/swtpm"
+)
+
+// sharedFileSystems are the statfs(2) types whose files all nodes are assumed to see.
+var sharedFileSystems = []uint32{unix.NFS_SUPER_MAGIC, unix.OCFS2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC,
+	unix.SMB2_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC, 0x01161970 /* GFS2 */, 0x47504653 /* GPFS */, 0x0bd00bd0 /* Lustre */}
+
+// nvramPath returns the UEFI variable store of a domain; it is empty if that is not a file.
+func nvramPath(domain domxml.Domain, name string) string {
+	switch boot := domain.OS; {
+	case boot.NVRAM.Image() != "":
+		return boot.NVRAM.Source.File
+	case strings.TrimSpace(boot.NVRAM.File) != "":
+		return strings.TrimSpace(boot.NVRAM.File)
+	case boot.Firmware == "efi" || boot.Loader.Type == "pflash":
+		return filepath.Join(nvramDir, name+"_VARS.fd")
+	}
+	return ""
+}
+
+// tpmPath returns the swtpm state of a domain; it is empty if there is none.
+func tpmPath(domain domxml.Domain, uuid string) string {
+	for _, tpm := range domain.TPMs {
+		switch backend := tpm.Backend; {
+		case backend.Type != "emulator" || uuid == "":
+		case backend.Source != nil:
+			return backend.Source.Path
+		case backend.Version == "1.2":
+			return filepath.Join(swtpmDir, uuid, "tpm1.2")
+		default:
+			return filepath.Join(swtpmDir, uuid, "tpm2")
+		}
+	}
+	return ""
+}
+
+// onSharedStorage also answers for a path that does not exist yet.
+func onSharedStorage(path string) bool {
+	var st unix.Statfs_t
+	for errors.Is(unix.Statfs(path, &st), unix.ENOENT) && path != filepath.Dir(path) {
+		path = filepath.Dir(path)
+	}
+	return slices.Contains(sharedFileSystems, uint32(st.Type))
+}
+
+// stateFileNames lists the files of a state, relative to path, without swtpm's lock and temporary files.
+func stateFileNames(path string) ([]string, error) {
+	entries, err := os.ReadDir(path)
+	if errors.Is(err, unix.ENOTDIR) {
+		return []string{"."}, nil
+	}
+	var names []string
+	for _, e := range entries {
+		temporary := strings.HasPrefix(e.Name(), ".") || strings.HasPrefix(e.Name(), "TMP")
+		if e.Type().IsRegular() && !temporary {
+			names = append(names, e.Name())
+		}
+	}
+	return names, err
+}
+
+// readStateFiles reads a variable store or a TPM. It returns nil if there is nothing to
+// replicate, and a state without files if they are missing, or empty after a power failure.
+func readStateFiles(path string) (*vmrecord.State, error) {
+	if path == "" || onSharedStorage(path) {
+		return nil, nil
+	}
+	missing := &vmrecord.State{Path: path}
+	var st unix.Statx_t
+	switch err := unix.Statx(unix.AT_FDCWD, path, 0, unix.STATX_BASIC_STATS|unix.STATX_BTIME, &st); {
+	case errors.Is(err, fs.ErrNotExist):
+		return missing, nil
+	case err != nil:
+		return nil, &fs.PathError{Op: "stat", Path: path, Err: err}
+	case st.Mode&unix.S_IFMT == unix.S_IFBLK:
+		return nil, nil
+	}
+	s := &vmrecord.State{Path: path, Files: map[string][]byte{}}
+	if st.Mask&unix.STATX_BTIME != 0 {
+		s.Identity = fmt.Sprintf("%d %d.%09d", st.Ino, st.Btime.Sec, st.Btime.Nsec)
+	}
+	s.User, s.Group = ownerNames(st.Uid, st.Gid)
+	names, err := stateFileNames(path)
+	for _, name := range names {
+		data, modified, ferr := readAndSync(filepath.Join(path, name))
+		if err = errors.Join(err, ferr); ferr == nil && len(data) == 0 {
+			return missing, nil
+		}
+		s.Files[name], s.Modified = data, max(s.Modified, modified)
+	}
+	if errors.Is(err, fs.ErrNotExist) { // libvirt is deleting it
+		return missing, nil
+	}
+	return s, err
+}
+
+// readAndSync flushes the file that it reads. Neither QEMU nor swtpm does, and after a power
+// failure the file must not be older than the record that was made from it.
+func readAndSync(path string) (data []byte, modified int64, err error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, 0, err
+	}
+	if info.Size() > vmrecord.MaxFile {
+		return nil, 0, fmt.Errorf("%w: %s has %d bytes and the limit is %d; move it to shared storage", vmrecord.ErrUnrecordable, path, info.Size(), vmrecord.MaxFile)
+	}
+	data, err = io.ReadAll(io.LimitReader(f, vmrecord.MaxFile))
+	return data, info.ModTime().UnixMilli(), errors.Join(err, f.Sync())
+}
+
+// writeStateFiles installs a recorded state, unless this node already sees it.
+func writeStateFiles(s *vmrecord.State) error {
+	if !s.Exists() {
+		return nil
+	}
+	local, err := readStateFiles(s.Path)
+	if err != nil || local.Supersedes(s) || local.SameContent(s) {
+		return err
+	}
+	obsolete, _ := stateFileNames(s.Path)
+	if shared := local == nil; shared && len(obsolete) > 0 {
+		return nil
+	}
+	uid, gid := ownerIDs(s.User, s.Group)
+	if err := os.MkdirAll(filepath.Dir(s.Path), 0o711); err != nil {
+		return err
+	}
+	if isDirectory := s.Files["."] == nil; isDirectory {
+		if err := errors.Join(os.MkdirAll(s.Path, 0o700), os.Lchown(s.Path, uid, gid)); err != nil {
+			return err
+		}
+	}
+	for name, data := range s.Files {
+		if !filepath.IsLocal(name) {
+			return fmt.Errorf("%s: invalid file name %q in the VM record", s.Path, name)
+		}
+		path := filepath.Join(atomicfile.Follow(s.Path), name)
+		if err := atomicfile.Replace(path, data, 0o600); err != nil {
+			return err
+		}
+		err = errors.Join(err, os.Lchown(path, uid, gid))
+	}
+	for _, name := range obsolete {
+		if s.Files[name] == nil {
+			err = errors.Join(err, os.Remove(filepath.Join(s.Path, name)))
+		}
+	}
+	return err
+}
+
+// removeStateFiles deletes the files that were read into s, and swtpm's directories if that empties them.
+func removeStateFiles(s *vmrecord.State) (err error) {
+	for name := range s.Files {
+		if rerr := os.Remove(filepath.Join(s.Path, name)); !errors.Is(rerr, fs.ErrNotExist) {
+			err = errors.Join(err, rerr)
+		}
+	}
+	if strings.HasPrefix(s.Path, swtpmDir+"/") {
+		unfinished, _ := filepath.Glob(filepath.Join(s.Path, "TMP*")) // after a power failure
+		for _, path := range append(unfinished, filepath.Join(s.Path, ".lock"), s.Path, filepath.Dir(s.Path)) {
+			os.Remove(path)
+		}
+	}
+	return err
+}
+
+// ownerNames returns names, because the IDs of system accounts differ between nodes.
+func ownerNames(uid, gid uint32) (owner, group string) {
+	if u, err := user.LookupId(fmt.Sprint(uid)); err == nil {
+		owner = u.Username
+	}
+	if g, err := user.LookupGroupId(fmt.Sprint(gid)); err == nil {
+		group = g.Name
+	}
+	return owner, group
+}
+
+// ownerIDs returns -1, which chown(2) ignores, for an unknown name.
+func ownerIDs(owner, group string) (uid, gid int) {
+	uid, gid = -1, -1
+	if u, err := user.Lookup(owner); err == nil {
+		uid, _ = strconv.Atoi(u.Uid)
+	}
+	if g, err := user.LookupGroup(group); err == nil {
+		gid, _ = strconv.Atoi(g.Gid)
+	}
+	return uid, gid
+}

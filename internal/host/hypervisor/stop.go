@@ -1,0 +1,234 @@
+package hypervisor
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
+)
+
+const stopTimeout = 120 * time.Second // the vm agent's
+
+// Stop shuts the machine of svc down and returns when no QEMU is left of it;
+// when it does not run nothing is done. A guest that is still there after
+// svc.VM.StopTimeout, or that cannot hear the request because it is not
+// executing, is destroyed, unless no_kill is set (rgmanager, "Virtual
+// machines: actions"). With snapshot set its state is saved instead; when that
+// fails it is shut down all the same. A libvirtd that does not answer is asked
+// again within these times.
+//
+// After an error the machine must be taken for running.
+func (h *Host) Stop(ctx context.Context, svc conf.Service) error {
+	if svc.VM == nil {
+		return fmt.Errorf("%s is not a virtual machine", svc.FullName())
+	}
+	devices := h.devicesBeforeStop(ctx, svc.Name)
+	for _, c := range h.at(svc.Name) {
+		if err := h.stop(ctx, c, svc); err != nil {
+			return fmt.Errorf("cannot stop VM %q: %w", svc.Name, err)
+		}
+	}
+	h.releaseVolumes(ctx, svc.Name, devices, volumeTimeout)
+	return nil
+}
+
+func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
+	timeout := orDefault(svc.VM.StopTimeout, stopTimeout)
+	began := time.Now()
+	m, err := h.state(ctx, c, svc.Name, timeout)
+	if err == nil && m.Running && svc.VM.Snapshot != "" && savable(m.State) {
+		serr := h.save(ctx, c, svc, timeout)
+		if serr == nil {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+		h.note(svc.Name, fmt.Sprintf("cannot save the VM's state to %s, shutting it down instead: %v", savedStateFile(svc), serr))
+		began = time.Now() // none of it is left
+		m, err = h.state(ctx, c, svc.Name, timeout)
+	}
+	switch {
+	case err != nil:
+	case !m.Running:
+		return nil
+	case acceptsShutdown(m.State):
+		if err = h.shutdown(ctx, c, svc.Name, timeout-time.Since(began)); err == nil {
+			return nil
+		}
+	default:
+		err = errors.New("a graceful shutdown is not possible because the VM is " + m.State)
+	}
+	if ctx.Err() != nil {
+		return err
+	}
+	if svc.VM.NoKill {
+		return fmt.Errorf("%w; the VM was not destroyed because no_kill is set", err)
+	}
+	if h.checkPowerOff != nil {
+		if refusal := h.checkPowerOff(ctx, svc.FullName()); refusal != nil {
+			return fmt.Errorf("%w; the VM was not destroyed: %w", err, refusal)
+		}
+	}
+	kill := h.limits.destroy
+	if isUnanswered(err) { // it has had all its time to answer
+		kill = min(kill, 2*h.limits.ask)
+	}
+	if derr := h.destroy(ctx, c, svc.Name, kill); derr != nil {
+		return fmt.Errorf("%w; the forced power-off also failed: %w", err, derr)
+	}
+	if h.poweredOff != nil {
+		h.poweredOff(ctx, svc.FullName(), err)
+	}
+	return nil
+}
+
+// BeforePowerOff installs a check that can keep Stop from destroying a VM. Call it before the first Stop.
+func (h *Host) BeforePowerOff(check func(ctx context.Context, service string) error) {
+	h.checkPowerOff = check
+}
+
+// OnPowerOff sets a function that Stop calls after it had to destroy a VM; cause is why
+// the graceful shutdown failed. It must be set before the first Stop.
+func (h *Host) OnPowerOff(f func(ctx context.Context, service string, cause error)) { h.poweredOff = f }
+
+// state asks until libvirtd tells, for as long as limit, or one question takes.
+// Nothing else is done before: a guest that could be shut down is not destroyed.
+func (h *Host) state(ctx context.Context, c *conn, name string, limit time.Duration) (cluster.VM, error) {
+	ctx, cancel := withLimit(ctx, max(limit, h.limits.ask))
+	defer cancel()
+	return retryQuery(ctx, h.limits.again, func() (cluster.VM, error) {
+		m, _, err := h.lookup(ctx, c, name)
+		if err != nil {
+			err = unanswered{err}
+		}
+		return m, err
+	})
+}
+
+// savable reports whether the state of a machine is worth saving: a crashed
+// guest would be restored crashed.
+func savable(state string) bool { return state == "running" || state == "idle" || state == "paused" }
+
+// acceptsShutdown reports whether a guest in that state can act on a power button.
+func acceptsShutdown(state string) bool {
+	return state == "running" || state == "idle" || state == "in shutdown"
+}
+
+// shutdown asks the guest to power off and waits until it is gone, or until
+// it is clear that it will not go.
+func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Duration) error {
+	ctx, cancel := withLimit(ctx, limit)
+	defer cancel()
+	request := domainCall(name, func(d *libvirt.Domain) error { return ignore(d.Shutdown(), libvirt.ERR_NO_DOMAIN) })
+	repeat := sync.OnceFunc(func() { go repeatShutdown(ctx, c, request) })
+	_, err := retryCall(ctx, c, func(requested bool) (bool, error) {
+		if requested {
+			repeat()
+		}
+		m, _, err := h.lookup(ctx, c, name)
+		switch {
+		case err != nil:
+			return false, unanswered{err}
+		case !m.Running:
+			return true, nil
+		case !acceptsShutdown(m.State):
+			return false, fmt.Errorf("the VM's state changed to %s (%s) during the shutdown", m.State, m.Reason)
+		}
+		return false, nil
+	}, request)
+	if err != nil && ctx.Err() != nil && !isUnanswered(err) {
+		return fmt.Errorf("the guest did not shut down: %w", err)
+	}
+	return err
+}
+
+// repeatShutdown repeats a shutdown request until ctx ends, because a guest that is
+// still booting misses it. Errors are ignored: the guest may be shutting down already.
+func repeatShutdown(ctx context.Context, c *conn, request func(context.Context, *link) error) {
+	for wait.Sleep(ctx, c.limits.button) == nil {
+		do(ctx, c, 0, func(ctx context.Context, l *link) (struct{}, error) { return struct{}{}, request(ctx, l) })
+	}
+}
+
+// domainCall is a call for the domain called name, when there is one.
+func domainCall(name string, f func(*libvirt.Domain) error) func(context.Context, *link) error {
+	return func(ctx context.Context, l *link) error {
+		d, err := l.LookupDomainByName(name)
+		if hasCode(err, libvirt.ERR_NO_DOMAIN) {
+			return nil
+		}
+		if err != nil {
+			return unanswered{unwrapLibvirt(err)} // to f
+		}
+		defer d.Free()
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		err = f(d)
+		if hasCode(err, libvirt.ERR_OPERATION_TIMEOUT) || err != nil && strings.Contains(err.Error(), "Failed to terminate process") {
+			return busy{err} // something else holds the domain, or its QEMU waits for a disk
+		}
+		return err
+	}
+}
+
+// busy is an error that passes: the call can be repeated.
+type busy struct{ error }
+
+func (b busy) Unwrap() error { return b.error }
+
+func isBusy(err error) bool {
+	_, ok := errors.AsType[busy](err)
+	return ok
+}
+
+// ignore returns err, or nil when it has one of the codes.
+func ignore(err error, codes ...libvirt.ErrorNumber) error {
+	if slices.ContainsFunc(codes, func(code libvirt.ErrorNumber) bool { return hasCode(err, code) }) {
+		return nil
+	}
+	return err
+}
+
+// Destroy ends the machine's QEMU at once, as pulling its plug does, and
+// returns when it is gone; when it does not run nothing is done. A libvirtd
+// that does not answer is asked again. It takes a minute at most.
+func (h *Host) Destroy(ctx context.Context, name string) error {
+	for _, c := range h.at(name) {
+		if err := h.destroy(ctx, c, name, h.limits.destroy); err != nil {
+			return fmt.Errorf("cannot destroy VM %q: %w", name, err)
+		}
+	}
+	h.releaseVolumes(ctx, name, nil, time.Second) // without quorum, DLM does not answer
+	return nil
+}
+
+func (h *Host) destroy(ctx context.Context, c *conn, name string, limit time.Duration) error {
+	ctx, cancel := withLimit(ctx, limit)
+	defer cancel()
+	_, err := retryCall(ctx, c, func(made bool) (bool, error) {
+		m, _, err := h.lookup(ctx, c, name)
+		switch {
+		case err != nil:
+			return false, unanswered{err}
+		case !m.Running:
+			return true, nil
+		case made:
+			return false, fmt.Errorf("the VM is still %s (%s)", m.State, m.Reason)
+		}
+		return false, nil
+	}, domainCall(name, func(d *libvirt.Domain) error {
+		return ignore(d.Destroy(), libvirt.ERR_NO_DOMAIN, libvirt.ERR_OPERATION_INVALID) // it has ended meanwhile
+	}))
+	return err
+}

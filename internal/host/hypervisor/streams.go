@@ -1,0 +1,155 @@
+package hypervisor
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/sys/ssh"
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	autoStreams    = 0 // the link's latency decides
+	defaultStreams = 4
+
+	// longRoundTrip is the latency at which sshd's window of 2 MiB limits a stream to 500 MiB/s.
+	longRoundTrip = 4 * time.Millisecond
+)
+
+// openStreams logs in once for each parallel stream, so that each has its own TCP connection,
+// cipher and sshd process. A single stream needs no further login.
+func (t *tunnel) openStreams(want int, dial func() (remote, error)) error {
+	n := want
+	if link, ok := t.ssh.(interface{ RoundTrip() time.Duration }); ok && want == autoStreams && link.RoundTrip() >= longRoundTrip {
+		n = defaultStreams
+	}
+	if n < 2 {
+		return nil
+	}
+	streams := make([]remote, n)
+	logins := make([]func() error, n)
+	for i := range logins {
+		logins[i] = func() (err error) { streams[i], err = dial(); return err }
+	}
+	err := concurrently(logins...)
+	t.streams = slices.DeleteFunc(streams, func(r remote) bool { return r == nil })
+	if err != nil && want != autoStreams { // the default makes do with the logins that succeeded
+		return fmt.Errorf("cannot open %d parallel streams: %w", n, err)
+	}
+	return nil
+}
+
+// carry connects the nth connection on a socket, counted from 0, to the target.
+// QEMU opens its main channel first and then the parallel ones. Older versions tell them
+// apart only by that order, so the main channel must arrive before another one is dialled.
+func (t *tunnel) carry(near net.Conn, far string, n int) {
+	memory := far == t.mig
+	if memory && n == 0 {
+		t.main = near
+	} else if memory && len(t.streams) > 0 {
+		t.begin(func() { t.sendStream(near, t.streams[(n-1)%len(t.streams)]) })
+		return
+	}
+	dialling, dialled := context.WithCancel(t.ctx)
+	t.begin(func() {
+		defer dialled()
+		defer near.Close()
+		c, err := t.ssh.Dial("unix", far)
+		if err != nil {
+			t.fail(fmt.Errorf("cannot reach %s on the target: %w", far, err))
+			return
+		}
+		dialled()
+		if memory {
+			c = countingConn{c, &t.sent}
+		} else {
+			c = &finishSniffer{Conn: c, finishSent: &t.finishSent, discarded: &t.discarded}
+		}
+		t.join(near, c)
+	})
+	if memory && n == 0 {
+		<-dialling.Done()
+	}
+}
+
+// countingConn counts the bytes of each write as it begins.
+type countingConn struct {
+	net.Conn
+	sent *atomic.Uint64
+}
+
+func (c countingConn) Write(p []byte) (int, error) {
+	c.sent.Add(uint64(len(p)))
+	return c.Conn.Write(p)
+}
+
+func (c countingConn) CloseWrite() error {
+	closeWrite(c.Conn)
+	return nil
+}
+
+// sendStream forwards a parallel stream, which has only one direction. After a write error
+// on such a stream, QEMU 7.2 can crash or deadlock. A lost stream therefore
+// fails the migration through the main channel, and its remaining data is discarded.
+func (t *tunnel) sendStream(near net.Conn, via remote) {
+	defer near.Close()
+	stop := context.AfterFunc(t.ctx, func() { near.Close() })
+	defer stop()
+	c, err := via.Dial("unix", t.mig) // closed with via
+	if err != nil {
+		t.fail(fmt.Errorf("cannot open a parallel stream: %w", err))
+	} else if ssh.Copy(countingConn{c, &t.sent}, near) == nil {
+		closeWrite(c)
+		return
+	}
+	t.dropped.Store(true)
+	t.main.Close()
+	ssh.Copy(io.Discard, near)
+}
+
+// reapTarget destroys the target's QEMU if it outlives a failed parallel migration. QEMU 7.2
+// can wait forever for a lost stream, and both libvirtds then wait for its monitor.
+// This is safe only after the source has cancelled, because the guest cannot resume there.
+func (t *tunnel) reapTarget(there *conn, name string) {
+	if len(t.streams) == 0 {
+		return
+	}
+	t.begin(func() {
+		for overdue := false; !overdue; {
+			overdue = t.discarded.Load()
+			if wait.Sleep(t.ctx, there.limits.job) != nil {
+				return
+			}
+		}
+		act(t.ctx, there, there.limits.destroy, name, func(d *libvirt.Domain) error {
+			if state, _, err := d.GetState(); err != nil || state != libvirt.DOMAIN_PAUSED {
+				return err
+			}
+			return d.Destroy()
+		})
+	})
+}
+
+// concurrently waits for all steps and returns the first error in their order.
+func concurrently(steps ...func() error) error {
+	errs := make([]error, len(steps))
+	var wg sync.WaitGroup
+	for i, step := range steps {
+		wg.Go(func() {
+			if fault := recovered(func() { errs[i] = step() }); fault != nil {
+				errs[i] = fault
+			}
+		})
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}

@@ -1,0 +1,98 @@
+package hypervisor
+
+import (
+	"errors"
+	"io"
+	"net"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/model/conf"
+)
+
+type distant struct {
+	remote
+	rtt time.Duration
+}
+
+func (d distant) RoundTrip() time.Duration { return d.rtt }
+
+func TestStreamCount(t *testing.T) {
+	const lan, wan = 200 * time.Microsecond, 20 * time.Millisecond
+	for _, tt := range []struct {
+		options      string
+		rtt          time.Duration
+		logins, want int // that sshd accepts; -1: an error
+	}{
+		{"", lan, 9, 0},
+		{"", wan, 9, 4},
+		{"", wan, 0, 0},
+		{"--compressed", wan, 9, 0},
+		{"--parallel", lan, 9, 4},
+		{"--parallel", lan, 2, -1},
+		{"--parallel-connections=8", lan, 9, 8},
+		{"--parallel --parallel-connections 1", wan, 9, 0},
+		{"--parallel-connections 17", lan, 99, -1},
+	} {
+		var logins atomic.Int32
+		tun := &tunnel{ssh: distant{rtt: tt.rtt}}
+		flags, params, err := migration(&conf.VM{MigrateOptions: tt.options}, false)
+		if err == nil {
+			err = tun.openStreams(wantedStreams(flags, params), func() (remote, error) {
+				if int(logins.Add(1)) > tt.logins {
+					return nil, errors.New("too many logins")
+				}
+				return distant{}, nil
+			})
+		}
+		if (err != nil) != (tt.want < 0) {
+			t.Errorf("%+v: %v", tt, err)
+		} else if err == nil {
+			parallel := withStreams(len(tun.streams), flags, params)&libvirt.MIGRATE_PARALLEL != 0
+			if params.ParallelConnections != tt.want || parallel != (tt.want > 0) {
+				t.Errorf("%+v: %d streams, parallel %v", tt, params.ParallelConnections, parallel)
+			}
+		}
+	}
+}
+
+func TestOnlyACancelledFinishDiscardsTheTarget(t *testing.T) {
+	for cancelled := range uint32(2) {
+		var calls []byte
+		for _, call := range [][2]uint32{{304, 1}, {rpcFinish, cancelled}, {23, 1}} {
+			calls = append(calls, xdr(uint32(24), uint32(rpcProgram), uint32(1), call[0], ^uint32(0), call[1])...)
+		}
+		for split := range calls {
+			w := finishSniffer{Conn: discard{}, finishSent: new(atomic.Bool), discarded: new(atomic.Bool)}
+			w.Write(calls[:split])
+			w.Write(calls[split:])
+			if got := w.discarded.Load(); got != (cancelled == 1) {
+				t.Errorf("cancelled %d, split at %d: discarded = %v", cancelled, split, got)
+			}
+		}
+	}
+}
+
+func TestLostStreamFailsOnlyTheMainChannel(t *testing.T) {
+	for _, dialErr := range []error{nil, errors.New("refused")} {
+		main, qemuMain := net.Pipe()
+		stream, qemuStream := net.Pipe()
+		tun := &tunnel{ctx: t.Context(), main: main}
+		tun.begin(func() { tun.sendStream(stream, &far{dial: dialErr}) })
+		if _, err := qemuStream.Write(make([]byte, 1<<20)); err != nil {
+			t.Errorf("QEMU's write to the stream: %v", err)
+		}
+		qemuMain.SetDeadline(time.Now())
+		if _, err := qemuMain.Read(nil); err != io.EOF {
+			t.Errorf("the main channel is not closed: %v", err)
+		}
+		qemuStream.Close()
+		tun.wg.Wait()
+		if n := tun.sent.Load(); (n > 0) != (dialErr == nil) || n == 1<<20 {
+			t.Errorf("%d bytes count as progress", n)
+		}
+	}
+}

@@ -1,0 +1,297 @@
+package hypervisor
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"libvirt.org/go/libvirt"
+
+	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+)
+
+// LVM commands block while DLM waits for quorum or fencing.
+const volumeTimeout = time.Minute
+
+// volumeState is what a Host knows about logical volumes in shared groups. None of it has to
+// survive a restart: a lock that is left behind is taken over by the next node that needs it.
+type volumeState struct {
+	root  string // prefix for storage.HasVolumes; empty except in tests
+	shell storage.Shell
+	vms   sync.Map // *vmVolumes by VM name
+}
+
+// vmVolumes serializes the volume operations of one VM.
+type vmVolumes struct {
+	busy    chan struct{} // a mutex that guards devices
+	devices []blockDevice // last seen; libvirt forgets a transient VM when it crashes
+	held    atomic.Bool   // the locks are known to be those of a running VM
+}
+
+// blockDevice is a disk or backing image that may be a logical volume.
+type blockDevice struct {
+	path   string
+	shared bool // shareable or read-only, so other VMs may use it
+}
+
+// volumeUse is a volume with the mode in which a running VM holds it.
+type volumeUse struct {
+	storage.Volume
+	mode storage.Mode
+}
+
+// blockDevices returns the images that may be volumes.
+func blockDevices(images []domxml.Disk) (devices []blockDevice) {
+	for _, image := range images {
+		path := cmp.Or(image.Source.Dev, image.Source.File)
+		if storage.IsDevice(path) && !slices.ContainsFunc(devices, func(d blockDevice) bool { return d.path == path }) {
+			devices = append(devices, blockDevice{path, bool(image.Shareable || image.ReadOnly)})
+		}
+	}
+	return devices
+}
+
+// of returns the state of a VM, or nil if this node has no shared groups.
+func (s *volumeState) of(name string) *vmVolumes {
+	if !storage.HasVolumes(s.root) {
+		return nil
+	}
+	vm, _ := s.vms.LoadOrStore(name, &vmVolumes{busy: make(chan struct{}, 1)})
+	return vm.(*vmVolumes)
+}
+
+func (vm *vmVolumes) lock(ctx context.Context) error {
+	select {
+	case vm.busy <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return fmt.Errorf("an earlier LVM command is still running; see 'dlm_tool ls': %w", context.Cause(ctx))
+	}
+}
+
+func (vm *vmVolumes) unlock() { <-vm.busy }
+
+// resolve returns those devices that are volumes of shared groups.
+func (s *volumeState) resolve(ctx context.Context, devices []blockDevice) ([]volumeUse, error) {
+	var paths []string
+	for _, d := range devices {
+		paths = append(paths, d.path)
+	}
+	all, err := storage.Volumes(ctx, s.root, s.shell, paths)
+	var uses []volumeUse
+	for _, d := range devices {
+		switch v, ok := all.Find(d.path); {
+		case !ok:
+		case d.shared && v.CheckShareable() == nil:
+			uses = append(uses, volumeUse{v, storage.Shared})
+		default:
+			uses = append(uses, volumeUse{v, storage.Exclusive})
+		}
+	}
+	return uses, err
+}
+
+// currentDevices returns the devices in libvirt's XML, which includes hot-plugged disks.
+func (h *Host) currentDevices(ctx context.Context, c *conn, name string) ([]blockDevice, error) {
+	text, err := onDomain(ctx, c, c.limits.ask, name, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(0) })
+	return blockDevices(h.withHeaderImages(ctx, imagesOf(text, nil))), err
+}
+
+// activateVolumes activates the volumes of a VM that is about to start.
+func (h *Host) activateVolumes(ctx context.Context, svc conf.Service, images []domxml.Disk) error {
+	vm := h.volumes.of(svc.Name)
+	if vm == nil {
+		return nil
+	}
+	if err := vm.lock(ctx); err != nil {
+		return err
+	}
+	defer vm.unlock()
+	for known := -1; len(images) > known; images = h.withHeaderImages(ctx, images) {
+		if devices := blockDevices(images); known < 0 || len(devices) > len(vm.devices) {
+			if err := h.acquireVolumes(ctx, svc, vm, devices, true); err != nil {
+				return err
+			}
+		}
+		known = len(images)
+	}
+	return nil
+}
+
+// acquireVolumes takes the locks of a running VM. The caller has locked vm. refresh
+// reloads volumes that are already active, which briefly suspends them.
+func (h *Host) acquireVolumes(ctx context.Context, svc conf.Service, vm *vmVolumes, devices []blockDevice, refresh bool) error {
+	vm.devices = devices
+	uses, err := h.volumes.resolve(ctx, devices)
+	for _, u := range uses {
+		if refresh {
+			err = errors.Join(err, h.volumes.shell.Refresh(ctx, u.Volume))
+		}
+		err = errors.Join(err, h.volumes.shell.Acquire(ctx, u.Volume, u.mode, h.peerShells(svc)))
+	}
+	vm.held.Store(err == nil)
+	return err
+}
+
+// repairVolumes corrects the locks of a running VM that this process did not start, or whose
+// migration was interrupted. It works in the background, so that a status check never waits for DLM.
+func (h *Host) repairVolumes(ctx context.Context, c *conn, svc conf.Service) {
+	vm := h.volumes.of(svc.Name)
+	if vm == nil || vm.held.Load() {
+		return
+	}
+	select {
+	case vm.busy <- struct{}{}:
+	default:
+		return // the next status check tries again
+	}
+	go func() {
+		defer vm.unlock()
+		ctx, cancel := withLimit(context.WithoutCancel(ctx), volumeTimeout)
+		defer cancel()
+		devices, err := h.currentDevices(ctx, c, svc.Name)
+		if err == nil {
+			err = h.acquireVolumes(ctx, svc, vm, devices, false)
+		}
+		if err != nil {
+			h.note(svc.Name, "cannot lock the logical volumes of the running VM: "+err.Error())
+		}
+	}()
+}
+
+// devicesBeforeStop returns the devices for releaseVolumes while libvirt still knows them.
+func (h *Host) devicesBeforeStop(ctx context.Context, name string) []blockDevice {
+	if h.volumes.of(name) == nil {
+		return nil
+	}
+	devices, _ := h.currentDevices(ctx, h.at(name)[0], name) // releaseVolumes has a fallback
+	return devices
+}
+
+// releaseVolumes deactivates the exclusive volumes of a stopped VM: those last seen, and more.
+// After wait it continues in the background. A failure does not fail the stop, because the VM
+// is off and the remaining lock is safe.
+func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevice, wait time.Duration) {
+	vm := h.volumes.of(name)
+	if vm == nil {
+		return
+	}
+	vm.held.Store(false)
+	waiting, stopWaiting := context.WithTimeout(ctx, wait)
+	defer stopWaiting()
+	if err := vm.lock(waiting); err != nil {
+		h.noteOnce(name, "the VM's logical volumes stay active: "+err.Error())
+		return
+	}
+	go func() {
+		defer stopWaiting()
+		defer vm.unlock()
+		ctx, cancel := withLimit(context.WithoutCancel(ctx), volumeTimeout)
+		defer cancel()
+		uses, err := h.volumes.resolve(ctx, slices.Concat(vm.devices, more))
+		vm.devices = nil
+		for i, u := range uses {
+			if u.mode == storage.Exclusive && slices.Index(uses, u) == i {
+				err = errors.Join(err, h.volumes.shell.Deactivate(ctx, u.Volume))
+			}
+		}
+		if err != nil {
+			h.noteOnce(name, "the VM's logical volumes stay active: "+err.Error())
+		}
+	}()
+	<-waiting.Done()
+}
+
+// shareVolumes activates a VM's volumes on both nodes of a live migration. The caller must
+// call unshare afterwards, even after an error. It returns the volumes to one node.
+func (h *Host) shareVolumes(ctx context.Context, here *conn, to remote, name string) (unshare func(ctx context.Context, arrived bool), err error) {
+	unshare = func(context.Context, bool) {}
+	vm := h.volumes.of(name)
+	if vm == nil {
+		return unshare, nil
+	}
+	ctx, cancel := withLimit(ctx, volumeTimeout)
+	defer cancel()
+	if err := vm.lock(ctx); err != nil {
+		return unshare, err
+	}
+	source, target := h.volumes.shell, remoteShell(to)
+	var converted []storage.Volume
+	unshare = func(ctx context.Context, arrived bool) {
+		defer vm.unlock()
+		owner, other := source, target
+		if arrived {
+			owner, other = target, source
+		}
+		if err := makeExclusive(ctx, converted, owner, other); err != nil {
+			h.note(name, "the VM's logical volumes stay shared until its next status check: "+err.Error())
+		}
+	}
+	devices, err := h.currentDevices(ctx, here, name)
+	if err != nil {
+		return unshare, err
+	}
+	uses, err := h.volumes.resolve(ctx, devices)
+	vm.held.Store(false)
+	for _, u := range uses {
+		if err := source.Activate(ctx, u.Volume, storage.Shared); err != nil {
+			return unshare, err
+		}
+		if u.mode == storage.Exclusive {
+			converted = append(converted, u.Volume)
+		}
+		if err := storage.CheckShareable(ctx, source, u.Volume); err != nil { // a pvmove or snapshot can begin until the lock is shared
+			return unshare, err
+		}
+		if err := errors.Join(target.Refresh(ctx, u.Volume), target.Activate(ctx, u.Volume, storage.Shared)); err != nil {
+			return unshare, fmt.Errorf("on the target: %w", err)
+		}
+	}
+	return unshare, err
+}
+
+// makeExclusive ends the sharing of volumes. If a migration's outcome is uncertain, owner may
+// be wrong. LVM then refuses both steps, because the VM has the volume open on the other node.
+func makeExclusive(ctx context.Context, volumes []storage.Volume, owner, other storage.Shell) (err error) {
+	ctx, cancel := withLimit(ctx, volumeTimeout)
+	defer cancel()
+	for _, v := range volumes {
+		err = errors.Join(err, other.Deactivate(ctx, v), owner.Activate(ctx, v, storage.Exclusive))
+	}
+	return err
+}
+
+func remoteShell(r remote) storage.Shell {
+	return func(ctx context.Context, script string) (string, error) { return "", r.Run(ctx, bourne(script)) }
+}
+
+// peerShells reach the other nodes as a migration of the VM would.
+func (h *Host) peerShells(svc conf.Service) map[string]storage.Shell {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	shells := map[string]storage.Shell{}
+	for _, node := range h.peers {
+		shells[node] = func(ctx context.Context, script string) (string, error) {
+			ctx, cancel := withLimit(ctx, volumeTimeout)
+			defer cancel()
+			to, err := target(svc.VM, node)
+			if err != nil {
+				return "", err
+			}
+			r, err := h.dial(ctx, to)
+			if err != nil {
+				return "", err
+			}
+			defer r.Close()
+			return remoteShell(r)(ctx, script)
+		}
+	}
+	return shells
+}

@@ -1,0 +1,140 @@
+package hypervisor
+
+import (
+	"context"
+	"fmt"
+	"hash/fnv"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/fsnotify/fsnotify"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/atomicfile"
+)
+
+// notifyDelay collects a burst of writes into one notification.
+const notifyDelay = 200 * time.Millisecond
+
+// stateFiles detects changes for which libvirt sends no event: snapshots, checkpoints, and
+// writes to UEFI variables and the TPM. It also covers block jobs and hot-plugging, because
+// libvirt rewrites the status file of the domain.
+type stateFiles struct {
+	scanning sync.Mutex // held by setRevisions
+
+	mu      sync.Mutex
+	paths   map[string][]string // by VM name
+	owner   map[string]string   // VM name by path
+	watcher *fsnotify.Watcher   // nil unless watch is running
+}
+
+// track watches the files of a VM, including its variable store and TPM if these are local.
+func (f *stateFiles) track(name string, devices ...string) {
+	paths := []string{filepath.Join(definitionDir, name+".xml"), filepath.Join(statusDir, name+".xml"),
+		filepath.Join(snapshotDir, name), filepath.Join(checkpointDir, name)}
+	for _, path := range devices {
+		if path != "" && !onSharedStorage(path) {
+			paths = append(paths, atomicfile.Follow(path))
+		}
+	}
+	f.mu.Lock()
+	if f.paths == nil {
+		f.paths, f.owner = map[string][]string{}, map[string]string{}
+	}
+	f.paths[name] = paths
+	for _, path := range paths {
+		f.owner[path] = name
+	}
+	watcher := f.watcher
+	f.mu.Unlock()
+	if watcher == nil {
+		return
+	}
+	for _, path := range paths {
+		watcher.Add(path) // fails until it exists; its parent or the next start reports that
+		if dir := filepath.Dir(path); strings.Contains(dir, "/libvirt/qemu") {
+			watcher.Add(dir) // not other directories: they may contain busy disk images
+		}
+	}
+}
+
+// setRevisions sets cluster.VM.Revision, which status checks compare in case a notification was
+// lost. A hung file system leaves the revisions at 0 and does not fail the status check.
+func (f *stateFiles) setRevisions(ctx context.Context, list []cluster.VM) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	vms := slices.Clone(list)
+	scanned, _ := withDeadline(ctx, func() ([]cluster.VM, error) {
+		if f.scanning.TryLock() {
+			defer f.scanning.Unlock()
+			for i := range vms {
+				vms[i].Revision = f.revision(vms[i])
+			}
+		}
+		return vms, nil
+	})
+	copy(list, scanned)
+}
+
+func (f *stateFiles) revision(m cluster.VM) uint64 {
+	f.mu.Lock()
+	paths := f.paths[m.Name]
+	f.mu.Unlock()
+	sum := fnv.New64a()
+	fmt.Fprint(sum, m.State, m.Defined)
+	for _, path := range paths {
+		// libvirt and swtpm replace files in directories by renaming, which changes the directory's time.
+		if info, err := os.Stat(path); err == nil {
+			fmt.Fprint(sum, path, info.Size(), info.ModTime().UnixNano())
+		}
+	}
+	return sum.Sum64()
+}
+
+// watch reports VMs with changed files until ctx ends.
+func (f *stateFiles) watch(ctx context.Context, emit func(cluster.VMEvent)) error {
+	watcher, err := fsnotify.NewWatcher()
+	if err != nil {
+		return err
+	}
+	defer watcher.Close()
+	f.mu.Lock()
+	f.watcher = watcher
+	f.mu.Unlock()
+	changed := map[string]bool{}
+	var due <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-watcher.Errors: // the kernel's queue overflowed
+			emit(cluster.VMEvent{Refresh: true})
+		case ev := <-watcher.Events:
+			if name := f.ownerOf(ev.Name); name != "" {
+				if changed[name] = true; due == nil {
+					due = time.After(notifyDelay)
+				}
+			}
+		case <-due:
+			for _, name := range slices.Sorted(maps.Keys(changed)) {
+				emit(cluster.VMEvent{VM: cluster.VM{Name: name}, FilesOnly: true})
+			}
+			clear(changed)
+			due = nil
+		}
+	}
+}
+
+func (f *stateFiles) ownerOf(path string) string {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if name, ok := f.owner[path]; ok {
+		return name
+	}
+	return f.owner[filepath.Dir(path)]
+}

@@ -1,0 +1,156 @@
+// Package lvm finds and activates the logical volumes of shared volume groups, whose lock
+// manager is DLM or sanlock. lvmlockd does all locking. Local groups are never touched.
+package lvm
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/sys/proc"
+)
+
+// Shell runs a Bourne shell script on a node and returns its standard output.
+type Shell func(ctx context.Context, script string) (string, error)
+
+// environment starts every script, because an SSH login may lack the sbin directories.
+const environment = "export LC_ALL=C LVM_SUPPRESS_FD_WARNINGS=1 PATH=$PATH:/usr/sbin:/sbin; "
+
+const lockspaceDir = "/sys/kernel/dlm"
+
+// Local is the Shell of this node.
+var Local Shell = runLocally
+
+func runLocally(ctx context.Context, script string) (string, error) {
+	stdout, stderr := proc.Head(16<<20), proc.Tail(1024)
+	cmd := exec.Command("/bin/sh", "-c", script)
+	cmd.Stdout, cmd.Stderr = stdout, stderr
+	if err := proc.Run(ctx, cmd); err != nil {
+		return "", fmt.Errorf("%w: %s", err, stderr)
+	}
+	return stdout.String(), nil
+}
+
+// Enabled reports whether this node has lvmlockd and a lock manager. It runs no program, so clusters
+// without shared groups pay nothing. root is empty except in tests.
+func Enabled(root string) bool {
+	hasManager := exists(root+lockspaceDir) || exists(root+"/run/sanlock/sanlock.sock")
+	return hasManager && exists(root+"/run/lvm/lvmlockd.socket")
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
+// Volume is a logical volume, or all volumes of a group if Name is empty.
+type Volume struct {
+	Group, Name string
+	uuid        string // of group and volume, as device mapper writes it
+	attributes  string // lv_attr; see lvs(8)
+	pool        string // of a thin volume
+}
+
+func (v Volume) String() string { return strings.TrimSuffix(v.Group+"/"+v.Name, "/") }
+
+func (v Volume) mapperName() string {
+	return strings.ReplaceAll(v.Group, "-", "--") + "-" + strings.ReplaceAll(v.Name, "-", "--")
+}
+
+// Active reports whether the volume, or any volume of the group, is active on this node.
+// It does not access the storage. root is empty except in tests.
+func (v Volume) Active(root string) bool {
+	pattern := root + "/dev/mapper/" + v.mapperName()
+	if v.Name == "" {
+		pattern += `[^\-]*`
+	}
+	devices, _ := filepath.Glob(pattern)
+	return slices.ContainsFunc(devices, func(d string) bool { return d != root+v.leaseDevice() })
+}
+
+// plain matches the attributes of a linear or striped volume: it has no volume type, no
+// target type, and an allocation policy in lower case, which pvmove would capitalize.
+var plain = regexp.MustCompile(`^-[wrR][acinl](...-.*)?$`)
+
+// CheckShareable returns why the volume must not be active on two nodes. LVM 2.03.16 does not
+// refuse that for a volume with snapshots or under pvmove, although writes would corrupt data.
+func (v Volume) CheckShareable() error {
+	switch a := v.attributes + "   "; {
+	case plain.MatchString(v.attributes):
+		return nil
+	case a[0] == 'o' || a[0] == 'O':
+		return fmt.Errorf("logical volume %s has an LVM snapshot, so it cannot be active on two nodes; remove the snapshot first", v)
+	case strings.ContainsAny(a[2:3], "ACILN"):
+		return fmt.Errorf("pvmove is moving logical volume %s, so it cannot be active on two nodes; wait until the move has ended", v)
+	}
+	return fmt.Errorf("logical volume %s is neither linear nor striped, so it cannot be active on two nodes", v)
+}
+
+// Volumes is the result of List.
+type Volumes []Volume
+
+// CheckReleasable returns why deactivating the given volumes would not free them for another node.
+// lvmlockd locks a thin pool as a whole, for as long as any of its volumes is active. root is
+// empty except in tests.
+func (vs Volumes) CheckReleasable(root string, own Volumes) error {
+	for _, v := range own {
+		for _, other := range vs {
+			samePool := v.pool != "" && other.pool == v.pool && other.Group == v.Group
+			if samePool && !slices.Contains(own, other) && other.Active(root) {
+				return fmt.Errorf("logical volume %s is in the thin pool %s/%s, which %s keeps locked on this node; "+
+					"stop the other users of the pool first, or give the VM a pool of its own", v, v.Group, v.pool, other)
+			}
+		}
+	}
+	return nil
+}
+
+// listLine accepts only LVM's own character set, so names need no quoting in scripts.
+var listLine = regexp.MustCompile(`^(?:dlm|sanlock):([\w+.][\w+.-]*):([\w+.][\w+.-]*):([^:]+):([^:]+):([^:\s]+)(?::\[?([\w+.-]*)\]?)?$`)
+
+// List returns the volumes of all shared groups. It takes no lock, so it works during DLM recovery.
+// A group that lvs cannot read (exit status 5) is left out and does not affect the others.
+func (sh Shell) List(ctx context.Context) (Volumes, error) {
+	out, err := sh(ctx, environment+"lvs --readonly --shared --reportformat basic --noheadings --separator : -o vg_lock_type,vg_name,lv_name,vg_uuid,lv_uuid,lv_attr,pool_lv || [ $? = 5 ]")
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the logical volumes: %s", oneLine(err))
+	}
+	var volumes Volumes
+	for line := range strings.Lines(out) {
+		if line = strings.TrimSpace(line); !strings.HasPrefix(line, "dlm:") && !strings.HasPrefix(line, "sanlock:") {
+			continue
+		}
+		f := listLine.FindStringSubmatch(line)
+		if f == nil {
+			return nil, fmt.Errorf("cannot parse the output of lvs: %q", line)
+		}
+		v := Volume{Group: f[1], Name: f[2], uuid: strings.ReplaceAll(f[3]+f[4], "-", ""), attributes: f[5]}
+		if v.attributes[0] == 'V' {
+			v.pool = f[6]
+		}
+		volumes = append(volumes, v)
+	}
+	return volumes, nil
+}
+
+// IsDevice reports whether a path can name a logical volume.
+func IsDevice(path string) bool { return strings.HasPrefix(path, "/dev/") }
+
+// Find returns the volume that a device path names. The path need not exist.
+func (vs Volumes) Find(path string) (Volume, bool) {
+	for _, v := range vs {
+		names := []string{"/dev/" + v.String(), "/dev/mapper/" + v.mapperName(),
+			"/dev/disk/by-id/dm-name-" + v.mapperName(), "/dev/disk/by-id/dm-uuid-LVM-" + v.uuid}
+		if slices.Contains(names, filepath.Clean(path)) {
+			return v, true
+		}
+	}
+	return Volume{}, false
+}
+
+func oneLine(err error) string { return strings.Join(strings.Fields(err.Error()), " ") }

@@ -1,0 +1,386 @@
+package qdisk
+
+import (
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// Settings are the inputs of an Election that do not change.
+type Settings struct {
+	conf.QuorumDisk
+	Cluster     string
+	Local       cluster.NodeID
+	NodeVotes   map[cluster.NodeID]int // of all configured nodes
+	Incarnation uint64                 // differs for each boot of the host
+}
+
+// Verdict is what to tell votequorum about the current ring.
+type Verdict int
+
+// The verdicts. While the verdict is Undecided, corosync delays the new membership.
+const (
+	Undecided Verdict = iota
+	Vote
+	NoVote
+)
+
+// Score is the result of the heuristics.
+type Score struct {
+	Known  bool // every heuristic has answered
+	Points int  // of the heuristics that are up
+	Latest int  // of those whose latest run succeeded
+}
+
+// Cycle is one heartbeat: a write of the node's own block, then a read of all blocks.
+type Cycle struct {
+	Start, End time.Duration
+	Wrote      *Block // nil in the first cycle, which only reads
+	Read       Contents
+}
+
+// Election holds one node's view of the disk and decides whether it votes. It does no I/O and
+// reads no clock: all times are arguments, taken from the host's boot clock.
+type Election struct {
+	set   Settings
+	nodes Set // configured
+	peers [Slots + 1]peer
+	log   []string
+
+	ring      Ring
+	ringSince time.Duration
+	turnSince time.Duration // ringSince, or the end of a later stall of the disk
+	departed  Set           // nodes that left the ring since the last decision
+	decision  *cluster.SplitDecision
+
+	score    Score
+	fitSince time.Duration
+
+	started             bool // the disk has been read
+	firstRead, lastRead time.Duration
+
+	claim, holding, master bool          // holding and master imply claim
+	renewed                time.Duration // start of the lease, which claim needs
+	masterSeen             time.Duration
+	contested              string // why this partition outranked a rival in the current ring
+	reason                 string // why there is no claim
+	beat                   uint64
+	stamp                  cluster.Stamp
+
+	ahead      Set           // nodes that have begun an epoch in a ring without this node
+	yieldUntil time.Duration // no claim is raised before
+}
+
+// NewElection returns the state of a node that has not read the disk yet.
+func NewElection(set Settings, now time.Duration, ring Ring) *Election {
+	e := &Election{set: set, ring: ring, ringSince: now, turnSince: now, reason: initializing}
+	for id := range set.NodeVotes {
+		e.nodes |= SetOf(id)
+	}
+	return e
+}
+
+const initializing = "qdiskd is initializing"
+
+// SetRing records a new membership. The votes must be won again if any node has left.
+func (e *Election) SetRing(now time.Duration, ring Ring) {
+	if ring == e.ring {
+		return
+	}
+	left := e.ring.Members &^ ring.Members
+	e.departed = (e.departed | left) &^ ring.Members
+	e.holding = e.holding && left == 0
+	e.ring, e.ringSince, e.turnSince, e.contested = ring, now, now, ""
+}
+
+// SetScore records the heuristics' results, and reports whether a sufficient score was lost.
+func (e *Election) SetScore(now time.Duration, s Score) (downgraded bool) {
+	wasFit := e.fit()
+	if s.Known && !e.score.Known {
+		e.logf("Initial score %d/%d", s.Points, e.set.MaxScore())
+	}
+	e.score = s
+	points := fmt.Sprintf("(%d/%d; required=%d)", s.Points, e.set.MaxScore(), e.set.MinScore)
+	switch {
+	case e.fit() && !wasFit:
+		e.fitSince = now
+		e.logf("Score sufficient for master operation %s; upgrading", points)
+	case !e.fit() && wasFit:
+		e.logf("Score insufficient for master operation %s; downgrading", points)
+	}
+	if e.unfit() {
+		e.Withdraw("the heuristic score is insufficient " + points)
+	}
+	return wasFit && !e.fit()
+}
+
+func (e *Election) fit() bool   { return e.score.Known && e.score.Points >= e.set.MinScore }
+func (e *Election) unfit() bool { return e.score.Known && !e.fit() }
+
+// Withdraw gives up the votes. The caller must tell votequorum before it writes the next block.
+func (e *Election) Withdraw(reason string) {
+	e.claim, e.holding, e.master, e.reason = false, false, false, reason
+}
+
+// yield withdraws for a token timeout. That is long enough for cmand to see the loss of quorum,
+// and for another partition to claim the votes.
+func (e *Election) yield(now time.Duration, reason string) {
+	e.Withdraw(reason)
+	e.ahead, e.yieldUntil = 0, now+e.set.SyncTimeout
+}
+
+// Outdated tells the election that this node waits for newer state. It then leaves the votes to
+// any working node outside its ring.
+func (e *Election) Outdated(now time.Duration) {
+	if others := e.visible() &^ e.ring.Members; e.claim && others != 0 {
+		e.yield(now, fmt.Sprintf("this node waits for newer state, and leaves the votes to %s", nodeList(others)))
+	}
+}
+
+func (e *Election) expireLease(now time.Duration) {
+	if e.claim && now-e.renewed > e.set.VoteTimeout {
+		e.Withdraw(fmt.Sprintf("no heartbeat was written for %v", e.set.VoteTimeout))
+	}
+}
+
+// RaiseStamp includes the stamp in all later blocks, unless a later one is known.
+func (e *Election) RaiseStamp(stamp cluster.Stamp) { e.stamp = e.stamp.Merge(stamp) }
+
+// Stamp is the latest stamp that this node has read or was given.
+func (e *Election) Stamp() cluster.Stamp { return e.stamp }
+
+func (e *Election) clusterSum() uint32 { return crc32.ChecksumIEEE([]byte(e.set.Cluster)) }
+
+// NextBlock returns the block for the next cycle, or nil until the disk has been read.
+func (e *Election) NextBlock() *Block {
+	if !e.started {
+		return nil
+	}
+	e.beat++
+	return &Block{Node: e.set.Local, Writer: e.set.Local, State: e.state(), Incarnation: e.set.Incarnation,
+		Score: uint16(e.score.Points), MaxScore: uint16(e.set.MaxScore()),
+		Extension: Extension{Format: extensionFormat, Claim: e.claim, Holding: e.holding, Failing: e.score.Known && e.score.Latest < e.set.MinScore,
+			Ring: e.ring, Beat: e.beat, Renewed: e.renewed, Interval: e.set.Interval, Cluster: e.clusterSum(), Stamp: e.stamp}}
+}
+
+func (e *Election) state() State {
+	switch {
+	case e.master:
+		return Master
+	case e.unfit():
+		return None
+	case !e.claim && e.reason == initializing:
+		return Initializing
+	}
+	return Running
+}
+
+// Complete applies a successful cycle. It returns the members that this node is to evict.
+func (e *Election) Complete(c Cycle) (evict Set) {
+	if e.stalled(c.End) {
+		e.turnSince = c.End
+	}
+	down := e.observe(c)
+	if c.Wrote == nil {
+		e.resume(c)
+		return 0
+	}
+	e.expireLease(c.End)
+	e.renewed = c.Start
+	switch published := c.Wrote.Claim && c.Wrote.Ring == e.ring; {
+	case !e.claim:
+		e.tryClaim(c.Start)
+	case !e.holding && published:
+		e.contend(c.Start)
+	}
+	e.electMaster(c.Start)
+	if e.set.AllowKill && e.holding && (e.master || e.masterID() == 0) {
+		return down & e.ring.Members
+	}
+	return 0
+}
+
+// resume continues the lease of a process that ran earlier in this boot.
+func (e *Election) resume(c Cycle) {
+	own := e.peers[e.set.Local].Block
+	e.started, e.firstRead, e.masterSeen, e.beat = true, c.Start, c.Start, own.Beat
+	if own.Claim && own.Incarnation == e.set.Incarnation && !e.unfit() {
+		e.claim, e.holding, e.master, e.renewed = true, own.Holding && own.Ring == e.ring, own.State == Master, own.Renewed
+		e.departed |= own.Ring.Members &^ e.ring.Members
+		e.expireLease(c.End)
+	}
+}
+
+// tryClaim raises the claim unless another partition has one.
+func (e *Election) tryClaim(now time.Duration) {
+	// A node that boots gives the others time to join before it takes the votes alone.
+	joined := e.nodes&^e.ring.Members == 0 || e.claimants(e.ring.Members) != 0
+	// A node that wakes from a freeze still has its old ring. corosync would queue a vote cast
+	// in that ring, and replay it in the next.
+	movedOn := e.claimants(e.where(func(p *peer) bool { return p.Ring.Seq > e.ring.Seq && !p.Ring.Members.Has(e.set.Local) }))
+	switch rivals := e.rivals(now) | movedOn; {
+	case !e.fit(), now < e.yieldUntil:
+	case rivals != 0:
+		e.reason = fmt.Sprintf("the votes are claimed by %s, outside this partition", nodeList(rivals))
+	case joined || now-e.firstRead >= e.silence():
+		if e.reason == initializing {
+			e.logf("Initialization complete")
+		}
+		e.claim = true
+	}
+}
+
+// contend runs after the claim was written. Of two nodes that both write and then read, at
+// least one sees the other's claim, so they cannot both find that there are no rivals.
+func (e *Election) contend(now time.Duration) {
+	if missed := e.ahead & e.departed; missed != 0 {
+		e.yield(now, nodeList(missed)+" ran the cluster without this node")
+		return
+	}
+	rivals := e.rivals(now)
+	e.holding = rivals == 0
+	for _, id := range rivals.IDs() {
+		p := &e.peers[id]
+		if p.corrupt || p.Ring.Members.Has(e.set.Local) {
+			continue // its partition is not known yet
+		}
+		theirs := p.Ring.Members &^ e.ring.Members
+		won, why := e.outranks(e.claimants(e.ring.Members), e.claimants(theirs)|SetOf(id))
+		if !won {
+			e.Withdraw(fmt.Sprintf("the partition of %s %s", nodeList(theirs), why))
+			return
+		}
+		e.contested = "this partition " + why
+	}
+}
+
+// rivals returns the nodes outside the ring whose claims keep this node from voting.
+func (e *Election) rivals(now time.Duration) (rivals Set) {
+	impatient := e.claim && now-e.turnSince >= e.set.SyncTimeout/2
+	for _, id := range (e.nodes &^ e.ring.Members).IDs() {
+		p := &e.peers[id]
+		// A node must publish a ring without this one before it can vote in it. Until then,
+		// waiting for it only lets the better partition win.
+		mayVote := !p.Ring.Members.Has(e.set.Local) && p.silent <= e.voteLifetime()
+		alive := p.silent <= e.silence()
+		if p.Claim && (mayVote || alive && !impatient) || p.corrupt && now <= p.doubt {
+			rivals |= SetOf(id)
+		}
+	}
+	return rivals
+}
+
+// voteLifetime is how long a vote can outlast the last heartbeat: the lease, then votequorum's timeout.
+func (e *Election) voteLifetime() time.Duration { return 2*e.set.VoteTimeout + e.set.Interval }
+
+// silence is how long a node goes without a heartbeat before a split is decided without it. It
+// has passed by the time corosync reports that the node is dead.
+func (e *Election) silence() time.Duration {
+	return min(e.set.Timeout+e.set.Interval, e.set.SyncTimeout-e.set.Interval)
+}
+
+// claimants returns those of the nodes that have a heartbeat and a claim.
+func (e *Election) claimants(nodes Set) Set {
+	return nodes & e.where(func(p *peer) bool { return p.Claim && p.silent <= e.silence() })
+}
+
+// outranks compares two partitions by their blocks, and says what the winner has.
+func (e *Election) outranks(ours, theirs Set) (bool, string) {
+	anyOf := func(s Set) int { return int(min(s, 1)) }
+	holding := e.where(func(p *peer) bool {
+		return p.Holding && (p.Ring.Members&ours == 0 || p.Ring.Members&theirs == 0) // not in the ring before the split
+	})
+	passing := e.where(func(p *peer) bool { return !p.Failing })
+	masters := e.where(func(p *peer) bool { return p.State == Master })
+	criteria := []struct {
+		lead int
+		why  string
+	}{
+		{anyOf(ours&holding) - anyOf(theirs&holding), "already had the votes"},
+		{anyOf(ours&passing) - anyOf(theirs&passing), "passes the heuristics"},
+		{e.votes(ours) - e.votes(theirs), "has more node votes"},
+		{anyOf(ours&masters) - anyOf(theirs&masters), "has the master"},
+	}
+	if e.set.MasterWins {
+		slices.Reverse(criteria[2:])
+	}
+	for _, c := range criteria {
+		if c.lead != 0 {
+			return c.lead > 0, c.why
+		}
+	}
+	return ours.Has((ours | theirs).IDs()[0]), "has the lowest node ID"
+}
+
+// electMaster keeps one master among the nodes that vote. The master only breaks ties.
+func (e *Election) electMaster(now time.Duration) {
+	master := e.masterID()
+	if master != 0 {
+		e.masterSeen = now
+	}
+	passed := func(since time.Duration, cycles int) bool { return now-since >= time.Duration(cycles)*e.set.Interval }
+	vacant := master == 0 && passed(e.masterSeen, e.set.MasterWait)
+	lowest := (e.claimants(e.ring.Members) | SetOf(e.set.Local)).IDs()[0] == e.set.Local
+	switch {
+	case !e.holding:
+	case e.master && master != 0 && master < e.set.Local:
+		e.master = false
+		e.logf("Master conflict: abdicating")
+	case !e.master && vacant && lowest && passed(e.fitSince, e.set.UpgradeWait):
+		e.master = true
+		e.logf("Assuming master role")
+	}
+}
+
+// masterID returns the lowest live node whose block says Master, or 0.
+func (e *Election) masterID() cluster.NodeID {
+	if ids := e.claimants(e.where(func(p *peer) bool { return p.State == Master })).IDs(); len(ids) > 0 {
+		return ids[0]
+	}
+	return 0
+}
+
+// Decide returns the verdict for the current ring. It must be called at least once per interval,
+// also while I/O hangs.
+func (e *Election) Decide(now time.Duration) Verdict {
+	e.expireLease(now)
+	pending := e.Contending() || !e.started
+	inTime := now-e.ringSince < e.set.SyncTimeout*3/4
+	if pending && inTime || e.outlastsStall(now) {
+		return Undecided
+	}
+	if e.departed != 0 {
+		e.recordDecision()
+	}
+	if e.holding {
+		return Vote
+	}
+	return NoVote
+}
+
+// stalled reports whether the disk has not answered for half a token timeout.
+func (e *Election) stalled(now time.Duration) bool {
+	return e.started && now-e.renewed > e.set.SyncTimeout/2
+}
+
+// outlastsStall reports whether the verdict waits for a stalled disk, because "no vote" would stop
+// the services of this ring. The lease and votequorum's sync_timeout bound the wait.
+func (e *Election) outlastsStall(now time.Duration) bool {
+	needsDisk := 2*e.votes(e.ring.Members) <= e.votes(e.nodes)+e.set.Votes
+	hadItsTurn := !e.stalled(now) && now-e.turnSince >= e.set.SyncTimeout*3/4
+	return e.Contending() && e.departed != 0 && needsDisk && !hadItsTurn && now-e.ringSince < e.set.VoteTimeout-e.set.SyncTimeout/4
+}
+
+func (e *Election) votes(s Set) (sum int) {
+	for _, id := range s.IDs() {
+		sum += e.set.NodeVotes[id]
+	}
+	return sum
+}
+
+// Contending reports whether the node has claimed the votes and waits for the outcome.
+func (e *Election) Contending() bool { return e.claim && !e.holding }

@@ -1,0 +1,94 @@
+package qdisk
+
+import (
+	"fmt"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// peer is what a node has observed of one block, its own included.
+type peer struct {
+	Block                 // the last valid contents
+	corrupt bool          // in the last read
+	changed time.Duration // end of the read that first showed Block
+	silent  time.Duration // how long Block is known to have stayed the same
+	doubt   time.Duration // until when a corrupt block may hide a claim
+	beats   int           // changes since the node was last down
+}
+
+// observe updates the peers from a read, and returns the running nodes that have just gone down.
+func (e *Election) observe(c Cycle) (down Set) {
+	for id := cluster.NodeID(1); id <= Slots; id++ {
+		p, b, err := &e.peers[id], c.Read.Blocks[id], c.Read.Corrupt[id]
+		if err != nil && !p.corrupt && e.nodes.Has(id) {
+			e.logf("The block of node %d is corrupt and counts as a missed heartbeat: %v", id, err)
+			// Another node may have won the votes while this one was not claiming or reading.
+			if p.doubt = c.End + e.voteLifetime(); e.claim && c.End-e.lastRead <= 2*e.set.Interval {
+				p.doubt = c.End + e.silence()
+			}
+		}
+		p.corrupt = err != nil
+		if !p.corrupt && b.Cluster == e.clusterSum() {
+			if b.Ring == e.ring {
+				e.ahead &^= SetOf(id)
+			} else if e.started && b.Epoch > e.stamp.Epoch && !b.Ring.Members.Has(e.set.Local) {
+				e.ahead |= SetOf(id)
+			}
+			e.RaiseStamp(b.Stamp)
+		}
+		switch {
+		case !e.started:
+			p.changed = c.End
+			if !p.corrupt {
+				p.Block = b
+			}
+		case !p.corrupt && b != p.Block:
+			e.logChange(p.Block, b)
+			*p = peer{Block: b, changed: c.End, beats: p.beats + 1}
+		default:
+			// Time in which this node could not read is not held against the others.
+			p.silent += min(c.Start-max(e.lastRead, p.changed), 2*e.set.Interval)
+			if p.silent <= e.set.Timeout+e.set.Interval {
+				continue
+			}
+			if p.beats > 0 && p.State >= Running {
+				e.logf("Node %d is down: no heartbeat for %v", id, e.set.Timeout)
+				down |= SetOf(id)
+			}
+			p.beats = 0
+		}
+	}
+	e.lastRead = c.Start
+	return down
+}
+
+func (e *Election) logChange(old, b Block) {
+	switch {
+	case b.Node == e.set.Local || b.State == old.State:
+	case b.State == Master:
+		e.logf("Node %d is the master", b.Node)
+	case b.State == None:
+		e.logf("Node %d shutdown", b.Node)
+	}
+}
+
+// where returns the configured nodes that match.
+func (e *Election) where(match func(*peer) bool) (s Set) {
+	for _, id := range e.nodes.IDs() {
+		if match(&e.peers[id]) {
+			s |= SetOf(id)
+		}
+	}
+	return s
+}
+
+func (e *Election) logf(format string, args ...any) {
+	e.log = append(e.log, fmt.Sprintf(format, args...))
+}
+
+// TakeLog returns the log messages since the last call.
+func (e *Election) TakeLog() (lines []string) {
+	lines, e.log = e.log, nil
+	return lines
+}

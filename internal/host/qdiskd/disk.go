@@ -1,0 +1,122 @@
+package qdiskd
+
+import (
+	"fmt"
+	"os"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/conf"
+)
+
+// rescanInterval limits how often all devices are searched for a missing label.
+const rescanInterval = 5 * time.Second
+
+// uptime is a clock that all processes of one boot share, and that runs during a suspend.
+func uptime() time.Duration {
+	var t unix.Timespec
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) // cannot fail
+	return time.Duration(t.Nano())
+}
+
+// diskAccess performs heartbeats, one at a time, and reopens the disk after an error.
+type diskAccess struct {
+	label, path string
+	device      *qdisk.Device // nil: closed
+	scanner     qdisk.Scanner
+	scanned     time.Time
+	scanErr     error
+}
+
+// heartbeat is the outcome of one cycle.
+type heartbeat struct {
+	qdisk.Cycle
+	path string
+	err  error
+}
+
+func newDiskAccess(q *conf.QuorumDisk) *diskAccess {
+	if q.Label != "" {
+		return &diskAccess{label: q.Label}
+	}
+	return &diskAccess{path: q.Device}
+}
+
+// open never accepts a device without the right header, because heartbeats would destroy its data.
+func (a *diskAccess) open() (err error) {
+	if a.label != "" && time.Since(a.scanned) >= rescanInterval {
+		var path string
+		if path, a.scanErr = a.scanner.Find(a.label); a.scanErr == nil {
+			a.path = path
+		}
+		a.scanned = time.Now()
+	}
+	if a.path == "" {
+		return a.scanErr
+	}
+	if a.device, err = qdisk.Open(a.path, os.O_RDWR); err == nil {
+		_, err = a.read()
+	}
+	return err
+}
+
+func (a *diskAccess) read() (qdisk.Contents, error) {
+	c, err := a.device.Read()
+	if err == nil && a.label != "" && c.Header.Label != a.label {
+		err = fmt.Errorf("%s now has the label %q; expected %q", a.path, c.Header.Label, a.label)
+	}
+	return c, err
+}
+
+func (a *diskAccess) close() {
+	if a.device != nil {
+		a.device.Close()
+		a.device = nil
+	}
+}
+
+// beat writes own, unless it is nil, and then reads the disk.
+func (a *diskAccess) beat(own *qdisk.Block) heartbeat {
+	h := heartbeat{Cycle: qdisk.Cycle{Start: uptime(), Wrote: own}}
+	if h.Read, h.err = a.exchange(own); h.err != nil {
+		a.close()
+	}
+	h.End, h.path = uptime(), a.path
+	return h
+}
+
+func (a *diskAccess) exchange(own *qdisk.Block) (c qdisk.Contents, err error) {
+	if a.device == nil {
+		if err := a.open(); err != nil {
+			return c, err
+		}
+	}
+	if own == nil {
+		return a.read()
+	}
+	if err := a.device.WriteBlock(*own); err != nil {
+		return c, err
+	}
+	if c, err = a.read(); err == nil && c.Blocks[own.Node] != *own {
+		err = fmt.Errorf("the block of node %d on %s differs from what was just written; check that no other cluster uses the disk", own.Node, a.path)
+	}
+	return c, err
+}
+
+// Check reports whether the configured disk can be opened and read within the timeout.
+func Check(q *conf.QuorumDisk, timeout time.Duration) error {
+	result := make(chan error, 1)
+	go func() {
+		a := newDiskAccess(q)
+		defer a.close()
+		result <- a.open()
+	}()
+	select {
+	case err := <-result:
+		return err
+	case <-time.After(timeout):
+		return fmt.Errorf("%s did not respond within %v", q.Name(), timeout)
+	}
+}

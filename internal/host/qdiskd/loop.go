@@ -1,0 +1,292 @@
+package qdiskd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/cluster"
+)
+
+const (
+	// contentionInterval replaces the interval while a new membership waits for the verdict.
+	contentionInterval = 50 * time.Millisecond
+	// logoutTimeout bounds the last write.
+	logoutTimeout = 2 * time.Second
+)
+
+// drivers connect the loop to the outside.
+type drivers struct {
+	rings      <-chan qdisk.Ring
+	requests   <-chan request
+	poll       func(ring qdisk.Ring, cast bool) error
+	unregister func()
+	beat       func(own *qdisk.Block) heartbeat // may block indefinitely
+	now        func() time.Duration
+	outdated   func() bool // the settings have changed
+	reset      func(reason string)
+	evict      func(cluster.NodeID)
+	standIn    standIn
+}
+
+// loop owns the election. It never waits for the disk: at most one heartbeat is in flight, in
+// a goroutine, and the lease expires without it.
+type loop struct {
+	drivers
+	set      qdisk.Settings
+	log      *slog.Logger
+	election *qdisk.Election
+	scores   scoreboard
+	ring     qdisk.Ring
+	voting   bool
+	since    time.Time
+	problem  string // as last logged
+
+	heartbeats       chan heartbeat
+	due, inFlight    bool
+	began            time.Duration // the heartbeat in flight
+	succeeded        time.Duration // the last successful one; 0: none, or a reset was requested since
+	last             heartbeat
+	average          time.Duration
+	errors, failures int       // in total, and consecutive
+	queued, waiting  []request // for the next heartbeat, and for the one in flight
+	statusTexts      chan string
+}
+
+func newLoop(set qdisk.Settings, log *slog.Logger, d drivers) *loop {
+	return &loop{drivers: d, set: set, log: log, scores: newScoreboard(&set.QuorumDisk), since: time.Now(),
+		heartbeats: make(chan heartbeat, 1), statusTexts: make(chan string, 1), due: true}
+}
+
+func (l *loop) run(ctx context.Context) error {
+	var connected bool
+	if l.ring, connected = <-l.rings; !connected {
+		return errDisconnected
+	}
+	l.election = qdisk.NewElection(l.set, l.now(), l.ring)
+	l.election.SetScore(l.now(), l.scores.score())
+	go writeStatusFile(l.set.StatusFile, l.statusTexts, l.log)
+	defer close(l.statusTexts)
+
+	var heuristics sync.WaitGroup
+	defer heuristics.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan heuristicResult)
+	for i := range l.set.Heuristics {
+		heuristics.Go(func() { runHeuristic(ctx, &l.set.QuorumDisk, i, results) })
+	}
+	err := l.serve(ctx, results)
+	if ctx.Err() != nil || errors.Is(err, errDisconnected) {
+		l.logout()
+	}
+	return err
+}
+
+func (l *loop) serve(ctx context.Context, results <-chan heuristicResult) error {
+	ticker := time.NewTicker(l.set.Interval)
+	defer ticker.Stop()
+	for {
+		// votequorum must learn of a withdrawal before other nodes can read it on the disk.
+		decided, err := l.vote()
+		if err != nil {
+			return err
+		}
+		if l.due && !l.inFlight {
+			l.startHeartbeat(l.election.NextBlock())
+		}
+		var soon <-chan time.Time
+		if !decided && l.last.err == nil {
+			soon = time.After(contentionInterval)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-soon:
+			l.due = true
+		case <-ticker.C:
+			if decided && l.outdated() {
+				l.log.Info("the settings have changed; restarting")
+				return nil
+			}
+			l.tick()
+		case ring, connected := <-l.rings:
+			if !connected {
+				return errDisconnected
+			}
+			l.ring, l.due = ring, true
+			l.election.SetRing(l.now(), ring)
+		case h := <-l.heartbeats:
+			l.finishHeartbeat(h)
+		case r := <-results:
+			l.scored(r)
+		case r := <-l.requests:
+			l.handle(r)
+		}
+	}
+}
+
+// vote passes the verdict to votequorum, if there is one.
+func (l *loop) vote() (decided bool, err error) {
+	verdict := l.election.Decide(l.now())
+	l.standIn.observe(len(l.ring.Members.IDs()), l.succeeded != 0, verdict == qdisk.Vote)
+	if l.standsIn() {
+		verdict = qdisk.Vote
+	}
+	if decided = verdict != qdisk.Undecided; decided {
+		l.voting = verdict == qdisk.Vote
+		err = l.poll(l.ring, l.voting)
+	}
+	for _, line := range l.election.TakeLog() {
+		l.log.Info(line)
+	}
+	if problem := l.status().Problem; decided && problem != l.problem {
+		l.problem = problem
+		l.log.Info(cmp.Or(problem, "the quorum disk is available"), "voting", l.voting, "members", l.ring.Members.IDs())
+	}
+	return decided, err
+}
+
+// standsIn reports whether the node casts the vote of a disk that has never worked.
+func (l *loop) standsIn() bool { return l.standIn.unused && l.standIn.paired && l.errors > 0 }
+
+func (l *loop) tick() {
+	l.due = true
+	l.enforceTimeouts()
+	if l.set.StatusFile != "" {
+		select {
+		case l.statusTexts <- l.election.StatusFile(time.Now()):
+		default: // its file system hangs
+		}
+	}
+}
+
+// enforceTimeouts applies io_timeout and paranoid. A disk that never worked causes no reset.
+func (l *loop) enforceTimeouts() {
+	switch now := l.now(); {
+	case l.succeeded == 0:
+	case l.set.IOTimeout && now-l.succeeded > l.set.Timeout:
+		l.succeeded = 0
+		l.reset(fmt.Sprintf("io_timeout is set, and the quorum disk was inaccessible for %v", l.set.Timeout))
+	case l.set.Paranoid && now-l.began > l.set.Timeout:
+		l.succeeded = 0
+		l.reset(fmt.Sprintf("paranoid is set, and a cycle took more than %v", l.set.Timeout))
+	}
+}
+
+func (l *loop) scored(r heuristicResult) {
+	if news := l.scores.record(r); news != "" {
+		l.log.Info(news)
+		l.due = true
+	}
+	if l.election.SetScore(l.now(), l.scores.score()) && l.set.Reboot {
+		l.reset("the heuristic score is insufficient")
+	}
+}
+
+func (l *loop) handle(r request) {
+	l.election.RaiseStamp(r.Stamp)
+	if r.Outdated {
+		l.election.Outdated(l.now())
+	}
+	switch {
+	case !r.Sync || l.standsIn(): // a missing disk holds no epoch
+		r.reply <- reply{Status: l.status()}
+	case l.hung():
+		r.reply <- reply{Error: l.ioProblem()}
+	default:
+		l.queued, l.due = append(l.queued, r), true
+	}
+}
+
+func (l *loop) startHeartbeat(own *qdisk.Block) {
+	l.due, l.inFlight, l.began = false, true, l.now()
+	l.waiting, l.queued = l.queued, nil
+	if own != nil {
+		own.Time, own.Average, own.Last = time.Now().Unix(), l.average.Truncate(time.Microsecond), l.latency().Truncate(time.Microsecond)
+	}
+	go func() { l.heartbeats <- l.beat(own) }()
+}
+
+func (l *loop) finishHeartbeat(h heartbeat) {
+	l.inFlight, l.last = false, h
+	l.average += (l.latency() - l.average) / 8
+	if l.latency() > l.set.Interval {
+		l.log.Warn(fmt.Sprintf("qdisk cycle took more than %g seconds to complete (%.6f)", l.set.Interval.Seconds(), l.latency().Seconds()))
+	}
+	if h.err != nil {
+		l.errors++
+		if l.failures++; l.failures == l.set.MaxErrorCycles && !l.set.IOTimeout {
+			l.election.Withdraw("max_error_cycles was reached")
+		}
+	} else {
+		l.succeeded, l.failures = h.End, 0
+		contending := l.election.Contending()
+		for _, node := range l.election.Complete(h.Cycle).IDs() {
+			go l.evict(node)
+		}
+		l.due = l.due || l.election.Contending() != contending // other nodes may be waiting for this news
+		if h.Wrote == nil {
+			l.queued, l.waiting, l.due = append(l.queued, l.waiting...), nil, true
+		}
+	}
+	for _, r := range l.waiting {
+		r.reply <- reply{Status: l.status(), Stamp: l.election.Stamp(), Error: l.ioProblem()}
+	}
+	l.waiting = nil
+}
+
+// logout removes the vote and then the claim, so that the other nodes need not wait for a timeout.
+func (l *loop) logout() {
+	l.unregister()
+	l.election.Withdraw("qdiskd has stopped")
+	own := l.election.NextBlock()
+	timeout := time.After(logoutTimeout)
+	finished := func() bool {
+		select {
+		case <-l.heartbeats:
+			return true
+		case <-timeout:
+			return false
+		}
+	}
+	if own != nil && (!l.inFlight || finished()) {
+		own.State = qdisk.None
+		l.startHeartbeat(own)
+		finished()
+	}
+}
+
+func (l *loop) latency() time.Duration { return l.last.End - l.last.Start }
+
+func (l *loop) hung() bool { return l.inFlight && l.now()-l.began > l.set.Timeout }
+
+func (l *loop) ioProblem() string {
+	switch {
+	case l.hung():
+		return fmt.Sprintf("I/O has hung for more than %v; check the storage connection", l.set.Timeout)
+	case l.last.err != nil:
+		return l.last.err.Error()
+	}
+	return ""
+}
+
+func (l *loop) status() cluster.QuorumDevice {
+	s := l.election.Status()
+	s.Name = cmp.Or(l.set.CmanLabel, l.last.path, l.set.Name())
+	s.Running, s.Voting, s.Since = true, l.voting, l.since.Unix()
+	if l.voting {
+		s.Problem = "" // the previous verdict stands while the next is pending
+	}
+	s.Problem = cmp.Or(l.ioProblem(), s.Problem)
+	s.Disk.Path, s.Disk.Latency, s.Disk.Errors = l.last.path, l.latency().Milliseconds(), l.errors
+	s.Disk.Unused = l.standsIn()
+	s.Disk.Heuristics = slices.Clone(l.scores.states)
+	return s
+}

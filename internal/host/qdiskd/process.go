@@ -1,0 +1,104 @@
+// Package qdiskd is the quorum disk process, and its supervision by cmand. The process runs the
+// heuristics and the heartbeat, and passes the verdicts of package qdisk to votequorum. It uses
+// no cluster messages, and keeps running while cmand restarts.
+package qdiskd
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"log/slog"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/proc"
+)
+
+// LogFile is the log of the process.
+const LogFile = "/var/log/cluster/qdiskd.log"
+
+// RunDir is the directory of the process's settings, lock and socket.
+type RunDir string
+
+func (d RunDir) settings() string { return filepath.Join(string(d), "qdiskd.json") }
+func (d RunDir) socket() string   { return filepath.Join(string(d), "qdiskd.sock") }
+func (d RunDir) paired() string   { return filepath.Join(string(d), "qdiskd.paired") }
+
+// Daemon describes the process.
+func (d RunDir) Daemon() proc.Daemon {
+	return proc.Daemon{Name: "qdiskd", LockFile: filepath.Join(string(d), "qdiskd.lock"), LogFile: LogFile}
+}
+
+// settingsFile is written by cmand. When it changes, the process exits without giving up its
+// vote, and its successor resumes from the disk.
+type settingsFile struct {
+	Format   int
+	Release  string // makes an upgraded cmand replace the process
+	UsedMark string // exists once this node has used a quorum disk
+	qdisk.Settings
+}
+
+// Run is the process. It gives up the vote and returns when ctx ends or corosync exits. It calls
+// reset when cluster.conf demands a reboot, and calls evict to remove a member.
+func Run(ctx context.Context, dir RunDir, log *slog.Logger, reset func(reason string), evict func(cluster.NodeID)) error {
+	if err := dir.Daemon().Lock(); err != nil {
+		return err
+	}
+	text, err := os.ReadFile(dir.settings())
+	if err != nil {
+		return err
+	}
+	var file settingsFile
+	if err := json.Unmarshal(text, &file); err != nil {
+		return fmt.Errorf("%s: %v", dir.settings(), err)
+	}
+	log.Info("Quorum Daemon Initializing", "disk", file.Name(), "interval", file.Interval, "timeout", file.Timeout, "votes", file.Votes)
+	if err := setScheduler(file.Scheduler, file.Priority); err != nil {
+		log.Warn("cannot set the scheduling policy; CPU load can delay heartbeats", "err", err)
+	}
+	quorum, err := register()
+	if err != nil {
+		return err
+	}
+	listener, err := listen(dir.socket())
+	if err != nil {
+		return err
+	}
+	defer listener.Close()
+	requests := make(chan request)
+	go accept(listener, requests)
+	return newLoop(file.Settings, log, drivers{
+		rings: quorum.rings, poll: quorum.poll, unregister: quorum.unregister, requests: requests,
+		beat: newDiskAccess(&file.QuorumDisk).beat, now: uptime, reset: reset, evict: evict,
+		standIn: loadStandIn(file.Optional, marks{file.UsedMark, dir.paired()}, LogFile, log),
+		outdated: func() bool {
+			current, err := os.ReadFile(dir.settings())
+			return err == nil && !bytes.Equal(current, text)
+		},
+	}).run(ctx)
+}
+
+// Evict has corosync remove a member, which the cluster then fences.
+func Evict(ctx context.Context, node cluster.NodeID) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return proc.Run(ctx, exec.Command("corosync-cfgtool", "-k", node.String()))
+}
+
+// setScheduler applies the policy to all threads. Later threads inherit it.
+func setScheduler(policy string, priority int) error {
+	attr := unix.SchedAttr{Policy: unix.SCHED_RR, Priority: uint32(priority)}
+	switch policy {
+	case "fifo":
+		attr.Policy = unix.SCHED_FIFO
+	case "other":
+		attr = unix.SchedAttr{Policy: unix.SCHED_NORMAL, Nice: int32(priority)}
+	}
+	return proc.SetScheduler(attr)
+}

@@ -1,0 +1,93 @@
+package qdiskd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// requestTimeout bounds a request on both ends of the socket.
+const requestTimeout = 5 * time.Second
+
+// A connection carries one request and one reply, as JSON.
+type request struct {
+	Sync          bool // reply after a heartbeat that started later than the request
+	cluster.Stamp      // to be stored
+	// Outdated is set while cmand waits for newer state.
+	Outdated bool `json:",omitempty"`
+
+	reply chan reply
+}
+
+type reply struct {
+	Status cluster.QuorumDevice
+	cluster.Stamp
+	Error string
+}
+
+// listen creates the socket for root alone. The caller must hold the daemon's lock.
+func listen(path string) (net.Listener, error) {
+	_ = os.Remove(path) // left by a process that was killed
+	l, err := net.Listen("unix", path)
+	if err != nil {
+		return nil, err
+	}
+	return l, os.Chmod(path, 0o600)
+}
+
+// accept passes requests on until l is closed.
+func accept(l net.Listener, requests chan<- request) {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
+		go answer(conn, requests)
+	}
+}
+
+func answer(conn net.Conn, requests chan<- request) {
+	defer conn.Close()
+	timeout := time.After(requestTimeout)
+	_ = conn.SetDeadline(time.Now().Add(requestTimeout))
+	r := request{reply: make(chan reply, 1)}
+	if json.NewDecoder(io.LimitReader(conn, 1<<10)).Decode(&r) != nil {
+		return
+	}
+	select {
+	case requests <- r:
+	case <-timeout:
+		return
+	}
+	select {
+	case a := <-r.reply:
+		_ = json.NewEncoder(conn).Encode(a) // the client may have given up
+	case <-timeout:
+	}
+}
+
+func ask(ctx context.Context, socket string, r request) (a reply, err error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	conn, err := new(net.Dialer).DialContext(ctx, "unix", socket)
+	if err != nil {
+		return a, errNotRunning
+	}
+	context.AfterFunc(ctx, func() { conn.Close() })
+	if json.NewEncoder(conn).Encode(r) != nil || json.NewDecoder(conn).Decode(&a) != nil {
+		return a, errors.New("qdiskd does not respond")
+	}
+	if a.Error != "" {
+		return a, fmt.Errorf("quorum disk: %s", a.Error)
+	}
+	return a, nil
+}
+
+var errNotRunning = errors.New("qdiskd is not running")

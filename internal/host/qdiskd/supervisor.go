@@ -1,0 +1,168 @@
+package qdiskd
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc64"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"fangnetz/internal/host/qdisk"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/sys/wait"
+)
+
+// restartInterval is the minimum time between two starts of the process.
+const restartInterval = time.Second
+
+// Supervisor is cmand's side: it keeps the process running while cluster.conf has a quorum disk.
+type Supervisor struct {
+	Dir      RunDir
+	StateDir string
+	Command  []string // calls Run
+	Local    cluster.NodeID
+	Boot     string // identifies this boot of the host
+	Release  string
+	Log      *slog.Logger
+
+	conf  atomic.Pointer[conf.QuorumDisk]
+	stamp atomic.Value // the last cluster.Stamp to store; every request repeats it for a restarted process
+
+	outdated atomic.Bool
+
+	mu     sync.Mutex
+	detach func() // ends the supervision; nil: there is none
+}
+
+// Configure starts, adopts, reconfigures or stops the process, as c requires.
+func (s *Supervisor) Configure(c *conf.Config) error {
+	if s.conf.Store(c.QuorumDisk); c.QuorumDisk == nil {
+		return s.Stop()
+	}
+	set := qdisk.Settings{QuorumDisk: *c.QuorumDisk, Cluster: c.Name, Local: s.Local, NodeVotes: map[cluster.NodeID]int{},
+		Incarnation: crc64.Checksum([]byte(s.Boot), crc64.MakeTable(crc64.ISO))}
+	for _, n := range c.Nodes {
+		set.NodeVotes[n.ID] = n.Votes
+	}
+	text, _ := json.Marshal(settingsFile{1, s.Release, filepath.Join(s.StateDir, "qdisk.used"), set}) // plain values
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if err := errors.Join(atomicfile.WriteFile(s.Dir.settings(), text, 0o600), os.MkdirAll(filepath.Dir(LogFile), 0o755)); err != nil {
+		return fmt.Errorf("cannot configure qdiskd: %v", err)
+	}
+	if s.detach == nil {
+		ctx, cancel := context.WithCancel(context.Background())
+		var wg sync.WaitGroup
+		wg.Go(func() { s.supervise(ctx) })
+		s.detach = func() { cancel(); wg.Wait() }
+	}
+	return nil
+}
+
+func (s *Supervisor) supervise(ctx context.Context) {
+	var logged time.Time
+	for ctx.Err() == nil {
+		pause := time.After(restartInterval)
+		if err := s.runOnce(ctx); err != nil && ctx.Err() == nil && time.Since(logged) > time.Minute {
+			logged = time.Now()
+			s.Log.Warn("restarting qdiskd", "reason", err)
+		}
+		select {
+		case <-pause:
+		case <-ctx.Done():
+		}
+	}
+}
+
+// runOnce waits for a running process to exit, then starts one and waits for that.
+func (s *Supervisor) runOnce(ctx context.Context) error {
+	daemon := s.Dir.Daemon()
+	if err := daemon.Wait(ctx); err != nil {
+		return err
+	}
+	child, err := daemon.Start(s.Command)
+	if err != nil {
+		return err
+	}
+	select {
+	case <-child.Done():
+		return fmt.Errorf("%s: %s", child.Outcome(), child.LastLogLine(""))
+	case <-ctx.Done():
+		return stopWith(child.Stop) // it may not have its lock yet
+	}
+}
+
+func stopWith(stop func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), logoutTimeout+time.Second)
+	defer cancel()
+	return stop(ctx)
+}
+
+// Stop ends the process, which gives up its vote. A cmand that only restarts does not call it.
+func (s *Supervisor) Stop() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.detach != nil {
+		s.detach()
+		s.detach = nil
+	}
+	defer os.Remove(s.Dir.paired())
+	return stopWith(s.Dir.Daemon().Stop)
+}
+
+// ask waits for a process that is being started.
+func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for {
+		stamp, _ := s.stamp.Load().(cluster.Stamp)
+		a, err := ask(ctx, s.Dir.socket(), request{Sync: sync, Stamp: stamp, Outdated: s.outdated.Load()})
+		if err == nil || a.Error != "" || s.conf.Load() == nil {
+			return a, err
+		}
+		if wait.Sleep(ctx, contentionInterval) != nil {
+			return a, err
+		}
+	}
+}
+
+// Status returns nil if no quorum disk is configured.
+func (s *Supervisor) Status(ctx context.Context) *cluster.QuorumDevice {
+	q := s.conf.Load()
+	if q == nil {
+		return nil
+	}
+	a, err := s.ask(ctx, false)
+	if err != nil {
+		return &cluster.QuorumDevice{Kind: cluster.DeviceDisk, Name: q.Name(), Votes: q.Votes, Problem: fmt.Sprintf("%v; see %s", err, LogFile)}
+	}
+	return &a.Status
+}
+
+// Epoch reads the disk and returns the latest stamp of this cluster. It fails on a node that
+// does not vote, so that a vote which corosync has replayed cannot form a quorum.
+func (s *Supervisor) Epoch(ctx context.Context) (cluster.Stamp, error) {
+	a, err := s.ask(ctx, true)
+	if err == nil && !a.Status.Voting {
+		return cluster.Stamp{}, errors.New(a.Status.Problem)
+	}
+	return a.Stamp, err
+}
+
+// StoreEpoch returns when the stamp is on the disk. After an error, a later heartbeat writes it.
+func (s *Supervisor) StoreEpoch(ctx context.Context, stamp cluster.Stamp) error {
+	s.stamp.Store(stamp)
+	_, err := s.ask(ctx, true)
+	return err
+}
+
+// SetOutdated says whether cmand waits for newer state. The next request passes it on.
+func (s *Supervisor) SetOutdated(outdated bool) { s.outdated.Store(outdated) }

@@ -1,0 +1,289 @@
+package readiness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+)
+
+const (
+	workers     = 4                      // fewer than libvirtd's max_workers, which starts and stops need too
+	vmTimeout   = 20 * time.Second       // after which the check of a VM is abandoned
+	accessLimit = 5 * time.Second        // after which storage counts as hung
+	patience    = 100 * time.Millisecond // after which a VM that waits for storage lets another one be checked
+)
+
+// Check examines the VMs of a request and returns within its timeout. System calls on
+// storage that hangs are left behind, so a daemon should call it in a child process.
+func Check(ctx context.Context, n Node, req Request) Report {
+	ctx, cancel := context.WithTimeout(ctx, req.Timeout)
+	defer cancel()
+	r := &round{Node: n, req: req, slots: make(chan struct{}, workers),
+		survey: &storage.Survey{Root: n.Root, Hung: req.Hung, Limit: min(accessLimit, req.Timeout/3)},
+		report: Report{Problems: map[string]Problems{}, Uses: map[string][]Target{}, Hooks: n.hasHooks()}}
+	if req.Live != "" {
+		r.Definition = func(conf.Service) (string, error) { return req.Live, nil }
+	}
+	var wg sync.WaitGroup
+	for _, svc := range req.VMs {
+		c := &vmCheck{round: r, svc: svc, slot: new(atomic.Bool), result: &result{}}
+		c.takeSlot(ctx)
+		wg.Go(func() { c.runInTime(ctx) })
+	}
+	wg.Wait()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.report
+}
+
+// round is the state of one call of Check.
+type round struct {
+	Node
+	req     Request
+	survey  *storage.Survey
+	slots   chan struct{} // one for each VM that is being checked and does not wait for storage
+	answers sync.Map      // see cached
+
+	mu     sync.Mutex // guards report and every result
+	report Report
+}
+
+// result is what the check of a VM has found so far.
+type result struct {
+	problems Problems
+	uses     []Target
+}
+
+// vmCheck is the examination of one VM.
+type vmCheck struct {
+	*round
+	*result
+	svc      conf.Service
+	slot     *atomic.Bool // set while the check holds one of the round's slots
+	document *domxml.Document
+	domain   *domxml.Domain // that of document
+	libvirt  Libvirt
+	subject  string // of the step that runs
+	// targetsOnly suppresses problems: a start needs neither an optional disk nor the XML of the running VM.
+	targetsOnly bool
+}
+
+func (c *vmCheck) takeSlot(ctx context.Context) {
+	select {
+	case c.slots <- struct{}{}:
+		c.slot.Store(true)
+	case <-ctx.Done():
+	}
+}
+
+func (c *vmCheck) freeSlot() {
+	if c.slot.Swap(false) {
+		<-c.slots
+	}
+}
+
+// onStorage runs a function that may wait for storage, without delaying the other VMs.
+func (c *vmCheck) onStorage(ctx context.Context, access func()) {
+	freed := make(chan struct{})
+	timer := time.AfterFunc(patience, func() { c.freeSlot(); close(freed) })
+	if access(); !timer.Stop() {
+		<-freed
+		c.takeSlot(ctx)
+	}
+}
+
+func (c *vmCheck) runInTime(ctx context.Context) {
+	defer c.freeSlot()
+	done := make(chan struct{})
+	if ctx.Err() == nil {
+		go func() { c.run(ctx); c.freeSlot(); close(done) }()
+	}
+	late := Problems{{cluster.Need{}, cluster.Unknown, "disks", "the check timed out because storage or libvirtd does not respond", "dmesg | tail; virsh list"}}
+	select {
+	case <-done:
+		late = nil
+	case <-ctx.Done():
+	case <-time.After(vmTimeout):
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// A VM that writes to a mount does not also need the probe for VMs that only read from it.
+	covered := func(n cluster.Need) bool {
+		return n.ReadOnly && slices.ContainsFunc(c.uses, func(t Target) bool { return t.Need == n.Object() })
+	}
+	if all := slices.DeleteFunc(slices.Concat(c.problems, late), func(p Problem) bool { return covered(p.Need) }); len(all) > 0 {
+		c.report.Problems[c.svc.FullName()] = all
+	}
+	if uses := slices.DeleteFunc(slices.Clone(c.uses), func(t Target) bool { return covered(t.Need) }); len(uses) > 0 {
+		c.report.Uses[c.svc.FullName()] = uses
+	}
+}
+
+func (c *vmCheck) run(ctx context.Context) {
+	if !c.connect(ctx) || !c.readDefinition(ctx) {
+		return
+	}
+	for _, step := range []struct {
+		subject string
+		check   func(context.Context)
+	}{
+		{"processors", c.platform}, {"bridges", c.networks}, {"secrets", c.secrets},
+		{"disks", c.storage}, {"devices", c.devices}, {"devices", c.references}, {"libvirt", c.instance}, {"ssh", c.login},
+	} {
+		c.subject = step.subject
+		step.check(ctx)
+	}
+}
+
+// connect reports whether the VM's libvirtd responds.
+func (c *vmCheck) connect(ctx context.Context) bool {
+	c.subject = "libvirt"
+	err := errors.Join(c.svc.VM.StartRefusals()...)
+	if err == nil {
+		c.libvirt, err = c.Libvirt(c.svc)
+	}
+	if err != nil {
+		c.add(need("configuration", c.svc.Name), cluster.Blocker, "ccs_tool check", "%v", err)
+		return false
+	}
+	t := libvirtTarget(c.svc.VM)
+	if t.Need.Name != "" { // the default one is among the HostTargets
+		c.use(t)
+	}
+	if slices.Contains(c.req.Hung, t.Need) {
+		c.note(&Problem{t.Need, cluster.Hung, c.subject, storage.Hang(t).Error(), "virsh list"})
+		c.add(cluster.Need{}, cluster.Unknown, "virsh list", "the definition was not checked")
+		return false
+	}
+	uuid, err := cached(c, "host UUID", "", func() (string, error) { return c.libvirt.HostUUID(ctx) })
+	if c.note(libvirtProblem(c.Root, t, err)); err != nil {
+		return false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.report.HostUUID = uuid
+	return true
+}
+
+// definitionResponds reports whether the VM's XML file can be looked for without hanging.
+func (c *vmCheck) definitionResponds(ctx context.Context) bool {
+	for _, path := range append(filepath.SplitList(c.svc.VM.Path), c.svc.VM.XMLFile) {
+		if c.req.Live == "" && filepath.IsAbs(path) && c.isOutage(c.stat(ctx, path)) {
+			return false
+		}
+	}
+	return true
+}
+
+func (c *vmCheck) readDefinition(ctx context.Context) bool {
+	c.subject = "disks"
+	command, definition := "virsh dumpxml "+quote(c.svc.Name)+"; virsh define FILE", need("definition", c.svc.Name)
+	if !c.definitionResponds(ctx) {
+		c.add(cluster.Need{}, cluster.Unknown, command, "the definition was not checked")
+		return false
+	}
+	text, err := c.Definition(c.svc)
+	if text == "" && err == nil {
+		if text, err = c.libvirt.Definition(ctx, c.svc.Name, false); err != nil {
+			// Not a blocker: a start also asks the other nodes for a definition.
+			c.add(cluster.Need{}, cluster.Unknown, command, "no definition is available (%v); define the VM on the node that will start it first", err)
+			return false
+		}
+	}
+	if err == nil {
+		c.document, err = domxml.Open(text)
+	}
+	if err != nil {
+		c.add(definition, cluster.Blocker, command, "cannot use the definition: %v", err)
+		return false
+	}
+	if c.domain = &c.document.Domain; c.domain.Name != c.svc.Name {
+		c.add(definition, cluster.Blocker, command, "the definition is for a VM named %q", c.domain.Name)
+	}
+	return true
+}
+
+func need(kind, name string) cluster.Need {
+	return cluster.Need{Kind: cluster.NeedKind(kind), Name: name}
+}
+
+// quotedKinds have names that can be ordinary words.
+var quotedKinds = []cluster.NeedKind{"storage pool", "volume", "network", "network filter", "machine type"}
+
+// describe names a need whose kind is a noun.
+func describe(n cluster.Need) string {
+	if slices.Contains(quotedKinds, n.Kind) {
+		return fmt.Sprintf("%s %q", n.Kind, n.Name)
+	}
+	return string(n.Kind) + " " + n.Name
+}
+
+func (c *vmCheck) add(n cluster.Need, s cluster.Severity, command, format string, args ...any) {
+	c.note(&Problem{n, s, c.subject, fmt.Sprintf(format, args...), command})
+}
+
+// note records a problem unless it is nil.
+func (c *vmCheck) note(p *Problem) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p != nil && !c.targetsOnly && !slices.Contains(c.problems, *p) {
+		c.problems = append(c.problems, *p)
+	}
+}
+
+// use records targets that must be probed continuously.
+func (c *vmCheck) use(targets ...Target) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range targets {
+		if !slices.ContainsFunc(c.uses, func(u Target) bool { return u.Need == t.Need }) {
+			c.uses = append(c.uses, t)
+		}
+	}
+}
+
+// isOutage records an error that is the outage of a storage target, and reports whether it is one.
+func (c *vmCheck) isOutage(err error) bool {
+	outage, ok := errors.AsType[*storage.Outage](err)
+	if ok {
+		c.use(outage.Target) // so that its end is noticed
+		c.note(storageProblem(outage.Target, outage))
+	}
+	return ok
+}
+
+// require turns the error of a lookup into a problem, and reports whether there was none.
+func (c *vmCheck) require(err error, n cluster.Need, command string) bool {
+	return c.requireAs(cluster.Blocker, err, n, command)
+}
+
+// requireAs is require for a need whose absence has another severity.
+func (c *vmCheck) requireAs(s cluster.Severity, err error, n cluster.Need, command string) bool {
+	if unmet, ok := errors.AsType[Unmet](err); ok {
+		c.add(n, s, command, "%s %s", describe(n), unmet)
+	} else if err != nil && !c.isOutage(err) {
+		c.add(n, cluster.Unknown, "", "cannot check %s: %v", describe(n), err)
+	}
+	return err == nil
+}
+
+// cached asks each question once per round and libvirtd: VMs share most requirements.
+func cached[K comparable, T any](c *vmCheck, question string, about K, ask func() (T, error)) (T, error) {
+	once, _ := c.answers.LoadOrStore([...]any{c.svc.VM.HypervisorURI, question, about}, sync.OnceValues(ask))
+	return once.(func() (T, error))()
+}
+
+func cachedError[K comparable](c *vmCheck, question string, about K, ask func() error) error {
+	_, err := cached(c, question, about, func() (struct{}, error) { return struct{}{}, ask() })
+	return err
+}

@@ -1,0 +1,70 @@
+package readiness
+
+import (
+	"context"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+)
+
+// instance examines the domain that has the VM's name on this node. If it is another VM,
+// libvirt refuses the definition. That happens when a VM was created separately on each node.
+func (c *vmCheck) instance(ctx context.Context) {
+	if c.hangs() {
+		return // libvirtd may hold the domain's lock, and each question would occupy one of its workers
+	}
+	name := need("VM", c.svc.Name)
+	uuid, active, err := c.libvirt.Domain(ctx, c.svc.Name)
+	if !c.require(err, name, "") || uuid == "" {
+		return
+	}
+	if c.domain.UUID != "" && !domxml.SameUUID(uuid, c.domain.UUID) {
+		c.add(name, cluster.Blocker, "virsh domrename "+quote(c.svc.Name)+" NEWNAME", "a different VM (UUID %s) has the same name", uuid)
+	} else if active {
+		c.running(ctx)
+	}
+}
+
+func (c *vmCheck) hangs() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.problems, func(p Problem) bool { return p.Severity == cluster.Hung })
+}
+
+// liveDocument returns the XML with which the VM runs on this node, or nil. known is false
+// if libvirtd could not be asked.
+func (c *vmCheck) liveDocument(ctx context.Context) (live *domxml.Document, known bool) {
+	if c.hangs() {
+		return nil, false
+	}
+	_, active, err := c.libvirt.Domain(ctx, c.svc.Name)
+	if !active {
+		return nil, err == nil
+	}
+	text, err := c.libvirt.Definition(ctx, c.svc.Name, true)
+	if err == nil {
+		live, err = domxml.Open(text)
+	}
+	return live, err == nil
+}
+
+// running adds what a running VM uses beyond its definition, and the job that would prevent its migration.
+func (c *vmCheck) running(ctx context.Context) {
+	document, _ := c.liveDocument(ctx)
+	if document == nil {
+		return // the VM has just stopped
+	}
+	live := *c
+	live.document, live.domain, live.targetsOnly = document, &document.Domain, true
+	live.networks(ctx)
+	live.storage(ctx)
+	c.releasable(ctx, document.Domain)
+	if len(c.req.MigrateTo[c.svc.FullName()]) == 0 {
+		return
+	}
+	job, err := c.libvirt.Job(ctx, c.svc.Name)
+	if n := need("jobs of", c.svc.Name); c.require(err, n, "") && job != "" {
+		c.add(n, cluster.MigrationBlocker, "virsh domjobinfo "+quote(c.svc.Name), "%s", job)
+	}
+}

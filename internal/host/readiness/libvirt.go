@@ -1,0 +1,54 @@
+package readiness
+
+import (
+	"context"
+
+	"fangnetz/internal/model/domxml"
+)
+
+// Unmet is the error for a requirement that is known not to be met. It completes a
+// sentence about the object. Every other error means that the answer is unknown.
+type Unmet string
+
+func (u Unmet) Error() string { return string(u) }
+
+// Common unmet requirements.
+const (
+	Undefined Unmet = "is not defined"
+	Missing   Unmet = "does not exist"
+	NoValue   Unmet = "has no value"
+)
+
+// Libvirt looks objects up in one libvirtd (package hypervisor).
+type Libvirt interface {
+	HostUUID(ctx context.Context) (string, error)
+	// Ping makes the cheapest call that libvirtd answers.
+	Ping(ctx context.Context) error
+	// Definition returns the XML for the VM's next start, or that with which it runs.
+	Definition(ctx context.Context, vm string, live bool) (string, error)
+	// Domain returns an empty UUID if no domain has the name.
+	Domain(ctx context.Context, vm string) (uuid string, active bool, err error)
+	// Job describes the job that prevents a migration, with the remedy. It is empty if there is none.
+	Job(ctx context.Context, vm string) (string, error)
+	Pool(ctx context.Context, name string) (Object, error)
+	// VolumePath refreshes the pool if refresh is set and the volume is unknown.
+	VolumePath(ctx context.Context, pool, volume string, refresh bool) (string, error)
+	Network(ctx context.Context, name string) (Object, error)
+	// Filter returns the XML of a network filter.
+	Filter(ctx context.Context, name string) (string, error)
+	// Secret succeeds if the secret exists and has a value.
+	Secret(ctx context.Context, s domxml.Secret) error
+	// Capabilities returns the domain capabilities XML.
+	Capabilities(ctx context.Context, p Platform) (string, error)
+	// CompareCPU succeeds if the hypervisor can provide a <cpu>.
+	CompareCPU(ctx context.Context, p Platform, cpu string) error
+}
+
+// Object is a storage pool or a virtual network.
+type Object struct {
+	Active, Autostart bool
+	XML               string
+}
+
+// Platform selects an emulator and machine type. Empty fields mean libvirt's defaults.
+type Platform struct{ Emulator, Arch, Machine, Type string }

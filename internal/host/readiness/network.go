@@ -1,0 +1,138 @@
+package readiness
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"errors"
+	"net"
+	"net/netip"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+)
+
+// networks checks what the VM's interfaces and its graphical console connect to.
+func (c *vmCheck) networks(ctx context.Context) {
+	for _, n := range c.domain.Interfaces {
+		switch {
+		case n.Source.Network != "":
+			c.network(ctx, n.Source.Network)
+		case n.Type == "bridge":
+			c.link("bridge", n.Source.Bridge)
+		case n.Type == "direct":
+			c.link("interface", n.Source.Dev)
+		}
+		c.filters(ctx, n.Filters, map[string]bool{})
+	}
+	for _, g := range c.domain.Graphics {
+		if g.Listen.Network != "" {
+			c.network(ctx, g.Listen.Network)
+		} else {
+			c.listenAddress("console listen address", cmp.Or(g.Listen.Address, g.Address))
+		}
+	}
+}
+
+// interfaceDevice checks the host device of the interface types other than direct.
+func (c *vmCheck) interfaceDevice(ctx context.Context, v domxml.Value) {
+	switch v.Attr("..", "type") {
+	case "vdpa":
+		c.file(ctx, "vDPA device", v.Text)
+	case "user":
+		c.link("interface", v.Text)
+	}
+}
+
+// existingTap requires a tap device that libvirt does not create. It has no carrier until the VM runs.
+func (c *vmCheck) existingTap(_ context.Context, v domxml.Value) {
+	if name := v.Attr(".", "dev"); v.Text == "no" {
+		links, err := cached(c, "interfaces", "", readLinks)
+		if _, ok := links.named(name); !ok {
+			c.require(cmp.Or[error](err, Missing), need("tap device", name), "ip tuntap add "+quote(name)+" mode tap")
+		}
+	}
+}
+
+// listenAddress requires that the node has an address, and returns it. It is zero for a host name.
+func (c *vmCheck) listenAddress(kind, host string) netip.Addr {
+	ip, err := netip.ParseAddr(host)
+	if err == nil {
+		c.require(cachedError(c, "address", ip, func() error { return bindable(ip) }), need(kind, ip.String()), "virsh edit "+quote(c.svc.Name))
+	}
+	return ip
+}
+
+func bindable(ip netip.Addr) error {
+	if ip.IsUnspecified() || ip.IsLoopback() {
+		return nil
+	}
+	conn, err := net.ListenUDP("udp", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+	switch {
+	case errors.Is(err, unix.EADDRNOTAVAIL):
+		return Unmet("is not an address of the node")
+	case err != nil:
+		return err
+	}
+	return conn.Close()
+}
+
+// network also requires the bridge: a network in bridge mode is active without it.
+func (c *vmCheck) network(ctx context.Context, name string) {
+	var def struct {
+		Bridge struct {
+			Name string `xml:"name,attr"`
+		} `xml:"bridge"`
+		Forward struct {
+			Mode       string `xml:"mode,attr"`
+			Interfaces []struct {
+				Dev string `xml:"dev,attr"`
+			} `xml:"interface"`
+		} `xml:"forward"`
+	}
+	o, ok := c.active(ctx, "network", "net", name, c.libvirt.Network)
+	switch {
+	case !ok || xml.Unmarshal([]byte(o.XML), &def) != nil:
+	case def.Bridge.Name != "":
+		c.link("bridge", def.Bridge.Name)
+	case len(def.Forward.Interfaces) == 1 && def.Forward.Mode != "passthrough": // macvtap
+		c.link("interface", def.Forward.Interfaces[0].Dev)
+	}
+}
+
+func (c *vmCheck) link(kind, name string) {
+	t := uplinkTarget(kind, name)
+	c.use(t)
+	links, err := cached(c, "interfaces", "", readLinks)
+	if err != nil {
+		c.note(unchecked(t, c.subject, err))
+	} else if p := links.probe(t); p != nil {
+		c.note(p)
+	} else if l, _ := links.named(name); !l.Up {
+		c.add(t.Need, cluster.Caution, "ip link set "+quote(name)+" up", "%s %s is down", kind, name)
+	}
+}
+
+// filters requires network filters and the filters that they refer to.
+func (c *vmCheck) filters(ctx context.Context, refs []domxml.FilterRef, seen map[string]bool) {
+	for _, ref := range refs {
+		if seen[ref.Name] {
+			continue
+		}
+		seen[ref.Name] = true
+		nested, err := cached(c, "filter", ref, func() ([]domxml.FilterRef, error) {
+			var def struct {
+				Refs []domxml.FilterRef `xml:"filterref"`
+			}
+			text, err := c.libvirt.Filter(ctx, ref.Name)
+			if err == nil {
+				err = xml.Unmarshal([]byte(text), &def)
+			}
+			return def.Refs, err
+		})
+		c.require(err, need("network filter", ref.Name), "virsh nwfilter-define FILE")
+		c.filters(ctx, nested, seen)
+	}
+}

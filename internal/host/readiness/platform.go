@@ -1,0 +1,90 @@
+package readiness
+
+import (
+	"cmp"
+	"context"
+	"encoding/xml"
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// capabilities is the part of libvirt's domain capabilities that the check uses.
+type capabilities struct {
+	VCPU struct {
+		Max int `xml:"max,attr"`
+	} `xml:"vcpu"`
+	Firmware []string   `xml:"os>enum>value"`
+	Models   []cpuModel `xml:"cpu>mode>model"`
+	Graphics []string   `xml:"devices>graphics>enum>value"`
+	Videos   []string   `xml:"devices>video>enum>value"`
+}
+
+type cpuModel struct {
+	Name   string `xml:",chardata"`
+	Usable string `xml:"usable,attr"`
+}
+
+// platform checks KVM, the emulator, the machine type, firmware selection and the CPU.
+func (c *vmCheck) platform(ctx context.Context) {
+	d := c.domain
+	if d.Type == "kvm" && !c.require(c.stat(ctx, "/dev/kvm"), need("KVM device", "/dev/kvm"), "modprobe kvm_intel || modprobe kvm_amd # or enable virtualization in the firmware") {
+		return
+	}
+	if d.Emulator != "" && !c.file(ctx, "emulator", d.Emulator) {
+		return
+	}
+	p := Platform{d.Emulator, d.OS.Type.Arch, d.OS.Type.Machine, d.Type}
+	caps, err := cached(c, "capabilities", p, func() (caps capabilities, err error) {
+		text, err := c.libvirt.Capabilities(ctx, p)
+		if err == nil {
+			err = xml.Unmarshal([]byte(text), &caps)
+		}
+		return caps, err
+	})
+	if !c.require(err, need("machine type", cmp.Or(p.Machine, "default")), "virsh capabilities | grep machine") {
+		return
+	}
+	if caps.VCPU.Max > 0 && d.VCPUs > caps.VCPU.Max {
+		c.add(need("virtual CPUs", fmt.Sprint(d.VCPUs)), cluster.Blocker, "virsh domcapabilities", "%d virtual CPUs exceed the limit of %d", d.VCPUs, caps.VCPU.Max)
+	}
+	if d.OS.Firmware == "efi" && d.OS.Loader.Path == "" && !slices.Contains(caps.Firmware, "efi") {
+		c.add(need("firmware", "efi"), cluster.Blocker, "apt-get install ovmf || dnf install edk2-ovmf", "UEFI firmware is not installed")
+	}
+	for _, g := range d.Graphics {
+		c.supported("graphics type", g.Type, caps.Graphics)
+	}
+	for _, v := range d.Videos {
+		c.supported("video model", v.Type, caps.Videos)
+	}
+	if d.CPU.Model != "" && cmp.Or(d.CPU.Mode, "custom") == "custom" {
+		c.require(c.customCPU(ctx, p, caps.Models), need("CPU model", d.CPU.Model), "virsh domcapabilities | grep usable")
+	}
+}
+
+// supported requires that QEMU offers a type of device. Distributions build or package some separately.
+func (c *vmCheck) supported(kind, name string, offered []string) {
+	if name != "" && name != "none" && len(offered) > 0 && !slices.Contains(offered, name) {
+		c.add(need(kind, name), cluster.Blocker, "virsh domcapabilities", "the installed QEMU does not support the %s %s", kind, name)
+	}
+}
+
+// customCPU compares a named CPU model with the host in the cases where a start does.
+func (c *vmCheck) customCPU(ctx context.Context, p Platform, models []cpuModel) error {
+	want := c.domain.CPU
+	known := slices.ContainsFunc(models, func(m cpuModel) bool { return m.Name == want.Model })
+	unchecked := want.Check == "none" || want.Check == "" && p.Type == "qemu"
+	usable := slices.Contains(models, cpuModel{want.Model, "yes"})
+	for _, f := range want.Features {
+		usable = usable && cmp.Or(f.Policy, "require") != "require"
+	}
+	switch {
+	case !known && len(models) > 0:
+		return Unmet("is unknown to the installed QEMU or libvirt")
+	case unchecked, usable:
+		return nil
+	}
+	text := "<cpu mode='custom' match='exact'>" + want.Inner + "</cpu>"
+	return cachedError(c, text, p, func() error { return c.libvirt.CompareCPU(ctx, p, text) })
+}

@@ -1,0 +1,102 @@
+package readiness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+)
+
+// directoryPools are the types of pools whose volumes are the files in one directory.
+var directoryPools = []string{"dir", "fs", "netfs", "vstorage"}
+
+// volume returns the path of a disk's volume, or the empty string after a problem. libvirtd is
+// asked to refresh a pool only if a probe has just shown that the pool's storage responds.
+func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
+	pool, name := d.Source.Pool, d.Source.Volume
+	if r.missing == "" {
+		optional := *c
+		optional.targetsOnly = true
+		c, r.missing = &optional, cluster.Blocker
+	}
+	o, _ := cached(c, "storage pool", pool, func() (Object, error) { return c.libvirt.Pool(ctx, pool) })
+	def := domxml.ParsePool(o.XML)
+	if storage.Bypasses(c.Root, def) {
+		if c.req.Live != "" { // a start by cmand would have left the device path there
+			c.add(need("volume", pool+"/"+name), cluster.MigrationBlocker, "clusvcadm -R "+quote(c.svc.FullName()),
+				"the VM was started outside the cluster, so it needs the logical pool %q, which would lock all its volumes; restart the VM", pool)
+		}
+		return def.Device(name)
+	}
+	if _, ok := c.active(ctx, "storage pool", "pool", pool, c.libvirt.Pool); !ok {
+		return ""
+	}
+	refreshable := slices.Contains(directoryPools, def.Type)
+	if refreshable && !c.directoryResponds(ctx, def.Path, d) {
+		return ""
+	}
+	path, err := c.libvirt.VolumePath(ctx, pool, name, false)
+	if errors.Is(err, Missing) && !refreshable {
+		err = errors.New("libvirt does not list it; a start refreshes the pool")
+	} else if errors.Is(err, Missing) {
+		err = cachedError(c, "refresh", pool, func() error {
+			_, err := c.libvirt.VolumePath(ctx, pool, name, true)
+			return err
+		})
+		if err == nil || errors.Is(err, Missing) { // the refresh may have been for another volume
+			path, err = c.libvirt.VolumePath(ctx, pool, name, false)
+		}
+	}
+	c.requireAs(r.missing, err, need("volume", pool+"/"+name), "virsh vol-list "+quote(pool))
+	return path
+}
+
+// RelocationBlocker marks a problem of a running VM that could not start on another node after a
+// stop. It is not replicated.
+const RelocationBlocker cluster.Severity = "relocation"
+
+// releasable reports locks that this node would keep after it has stopped the running VM.
+func (c *vmCheck) releasable(ctx context.Context, live domxml.Domain) {
+	var err error
+	if c.onStorage(ctx, func() { err = c.survey.CheckReleasable(ctx, live.Images()) }); err != nil {
+		c.add(need("locks of", c.svc.Name), RelocationBlocker, "lvs", "%v", err)
+	}
+}
+
+// directoryResponds probes the storage of a pool's directory, with the disk's own file if that exists.
+func (c *vmCheck) directoryResponds(ctx context.Context, dir string, d domxml.Disk) bool {
+	var l storage.Location
+	c.onStorage(ctx, func() {
+		for _, path := range []string{dir + "/" + d.Source.Volume, dir} {
+			if l = c.survey.Locate(ctx, likeDisk(domxml.Disk{Source: domxml.Source{File: path}}, d)); len(l.Targets) > 0 {
+				return
+			}
+		}
+	})
+	return !c.isOutage(l.Err)
+}
+
+// active requires a running pool or network. prefix is that of its virsh commands.
+func (c *vmCheck) active(ctx context.Context, kind, prefix, name string, lookup func(context.Context, string) (Object, error)) (Object, bool) {
+	o, err := cached(c, kind, name, func() (Object, error) { return lookup(ctx, name) })
+	autostart := fmt.Sprintf("virsh %s-autostart %s", prefix, quote(name))
+	start := fmt.Sprintf("virsh %s-start %s; %s", prefix, quote(name), autostart)
+	define := "virsh " + prefix + "-define FILE; " + start
+	if prefix == "pool" && storage.HasVolumes(c.Root) {
+		define = "virsh pool-define FILE # then start and autostart it, unless its type is logical"
+	}
+	switch n := need(kind, name); {
+	case !c.require(err, n, define):
+	case !o.Active && o.Autostart: // see hypervisor.Host.startPools
+		c.add(n, cluster.Caution, start, "%s is not active; a start or migration will try to activate it", describe(n))
+	case !o.Active:
+		c.add(n, cluster.Blocker, start, "%s is not active", describe(n))
+	case !o.Autostart:
+		c.add(n, cluster.Caution, autostart, "%s will not be active after a reboot", describe(n))
+	}
+	return o, err == nil && o.Active
+}

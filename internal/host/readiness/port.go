@@ -1,0 +1,99 @@
+package readiness
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"encoding/hex"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+)
+
+// consolePort checks a fixed VNC or SPICE port. libvirt reserves those regardless of the address.
+func (c *vmCheck) consolePort(ctx context.Context, v domxml.Value) {
+	automatic := v.Attr(".", "autoport") == "yes" && !strings.HasSuffix(v.Place, "@websocket")
+	onSocket := v.Attr(".", "socket") != "" || slices.Contains([]string{"socket", "none"}, v.Attr("listen", "type"))
+	if !automatic && !onSocket {
+		c.port(ctx, v, "tcp", "", v.Text)
+	}
+}
+
+func (c *vmCheck) characterPort(ctx context.Context, v domxml.Value) {
+	protocol, host := v.Attr("..", "type"), v.Attr(".", "host")
+	switch {
+	case protocol != "tcp" && protocol != "udp":
+	case v.Attr(".", "mode") == "bind":
+		c.port(ctx, v, protocol, host, v.Text)
+	case protocol == "tcp" && v.Attr("reconnect", "enabled") != "yes": // a trial connection could take the peer's only one
+		v.Text = "the TCP server " + host + ":" + v.Text
+		c.notChecked(ctx, v)
+	}
+}
+
+func (c *vmCheck) interfacePort(ctx context.Context, v domxml.Value) {
+	if v.Attr("..", "type") == "server" {
+		c.port(ctx, v, "tcp", v.Attr(".", "address"), v.Text)
+	}
+}
+
+// forwardedPorts checks a range of passt, which starts if it can bind any port of it.
+func (c *vmCheck) forwardedPorts(ctx context.Context, v domxml.Value) {
+	if v.Attr(".", "exclude") != "yes" && cmp.Or(v.Attr(".", "end"), v.Text) == v.Text {
+		c.port(ctx, v, v.Attr("..", "proto"), v.Attr("..", "address"), v.Text)
+	}
+}
+
+// port requires that no other process listens on a port. It binds nothing, which could make a start fail.
+func (c *vmCheck) port(ctx context.Context, v domxml.Value, protocol, host, service string) {
+	address := c.listenAddress("listen address", host)
+	port, err := strconv.ParseUint(service, 10, 16)
+	if err != nil || port == 0 || protocol != "tcp" && protocol != "udp" { // -1 selects a free port
+		return
+	}
+	conflicts := func(l netip.AddrPort) bool {
+		anywhere := !address.IsValid() || address.IsUnspecified() || l.Addr().IsUnspecified()
+		return l.Port() == uint16(port) && (anywhere || l.Addr() == address)
+	}
+	earlier, _ := cached(c, "listeners", protocol, func() ([]netip.AddrPort, error) { return listeners(c.Root, protocol), nil })
+	// The second look excludes the VM's own QEMU if that has ended since the first.
+	if slices.ContainsFunc(earlier, conflicts) && !c.holds(ctx, v) && slices.ContainsFunc(listeners(c.Root, protocol), conflicts) {
+		n := need(strings.ToUpper(protocol)+" port", service)
+		c.add(n, cluster.Blocker, "ss -lnp --"+protocol+" sport = "+service, "%s is in use", describe(n))
+	}
+}
+
+// holds reports whether the VM may be running on this node with the same value.
+func (c *vmCheck) holds(ctx context.Context, v domxml.Value) bool {
+	live, known := c.liveDocument(ctx)
+	if live == nil {
+		return !known
+	}
+	values, _ := live.Values()
+	return slices.ContainsFunc(values, func(o domxml.Value) bool { return kindOf(o.Place) == kindOf(v.Place) && o.Text == v.Text })
+}
+
+// listeners returns the bound addresses of a protocol, from /proc/net.
+func listeners(root, protocol string) (bound []netip.AddrPort) {
+	const listening = "0A"
+	for line := range strings.Lines(attribute(root+"/proc/net/"+protocol) + "\n" + attribute(root+"/proc/net/"+protocol+"6")) {
+		f := strings.Fields(line) // number, local address, remote address, state
+		if len(f) < 4 || protocol == "tcp" && f[3] != listening {
+			continue
+		}
+		digits, portDigits, _ := strings.Cut(f[1], ":")
+		ip, _ := hex.DecodeString(digits)
+		for i := 0; i+4 <= len(ip); i += 4 { // the kernel prints words in its own byte order
+			binary.NativeEndian.PutUint32(ip[i:], binary.BigEndian.Uint32(ip[i:]))
+		}
+		port, err := strconv.ParseUint(portDigits, 16, 16)
+		if address, ok := netip.AddrFromSlice(ip); ok && err == nil {
+			bound = append(bound, netip.AddrPortFrom(address.Unmap(), uint16(port)))
+		}
+	}
+	return bound
+}

@@ -1,0 +1,133 @@
+package readiness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/mounts"
+)
+
+// Target is something that is probed continuously. Targets with the same Need are interchangeable.
+type Target = storage.Target
+
+// systemDirectories are written by corosync and libvirt.
+var systemDirectories = []string{"/var/lib/corosync", "/var/log/cluster", "/etc/libvirt", "/var/lib/libvirt", "/var/log/libvirt"}
+
+// HostTargets returns the targets that concern all VMs of a node: libvirtd and the system disk.
+// dirs are cmand's own configuration, state and run directories.
+func HostTargets(dirs ...string) []Target {
+	return []Target{libvirtTarget(&conf.VM{}), SystemDisk(dirs...)}
+}
+
+// SystemDisk returns the second of the HostTargets.
+func SystemDisk(dirs ...string) Target {
+	return Target{Need: cluster.Need{Kind: cluster.NeedSystemDisk}, Path: strings.Join(slices.Concat(dirs, systemDirectories), "\n")}
+}
+
+// libvirtTarget returns the VM's libvirtd. The default one has no name.
+func libvirtTarget(vm *conf.VM) Target {
+	uri, _ := vm.ConnectURI("")
+	if uri == conf.DefaultURI {
+		uri = ""
+	}
+	return Target{Need: cluster.Need{Kind: cluster.NeedLibvirt, Name: uri}}
+}
+
+// Probe examines one target cheaply, and returns nil if it works. It hangs if the target does.
+func Probe(ctx context.Context, n Node, t Target) *Problem {
+	switch t.Need.Kind {
+	case cluster.NeedLibvirt:
+		l, err := n.Libvirt(conf.Service{Type: "vm", VM: &conf.VM{HypervisorURI: t.Need.Name}})
+		if err == nil {
+			err = l.Ping(ctx)
+		}
+		return libvirtProblem(n.Root, t, err)
+	case cluster.NeedSystemDisk:
+		return probeSystemDisk(n.Root, t)
+	case cluster.NeedUplink:
+		links, err := readLinks()
+		if err != nil {
+			return unchecked(t, "uplinks", err)
+		}
+		return links.probe(t)
+	}
+	return storageProblem(t, storage.Probe(ctx, n.Root, t))
+}
+
+func unchecked(t Target, check string, err error) *Problem {
+	return &Problem{t.Need, cluster.Unknown, check, fmt.Sprintf("cannot check %s: %v", t, err), ""}
+}
+
+func libvirtProblem(root string, t Target, err error) *Problem {
+	if unmet, ok := errors.AsType[Unmet](err); ok {
+		return &Problem{t.Need, cluster.Blocker, "libvirt", "libvirtd " + string(unmet), RestartLibvirt(root)}
+	} else if err != nil {
+		return unchecked(t, "libvirt", err)
+	}
+	return nil
+}
+
+// storageProblem converts the result of a probe. An outage names its own target.
+func storageProblem(t Target, err error) *Problem {
+	if outage, ok := errors.AsType[*storage.Outage](err); ok {
+		command := "dmesg | tail"
+		if client, ok := storage.CephClientOf(outage.Target); ok {
+			command = "timeout 10"
+			for _, word := range client.ProbeCommand() {
+				command += " " + quote(word)
+			}
+		} else if outage.Target.Need.Kind == cluster.NeedReplica {
+			command = "drbdadm status"
+		} else if outage.Target.Need.Kind == cluster.NeedServer {
+			first, _, _ := strings.Cut(outage.Target.Path, " ")
+			host, _, _ := net.SplitHostPort(first)
+			command = "ping " + quote(host)
+		}
+		return &Problem{outage.Target.Need, outage.Severity, "disks", outage.Error(), command}
+	} else if err != nil {
+		return unchecked(t, "disks", err)
+	}
+	return nil
+}
+
+// minFree is the free space, in bytes, below which a file system counts as full. Some never reach zero.
+const minFree = 256 << 10
+
+// probeSystemDisk asks the kernel whether it would accept writes, and writes nothing.
+func probeSystemDisk(root string, t Target) *Problem {
+	table, _ := mounts.Active(root) // access(2) finds most faults without it
+	for dir := range strings.SplitSeq(t.Path, "\n") {
+		var space unix.Statfs_t
+		err := errors.Join(unix.Access(root+dir, unix.W_OK), unix.Statfs(root+dir, &space))
+		reason := ""
+		switch {
+		case errors.Is(err, unix.EIO):
+			reason = "fails: " + unix.EIO.Error()
+		case errors.Is(err, unix.ENOENT):
+		case errors.Is(err, unix.EROFS), storage.IsReadOnly(table.Of(resolved(root, dir))):
+			reason = "is read-only"
+		case space.Blocks > 0 && space.Bfree*uint64(space.Bsize) < minFree, space.Files > 0 && space.Ffree == 0:
+			reason = "is full"
+		}
+		if reason != "" {
+			return &Problem{t.Need, cluster.Failing, "disk space", "the file system of " + dir + " " + reason, "df " + quote(dir) + "; dmesg | tail"}
+		}
+	}
+	return nil
+}
+
+// resolved follows the symbolic links in a path below root.
+func resolved(root, path string) string {
+	real, _ := filepath.EvalSymlinks(root + path)
+	return strings.TrimPrefix(real, root)
+}

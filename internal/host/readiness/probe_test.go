@@ -1,0 +1,100 @@
+package readiness
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"testing"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+const mountTable = "22 1 8:1 / / rw - ext4 /dev/sda1 rw\n23 22 0:5 / /nfs rw - nfs4 nas:/vms %s\n"
+
+func TestTargetsAndUnsharedDisks(t *testing.T) {
+	root := hostFiles(t)
+	writeFiles(t, root, map[string]string{"/proc/self/mountinfo": fmt.Sprintf(mountTable, "rw"), "/nfs/a": "data", "/nfs/b": "data", "/local": "data"})
+	if err := os.Symlink("/nfs/../nfs/b", root+"/link"); err != nil {
+		t.Fatal(err)
+	}
+	const disk = "<disk device='%s'><source file='%s'/>%s</disk>"
+	node, req := fakeNode(root, &fakeLibvirt{}, device(disk+disk, "cdrom", "/nfs/b", "", "disk", "/nfs/a", ""), device(disk, "disk", "/link", ""),
+		device(disk, "cdrom", "/nfs/a", ""), device(disk, "disk", "/local", ""), device(disk, "disk", "/local", ""), device(disk, "disk", "/local", "<transient/>"))
+	req.Pinned = []string{"vm:4"}
+	expect := func(when, problems string) Report {
+		t.Helper()
+		var r Report
+		text, _ := json.Marshal(Check(t.Context(), node, req))
+		if err := json.Unmarshal(text, &r); err != nil {
+			t.Fatal(err)
+		}
+		var got []string
+		for _, svc := range req.VMs {
+			for _, p := range r.Problems[svc.FullName()] {
+				got = append(got, fmt.Sprint(svc.Name, ":", p.Severity))
+			}
+		}
+		if fmt.Sprint(got) != problems {
+			t.Errorf("%s: %v; want %s", when, r.Problems, problems)
+		}
+		return r
+	}
+	uses := expect("at first", "[3:unshared]").Uses
+	nfs := cluster.Need{Kind: cluster.NeedMount, Name: "/nfs"}
+	if len(uses["vm:0"]) != 1 || uses["vm:0"][0].Need != nfs || uses["vm:1"][0].Need != nfs || !uses["vm:2"][0].Need.ReadOnly {
+		t.Fatalf("the VMs use %v; want only %v", uses, nfs)
+	}
+	req.MigrateTo, node.Login = map[string][]string{"vm:1": {"peer"}, "vm:3": {"peer"}}, func(context.Context, conf.Service, string) error { return nil }
+	expect("before a migration", "[3:unshared 3:migration]")
+	req.VMs[3].VM.MigrateOptions = "--unsafe"
+	expect("before an unsafe migration", "[3:unshared]")
+	req.Hung = []cluster.Need{nfs}
+	if r := expect("with a hung mount", "[0:hung 1:hung 2:hung 3:unshared]"); r.Problems["vm:0"][0] != r.Problems["vm:1"][0] || !slices.Equal(r.Uses["vm:1"], uses["vm:1"]) {
+		t.Errorf("the VMs on one hung mount have %v and use %v", r.Problems, r.Uses)
+	}
+	req.Hung = nil
+	writeFiles(t, root, map[string]string{"/proc/self/mountinfo": fmt.Sprintf(mountTable, "ro")})
+	expect("with a read-only mount", "[0:failing 1:failing 3:unshared]")
+
+	writeFiles(t, root, map[string]string{"/proc/self/mountinfo": fmt.Sprintf(mountTable, "rw")})
+	if err := os.Remove(root + "/nfs/a"); err != nil {
+		t.Fatal(err)
+	}
+	if p := Probe(t.Context(), node, uses["vm:0"][0]); p != nil {
+		t.Errorf("a deleted sample gives %v", p)
+	}
+}
+
+func TestLostUplink(t *testing.T) {
+	bridge, guest := Link{"br0", "bridge", "", true, true}, Link{"vnet0", "tun", "br0", true, true}
+	for want, links := range map[string]Links{
+		"":                  {bridge, {"eth0", "", "br0", true, false}, {"eth1", "", "br0", true, true}},
+		"eth0, the uplink":  {bridge, guest, {"eth0", "", "br0", true, false}},
+		"bridge br0 is dow": {{"br0", "bridge", "", false, false}, {"eth0", "", "br0", true, true}},
+		"interface eth0 ha": {{"eth0", "", "", true, false}},
+	} {
+		if p := links.LostUplink(links[0]); (p == nil) != (want == "") || p != nil && p.Text[:len(want)] != want {
+			t.Errorf("%v: %v; want %q", links, p, want)
+		}
+	}
+	if p := (Links{bridge, guest}).LostUplink(bridge); p != nil {
+		t.Errorf("an isolated bridge has %v", p)
+	}
+}
+
+func TestDamagedNetlinkAttributes(t *testing.T) {
+	random := rand.New(rand.NewPCG(1, 2))
+	for range 20000 {
+		b := make([]byte, random.IntN(40))
+		for i := range b {
+			b[i] = byte(random.IntN(12) * ((i + 1) % 2))
+		}
+		if value := netlinkAttribute(b, 3); len(value) > max(0, len(b)-4) {
+			t.Fatalf("%x has the attribute %x", b, value)
+		}
+	}
+}

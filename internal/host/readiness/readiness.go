@@ -1,0 +1,103 @@
+// Package readiness answers one question without starting anything: can this VM run on this
+// node? Check compares a libvirt definition with the node's storage, networks, secrets, firmware,
+// CPU and devices. Probe examines one thing that running VMs depend on. Neither keeps any state.
+package readiness
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// Problem is one unmet requirement of a VM.
+type Problem struct {
+	Need     cluster.Need // zero if the check of the VM did not finish
+	Severity cluster.Severity
+	Check    string // the subject, as in the findings of cmand doctor
+	Text     string // names the object, but neither the VM nor the node
+	Command  string `json:",omitempty"` // fixes the problem or shows more
+}
+
+// Problems are the result for one VM. None means that the VM is ready.
+type Problems []Problem
+
+// maxSummary limits a summary, which every node keeps in memory, in bytes.
+const maxSummary = 400
+
+// Summary joins the texts of the problems of the given severities.
+func (ps Problems) Summary(of ...cluster.Severity) string {
+	var texts []string
+	for _, p := range ps {
+		if slices.Contains(of, p.Severity) {
+			texts = append(texts, p.Text)
+		}
+	}
+	text := strings.Join(texts, "; ")
+	if len(text) > maxSummary {
+		text = strings.ToValidUTF8(text[:maxSummary], "") + "..."
+	}
+	return text
+}
+
+// Request says what to check.
+type Request struct {
+	VMs []conf.Service
+	// MigrateTo names, by service, the nodes to which this node might migrate the VM.
+	MigrateTo map[string][]string
+	// Live is the definition with which the only VM runs. It replaces that of the next start.
+	Live string
+	// Pinned names the services that only one node may run. Their disks need not be shared.
+	Pinned []string `json:",omitempty"`
+	// Hung are the needs whose probes hang. They are reported as such, and not accessed.
+	Hung    []cluster.Need `json:",omitempty"`
+	Timeout time.Duration
+}
+
+// Pinned returns the value of Request.Pinned for a configuration.
+func Pinned(c *conf.Config) (services []string) {
+	for _, svc := range c.Services {
+		if svc.VM != nil && len(AllowedNodes(c, svc.Domain)) == 1 {
+			services = append(services, svc.FullName())
+		}
+	}
+	return services
+}
+
+// Report is one node's answer.
+type Report struct {
+	HostUUID string              `json:",omitempty"` // libvirt's; empty if unknown
+	Problems map[string]Problems `json:",omitempty"` // by service; ready VMs are left out
+	Uses     map[string][]Target `json:",omitempty"` // by service, what must be probed continuously
+	Hooks    bool                `json:",omitempty"` // libvirt has QEMU hook scripts
+}
+
+// Node is what the check may use of the local node.
+type Node struct {
+	Root string // prefix of all paths; empty except in tests
+	// Definition returns the XML from which the cluster would start the VM. If it is
+	// empty, the definition in the node's libvirt is checked.
+	Definition func(svc conf.Service) (string, error)
+	// Libvirt returns the libvirtd that the VM belongs to.
+	Libvirt func(svc conf.Service) (Libvirt, error)
+	// Login connects to libvirtd on another node as a migration of the VM would.
+	Login func(ctx context.Context, svc conf.Service, node string) error
+}
+
+// quote makes a name one word of a suggested shell command.
+func quote(s string) string { return cluster.ShellWord(s) }
+
+// MigrationProblem returns why a VM cannot be live-migrated between the nodes of two
+// reports, or the empty string.
+func MigrationProblem(service string, source, target Report) string {
+	if source.HostUUID != "" && source.HostUUID == target.HostUUID {
+		return "both nodes have the host UUID " + source.HostUUID + "; set a unique host_uuid in /etc/libvirt/libvirtd.conf or virtqemud.conf"
+	}
+	if text := source.Problems[service].Summary(cluster.MigrationBlocker); text != "" {
+		return text
+	}
+	return target.Problems[service].Summary(cluster.Hung, cluster.Failing, cluster.Blocker)
+}

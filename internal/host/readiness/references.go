@@ -1,0 +1,272 @@
+package readiness
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+)
+
+// rule checks one kind of reference from a definition to the host.
+type rule struct {
+	subject string // as in Problem.Check
+	check   func(c *vmCheck, ctx context.Context, v domxml.Value)
+}
+
+// rules are keyed by the result of kindOf. They follow libvirt's domaincommon.rng.
+var rules = map[string]rule{
+	"os/loader":         exists("disks", "firmware"),
+	"os/kernel":         exists("disks", "kernel"),
+	"os/initrd":         exists("disks", "initrd"),
+	"os/shim":           exists("disks", "shim"),
+	"os/dtb":            exists("disks", "device tree"),
+	"os/acpi/table":     exists("disks", "ACPI table"),
+	"os/nvram":          {"disks", (*vmCheck).variableStore},
+	"os/nvram@template": {"disks", (*vmCheck).variableTemplate},
+
+	"os/varstore@path":     {"disks", (*vmCheck).variableStore},
+	"os/varstore@template": {"disks", (*vmCheck).variableTemplate},
+
+	"sysinfo/entry@file":    exists("devices", "fw_cfg file"),
+	"blkiotune/device/path": exists("disks", "throttled device"),
+	"lease/target@path":     exists("disks", "lease file"),
+	"pstore/path":           created("pstore"),
+
+	"disk/source@path":             exists("disks", "vhost-user socket"),
+	"disk/source/host@socket":      exists("disks", "disk socket"),
+	"disk/source/config@file":      exists("disks", "configuration file"),
+	"disk/source/knownHosts@path":  exists("disks", "known hosts file"),
+	"disk/source/identity@keyfile": exists("disks", "SSH key"),
+	"disk/source@namespace":        {"disks", (*vmCheck).nvmeDisk},
+	"disk/source/reservations/source@path": {"disks", func(c *vmCheck, ctx context.Context, v domxml.Value) {
+		if v.Attr("..", "managed") != "yes" {
+			c.file(ctx, "reservation helper socket", v.Text)
+		}
+	}},
+	"filesystem/binary@path":   exists("disks", "program"),
+	"filesystem/source@socket": exists("disks", "virtiofs socket"),
+	"filesystem/source@file":   exists("disks", "file system image"),
+	"filesystem/source@dev":    exists("disks", "file system device"),
+
+	"char/source@path":    {"devices", (*vmCheck).characterPath},
+	"char/source@service": {"devices", (*vmCheck).characterPort},
+	"char/log@file":       created("log"),
+
+	"interface/source@path":             {"bridges", (*vmCheck).socket},
+	"interface/source@dev":              {"bridges", (*vmCheck).interfaceDevice},
+	"interface/source@port":             {"bridges", (*vmCheck).interfacePort},
+	"interface/portForward/range@start": {"bridges", (*vmCheck).forwardedPorts},
+	"interface/target@managed":          {"bridges", (*vmCheck).existingTap},
+	"interface/script@path":             exists("bridges", "interface script"),
+	"interface/downscript@path":         exists("bridges", "interface script"),
+	"interface/backend@tap":             exists("bridges", "tap device"),
+	"interface/backend@vhost":           exists("bridges", "vhost device"),
+	"interface/backend@logFile":         created("log"),
+	"interface/backend@type":            programFor("passt", "passt"),
+	"interface/rom@file":                exists("devices", "ROM file"),
+
+	"hostdev@type":             {"devices", (*vmCheck).hostDeviceType},
+	"hostdev/rom@file":         exists("devices", "ROM file"),
+	"hostdev/source/block":     exists("devices", "block device"),
+	"hostdev/source/char":      exists("devices", "character device"),
+	"hostdev/source/host@name": {"disks", (*vmCheck).iscsiDevice},
+
+	"graphics@port":                       {"devices", (*vmCheck).consolePort},
+	"graphics@tlsPort":                    {"devices", (*vmCheck).consolePort},
+	"graphics@websocket":                  {"devices", (*vmCheck).consolePort},
+	"graphics@socket":                     created("socket"),
+	"graphics/listen@socket":              created("socket"),
+	"graphics@xauth":                      exists("devices", "X authority file"),
+	"graphics/gl@rendernode":              exists("devices", "render node"),
+	"video/model/acceleration@rendernode": exists("devices", "render node"),
+	"audio@path":                          created("audio"),
+	"audio/input@dev":                     {"devices", (*vmCheck).audioDevice},
+	"audio/output@dev":                    {"devices", (*vmCheck).audioDevice},
+	"input/source@dev":                    exists("devices", "input device"),
+	"input/source@evdev":                  exists("devices", "input device"),
+	"smartcard/database":                  exists("devices", "certificate database"),
+	"shmem/server@path":                   exists("devices", "ivshmem socket"),
+	"memory/source/path":                  exists("devices", "memory file"),
+	"rng/backend":                         exists("devices", "entropy source"),
+	"tpm/backend/device@path":             exists("devices", "TPM device"),
+	"tpm/backend@type":                    programFor("emulator", "swtpm", "swtpm_setup"),
+	"tpm/backend/source@path": {"devices", func(c *vmCheck, ctx context.Context, v domxml.Value) {
+		if v.Attr("..", "type") == "external" { // cmand supplies the state of an emulator
+			c.file(ctx, "TPM socket", v.Text)
+		}
+	}},
+	"vsock/cid@address":   fixed("vsock device", "/dev/vhost-vsock"),
+	"vsock/cid@auto":      fixed("vsock device", "/dev/vhost-vsock"),
+	"launchSecurity@type": {"devices", (*vmCheck).notChecked},
+
+	"vcpu@cpuset":                {"processors", (*vmCheck).pinnedCPUs},
+	"cputune/vcpupin@cpuset":     {"processors", (*vmCheck).pinnedCPUs},
+	"cputune/emulatorpin@cpuset": {"processors", (*vmCheck).pinnedCPUs},
+	"cputune/iothreadpin@cpuset": {"processors", (*vmCheck).pinnedCPUs},
+	"cputune/cachetune@vcpus":    fixed("resource control directory", "/sys/fs/resctrl/info"),
+	"cputune/memorytune@vcpus":   fixed("resource control directory", "/sys/fs/resctrl/info"),
+	"vcpu@placement":             programFor("auto", "numad"),
+	"numatune/memory@placement":  programFor("auto", "numad"),
+	"numatune/memory@nodeset":    {"processors", (*vmCheck).numaNodes},
+	"numatune/memnode@nodeset":   {"processors", (*vmCheck).numaNodes},
+	"memory/source/nodemask":     {"processors", (*vmCheck).numaNodes},
+	"memory/source/pagesize":     {"devices", (*vmCheck).devicePages},
+}
+
+// needsNoRule matches the kinds of values that can look like a path, but that another step
+// checks or that do not refer to the host.
+var needsNoRule = regexp.MustCompile(`^(name|title|description|emulator|resource/partition|os/(cmdline|init.*|root)|bootloader_args|` +
+	`(sysinfo|seclabel)\b.*|.*/seclabel\b.*|char@tty|char/(target@name|source@channel)|filesystem/(source|target)@dir|graphics@passwd|` +
+	`disk/(source@(file|dev|dir|name|query|volume)|source/cookies/.*|mirror\b.*|serial|vendor|product))$`)
+
+var (
+	characterDevice = regexp.MustCompile(`^(serial|parallel|console|channel|redirdev|smartcard|rng/backend)(/(source|log|target)@|@tty)`)
+	imageLayer      = regexp.MustCompile(`^(disk|os/nvram)(/backingStore|/source/dataStore)*/source`)
+)
+
+// kindOf gives one name to the places that have the same syntax.
+func kindOf(place string) string {
+	place = strings.TrimPrefix(place, "devices/")
+	if !strings.Contains(place, "/source") && !strings.Contains(place, "/log@") && !strings.Contains(place, "/target@") && !strings.HasSuffix(place, "@tty") {
+		return place // most are, and patterns are slow
+	}
+	return imageLayer.ReplaceAllString(characterDevice.ReplaceAllString(place, "char$2"), "disk/source")
+}
+
+// references applies the rules to every value of the definition. What looks like a reference
+// to the host and has no rule is reported as not checked.
+func (c *vmCheck) references(ctx context.Context) {
+	values, foreign := c.document.Values()
+	for _, v := range values {
+		kind := kindOf(v.Place)
+		if r, ok := rules[kind]; ok {
+			c.subject = r.subject
+			r.check(c, ctx, v)
+		} else if filepath.IsAbs(v.Text) && !needsNoRule.MatchString(kind) {
+			c.subject = "devices"
+			c.notChecked(ctx, v)
+		}
+	}
+	c.subject = "devices"
+	for _, place := range foreign { // their values can be secrets
+		c.add(need("element", place), cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), "<%s> is not checked; make sure that every node has what it refers to", place)
+	}
+}
+
+func (c *vmCheck) notChecked(_ context.Context, v domxml.Value) {
+	n := need("reference", v.Text+" in "+strings.TrimPrefix(v.Place, "devices/"))
+	c.add(n, cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), "%s is not checked; make sure that every node has it", n.Name)
+}
+
+// exists is the rule for a file that QEMU opens.
+func exists(subject, kind string) rule {
+	return rule{subject, func(c *vmCheck, ctx context.Context, v domxml.Value) {
+		if filepath.IsAbs(v.Text) {
+			c.file(ctx, kind, v.Text)
+		} else {
+			c.notChecked(ctx, v)
+		}
+	}}
+}
+
+// fixed is the rule for a value that makes the VM need one particular file.
+func fixed(kind, path string) rule {
+	return rule{"devices", func(c *vmCheck, ctx context.Context, _ domxml.Value) { c.file(ctx, kind, path) }}
+}
+
+// created is the rule for a file that libvirt or QEMU creates.
+func created(kind string) rule {
+	return rule{"devices", func(c *vmCheck, ctx context.Context, v domxml.Value) { c.directory(ctx, kind, v.Text) }}
+}
+
+// programFor is the rule for a value that makes libvirt run programs.
+func programFor(value string, programs ...string) rule {
+	return rule{"devices", func(c *vmCheck, ctx context.Context, v domxml.Value) {
+		for _, program := range programs {
+			if v.Text == value && !c.program(ctx, program) {
+				return
+			}
+		}
+	}}
+}
+
+// privateDirectory matches the directories that libvirt creates for each run of a domain.
+var privateDirectory = regexp.MustCompile(`^(/var/lib|/run|/var/run)/libvirt/qemu/(domain-|channel/)`)
+
+// directory requires the directory in which a file will be created.
+func (c *vmCheck) directory(ctx context.Context, kind, file string) {
+	if filepath.IsAbs(file) && !privateDirectory.MatchString(file) {
+		dir := filepath.Dir(file)
+		c.require(c.stat(ctx, dir), need(kind+" directory", dir), "mkdir -p "+quote(dir))
+	}
+}
+
+// packages name the package of a program if that differs from the program's name.
+var packages = map[string]string{"swtpm": "swtpm-tools", "swtpm_setup": "swtpm-tools"}
+
+func (c *vmCheck) program(ctx context.Context, name string) bool {
+	for _, dir := range []string{"/usr/bin/", "/usr/local/bin/", "/usr/sbin/", "/usr/local/sbin/"} {
+		if c.stat(ctx, dir+name) == nil {
+			return true
+		}
+	}
+	pkg := cmp.Or(packages[name], name)
+	c.add(need("program", name), cluster.Blocker, "apt-get install "+pkg+" || dnf install "+pkg, "%s, which libvirt runs for the VM, is not installed", name)
+	return false
+}
+
+func (c *vmCheck) variableStore(ctx context.Context, v domxml.Value) {
+	c.directory(ctx, "UEFI variable", v.Text)
+}
+
+// variableTemplate requires the template if libvirt would have to create the variable store, as it does in a migration.
+func (c *vmCheck) variableTemplate(ctx context.Context, v domxml.Value) {
+	nvram := c.domain.OS.NVRAM
+	store := cmp.Or(strings.TrimSpace(nvram.File), nvram.Source.File)
+	if store == "" && nvram.Image() == "" {
+		store = "/var/lib/libvirt/qemu/nvram/" + c.svc.Name + "_VARS.fd"
+	}
+	if store != "" && errors.Is(c.stat(ctx, store), Missing) {
+		c.file(ctx, "UEFI variable template", v.Text)
+	}
+}
+
+func (c *vmCheck) characterPath(ctx context.Context, v domxml.Value) {
+	switch v.Attr("..", "type") {
+	case "", "pty": // the path is that of the last run
+	case "dev":
+		c.file(ctx, "character device", v.Text)
+	case "file":
+		c.directory(ctx, "log", v.Text)
+	case "pipe": // QEMU takes either one pipe or a pair
+		if c.stat(ctx, v.Text+".in") != nil {
+			c.file(ctx, "pipe", v.Text)
+		}
+	case "unix":
+		c.socket(ctx, v)
+	default:
+		c.notChecked(ctx, v)
+	}
+}
+
+// socket checks the <source> of a UNIX socket.
+func (c *vmCheck) socket(ctx context.Context, v domxml.Value) {
+	switch mode := v.Attr(".", "mode"); {
+	case mode == "bind", mode == "server":
+		c.directory(ctx, "socket", v.Text)
+	case v.Attr("reconnect", "enabled") != "yes":
+		c.file(ctx, "socket", v.Text)
+	}
+}
+
+// audioDevice requires an OSS device. ALSA has names instead of paths.
+func (c *vmCheck) audioDevice(ctx context.Context, v domxml.Value) {
+	if filepath.IsAbs(v.Text) {
+		c.file(ctx, "audio device", v.Text)
+	}
+}

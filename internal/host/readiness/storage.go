@@ -1,0 +1,220 @@
+package readiness
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+)
+
+// storage checks the disks with their backing chains. A UEFI variable store in a file is not
+// required, because cmand supplies it at the start.
+func (c *vmCheck) storage(ctx context.Context) {
+	if nvram := c.domain.OS.NVRAM; nvram.Source.File == "" {
+		c.disk(ctx, nvram.Disk, role{"UEFI variable store", cluster.Blocker})
+	} else {
+		c.directory(ctx, "UEFI variable", nvram.Source.File)
+	}
+	for _, f := range c.domain.Filesystems {
+		c.disk(ctx, domxml.Disk{Source: domxml.Source{Dir: f.Source.Dir}, ReadOnly: true}, role{"shared directory", cluster.Blocker})
+	}
+	for _, d := range c.domain.Disks {
+		r := role{"disk", severityOf(d.Source.Policy)}
+		if d.Device == "cdrom" {
+			r.kind = "CD-ROM image"
+		}
+		c.disk(ctx, d, r)
+	}
+}
+
+// role says what an image is to the VM.
+type role struct {
+	kind    string
+	missing cluster.Severity // if the image does not exist; empty: the VM does without it
+}
+
+// severityOf returns the effect of a missing object that has a startupPolicy.
+func severityOf(policy string) cluster.Severity {
+	switch policy {
+	case "optional":
+		return ""
+	case "requisite": // libvirt drops the object in a migration
+		return cluster.StartBlocker
+	}
+	return cluster.Blocker
+}
+
+// file requires a path unless it is empty, and reports whether it exists.
+func (c *vmCheck) file(ctx context.Context, kind, path string) bool {
+	return path != "" && c.require(c.stat(ctx, path), need(kind, path), "ls -lL "+quote(path))
+}
+
+// stat looks a path up without hanging on its storage.
+func (c *vmCheck) stat(ctx context.Context, path string) (err error) {
+	c.onStorage(ctx, func() { err = c.survey.Find(ctx, path) })
+	return lookupError(err)
+}
+
+// lookupError turns the definite answers of a file system into Unmet.
+func lookupError(err error) error {
+	errno, ok := errors.AsType[unix.Errno](err)
+	switch {
+	case errno == unix.ENOENT, errno == unix.ENOTDIR:
+		return Missing
+	case !ok, errors.Is(errno, fs.ErrPermission): // with root_squash, QEMU's user may still have access
+		return err
+	}
+	return Unmet("is not accessible: " + errno.Error())
+}
+
+// disk checks a disk with its data file and backing chain.
+func (c *vmCheck) disk(ctx context.Context, d domxml.Disk, r role) {
+	if d.Source.Pool != "" {
+		if d.Source.File = c.volume(ctx, d, r); !filepath.IsAbs(d.Source.File) || d.Source.Mode == "direct" {
+			d.Source.File = "" // QEMU connects to the pool's server itself
+		}
+	}
+	l := c.image(ctx, d, r)
+	if data := d.Source.Data; data != nil {
+		c.disk(ctx, likeDisk(*data, d), role{"data file", r.missing})
+	}
+	switch {
+	case d.Backing != nil: // overrides the image's header; an empty element ends the chain
+		backing := *d.Backing
+		backing.ReadOnly = true
+		c.disk(ctx, backing, role{"backing file", r.missing})
+	case l.Readable && !c.targetsOnly && cmp.Or(d.Driver.Type, d.Format.Type) == "qcow2":
+		c.backingChain(ctx, d, l, r.missing)
+	}
+}
+
+// likeDisk returns an image that is written whenever its disk is.
+func likeDisk(image, d domxml.Disk) domxml.Disk {
+	image.Device, image.ReadOnly, image.Transient = d.Device, d.ReadOnly, d.Transient
+	return image
+}
+
+// image checks one layer of a disk.
+func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.Location) {
+	if d.Path() == "" && d.Type != "network" {
+		return l
+	}
+	c.onStorage(ctx, func() { l = c.survey.Locate(ctx, d) })
+	c.use(l.Targets...)
+	for _, node := range c.req.MigrateTo[c.svc.FullName()] {
+		if err := c.survey.CheckReplicas(ctx, l, node); err != nil { // like a login, it concerns one target
+			c.add(cluster.Need{Kind: cluster.NeedLogin, Name: node}, cluster.MigrationBlocker, "drbdadm status", "%v", err)
+		}
+	}
+	n := need(r.kind, cmp.Or(d.Path(), d.Source.Protocol))
+	if c.isOutage(l.Err) || r.missing == "" && l.Err != nil || !c.requireAs(r.missing, lookupError(l.Err), n, missingRemedy(d.Path())) {
+		return l
+	}
+	if l.Unshareable != nil {
+		c.add(n, cluster.MigrationBlocker, "lvs", "%v", l.Unshareable)
+	}
+	if l.Local != "" && d.Durable() {
+		c.unshared(l.Local)
+		c.unsafeMigration(d, l)
+	}
+	if servers := storage.Servers(d); len(servers) > 1 && !c.targetsOnly {
+		c.onStorage(ctx, func() { c.spareServers(ctx, servers) })
+	}
+	return l
+}
+
+// missingRemedy returns the command that shows why a disk is missing.
+func missingRemedy(path string) string {
+	switch dir := filepath.Dir(path); {
+	case strings.HasPrefix(path, "/dev/drbd"):
+		return "drbdadm status # then drbdadm up RESOURCE"
+	case filepath.Dir(dir) == "/dev":
+		return "lvs -o lv_path,lv_active; ls -lL " + quote(path)
+	}
+	return "ls -lL " + quote(path)
+}
+
+// unshared reports a writable disk on storage that only this node has.
+func (c *vmCheck) unshared(storage string) {
+	if !slices.Contains(c.req.Pinned, c.svc.FullName()) {
+		c.add(need("shared storage for", storage), cluster.Unshared, "virsh domblklist "+quote(c.svc.Name),
+			"a writable disk is on %s; after a failover the VM would find a different disk or none", storage)
+	}
+}
+
+// unsafeMigration predicts libvirt's refusal to migrate a VM with an image on a local file system.
+func (c *vmCheck) unsafeMigration(d domxml.Disk, l storage.Location) {
+	allowed := bool(d.Shareable) || slices.Contains(strings.Fields(c.svc.VM.MigrateOptions), "--unsafe")
+	isImage := len(l.Targets) > 0 && l.Targets[0].Need.Kind == cluster.NeedMount
+	if !allowed && isImage && len(c.req.MigrateTo[c.svc.FullName()]) > 0 {
+		c.add(need("shared storage for", l.Local), cluster.MigrationBlocker, "virsh domblklist "+quote(c.svc.Name),
+			"libvirt refuses to migrate a VM with a writable disk on %s; move the disk to shared storage", l.Local)
+	}
+}
+
+// spareServers warns of the unreachable servers of a disk that has others.
+func (c *vmCheck) spareServers(ctx context.Context, servers []Target) {
+	problems := make([]*Problem, len(servers))
+	var wg sync.WaitGroup
+	for i, t := range servers {
+		wg.Go(func() { problems[i] = storageProblem(t, c.survey.Probe(ctx, t)) })
+	}
+	wg.Wait()
+	for _, p := range problems {
+		if p != nil {
+			c.add(p.Need, cluster.Caution, p.Command, "%s", p.Text)
+		}
+	}
+}
+
+// maxChain is libvirt's limit for the length of a backing chain.
+const maxChain = 200
+
+// backingChain follows the headers from a qcow2 image. It never reads the header of an
+// image that is declared raw, because a guest can write anything there.
+func (c *vmCheck) backingChain(ctx context.Context, d domxml.Disk, l storage.Location, missing cluster.Severity) {
+	top := d.Path()
+	command := "qemu-img info -U --backing-chain " + quote(top)
+	for range maxChain {
+		var header Qcow2
+		var err error
+		path := d.Path()
+		c.onStorage(ctx, func() {
+			header, err = storage.Read(ctx, c.survey, l, func() (Qcow2, error) { return ReadQcow2(c.Root + path) })
+		})
+		if errors.Is(err, fs.ErrPermission) || !c.require(lookupError(err), need("image", path), command) {
+			return
+		}
+		if filepath.IsAbs(header.DataFile) && d.Source.Data == nil {
+			c.image(ctx, likeDisk(domxml.Disk{Source: domxml.Source{File: header.DataFile}}, d), role{"data file", missing})
+		}
+		d = domxml.Disk{Source: domxml.Source{File: backingPath(path, header.Backing)}, ReadOnly: true}
+		if l = c.image(ctx, d, role{"backing file", missing}); !l.Readable || header.BackingFormat != "qcow2" {
+			return
+		}
+	}
+	c.add(need("backing chain", top), cluster.Blocker, command, "the backing chain of %s is circular or longer than %d images", top, maxChain)
+}
+
+// backingPath resolves the backing file name in an image. It is empty for a URL.
+func backingPath(image, name string) string {
+	first, _, _ := strings.Cut(name, "/")
+	switch {
+	case strings.Contains(first, ":"):
+		return ""
+	case name == "", filepath.IsAbs(name):
+		return name
+	}
+	dir, _ := filepath.Split(image)
+	return dir + name // not cleaned: ".." must follow symbolic links
+}

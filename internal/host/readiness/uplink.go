@@ -1,0 +1,116 @@
+package readiness
+
+import (
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Link is a network interface.
+type Link struct {
+	Name    string
+	Kind    string // bridge, bond, vlan, ...; empty for hardware
+	Master  string // the bridge or bond that it belongs to
+	Up      bool
+	Carrier bool
+}
+
+// Links are the interfaces of a node.
+type Links []Link
+
+// GuestPorts are the kinds of bridge ports that lead to a guest and not to the network.
+var GuestPorts = []string{"tun", "tap", "veth", "macvtap"}
+
+// uplinkTarget returns the target for a link. kind is what messages call it.
+func uplinkTarget(kind, name string) Target {
+	return Target{Need: cluster.Need{Kind: cluster.NeedUplink, Name: name}, Path: kind}
+}
+
+func (all Links) named(name string) (Link, bool) {
+	if i := slices.IndexFunc(all, func(l Link) bool { return l.Name == name }); i >= 0 {
+		return all[i], true
+	}
+	return Link{}, false
+}
+
+func (all Links) probe(t Target) *Problem {
+	name, command := t.Need.Name, "ip link"
+	if l, ok := all.named(name); ok {
+		return all.LostUplink(l)
+	}
+	if t.Path == "bridge" {
+		command += " add " + quote(name) + " type bridge # also add it, with a port, to the network configuration"
+	}
+	return &Problem{t.Need, cluster.Blocker, "bridges", t.Path + " " + name + " does not exist", command}
+}
+
+// LostUplink returns the problem of a link whose guests cannot reach the network, or nil.
+// The carrier of a bridge says nothing, because the ports of running VMs keep it up.
+func (all Links) LostUplink(l Link) *Problem {
+	lost := func(command, cause string) *Problem {
+		return &Problem{uplinkTarget("", l.Name).Need, cluster.Failing, "uplinks", cause + " cannot reach the network", command}
+	}
+	var uplinks Links
+	for _, port := range all {
+		if port.Master == l.Name && !slices.Contains(GuestPorts, port.Kind) {
+			uplinks = append(uplinks, port)
+		}
+	}
+	switch {
+	case l.Kind == "openvswitch": // only ovs-vsctl knows its ports
+	case l.Kind != "bridge" && !l.Carrier:
+		return lost("ip link show "+quote(l.Name)+" # check the cable and the switch port", "interface "+l.Name+" has no carrier, so VMs on it")
+	case l.Kind != "bridge", len(uplinks) == 0:
+	case !l.Up:
+		return lost("ip link set "+quote(l.Name)+" up", "bridge "+l.Name+" is down, so VMs on it")
+	case !slices.ContainsFunc(uplinks, func(port Link) bool { return port.Carrier }):
+		return lost("ip link show master "+quote(l.Name)+" # check the cable and the switch port",
+			fmt.Sprintf("%s, the uplink of bridge %s, has no carrier, so VMs on this bridge", uplinks[0].Name, l.Name))
+	}
+	return nil
+}
+
+// readLinks asks the kernel through rtnetlink(7). sysfs does not name the kind of a link.
+func readLinks() (all Links, err error) {
+	dump, err := syscall.NetlinkRIB(unix.RTM_GETLINK, unix.AF_UNSPEC)
+	if err != nil {
+		return nil, err
+	}
+	messages, err := syscall.ParseNetlinkMessage(dump)
+	names, masters := map[string]string{}, []string{} // interface indexes, as they are encoded
+	for _, m := range messages {
+		if m.Header.Type != unix.RTM_NEWLINK || len(m.Data) < unix.SizeofIfInfomsg {
+			continue
+		}
+		index, flags, attributes := m.Data[4:8], binary.NativeEndian.Uint32(m.Data[8:]), m.Data[unix.SizeofIfInfomsg:]
+		l := Link{Name: unix.ByteSliceToString(netlinkAttribute(attributes, unix.IFLA_IFNAME)),
+			Kind: unix.ByteSliceToString(netlinkAttribute(netlinkAttribute(attributes, unix.IFLA_LINKINFO), unix.IFLA_INFO_KIND)),
+			Up:   flags&unix.IFF_UP != 0, Carrier: flags&unix.IFF_LOWER_UP != 0}
+		names[string(index)] = l.Name
+		all, masters = append(all, l), append(masters, string(netlinkAttribute(attributes, unix.IFLA_MASTER)))
+	}
+	for i, master := range masters {
+		all[i].Master = names[master]
+	}
+	return all, err
+}
+
+// netlinkAttribute returns the value of the first attribute of a type, or nil.
+func netlinkAttribute(b []byte, wanted uint16) []byte {
+	for len(b) >= unix.SizeofRtAttr {
+		length := int(binary.NativeEndian.Uint16(b))
+		if length < unix.SizeofRtAttr || length > len(b) {
+			return nil
+		}
+		if binary.NativeEndian.Uint16(b[2:])&^unix.NLA_F_NESTED == wanted {
+			return b[unix.SizeofRtAttr:length]
+		}
+		b = b[min(len(b), (length+3)&^3):]
+	}
+	return nil
+}

@@ -1,0 +1,303 @@
+package resource
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
+)
+
+// address does the work of the ip agent (services, "What the agents do"). It
+// waits after a stop only where sleeptime says so.
+func (t *task) address() error {
+	text, bits, hasBits := strings.Cut(t.attr("address"), "/")
+	ip, err := netip.ParseAddr(text)
+	if err != nil {
+		return t.refuse(2, "%q is not an IP address", t.attr("address"))
+	}
+	ip = ip.Unmap()
+	has, err := holder(ip)
+	if err != nil {
+		return t.fail(1, "%v", err)
+	}
+	if has != nil && t.call.Action != "status" && !t.call.Started { // a service's becomes the first when the host's goes
+		switch own, err := t.own(ip, has); {
+		case err != nil:
+			return err
+		case own:
+			return t.refuse(1, "%s is this host's own address; give the service a separate address", ip)
+		}
+	}
+	switch t.call.Action {
+	case "start":
+		if has != nil {
+			return nil
+		}
+		at, subnet, but := t.choose(ip)
+		if at == nil {
+			return t.refuse(1, "no usable interface is in the subnet of %s%s", ip, but)
+		}
+		if !hasBits {
+			bits = fmt.Sprint(subnet.Bits())
+		}
+		return t.add(ip, bits, at)
+	case "stop":
+		if has == nil {
+			return nil
+		}
+		if err := t.remove(ip, has); err != nil {
+			return err
+		}
+		return t.sleep(conf.Seconds(t.attr("sleeptime")))
+	case "status":
+		return t.answers(ip, has)
+	}
+	return nil
+}
+
+// own reports whether an address is the host's: a service's was added beside another one
+// of its subnet. Who takes the host's away cuts the node off.
+func (t *task) own(ip netip.Addr, has *net.Interface) (own bool, err error) {
+	out, err := t.run("ip", "-o", "address", "show", "dev", has.Name, "primary")
+	if err != nil {
+		return false, err
+	}
+	primary, err := parseAddresses(out)
+	if err != nil {
+		return false, t.fail(1, "%v", err)
+	}
+	for _, other := range primary {
+		switch {
+		case other.Addr() == ip:
+			own = true
+		case other.Contains(ip):
+			return false, nil
+		}
+	}
+	return own, nil
+}
+
+// holder is the interface that has an address, or nil. An error never means that none
+// has it.
+func holder(ip netip.Addr) (*net.Interface, error) {
+	all, err := net.Interfaces()
+	if err != nil {
+		return nil, err
+	}
+	for i := range all {
+		own, err := subnets(&all[i])
+		if err != nil {
+			return nil, err
+		}
+		for _, n := range own {
+			if n.Addr() == ip {
+				return &all[i], nil
+			}
+		}
+	}
+	return nil, nil
+}
+
+// subnets are the addresses of an interface with their lengths.
+func subnets(i *net.Interface) ([]netip.Prefix, error) {
+	addrs, err := i.Addrs() // none of one that has just gone
+	if err != nil {
+		return nil, err
+	}
+	var all []netip.Prefix
+	for _, a := range addrs {
+		if p, err := netip.ParsePrefix(a.String()); err == nil {
+			all = append(all, netip.PrefixFrom(p.Addr().Unmap(), p.Bits()))
+		}
+	}
+	return all, nil
+}
+
+// choose returns the first interface that is up, no slave of a bond, has link if
+// that is watched, and an address in whose subnet ip lies. If there is none, but says
+// what is wrong with one that nearly is.
+func (t *task) choose(ip netip.Addr) (at *net.Interface, subnet netip.Prefix, but string) {
+	all, err := net.Interfaces()
+	if err != nil {
+		return nil, netip.Prefix{}, ": " + err.Error()
+	}
+	prefer := t.attr("prefer_interface")
+	for i := range all {
+		n := &all[i]
+		_, slave := os.Stat("/sys/class/net/" + n.Name + "/bonding_slave")
+		has, _ := subnets(n) // of one that does not tell them none is chosen
+		i := slices.IndexFunc(has, func(s netip.Prefix) bool { return s.Contains(ip) })
+		switch {
+		case i < 0 || slave == nil:
+		case n.Flags&net.FlagUp == 0:
+			but = ": " + n.Name + " is down"
+		case prefer != "" && prefer != n.Name:
+			but = ": " + n.Name + " matches, but prefer_interface is " + prefer
+		case t.watched() && !linked(n):
+			but = ": " + n.Name + ` has no link (set monitor_link="0" to use it anyway)`
+		default:
+			return n, has[i], ""
+		}
+	}
+	return nil, netip.Prefix{}, but
+}
+
+// watched reports whether an interface has to have link.
+func (t *task) watched() bool {
+	return !conf.IsNo(t.attr("monitor_link"))
+}
+
+func linked(i *net.Interface) bool {
+	text, err := os.ReadFile("/sys/class/net/" + i.Name + "/carrier")
+	return err == nil && strings.TrimSpace(string(text)) == "1"
+}
+
+// add gives an interface the address, unless another host answers under it, and
+// tells the neighbours.
+func (t *task) add(ip netip.Addr, bits string, at *net.Interface) error {
+	if ip.Is4() {
+		if _, err := t.run("ping", "-n", "-q", "-c1", "-w2", ip.String()); err == nil {
+			return t.refuse(1, "IPv4 address collision %s", ip)
+		}
+	} else { // the kernel tells them itself, when it is asked to
+		_ = os.WriteFile("/proc/sys/net/ipv6/conf/"+at.Name+"/ndisc_notify", []byte("1"), 0o644)
+	}
+	if out, err := t.run("ip", "address", "add", ip.String()+"/"+bits, "dev", at.Name); err != nil {
+		return t.fail(1, "cannot add %s/%s to %s: %s", ip, bits, at.Name, out)
+	}
+	has, err := holder(ip)
+	switch {
+	case err != nil || has == nil:
+		return t.fail(1, "%s is missing after being added to %s: %v", ip, at.Name, err)
+	case ip.Is4():
+		return t.announce(ip, at)
+	}
+	return t.unique(ip, at)
+}
+
+const detection = 5 * time.Second // for the kernel to find another host with an address
+
+// unique waits until the kernel knows whether another host has the IPv6 address. Without link it
+// cannot tell, and the address counts after the time of a detection.
+func (t *task) unique(ip netip.Addr, at *net.Interface) error {
+	for began := time.Now(); ; {
+		out, err := t.run("ip", "-6", "address", "show", "dev", at.Name, "to", ip.String())
+		switch {
+		case err != nil:
+			return err
+		case !strings.Contains(out, "inet6"):
+			return t.fail(1, "%v", unparsable("ip", out))
+		case strings.Contains(out, "dadfailed"):
+			return errors.Join(t.fail(1, "IPv6 address collision %s", ip), t.remove(ip, at))
+		case !strings.Contains(out, "tentative"), time.Since(began) > detection && !linked(at):
+			return nil
+		}
+		if err := wait.Sleep(t.ctx, 200*time.Millisecond); err != nil {
+			return t.fail(1, "%v", err)
+		}
+	}
+}
+
+// remove takes the address away, and looks whether it is gone.
+func (t *task) remove(ip netip.Addr, from *net.Interface) error {
+	// Else all other addresses with its prefix go with the first of them: those of other services.
+	_ = os.WriteFile("/proc/sys/net/ipv4/conf/"+from.Name+"/promote_secondaries", []byte("1"), 0o644)
+	all, err := subnets(from)
+	if err != nil {
+		return t.fail(1, "%v", err)
+	}
+	for _, n := range all {
+		if n.Addr() != ip {
+			continue
+		}
+		if out, err := t.run("ip", "address", "del", n.String(), "dev", from.Name); err != nil {
+			return t.fail(1, "cannot remove %s from %s: %s", ip, from.Name, out)
+		}
+	}
+	if still, err := holder(ip); err != nil || still != nil {
+		return t.fail(1, "%s is still configured after removal: %v", ip, err)
+	}
+	return nil
+}
+
+// answers checks the address: it is there, and its interface up and linked; at
+// depth 10 it answers, too.
+func (t *task) answers(ip netip.Addr, has *net.Interface) error {
+	switch {
+	case has == nil:
+		return t.fail(7, "%s is not configured", ip)
+	case has.Flags&net.FlagUp == 0:
+		return t.fail(1, "%s is down", has.Name)
+	case t.watched() && !linked(has):
+		return t.fail(7, "No link on %s...", has.Name)
+	case t.call.Depth >= 10:
+		if _, err := t.run("ping", "-n", "-q", "-c1", "-w2", ip.String()); err != nil && exitCode(err) != notInstalled {
+			return t.fail(1, "%s does not respond to ping", ip)
+		}
+	}
+	return nil
+}
+
+// How often neighbours are told of an address, for frames get lost.
+const (
+	announcements = 3
+	announceEvery = 200 * time.Millisecond
+)
+
+// announce tells the neighbours which hardware address has ip now: they have
+// another one in memory for minutes (RFC 5227, section 3).
+func (t *task) announce(ip netip.Addr, at *net.Interface) error {
+	if len(at.HardwareAddr) != 6 {
+		return nil // nobody asks there
+	}
+	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return t.fail(1, "cannot announce %s: %v", ip, err)
+	}
+	defer unix.Close(fd)
+	frame := gratuitous(ip, at.HardwareAddr)
+	for n := range announcements {
+		if err := unix.Sendto(fd, frame, 0, &unix.SockaddrLinklayer{Ifindex: at.Index, Protocol: htons(unix.ETH_P_ARP)}); err != nil {
+			return t.fail(1, "cannot announce %s on %s: %v", ip, at.Name, err)
+		}
+		if n+1 < announcements {
+			if err := wait.Sleep(t.ctx, announceEvery); err != nil {
+				return t.fail(1, "%v", err)
+			}
+		}
+	}
+	return nil
+}
+
+// gratuitous is an ARP request to all for an address of the sender's own.
+func gratuitous(ip netip.Addr, mac net.HardwareAddr) []byte {
+	var b bytes.Buffer
+	b.Write([]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff})
+	b.Write(mac)
+	_ = binary.Write(&b, binary.BigEndian, []uint16{unix.ETH_P_ARP, 1, unix.ETH_P_IP, 6<<8 | 4, 1})
+	b.Write(mac)
+	b.Write(ip.AsSlice())
+	b.Write(make([]byte, 6))
+	b.Write(ip.AsSlice())
+	return b.Bytes()
+}
+
+func htons(n uint16) uint16 { return binary.NativeEndian.Uint16(binary.BigEndian.AppendUint16(nil, n)) }
+
+func (t *task) sleep(seconds int) error {
+	if err := wait.Sleep(t.ctx, time.Duration(seconds)*time.Second); err != nil {
+		return t.fail(1, "%v", err)
+	}
+	return nil
+}

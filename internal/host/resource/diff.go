@@ -1,0 +1,67 @@
+package resource
+
+import (
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/conf"
+)
+
+// Diff is conf.Diff, and says of each service which of its resources the node that runs
+// it stops, and which it starts, each in order (services, "A new configuration"). That
+// is what Host does.
+func Diff(agents Agents, before, after *conf.Document) []conf.Change {
+	old, next := agents.tree(before), agents.tree(after)
+	Compare(old, next)
+	changes := conf.Diff(before, after)
+	for _, was := range old.Groups {
+		is := next.group(was.Resource.FullName())
+		if is == nil || is.Resource.Type.Name != "service" {
+			continue
+		}
+		name := is.Resource.FullName()
+		stop, start := names(was.toStop(), Down), names(is.toStart(), Up)
+		var words []string
+		if len(stop) > 0 {
+			words = append(words, "stops "+strings.Join(stop, ", "))
+		}
+		if len(start) > 0 {
+			words = append(words, "starts "+strings.Join(start, ", "))
+		}
+		others := conf.Immediate
+		if was.Change.Stop {
+			others = conf.Whole
+		}
+		if len(words) > 0 {
+			changes = slices.DeleteFunc(changes, func(c conf.Change) bool { return c.Service == name && c.Effect == conf.Parts })
+		}
+		for i := range changes {
+			if changes[i].Service == name {
+				changes[i].Effect = others
+			}
+		}
+		if len(words) > 0 {
+			changes = append(changes, conf.Change{Subject: name, Text: strings.Join(words, "; "), Service: name, Effect: max(others, conf.Parts)})
+		}
+	}
+	return changes
+}
+
+// names are the resources in some places and below them, in an order. A service itself
+// is left out: its agent does nothing.
+func names(places []*Place, order Order) []string {
+	var all []string
+	for _, p := range places {
+		below := names(p.Ordered(order), order)
+		var own []string
+		if p.Parent != nil {
+			own = []string{p.Resource.FullName()}
+		}
+		if order == Down {
+			all = append(append(all, below...), own...)
+		} else {
+			all = append(append(all, own...), below...)
+		}
+	}
+	return all
+}

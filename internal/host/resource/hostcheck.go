@@ -1,0 +1,177 @@
+package resource
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Check checks a group that should run here, as far as that is due, and repairs
+// the subtrees that are to be repaired by themselves (services, "Independent and
+// non-critical subtrees"). Before that it makes of it what a new text says. An
+// error means that nothing is known.
+func (h *Host) Check(ctx context.Context, text, name string) (cluster.Health, error) {
+	g, free, err := h.take(ctx, name, false)
+	if err != nil {
+		return cluster.Health{}, err
+	}
+	defer free()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	h.yield(g, cancel, true)
+	defer h.yield(g, nil, false)
+	health, err := h.examine(ctx, g, text, name)
+	if ctx.Err() != nil { // its agents were killed
+		return cluster.Health{}, context.Cause(ctx)
+	}
+	return health, err
+}
+
+// yield says what ends the check of a group, and whether it gives way.
+func (h *Host) yield(g *hostGroup, check context.CancelFunc, yields bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	g.check, g.yields = check, yields
+}
+
+func (h *Host) examine(ctx context.Context, g *hostGroup, text, name string) (cluster.Health, error) {
+	if len(h.runner.Journal.Records(name)) == 0 {
+		return cluster.Health{Detail: "none of its resources were started on this node"}, nil
+	}
+	if g.now == nil || g.now.text != text || g.now.tree.lacksAgent(name) {
+		next, err := h.readFor(ctx, text, name, missingAtCheck)
+		if err != nil {
+			return cluster.Health{}, err
+		}
+		check := g.check
+		h.yield(g, check, false)
+		if err := h.reconfigure(ctx, g, next, name); err != nil {
+			return unwell(name, fmt.Errorf("cannot apply the new configuration: %w", err)), nil
+		}
+		h.yield(g, check, true)
+	}
+	p := g.now.tree.group(name)
+	if p == nil {
+		return cluster.Health{OK: true}, nil // it was removed, and is about to be stopped
+	}
+	found, err := h.look(ctx, g, name, p)
+	if err != nil {
+		return unwell(name, err), nil
+	}
+	if found.Err != nil {
+		return unwell(name, found.Err), nil
+	}
+	if found.Verdict() != 0 && ctx.Err() == nil {
+		h.yield(g, g.check, false)
+		if err := h.repair(ctx, name, found); err != nil {
+			return unwell(name, err), nil
+		}
+	}
+	health := cluster.Health{OK: true, Partial: h.runner.Partial(p), FailedResources: strings.Join(h.runner.givenUp(p), ", ")}
+	if health.Partial && len(found.Causes) > 0 {
+		health.Failure = cluster.FailureOf(found.Causes[0], name, "status")
+	}
+	return health, nil
+}
+
+// look checks all of a group. What is missing fails the subtree that is repaired by
+// itself; where there is none a start was cut off, and is resumed.
+func (h *Host) look(ctx context.Context, g *hostGroup, name string, p *Place) (Report, error) {
+	if m := h.missing(p, false); m != nil {
+		h.Note(name, m.Resource.FullName()+" was never started: resuming the start")
+		check := g.check
+		h.yield(g, check, false)
+		if err := h.runner.Resume(ctx, p); err != nil {
+			return Report{}, err
+		}
+		h.yield(g, check, true)
+	}
+	return h.runner.Check(ctx, p), nil
+}
+
+// unwell is the health of a group that an error speaks of.
+func unwell(name string, err error) cluster.Health {
+	return cluster.Health{Detail: err.Error(), Failure: cluster.FailureOf(err, name, "status")}
+}
+
+// repair restarts, or gives up, the subtrees that a check found broken.
+func (h *Host) repair(ctx context.Context, name string, found Report) error {
+	for _, cause := range found.Causes {
+		h.Note(name, cause.Error())
+	}
+	h.Note(name, fmt.Sprintf("Some independent resources in %s failed; Attempting inline recovery", name))
+	survived, err := h.runner.Repair(ctx, found)
+	for _, failure := range survived {
+		h.Note(name, failure.Error())
+	}
+	if err != nil {
+		h.Note(name, fmt.Sprintf("Inline recovery of %s failed", name))
+		return fmt.Errorf("inline recovery of %s failed: %w", name, err)
+	}
+	if len(survived) == 0 {
+		h.Note(name, fmt.Sprintf("Inline recovery of %s complete", name))
+	}
+	return nil
+}
+
+// reconfigure stops what a new text changes in a group, and starts it again
+// (services, "A new configuration"). As long as an agent for it is missing, or something
+// of it cannot be read, the group runs as before.
+func (h *Host) reconfigure(ctx context.Context, g *hostGroup, next *reading, name string) error {
+	before := cmp.Or(h.runner.Journal.text(name), next.text)
+	if g.now != nil {
+		before = g.now.text
+	}
+	from, to := next.tree, next.tree
+	if before != next.text {
+		var err error
+		if from, to, err = h.compare(before, next); err != nil {
+			return err
+		}
+	}
+	if !next.tree.whole(name) {
+		if g.now == nil {
+			g.now = &reading{before, next.agents, from, next.at}
+		}
+		return nil
+	}
+	was, is := from.group(name), to.group(name)
+	if was != nil && is != nil {
+		if err := h.runner.StopChanged(ctx, was); err != nil {
+			return err
+		}
+		if err := h.runner.stopStrays(ctx, is); err != nil {
+			return err
+		}
+		h.runner.forget(was)
+		if err := h.runner.StartChanged(ctx, is); err != nil {
+			return err
+		}
+	}
+	if err := h.follow(g, name, next); err != nil { // it runs all the same: a daemon after this one makes the changes again
+		h.Note(name, "cannot record the service's new configuration: "+err.Error())
+	}
+	return nil
+}
+
+// compare returns the trees of an old text and of the next one with what differs. They are
+// made once for all groups.
+func (h *Host) compare(old string, next *reading) (from, to *Tree, err error) {
+	h.reading.Lock()
+	defer h.reading.Unlock()
+	if c := h.change; c.next == next && c.old == old {
+		return c.oldTree, c.newTree, nil
+	}
+	if from, err = parse(next.agents, old); err == nil {
+		to, err = parse(next.agents, next.text)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	Compare(from, to)
+	h.change = transition{old, next, from, to}
+	return from, to, nil
+}

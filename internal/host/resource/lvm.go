@@ -1,0 +1,122 @@
+package resource
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"fangnetz/internal/host/lvm"
+)
+
+// inquorateRelease limits a deactivation on a node without quorum, where DLM does not answer.
+const inquorateRelease = 3 * time.Second
+
+// sharedVolumes lists the logical volumes of shared groups.
+func (t *task) sharedVolumes() (lvm.Volumes, error) {
+	if !lvm.Enabled("") {
+		return nil, nil
+	}
+	return lvm.Local.List(t.ctx)
+}
+
+// logicalVolume does the work of the lvm agent. A shared group is activated exclusively, as
+// under clvmd. Any other group is left to ocf:heartbeat:LVM-activate, which uses system IDs.
+func (t *task) logicalVolume() error {
+	v := t.configuredVolume()
+	if t.call.First && t.call.Action == "stop" && !v.Active("") {
+		return nil // the initial stop can precede the start of shared storage
+	}
+	all, err := t.sharedVolumes()
+	if err != nil {
+		return t.fail(1, "%v", err)
+	}
+	if !slices.ContainsFunc(all, func(o lvm.Volume) bool { return o.Group == v.Group }) {
+		return t.heartbeat(heartbeats["lvm"])
+	}
+	missing := v.Name != "" && !slices.ContainsFunc(all, func(o lvm.Volume) bool { return o.String() == v.String() })
+	switch action := t.call.Action; {
+	case action == "status" && !v.Active(""):
+		return t.fail(notRunning, "%s is not active on this node", v)
+	case action == "stop" && !missing:
+		err = t.deactivate(v)
+	case action != "start" && action != "recover":
+	case missing:
+		return t.refuse(2, "logical volume %s does not exist", v)
+	default:
+		err = lvm.Local.Activate(t.ctx, v, lvm.Exclusive)
+	}
+	if err != nil {
+		return t.fail(1, "%v", err)
+	}
+	return nil
+}
+
+func (t *task) configuredVolume() lvm.Volume {
+	return lvm.Volume{Group: t.attr("vg_name"), Name: t.attr("lv_name")}
+}
+
+// deactivate releases a volume. Without quorum it may keep the lock, which is safe: no other
+// node can activate the volume until this node releases it or is fenced.
+func (t *task) deactivate(v lvm.Volume) error {
+	if !t.call.Hard {
+		return lvm.Local.Deactivate(t.ctx, v)
+	}
+	ctx, cancel := context.WithTimeout(t.ctx, inquorateRelease)
+	defer cancel()
+	if err := lvm.Local.Deactivate(ctx, v); ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// mountDevice does the work of the fs and clusterfs agents. clvmd kept all volumes active on
+// all nodes, so RHCS configurations name a volume of a shared group without an <lvm> resource.
+func (t *task) mountDevice() error {
+	switch t.call.Action {
+	case "stop":
+		if err := t.mount(); err != nil {
+			return err
+		}
+		_ = t.onSharedDevice(t.releaseDevice) // the next start reports a remaining lock
+		return nil
+	case "start":
+		if err := t.onSharedDevice(t.activateDevice); err != nil {
+			return t.refuse(1, "%v", err)
+		}
+	}
+	return t.mount()
+}
+
+// onSharedDevice calls f if the resource's device is a volume of a shared group.
+func (t *task) onSharedDevice(f func(lvm.Volume) error) error {
+	if !lvm.IsDevice(t.device()) {
+		return nil
+	}
+	all, err := t.sharedVolumes()
+	if v, ok := all.Find(t.device()); ok {
+		return f(v)
+	}
+	return err
+}
+
+func (t *task) activateDevice(v lvm.Volume) error {
+	mode := lvm.Exclusive
+	if t.call.Type == "clusterfs" {
+		mode = lvm.Shared
+	}
+	return errors.Join(lvm.Local.Refresh(t.ctx, v), lvm.Local.Activate(t.ctx, v, mode))
+}
+
+// releaseDevice lets other nodes mount the volume. At the initial stop of a new service, this
+// gives up the exclusive lock that lvcreate took.
+func (t *task) releaseDevice(v lvm.Volume) error {
+	switch {
+	case !v.Active(""):
+	case t.call.Type == "fs":
+		return t.deactivate(v)
+	case t.call.First:
+		return t.activateDevice(v)
+	}
+	return nil
+}

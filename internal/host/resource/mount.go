@@ -1,0 +1,428 @@
+package resource
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"fangnetz/internal/sys/wait"
+)
+
+// What the fs agent takes, and what it has checked before each mount; the others
+// have a journal.
+var (
+	diskTypes    = []string{"", "ext2", "ext3", "ext4", "btrfs", "jfs", "xfs", "reiserfs", "vfat", "vxfs"}
+	checkedTypes = []string{"", "ext2", "vfat"}
+)
+
+const (
+	unmounts     = 3               // attempts to unmount a file system
+	unmountPause = 5 * time.Second // between two of them
+)
+
+// volume is what a resource mounts.
+type volume struct {
+	device, point string
+	fstype        string // empty: mount finds out
+	options       string
+}
+
+// mount does the work of the agents for file systems (services, "What the agents
+// do").
+func (t *task) mount() error {
+	v, err := t.volume()
+	if err != nil {
+		return err
+	}
+	if t.call.Action == "stop" {
+		if t.on("no_unmount") || t.call.Type == "clusterfs" && (!t.on("force_unmount") || t.call.Others > 0) {
+			if t.call.Others == 0 { // the next start may be one of another disk
+				t.keep(nil)
+			}
+			return nil
+		}
+		return t.detach(v)
+	}
+	own, other, err := t.look(v)
+	if err != nil {
+		return err
+	}
+	switch t.call.Action {
+	case "start":
+		switch {
+		case other:
+			return t.inUse(v)
+		case own:
+			return nil
+		}
+		return t.attach(v)
+	case "status":
+		if !own || other {
+			return t.fail(7, "%s is not mounted on %s", v.device, v.point)
+		}
+		return t.usable(v)
+	case "recover":
+		return t.fail(1, "%s must be restarted", t.call.Resource)
+	}
+	return nil
+}
+
+// device returns the device attribute. Surrounding spaces count only if such a path exists,
+// because the shell agents of RHCS dropped them.
+func (t *task) device() string {
+	name := t.attr("device")
+	trimmed := strings.TrimSpace(name)
+	if trimmed == name {
+		return name
+	}
+	if _, err := os.Lstat(name); err == nil {
+		return name
+	}
+	return trimmed
+}
+
+// volume reads the attributes.
+func (t *task) volume() (volume, error) {
+	v := volume{t.device(), filepath.Clean(t.attr("mountpoint")), t.attr("fstype"), t.attr("options")}
+	refuse := func() (volume, error) {
+		return v, t.refuse(2, "fstype %q is not supported by <%s>", v.fstype, t.call.Type)
+	}
+	defaults := ""
+	switch t.call.Type {
+	case "fs":
+		if !slices.Contains(diskTypes, v.fstype) {
+			return refuse()
+		}
+	case "clusterfs":
+		if v.fstype != "gfs" && v.fstype != "gfs2" && v.fstype != "" {
+			return refuse()
+		}
+	case "bind-mount":
+		v.device, v.fstype, defaults = t.attr("source"), "none", "bind"
+	case "netfs":
+		host := t.attr("host")
+		if strings.Contains(host, ":") && !strings.HasPrefix(host, "[") {
+			host = "[" + host + "]"
+		}
+		v.device, defaults = host+":"+t.attr("export"), "sync,soft,noac"
+		switch v.fstype {
+		case "":
+			v.fstype = "nfs"
+		case "nfs", "nfs4":
+		case "cifs":
+			v.device, defaults = "//"+t.attr("host")+"/"+strings.TrimPrefix(t.attr("export"), "/"), "guest"
+		default:
+			return refuse()
+		}
+	}
+	if v.options == "" {
+		v.options = defaults
+	}
+	if !filepath.IsAbs(v.point) || v.point == "/" {
+		return v, t.refuse(2, "mountpoint %q is invalid; expected an absolute path other than /", t.attr("mountpoint"))
+	}
+	return v, nil
+}
+
+// mounts describes what is mounted on the folder, the uppermost last, by numbers that stay when a
+// device or a folder gets another name. The kernel's table is read, and no file system touched: one may hang.
+func (t *task) mounts(v volume) ([]string, error) {
+	out, there, err := t.find("ID,MAJ:MIN", "--mountpoint", v.point)
+	if err != nil || !there {
+		return nil, err
+	}
+	all, err := parseMounts(out)
+	if err != nil {
+		return nil, t.fail(1, "%v", err)
+	}
+	if t.call.Type == "bind-mount" { // another folder of the same disk may get the same numbers
+		if file, err := t.file(v.point); err == nil {
+			all[len(all)-1] += " " + file
+		}
+	}
+	return all, nil
+}
+
+// noteOfMount is the file that says what a start has mounted: a link to its device or source may
+// lead elsewhere by the time of the stop.
+func (t *task) noteOfMount() string { return t.note("mounted " + t.call.Resource) }
+
+// keep notes what is mounted on the folder; nothing: there is no note any more. Without room for
+// it, the device's name counts.
+func (t *task) keep(mounts []string) {
+	switch {
+	case t.Folder == "":
+	case len(mounts) == 0:
+		_ = os.Remove(t.noteOfMount())
+	default:
+		_ = os.MkdirAll(t.Folder, 0o700)
+		_ = os.WriteFile(t.noteOfMount(), []byte(mounts[len(mounts)-1]), 0o600)
+	}
+}
+
+// noted is what keep has noted; empty: nothing.
+func (t *task) noted() string {
+	if t.Folder == "" {
+		return ""
+	}
+	text, _ := os.ReadFile(t.noteOfMount())
+	return string(text)
+}
+
+// look reports whether the volume is mounted on its folder, and whether what one sees there is
+// another mount: an administrator's, which is left alone. Both: that one covers the volume.
+func (t *task) look(v volume) (own, other bool, err error) {
+	all, err := t.mounts(v)
+	if err != nil || len(all) == 0 {
+		return false, false, err
+	}
+	noted := t.noted() // without it, what another mount covers may be the volume
+	if i := slices.IndexFunc(all, func(m string) bool { return strings.HasPrefix(noted+" ", m+" ") }); i >= 0 {
+		return true, i < len(all)-1, nil
+	}
+	own, err = t.owns(v, strings.Fields(all[len(all)-1]), noted != "" || t.call.First || t.call.Action == "start")
+	if own && t.call.Action == "start" {
+		t.keep(all)
+	}
+	return own || noted == "" && len(all) > 1, !own, err
+}
+
+// find asks findmnt(8), which fails without a word when there is nothing. One that was
+// killed or cannot run has said nothing of it.
+func (t *task) find(column string, args ...string) (string, bool, error) {
+	out, err := t.run("findmnt", append([]string{"--kernel", "--noheadings", "--output", column}, args...)...)
+	if err != nil && (out != "" || exitCode(err) != 1) {
+		return "", false, err
+	}
+	if err == nil && out == "" {
+		return "", false, t.fail(1, "%v", unparsable("findmnt", out))
+	}
+	return out, err == nil, nil
+}
+
+// owns reports whether a mount that was not noted is the volume, by the device's name. Where that
+// leaves a doubt it is, as a stop would leave it mounted; strict: it is not.
+func (t *task) owns(v volume, mount []string, strict bool) (bool, error) {
+	switch {
+	case t.call.Type == "netfs" && v.fstype != "cifs":
+		source, _, err := t.find("SOURCE", "--mountpoint", v.point)
+		return strings.TrimRight(source[strings.LastIndexByte(source, '\n')+1:], "/") == strings.TrimRight(v.device, "/"), err
+	case t.call.Type == "bind-mount":
+		source, err := t.file(v.device)
+		if err != nil || len(mount) < 3 {
+			return !strict, nil
+		}
+		return source == mount[2], nil
+	}
+	disk, err := t.numberOf(v.device)
+	if err != nil {
+		return false, err
+	}
+	if disk == mount[1] {
+		return true, nil
+	}
+	if strict {
+		same, _, err := t.find("ID", "--mountpoint", v.point, "--source", v.device)
+		return slices.Contains(strings.Fields(same), mount[0]), err
+	}
+	// btrfs has a number of its own, and a disk that was lost may have come back under another one.
+	_, err = os.Stat("/sys/dev/block/" + mount[1])
+	return disk == "" || err != nil, nil
+}
+
+// numberOf is that of a disk, as the kernel's table has it; empty: there is no such disk.
+func (t *task) numberOf(device string) (string, error) {
+	for _, by := range []string{"LABEL", "UUID", "PARTLABEL", "PARTUUID"} {
+		if name, ok := strings.CutPrefix(device, by+"="); ok {
+			device = "/dev/disk/by-" + strings.ToLower(by) + "/" + strings.Trim(name, `"`)
+		}
+	}
+	text, err := t.run("stat", "--dereference", deviceFormat, "--", device) // it may be an image on another disk
+	if err != nil {
+		return "", nil // the caller does not conclude from this that the disk is unmounted
+	}
+	number, err := parseDevice(text)
+	if err != nil {
+		return "", t.fail(1, "%v", err)
+	}
+	return number, nil
+}
+
+func (t *task) inUse(v volume) error {
+	return t.refuse(2, "Cannot mount %s on %s, the device or mount point is already in use!", v.device, v.point)
+}
+
+// attach mounts a volume, after a check where its type needs one.
+func (t *task) attach(v volume) error {
+	if t.call.Type == "fs" {
+		at, used, err := t.find("TARGET", "--source", v.device)
+		switch {
+		case err != nil:
+			return err
+		case used:
+			return t.refuse(2, "Cannot mount %s on %s, the device or mount point is already in use! It is mounted on %s", v.device, v.point, at)
+		case slices.Contains(checkedTypes, v.fstype) || t.on("force_fsck"):
+			if err := t.repair(v); err != nil {
+				return err
+			}
+		}
+	}
+	if _, err := t.run("mkdir", "--parents", "--", v.point); err != nil {
+		return err
+	}
+	var args []string
+	if v.fstype != "" && v.fstype != "none" {
+		args = append(args, "-t", v.fstype)
+	}
+	if v.options != "" {
+		args = append(args, "-o", v.options)
+	}
+	if out, err := t.run("mount", append(args, "--", v.device, v.point)...); err != nil {
+		return t.fail(1, "cannot mount %s on %s: %s", v.device, v.point, out)
+	}
+	all, err := t.mounts(v)
+	if err != nil || len(all) == 0 {
+		return t.fail(1, "mount reported success, but %s is not mounted: %v", v.point, err)
+	}
+	t.keep(all)
+	return nil
+}
+
+// repair has fsck(8) mend what needs no answer. Its exit status 1 says that it
+// did.
+func (t *task) repair(v volume) error {
+	args := []string{"-p"}
+	if v.fstype != "" {
+		args = append(args, "-t", v.fstype)
+	}
+	out, err := t.run("fsck", append(args, v.device)...)
+	if code := exitCode(err); code > 1 || code < 0 {
+		return t.fail(1, "fsck of %s failed: %s", v.device, out)
+	}
+	return nil
+}
+
+// detach unmounts a volume; force_unmount ends those who use it, and unmounts what is mounted
+// below it. What is mounted on the folder is looked at before each step: an administrator may
+// mount something there meanwhile.
+func (t *task) detach(v volume) error {
+	last := ""
+	for step := range 2 * unmounts {
+		own, other, err := t.look(v) // whatever umount said
+		switch {
+		case err != nil:
+			return err
+		case !own:
+			t.keep(nil)
+			return nil
+		case other:
+			return t.fail(1, "%s is still mounted below another mount; unmount the upper one first", v.point)
+		}
+		t.held = true
+		if n := step / 2; step%2 == 0 {
+			last, err = t.run("umount", t.unmountArgs(v, n)...)
+			if err != nil && t.unlock(v) {
+				last, _ = t.run("umount", t.unmountArgs(v, n)...)
+			}
+		} else if n < unmounts-1 {
+			if err := t.free(v, n); err != nil {
+				return t.fail(1, "%s is still mounted: %v: %s", v.point, err, last)
+			}
+		}
+	}
+	if by := t.usedBy(v.point); by != "" {
+		last += " It is used by " + by
+	}
+	return t.fail(1, "%s is still mounted: %s", v.point, last)
+}
+
+// unlock has the NFS server drop its clients' locks on a volume that is busy. They hold its files
+// open after the exports have ended; before, other clients may still need theirs, and so may those of
+// a disk that the cluster has not mounted.
+func (t *task) unlock(v volume) bool {
+	if t.call.First {
+		return false
+	}
+	_, err := t.run("sh", "-c", `echo "$1" >/proc/fs/nfsd/unlock_filesystem`, "sh", v.point)
+	return err == nil
+}
+
+// unmountArgs are those of umount(8) at the nth attempt.
+func (t *task) unmountArgs(v volume, n int) []string {
+	args := []string{"--", v.point}
+	switch server := t.call.Type == "netfs"; {
+	case !t.on("force_unmount"):
+	case server && n == 0: // it may be dead: the less is looked at the better
+		args = append([]string{"--force"}, args...)
+	case server:
+		args = append([]string{"--force", "--recursive"}, args...)
+	default:
+		args = append([]string{"--recursive"}, args...)
+	}
+	return args
+}
+
+// free has those who use a volume let go of it before the next attempt, with force_unmount.
+func (t *task) free(v volume, n int) error {
+	if t.on("force_unmount") {
+		signal := syscall.SIGTERM
+		if n > 0 {
+			signal = syscall.SIGKILL
+		}
+		_ = t.end(v.point, signal) // the next attempt shows it
+		if t.on("nfsrestart") {    // it keeps files open after their export has ended
+			_, _ = t.run("systemctl", "try-restart", "nfs-server.service")
+		}
+	}
+	return wait.Sleep(t.ctx, unmountPause)
+}
+
+// fence ends this host when a stop with self_fence has failed, for whatever reason, and the volume is
+// still in use; not when the stop was called off, when the cluster has started nothing here, nor when
+// its time was short: a node without quorum has inquorate_timeout.
+func (t *task) fence(failed error) {
+	cause := context.Cause(t.ctx)
+	cutShort := cause != nil && (t.call.Hard || !errors.Is(cause, errLimit))
+	if t.Reset != nil && !t.call.First && t.on("self_fence") && !cutShort && t.holdsStorage() {
+		t.Reset(failed.Error())
+	}
+}
+
+// holdsStorage reports whether the resource's volume may still be active or mounted.
+func (t *task) holdsStorage() bool {
+	if t.call.Type == "lvm" {
+		return t.configuredVolume().Active("")
+	}
+	v, err := t.volume()
+	if err != nil || !t.held && t.noted() == "" {
+		return false
+	}
+	var cancel context.CancelFunc
+	t.ctx, cancel = context.WithTimeout(context.Background(), unmountPause) // the time of the stop may be up
+	defer cancel()
+	own, _, err := t.look(v)
+	return own || err != nil
+}
+
+// usable reads the folder at depth 10, and writes to it at 20.
+func (t *task) usable(v volume) error {
+	if t.call.Depth < 10 || t.attr("quick_status") == "1" {
+		return nil
+	}
+	if out, err := t.run("ls", "--", v.point); err != nil {
+		return t.fail(1, "cannot read %s: %s", v.point, out)
+	}
+	if t.call.Depth < 20 || slices.Contains(strings.Split(v.options, ","), "ro") {
+		return nil
+	}
+	// A program of its own, for a file system may hang.
+	if out, err := t.run("sh", "-c", `f=$(mktemp -p "$1" .check_writable.XXXXXX) && rm -f "$f"`, "sh", v.point); err != nil {
+		return t.fail(1, "cannot write to %s: %s", v.point, out)
+	}
+	return nil
+}

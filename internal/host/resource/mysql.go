@@ -1,0 +1,41 @@
+package resource
+
+import (
+	"cmp"
+	"path/filepath"
+	"strings"
+
+	"fangnetz/internal/model/conf"
+)
+
+// mysql makes the parameters of the mysql agent. What that is not given it takes from the
+// host, whatever the server's file says: the server would run on the host's own data. It has
+// a pid file of its own, as it had under RHEL's agent, so that a host can run several.
+func mysql(t *task) ([]conf.Attr, error) {
+	options := t.attr("mysqld_options")
+	if a := t.attr("listen_address"); a != "" {
+		options += " --bind-address=" + a
+	}
+	params := []conf.Attr{{Key: "additional_parameters", Value: words(options)},
+		{Key: "pid", Value: t.pidFile()}}
+	file := t.attr("config_file")
+	said, err := t.run("my_print_defaults", "--defaults-file="+file, "mysqld", "server", "mariadb", "mariadbd", "mysqld_safe")
+	if err != nil {
+		if t.call.Action == "start" {
+			return nil, t.refuse(6, "cannot read %s: %v", file, err)
+		}
+		return params, nil // the pid file is enough
+	}
+	set := map[string]string{}
+	for option := range strings.Lines(said + "\n" + strings.Join(strings.Fields(options), "\n")) {
+		name, value, _ := strings.Cut(strings.TrimPrefix(strings.TrimSpace(option), "--"), "=")
+		set[strings.ReplaceAll(name, "_", "-")] = value
+	}
+	// The agent's default log directory does not exist on Debian.
+	log := cmp.Or(set["log-error"], "mysqld.err")
+	if !filepath.IsAbs(log) {
+		log = filepath.Join(cmp.Or(set["datadir"], "/var/lib/mysql"), log)
+	}
+	return append(params, conf.Attr{Key: "datadir", Value: set["datadir"]}, conf.Attr{Key: "socket", Value: set["socket"]},
+		conf.Attr{Key: "log", Value: log}, conf.Attr{Key: "user", Value: set["user"]}), nil
+}

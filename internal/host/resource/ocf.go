@@ -1,0 +1,267 @@
+package resource
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"net"
+	"os"
+	"os/user"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"fangnetz/internal/model/conf"
+)
+
+// heartbeatRoot is where Debian's resource-agents has the OCF agents.
+const heartbeatRoot = "/usr/lib/ocf"
+
+// heartbeat says how an OCF agent does the work of a type (services, "Debian 12
+// today").
+type heartbeat struct {
+	agent    string
+	provider string // empty: heartbeat
+	depth    int    // of its monitor action
+	// names has parameters of the agent by attributes of the type.
+	names map[string]string
+	// more makes parameters of what is not handed on as it is.
+	more func(t *task) ([]conf.Attr, error)
+	// also are agents that start after it and stop before it, if there are any.
+	also func(t *task) []heartbeat
+	// cannot are attributes that the agent has nothing for: with one of them set
+	// the resource is refused.
+	cannot []string
+}
+
+func (h heartbeat) String() string { return "ocf:" + cmp.Or(h.provider, "heartbeat") + ":" + h.agent }
+
+var heartbeats = map[string]heartbeat{
+	"mysql":      {agent: "mysql", names: map[string]string{"config_file": "config"}, more: mysql},
+	"postgres-8": {agent: "pgsql", names: map[string]string{"postmaster_user": "pgdba", "config_file": "config", "shutdown_wait": "stop_escalate"}, more: postgres},
+	"named": {agent: "named", names: map[string]string{"config_file": "named_config", "named_options": "named_options"},
+		more: named, cannot: []string{"named_sdb"}},
+	"openldap": {agent: "slapd", names: map[string]string{"config_file": "config", "url_list": "services", "slapd_options": "parameters",
+		"shutdown_wait": "stop_escalate"}, more: func(*task) ([]conf.Attr, error) {
+		name := account("ldap", "openldap") // else it runs as root, and its files are root's from then on
+		return []conf.Attr{{Key: "user", Value: name}, {Key: "group", Value: name}}, nil
+	}},
+	"lvm": {agent: "LVM-activate", names: map[string]string{"vg_name": "vgname", "lv_name": "lvname"},
+		more: func(*task) ([]conf.Attr, error) {
+			return []conf.Attr{{Key: "vg_access_mode", Value: "system_id"}}, nil
+		}},
+	"nfsserver": {agent: "nfsserver", more: func(t *task) ([]conf.Attr, error) {
+		return []conf.Attr{{Key: "nfs_shared_infodir", Value: filepath.Join(t.attr("path"), t.attr("nfspath"))},
+			{Key: "nfs_ip", Value: strings.Join(t.call.Addresses, ",")}}, nil
+	}},
+	"nfsclient":   {agent: "exportfs", names: map[string]string{"path": "directory"}, more: exported},
+	"oracledb":    {agent: "oracle", names: oracleNames, also: func(t *task) []heartbeat { return listeners(cmp.Or(t.attr("listener_name"), "LISTENER")) }},
+	"orainstance": {agent: "oracle", names: oracleNames, also: func(t *task) []heartbeat { return listeners(t.attr("listeners")) }},
+	"SAPInstance": {agent: "SAPInstance", names: same("InstanceName DIR_EXECUTABLE DIR_PROFILE START_PROFILE START_WAITTIME AUTOMATIC_RECOVER " +
+		"PRE_START_USEREXIT POST_START_USEREXIT PRE_STOP_USEREXIT POST_STOP_USEREXIT")},
+	"SAPDatabase": {agent: "SAPDatabase", names: same("SID DIR_EXECUTABLE DBTYPE NETSERVICENAME DBJ2EE_ONLY JAVA_HOME STRICT_MONITORING " +
+		"AUTOMATIC_RECOVER DIR_BOOTSTRAP DIR_SECSTORE DB_JARS PRE_START_USEREXIT POST_START_USEREXIT PRE_STOP_USEREXIT POST_STOP_USEREXIT")},
+}
+
+var oracleNames = map[string]string{"name": "sid", "home": "home", "user": "user"}
+
+// listeners run Oracle's listeners of these names: without one no client reaches the database.
+func listeners(names string) []heartbeat {
+	var all []heartbeat
+	for name := range strings.FieldsSeq(names) {
+		all = append(all, heartbeat{agent: "oralsnr", names: oracleNames, more: func(t *task) ([]conf.Attr, error) {
+			return []conf.Attr{{Key: "listener", Value: name}, {Key: "tns_admin", Value: t.attr("tns_admin")}}, nil
+		}})
+	}
+	return all
+}
+
+func same(names string) map[string]string {
+	m := map[string]string{}
+	for name := range strings.FieldsSeq(names) {
+		m[name] = name
+	}
+	return m
+}
+
+// account is the first of some users that the host has: distributions do not agree on the
+// one that a server runs as. It is empty when there is none.
+func account(names ...string) string {
+	for _, name := range names {
+		if _, err := user.Lookup(name); err == nil {
+			return name
+		}
+	}
+	return ""
+}
+
+// words joins those that are not empty.
+func words(all ...string) string { return strings.Join(strings.Fields(strings.Join(all, " ")), " ") }
+
+// named makes the parameters of the named agent, so that a host can run several: each has a pid file,
+// and is ended by a signal, as rndc(8) would end the one that has its port. Whether a server answers is
+// asked at its service's first address, as it may not listen on the host's own.
+func named(t *task) ([]conf.Attr, error) {
+	if t.call.Action == "start" { // the agent makes no folder below /run
+		if err := os.MkdirAll(filepath.Dir(t.pidFile()), 0o755); err != nil {
+			return nil, t.refuse(1, "%v", err)
+		}
+	}
+	params := []conf.Attr{{Key: "named_user", Value: account("named", "bind")}, {Key: "named_pidfile", Value: t.pidFile()}, {Key: "rndc", Value: "false"}}
+	if len(t.call.Addresses) > 0 {
+		params = append(params, conf.Attr{Key: "monitor_ip", Value: t.call.Addresses[0]})
+	}
+	return params, nil
+}
+
+// exported gives an export the id that the agent wants, the same on every node: the one
+// among its options, as clients know it by that, else its own.
+func exported(t *task) ([]conf.Attr, error) {
+	options := strings.Join(strings.Fields(t.attr("options")), "")
+	id := t.attr("fsid")
+	for option := range strings.SplitSeq(options, ",") {
+		if given, ok := strings.CutPrefix(option, "fsid="); ok {
+			id = given
+		}
+	}
+	if id == "" {
+		id = strconv.Itoa(int(crc32.ChecksumIEEE([]byte(t.attr("path")))>>1 | 1))
+	}
+	client := t.attr("target")
+	if address, bits, _ := strings.Cut(client, "/"); strings.Count(address, ":") > 1 && !strings.HasPrefix(address, "[") {
+		client = strings.TrimSuffix("["+address+"]/"+bits, "/") // exportfs(8) wants IPv6 so
+	} else if !strings.ContainsAny(client, "*?@/") && net.ParseIP(client) == nil {
+		// exportfs lists a host by its full name, and the agent looks for what it was given.
+		if out, err := t.run("getent", "hosts", client); err == nil && len(strings.Fields(out)) > 1 {
+			client = strings.Fields(out)[1]
+		} else if t.call.Action == "stop" {
+			// Of a host that is not known any more neither finds an export. But exportfs drops those
+			// from its table, and the kernel's, when it writes that.
+			_, _ = t.run("exportfs", "-u", client+":"+t.attr("path"))
+		}
+	}
+	return []conf.Attr{{Key: "clientspec", Value: client}, {Key: "options", Value: options}, {Key: "fsid", Value: id},
+		{Key: "unlock_on_stop", Value: "0"}}, nil // else all clients of the disk lose their locks: see unlock
+}
+
+// refused is the first attribute that is set and cannot be had, and why; empty: none.
+func (h heartbeat) refused(attr func(name string) string) (name, why string) {
+	for _, name := range h.cannot {
+		if v := attr(name); v != "" && !conf.IsNo(v) {
+			return name, fmt.Sprintf("%s=%q is not supported by ocf:heartbeat:%s", name, v, h.agent)
+		}
+	}
+	return "", ""
+}
+
+// heartbeat has an OCF agent carry the call out. A stop counts when its monitor
+// finds nothing that runs.
+func (t *task) heartbeat(h heartbeat) error {
+	if _, why := h.refused(t.attr); why != "" {
+		return t.refuse(2, "%s", why)
+	}
+	agents := []heartbeat{h}
+	if h.also != nil {
+		agents = append(agents, h.also(t)...)
+	}
+	switch t.call.Action {
+	case "status":
+		return t.each(agents, "monitor")
+	case "stop":
+		return t.stopOCF(agents)
+	case "recover":
+		if allowed := t.attr("allow_recover"); t.call.Type == "nfsclient" && conf.IsNo(allowed) {
+			return t.fail(1, "%s is missing, and allow_recover is %s", t.call.Resource, allowed)
+		}
+		if err := t.stopOCF(agents); err != nil {
+			return err
+		}
+		return t.each(agents, "start")
+	case "start":
+		err := t.each(agents, "start")
+		if failed, ok := errors.AsType[*AgentError](err); ok && failed.Code == notInstalled && len(agents) == 1 {
+			failed.Refused = true // the server: some agents could not say that it is stopped
+		}
+		return err
+	}
+	return nil
+}
+
+// each has agents do something, up to the first failure.
+func (t *task) each(agents []heartbeat, action string) error {
+	for _, h := range agents {
+		if err := t.ocf(h, action); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// stopOCF stops the agents, the last one first.
+func (t *task) stopOCF(agents []heartbeat) error {
+	for _, h := range slices.Backward(agents) {
+		if err := t.ocf(h, "stop"); err != nil && exitCode(err) != notRunning {
+			return err
+		}
+		if err := t.ocf(h, "monitor"); exitCode(err) != notRunning {
+			return t.fail(1, "%s reported a successful stop, but its monitor action did not confirm it (exit status %d)", h, exitCode(err))
+		}
+	}
+	return nil
+}
+
+const notRunning = 7 // of a monitor
+
+// ocf runs an action of an OCF agent.
+func (t *task) ocf(h heartbeat, action string) error {
+	root := cmp.Or(t.OCFRoot, heartbeatRoot)
+	provider := cmp.Or(h.provider, "heartbeat")
+	agent := filepath.Join(root, "resource.d", provider, h.agent)
+	if _, err := os.Stat(agent); err != nil {
+		return t.refuse(notInstalled, "no agent for %s is installed in %s, and %s is missing; install resource-agents", t.call.Type, Folder, h)
+	}
+	if err := os.MkdirAll("/run/resource-agents", 0o755); err != nil {
+		return t.fail(1, "%v", err)
+	}
+	c := t.call
+	env := []string{ // deeper checks want a page, a table or a password that the original did not ask for
+		"PATH=" + path, "OCF_ROOT=" + root, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=0", "OCF_RESOURCE_PROVIDER=" + provider,
+		"OCF_RESOURCE_TYPE=" + h.agent, "OCF_RESOURCE_INSTANCE=" + strings.NewReplacer("/", "_", ":", "_").Replace(c.Resource),
+		"OCF_CHECK_LEVEL=" + strconv.Itoa(h.depth), fmt.Sprintf("OCF_RESKEY_CRM_meta_timeout=%d", c.Limit.Milliseconds()),
+		fmt.Sprintf("OCF_RESKEY_CRM_meta_interval=%d", 1000*c.Interval), // agents treat a monitor with 0 as a probe
+	}
+	var params []conf.Attr
+	for _, a := range c.Attrs {
+		if name := h.names[a.Key]; name != "" {
+			params = append(params, conf.Attr{Key: name, Value: a.Value})
+		}
+	}
+	if h.more != nil {
+		more, err := h.more(t)
+		if err != nil {
+			return err
+		}
+		params = append(params, more...)
+	}
+	for _, p := range params {
+		if p.Value != "" {
+			env = append(env, "OCF_RESKEY_"+p.Key+"="+p.Value)
+		}
+	}
+	return t.exec(t.ctx, c, env, agent, action)
+}
+
+// nfs does the work of the nfsexport agent, which exports nothing: it wants the
+// server to run.
+func (t *task) nfs() error {
+	if t.call.Action == "stop" {
+		return nil
+	}
+	threads, err := os.ReadFile("/proc/fs/nfsd/threads")
+	if n, _ := strconv.Atoi(strings.TrimSpace(string(threads))); err != nil || n == 0 {
+		return t.fail(1, "the NFS server is not running; start nfs-server.service on every node")
+	}
+	return nil
+}

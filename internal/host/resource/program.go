@@ -1,0 +1,190 @@
+package resource
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/signal"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/proc"
+)
+
+// Program runs agents as the original did (services, "Running an agent").
+type Program struct {
+	// Stdout and Stderr get what agents write; nil: it is kept for the error.
+	Stdout, Stderr *os.File
+	// OCFRoot is the root of the OCF agents; empty: that of Debian's package.
+	OCFRoot string
+	// Folder has notes of the agents under way, see endEarlier; it has to be one that
+	// is empty after a boot. Without a name none are made.
+	Folder string
+	// Reset ends this host at once, for a resource with self_fence that does not
+	// stop; nil: it fails like any other.
+	Reset func(why string)
+}
+
+// AgentError says that an agent failed.
+type AgentError struct {
+	Call  Call
+	Code  int           // exit status; -1: it has none
+	After time.Duration // it was ended after its limit; 0: not
+	Said  string        // the last lines that it wrote, if they were kept
+	Cause string        // if it did not run to its end
+	// Refused says of a start that nothing was begun, so that nothing has to be stopped.
+	Refused bool
+}
+
+func (e *AgentError) Error() string {
+	text := fmt.Sprintf("%s on %s returned %d (%s)", e.Call.Action, e.Call.Resource, e.Code, e.meaning())
+	switch {
+	case e.After > 0:
+		text = fmt.Sprintf("%s on %s timed out after %d seconds", e.Call.Action, e.Call.Resource, int(e.After.Seconds()))
+	case e.Code < 0:
+		text = fmt.Sprintf("%s on %s failed", e.Call.Action, e.Call.Resource)
+	}
+	if e.Cause != "" {
+		text += ": " + e.Cause
+	}
+	if e.Said != "" {
+		text += ": " + e.Said[strings.LastIndexByte(e.Said, '\n')+1:]
+	}
+	return text
+}
+
+// Failure is what all nodes are told of it.
+func (e *AgentError) Failure() cluster.ResourceFailure {
+	words := []string{e.Cause, e.Said}
+	if e.After > 0 {
+		words[0] = fmt.Sprintf("timed out after %d seconds", int(e.After.Seconds()))
+	}
+	return cluster.ResourceFailure{Resource: e.Call.Resource, Operation: e.Call.Action, Code: e.Code,
+		Output: strings.TrimSpace(strings.Join(words, "\n"))}
+}
+
+// meaning is what OCF says of the exit status, or what LSB does of an init script's status.
+func (e *AgentError) meaning() string {
+	words := []string{1: "generic error", 2: "invalid argument(s)", 3: "function not implemented", 4: "insufficient privileges",
+		5: "program not installed", 6: "program not configured"}
+	if e.Call.Type == "script" && e.Call.Action == "status" && e.Cause == "" {
+		words = []string{1: "dead, with a pid file", 2: "dead, with a lock file", 3: "not running", 4: "unknown"}
+	}
+	if e.Code >= 1 && e.Code < len(words) {
+		return words[e.Code]
+	}
+	return "unspecified"
+}
+
+const notInstalled = 5
+
+// Run runs an agent to its end, or to that of its time or of ctx: then it is killed with
+// all its processes. The error is an *AgentError, but when it could not be
+// tried.
+func (g Program) Run(ctx context.Context, c Call) error {
+	if c.Program == "" || ocfProvider(c.Program) != "" {
+		return g.substitute(ctx, c)
+	}
+	if err := requireShellFuncs(c); err != nil {
+		return err
+	}
+	return g.exec(ctx, c, c.Environment(), c.Program, append([]string{c.Action}, c.Args...)...)
+}
+
+// Environment is all that an agent gets.
+func (c Call) Environment() []string {
+	instance := c.Resource
+	env := []string{
+		"OCF_ROOT=" + Folder, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=0",
+		"OCF_RESOURCE_INSTANCE=" + instance, "OCF_RESOURCE_TYPE=" + c.Type, "OCF_CHECK_LEVEL=" + strconv.Itoa(c.Depth),
+		"OCF_RESKEY_RGMANAGER_meta_refcnt=" + strconv.Itoa(c.Others), "OCF_RESKEY_RGMANAGER_meta_timeout=" + strconv.Itoa(c.Timeout),
+	}
+	for _, a := range c.Attrs {
+		env = append(env, "OCF_RESKEY_"+a.Key+"="+a.Value)
+	}
+	return env
+}
+
+// exec runs a program. What it writes is kept for the error, unless Stdout and Stderr get it.
+func (g Program) exec(ctx context.Context, c Call, env []string, path string, args ...string) error {
+	if g.Stdout != nil && g.Stderr != nil {
+		return g.spawn(ctx, c, env, path, args...)
+	}
+	_, err := g.output(ctx, c, env, path, args...)
+	return err
+}
+
+// output runs a program and returns what it wrote, or the last maxOutput bytes at least.
+func (g Program) output(ctx context.Context, c Call, env []string, path string, args ...string) (string, error) {
+	o, err := newOutput()
+	if err != nil {
+		return "", err
+	}
+	g.Stdout, g.Stderr = o.to, o.to
+	err = g.spawn(ctx, c, env, path, args...)
+	text := o.end()
+	if failed, ok := errors.AsType[*AgentError](err); ok {
+		failed.Said = lastLines(text)
+	}
+	return text, err
+}
+
+// spawn runs a program that writes to Stdout and Stderr.
+func (g Program) spawn(ctx context.Context, c Call, env []string, path string, args ...string) error {
+	failed := &AgentError{Call: c, Code: -1}
+	args = g.noted(c.Resource, path, args)
+	if signal.Ignored(syscall.SIGHUP) { // what an agent starts would inherit that
+		args = append([]string{"--default-signal=HUP"}, args...)
+	}
+	cmd := exec.Command("/usr/bin/env", args...)
+	cmd.Env, cmd.Stdout, cmd.Stderr = env, g.Stdout, g.Stderr
+	if err := g.endEarlier(c.Resource); err != nil {
+		failed.Cause = err.Error()
+		return failed
+	}
+	child, err := proc.Start(cmd)
+	if err != nil {
+		failed.Code, failed.Cause, failed.Refused = notInstalled, err.Error(), true
+		return failed
+	}
+	if c.Limit > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, c.Limit, errLimit)
+		defer cancel()
+	}
+	err = child.Wait(ctx)
+	survived := errors.Is(err, proc.ErrUnkillable)
+	if !survived {
+		failed.Refused = err != nil && g.refused(c.Resource)
+		g.ended(c.Resource)
+	}
+	if err == nil {
+		return nil
+	}
+	if errors.Is(err, errLimit) {
+		failed.After = c.Limit
+	}
+	if failed.Code = proc.ExitCode(err); survived || failed.Code < 0 && failed.After == 0 {
+		failed.Cause = err.Error()
+	}
+	return failed
+}
+
+var errLimit = errors.New("timed out")
+
+// exitCode is that of an agent's or a program's error: 0 for nil, -1 for one
+// that has none.
+func exitCode(err error) int {
+	if err == nil {
+		return 0
+	}
+	if failed, ok := errors.AsType[*AgentError](err); ok {
+		return failed.Code
+	}
+	return -1
+}

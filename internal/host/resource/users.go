@@ -1,0 +1,173 @@
+package resource
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/sys/mounts"
+)
+
+// mount is one of the kernel's table.
+type mount struct {
+	id    uint64
+	point string
+}
+
+// below are the mount on a folder and those that lie on it, in their order.
+func (t *task) below(point string) ([]mount, error) {
+	out, err := t.run("findmnt", "--kernel", "--submounts", "--list", "--noheadings", "--output", "ID,TARGET", "--mountpoint", point)
+	if err != nil {
+		return nil, fmt.Errorf("%s is not a mount point: %w", point, err)
+	}
+	var all []mount
+	for line := range strings.SplitSeq(out, "\n") {
+		id, target, _ := strings.Cut(strings.TrimSpace(line), " ")
+		n, err := strconv.ParseUint(id, 10, 64)
+		if err != nil {
+			return nil, unparsable("findmnt", line)
+		}
+		all = append(all, mount{n, strings.TrimSpace(target)})
+	}
+	return all, nil
+}
+
+// users are the processes that keep mounts busy: those with a working folder,
+// root, program, open or mapped file on one. The mount counts, not its device: a
+// bind mount shares that with all else on the disk, which fuser -m would name too.
+func users(mounts []mount) ([]int, error) {
+	mounts = append(copies(mounts), mounts...) // not into what the caller has
+	processes, err := filepath.Glob("/proc/[0-9]*")
+	if err != nil {
+		return nil, err
+	}
+	var found []int
+	for _, dir := range processes {
+		pid, err := strconv.Atoi(filepath.Base(dir))
+		if err != nil || pid == 1 || pid == os.Getpid() {
+			continue
+		}
+		files := []string{dir + "/cwd", dir + "/root", dir + "/exe"}
+		for _, folder := range []string{"/fd/", "/map_files/"} {
+			names, err := os.ReadDir(dir + folder)
+			if err != nil {
+				continue // it has ended
+			}
+			for _, n := range names {
+				files = append(files, dir+folder+n.Name())
+			}
+		}
+		if slices.ContainsFunc(files, func(f string) bool {
+			at, err := mountOf(f)
+			return err == nil && slices.ContainsFunc(mounts, func(m mount) bool { return m.id == at.Mnt_id })
+		}) {
+			found = append(found, pid)
+		}
+	}
+	return found, nil
+}
+
+// copies are the mounts in other name spaces that are unmounted together with these, and keep them
+// busy: systemd gives a service with PrivateTmp= its own. They are in the peer group of ours, or
+// its slaves (mount_namespaces(7)). So is the whole disk from which a folder was bind-mounted:
+// what is mounted, and where, has to be the same too.
+func copies(mounts []mount) []mount {
+	ours, seen := map[string]bool{}, map[string]bool{}
+	for id, groups := range peers("/proc/self/mountinfo") {
+		for _, g := range groups {
+			ours[g] = ours[g] || strings.HasPrefix(g, "shared:") && slices.ContainsFunc(mounts, func(m mount) bool { return m.id == id })
+		}
+	}
+	var found []mount
+	processes, _ := filepath.Glob("/proc/[0-9]*")
+	for _, dir := range processes {
+		space, err := os.Readlink(dir + "/ns/mnt")
+		if err != nil || seen[space] {
+			continue // it has ended, or another one has the same mounts
+		}
+		seen[space] = true
+		for id, groups := range peers(dir + "/mountinfo") {
+			if slices.ContainsFunc(groups, func(g string) bool { return ours[strings.Replace(g, "master:", "shared:", 1)] }) {
+				found = append(found, mount{id: id})
+			}
+		}
+	}
+	return found
+}
+
+// peers returns the peer groups of a mount table by mount ID, each with the device, root and mount point.
+func peers(file string) map[uint64][]string {
+	all := map[uint64][]string{}
+	table, _ := mounts.Read(file) // its process may have ended
+	for _, m := range table {
+		for _, group := range m.Groups {
+			all[uint64(m.ID)] = append(all[uint64(m.ID)], strings.Join([]string{group, m.Number, m.Root, m.Point}, " "))
+		}
+	}
+	return all
+}
+
+// usedBy says who keeps a mount busy, for people: they look for it when the stop has
+// failed, and often enough it is no process. It is empty when nobody is found.
+func (t *task) usedBy(point string) string {
+	mounts, err := t.below(point)
+	if err != nil {
+		return ""
+	}
+	var by []string
+	for _, m := range mounts[1:] {
+		by = append(by, "the file system mounted on "+m.point)
+	}
+	pids, _ := users(mounts[:1])
+	for _, pid := range pids {
+		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+		by = append(by, fmt.Sprintf("%s (process %d)", strings.TrimSpace(string(name)), pid))
+	}
+	on := func(file string) bool { return file == point || strings.HasPrefix(file, point+"/") }
+	exports, _ := os.ReadFile("/proc/fs/nfsd/exports")
+	for line := range strings.Lines(string(exports)) { // /srv/web 10.0.0.0/24(rw,...)
+		if path, _, _ := strings.Cut(line, "\t"); on(path) {
+			by = append(by, "the NFS server, which exports "+path)
+		}
+	}
+	images, _ := filepath.Glob("/sys/block/loop*/loop/backing_file")
+	for _, file := range images {
+		image, _ := os.ReadFile(file)
+		if image := strings.TrimSpace(string(image)); on(image) {
+			by = append(by, "a loop device backed by "+image)
+		}
+	}
+	if more := len(by) - 5; more > 0 {
+		by = append(by[:5], fmt.Sprintf("%d more", more))
+	}
+	return strings.Join(by, ", ")
+}
+
+// mountOf says on which mount a file is, without asking a server.
+func mountOf(file string) (unix.Statx_t, error) {
+	var st unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, file, unix.AT_STATX_DONT_SYNC|unix.AT_NO_AUTOMOUNT, unix.STATX_MNT_ID, &st)
+	if err == nil && st.Mask&unix.STATX_MNT_ID == 0 {
+		err = fmt.Errorf("the kernel does not report the mount ID of %s", file)
+	}
+	return st, err
+}
+
+// end sends a signal to all users of a mount, and of those on it.
+func (t *task) end(point string, signal syscall.Signal) error {
+	mounts, err := t.below(point)
+	if err != nil {
+		return err
+	}
+	pids, err := users(mounts)
+	for _, pid := range pids {
+		_ = syscall.Kill(pid, signal) // it may have ended
+	}
+	return err
+}

@@ -1,0 +1,60 @@
+package storage
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/host/lvm"
+	"fangnetz/internal/model/domxml"
+)
+
+// Shell runs a script on this or another node. Only the local one has to return its output.
+type Shell = lvm.Shell
+
+// LocalShell is the Shell of this node.
+var LocalShell = lvm.Local
+
+// Mode says whether other nodes may have a volume active too.
+type Mode = lvm.Mode
+
+// The activation modes.
+const (
+	Exclusive = lvm.Exclusive
+	Shared    = lvm.Shared
+)
+
+// Volume is storage that must be activated before a VM can use it. Its values are comparable.
+type Volume = lvm.Volume
+
+// HasVolumes reports whether any storage of this node needs activation. It runs no program.
+// root is empty except in tests.
+func HasVolumes(root string) bool { return lvm.Enabled(root) }
+
+// Bypasses reports whether VMs on this node use the volumes of a storage pool by device path. libvirt
+// can start a logical pool only by activating its whole group, which would take the locks of other VMs.
+func Bypasses(root string, p domxml.Pool) bool { return p.Type == "logical" && HasVolumes(root) }
+
+// IsDevice reports whether a path can name a Volume.
+func IsDevice(path string) bool { return lvm.IsDevice(path) }
+
+// Volumes returns the volumes that need activation, unless none of the paths can name one.
+func Volumes(ctx context.Context, root string, local Shell, paths []string) (lvm.Volumes, error) {
+	if !slices.ContainsFunc(paths, IsDevice) || !HasVolumes(root) {
+		return nil, nil
+	}
+	return local.List(ctx)
+}
+
+// CheckShareable looks again whether two nodes can have a volume active. Its answer holds for as
+// long as the volume is Shared.
+func CheckShareable(ctx context.Context, local Shell, v Volume) error {
+	all, err := local.List(ctx)
+	if err != nil {
+		return err
+	}
+	if now, ok := all.Find("/dev/" + v.String()); ok {
+		return now.CheckShareable()
+	}
+	return fmt.Errorf("LVM no longer lists the logical volume %s", v)
+}

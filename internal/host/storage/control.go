@@ -1,0 +1,75 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// requestTimeout bounds Start and Stop. After a timeout of Start, the supervisor keeps trying.
+const requestTimeout = 3 * time.Minute
+
+// Start starts a service and what it depends on. For a running service it picks up new volume
+// groups or fstab entries.
+func (s *Supervisor) Start(ctx context.Context, c Cluster, service Service) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
+	defer cancel()
+	start, done, stopped := s.mountAll, &s.progress.Mounted, &s.progress.GFS2Stopped
+	if service == CLVMD {
+		start, done, stopped = s.startGroups, &s.progress.LocksStarted, &s.progress.CLVMDStopped
+	}
+	return s.locked(ctx, c, func(demand Demand) error {
+		switch locking := s.Host.LVMLocking(); {
+		case demand.Leave:
+			return errors.New("the node is leaving the cluster")
+		case service == CLVMD && locking == LockingSanlock:
+			return errors.New("LVM uses sanlock on this node; start lvmlockd.service instead")
+		case service == CLVMD && locking == LockingLocal:
+			return errors.New("cluster locking is disabled in lvm.conf; run lvmconf --enable-cluster")
+		}
+		if err := s.Host.Prerequisites(demand.Conf); err != nil {
+			return err
+		}
+		automatic := !*done && !service.scripted(demand.Conf)
+		*stopped = false
+		err := await(ctx, requestTimeout, func() bool {
+			s.reconcile(ctx)
+			current, err := c.StorageDemand(ctx)
+			if err == nil {
+				demand = current
+			}
+			return err == nil && demand.Wait == "" && s.report.State != cluster.StorageStarting
+		})
+		switch {
+		case err != nil:
+			return fmt.Errorf("%w: %s", err, cmp.Or(demand.Wait, s.report.Reason))
+		case automatic && !*done, s.Host.System.PID(dlmControld) == 0:
+			return errors.New(cmp.Or(s.report.Reason, "no shared storage is configured"))
+		case automatic:
+			return nil
+		}
+		// The node keeps its state, so a mistake in a new fstab entry does not prevent failover.
+		defer s.publish(s.report.State, s.report.Reason)
+		return start(ctx)
+	})
+}
+
+// Stop stops a service until it is started again or the node rejoins. It fails if the service is in use.
+func (s *Supervisor) Stop(ctx context.Context, c Cluster, service Service) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
+	defer cancel()
+	stop, stopped := s.unmountAll, &s.progress.GFS2Stopped
+	if service == CLVMD {
+		stop, stopped = s.stopGroups, &s.progress.CLVMDStopped
+	}
+	return s.locked(ctx, c, func(Demand) error {
+		err := stop(ctx)
+		*stopped = *stopped || err == nil
+		s.reconcile(ctx) // also undoes a partial stop
+		return err
+	})
+}

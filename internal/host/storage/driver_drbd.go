@@ -1,0 +1,171 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/host/drbd"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+)
+
+// drbdDriver probes the DRBD devices that other drivers find below their disks. It reads DRBD's
+// state instead of the device, because a read fails on a Secondary and succeeds on an old copy.
+type drbdDriver struct{}
+
+func (drbdDriver) name() string { return "drbd" }
+
+func (drbdDriver) locate(context.Context, *Survey, domxml.Disk) (Location, bool) {
+	return Location{}, false
+}
+
+func (drbdDriver) probe(ctx context.Context, _ string, t Target) error {
+	all, err := drbd.Read(ctx)
+	if err != nil {
+		return err
+	}
+	_, err = judgeReplica(all, t)
+	return err
+}
+
+// replicas returns the DRBD devices at or below a device.
+func (d blockDevice) replicas() (all []Target) {
+	switch path := "/dev/" + d.name(); {
+	case d == "":
+	case d.attribute("partition") != "":
+		return blockDevice(filepath.Dir(string(d))).replicas()
+	case strings.HasPrefix(d.name(), "drbd"):
+		return []Target{{Need: cluster.Need{Kind: cluster.NeedReplica, Name: path}, Driver: "drbd", Path: path}}
+	default:
+		for _, b := range d.slaves() {
+			all = append(all, b.replicas()...)
+		}
+	}
+	return all
+}
+
+// judgeReplica returns a device, and an *Outage if a VM should not start on it. Only an isolated
+// replica has the severity StartBlocker.
+func judgeReplica(all []drbd.Device, t Target) (drbd.Device, error) {
+	outage := func(s cluster.Severity, format string, args ...any) error {
+		return &Outage{Target: t, Severity: s, Reason: fmt.Sprintf(format, args...)}
+	}
+	i := slices.IndexFunc(all, func(d drbd.Device) bool { return d.Path == t.Path })
+	if i < 0 {
+		return drbd.Device{}, outage(cluster.Blocker, "is not configured; run drbdadm up for its resource")
+	}
+	switch d := all[i]; {
+	case d.IsPrimary() && !d.HasData():
+		return d, outage(cluster.Failing, "(resource %s) has no current data here or on a peer; repair the disk or the replication link", d.Resource)
+	case !d.Current():
+		return d, outage(cluster.Blocker, "(resource %s) is not up to date; connect it, and wait until drbdadm status shows UpToDate", d.Resource)
+	case d.Suspended:
+		return d, outage(cluster.Blocker, "(resource %s) has suspended I/O; restore the replication link, or wait until the peer is fenced", d.Resource)
+	case d.Isolated():
+		return d, outage(cluster.StartBlocker, "(resource %s) is disconnected from its peer, so this copy may be old; run drbdadm connect %[1]s on both nodes", d.Resource)
+	}
+	return all[i], nil
+}
+
+// IsIsolation reports whether a problem is that of a DRBD replica that does not know the state of its peer.
+func IsIsolation(n cluster.Need, s cluster.Severity) bool {
+	return n.Kind == cluster.NeedReplica && s == cluster.StartBlocker
+}
+
+const (
+	replicaTimeout = 20 * time.Second
+	// resumeTimeout is how long a start waits for suspended I/O. After a failover, DRBD's
+	// fence-peer handler and the start are released by the same event.
+	resumeTimeout = 5 * time.Second
+)
+
+// Replicas are the DRBD devices below the disks of a VM.
+type Replicas []Target
+
+// FindReplicas returns the DRBD devices below paths. Volumes must be active. On a node without
+// DRBD it accesses no storage.
+func FindReplicas(ctx context.Context, paths []string) (all Replicas) {
+	if !drbd.Loaded("") {
+		return nil
+	}
+	s := &Survey{Limit: replicaTimeout}
+	for _, path := range paths {
+		d, ok := s.device(ctx, path)
+		if !ok {
+			d = deviceNumbered(s.Root, s.lookUp(ctx, path).mount.Number)
+		}
+		all = append(all, d.replicas()...)
+	}
+	return all
+}
+
+// each reads the state now, and joins the results of a check of each device.
+func (r Replicas) each(ctx context.Context, check func(d drbd.Device, outage error) error) (err error) {
+	if len(r) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, replicaTimeout, errTimeout)
+	defer cancel()
+	all, err := drbd.Read(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot check %s: %w", r[0], err)
+	}
+	for i, t := range r {
+		if slices.Index(r, t) == i {
+			err = errors.Join(err, check(judgeReplica(all, t)))
+		}
+	}
+	return err
+}
+
+// CheckStart returns why a VM must not start on the replicas. An isolated replica is the newest
+// one that is left, unless rivals finds another node that is isolated too.
+func (r Replicas) CheckStart(ctx context.Context, rivals func() error) (err error) {
+	var isolation error
+	_ = await(ctx, resumeTimeout, func() bool {
+		suspended := false
+		isolation = nil
+		err = r.each(ctx, func(d drbd.Device, err error) error {
+			suspended = suspended || d.Suspended
+			if o, ok := errors.AsType[*Outage](err); ok && IsIsolation(o.Target.Need, o.Severity) {
+				isolation, err = err, nil
+			}
+			return err
+		})
+		return !suspended
+	})
+	if err == nil && isolation != nil {
+		if err = rivals(); err != nil {
+			err = fmt.Errorf("%v, and %w", err, isolation)
+		}
+	}
+	return err
+}
+
+// CheckMigration returns why a VM on the replicas cannot be live-migrated from here to a node now.
+func (r Replicas) CheckMigration(ctx context.Context, node string) error {
+	return r.each(ctx, func(d drbd.Device, outage error) error {
+		if d.Path == "" {
+			return outage
+		}
+		return d.CheckMigration(node)
+	})
+}
+
+// CheckReplicas returns why a VM on a disk cannot be live-migrated from here to a node now.
+func (s *Survey) CheckReplicas(ctx context.Context, l Location, node string) error {
+	for _, t := range l.Targets {
+		if t.Need.Kind != cluster.NeedReplica {
+			continue
+		}
+		if _, err := once(s, [2]string{t.Path, node}, func() (any, error) { return nil, Replicas{t}.CheckMigration(ctx, node) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,127 @@
+package storage
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/sys/mounts"
+)
+
+// fileDriver has every path that no other driver recognizes. Its targets are mounts.
+type fileDriver struct{}
+
+func (fileDriver) name() string { return "file" }
+
+// mountTarget returns the target for a mount, with a file on it that the probe may read.
+func mountTarget(m mounts.Mount, sample string, writable bool) Target {
+	return Target{cluster.Need{Kind: cluster.NeedMount, Name: m.Point, ReadOnly: !writable}, "file", sample}
+}
+
+// localFileSystems are the types that only one host can have mounted.
+var localFileSystems = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "bcachefs", "jfs", "reiserfs",
+	"nilfs2", "vfat", "exfat", "ntfs3", "fuseblk", "tmpfs", "ramfs", "overlay"}
+
+func (fileDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Location, bool) {
+	file := s.lookUp(ctx, d.Path())
+	l := Location{Err: file.err, Readable: file.err == nil}
+	missing := errors.Is(file.err, fs.ErrNotExist) || errors.Is(file.err, unix.ENOTDIR)
+	special := l.Readable && file.mode != unix.S_IFREG && file.mode != unix.S_IFDIR
+	if missing || special || file.mount.Point == "" {
+		return l, true
+	}
+	l.Targets = append([]Target{mountTarget(file.mount, file.path, d.Writable())}, deviceNumbered(s.Root, file.mount.Number).replicas()...)
+	if outage, ok := errors.AsType[*Outage](file.err); ok {
+		l.Err = &Outage{l.Targets[0], outage.Severity, outage.Reason}
+	}
+	if l.Readable && slices.Contains(localFileSystems, file.mount.Type) {
+		l.Local = "the local file system " + file.mount.Point + " (" + file.mount.Type + ")"
+	}
+	return l, true
+}
+
+func (fileDriver) probe(ctx context.Context, root string, t Target) error {
+	table, err := mounts.Active(root)
+	if err != nil {
+		return err
+	}
+	point := t.Need.Name
+	m := table.Of(point)
+	switch {
+	case m.Point != point:
+		return &Outage{t, cluster.Blocker, "is not mounted"}
+	case !t.Need.ReadOnly && IsReadOnly(m):
+		return &Outage{t, cluster.Failing, "is read-only"}
+	case m.Type == "gfs2" || m.Type == "ocfs2":
+		return probeClustered(ctx, root, t, m)
+	}
+	err = readSample(root + t.Path)
+	if outage, failed := classify(t, err).(*Outage); failed && err != unix.ESTALE {
+		return outage
+	}
+	if err != nil { // there is nothing to read, or root has no access
+		err = unix.Statfs(root+point, &unix.Statfs_t{})
+	}
+	if errors.Is(err, fs.ErrPermission) {
+		return nil
+	}
+	return classify(t, err)
+}
+
+// readSample reads a file. One that is damaged, empty or deleted says nothing about its file
+// system, so a neighbour is read instead.
+func readSample(path string) error {
+	n, err := readUncached(path)
+	if err == nil && n > 0 {
+		return nil
+	}
+	if fd, failure := open(filepath.Dir(path), unix.O_DIRECTORY); failure == nil {
+		dir := os.NewFile(uintptr(fd), filepath.Dir(path))
+		defer dir.Close()
+		entries, _ := dir.ReadDir(4)
+		for _, e := range entries {
+			if !e.Type().IsRegular() || e.Name() == filepath.Base(path) {
+				continue
+			}
+			n, failure := readUncached(filepath.Join(dir.Name(), e.Name()))
+			if failure == nil && n > 0 {
+				return nil
+			}
+			if failure == unix.EIO {
+				err = failure
+			}
+		}
+	}
+	return cmp.Or(err, io.EOF)
+}
+
+// IsReadOnly reports whether a mount refuses writes. ext4 has its own options for that after an error.
+func IsReadOnly(m mounts.Mount) bool {
+	return m.Has("ro") || m.Has("emergency_ro") || m.Has("shutdown")
+}
+
+// probeClustered reads the devices of a cluster file system. Reading an image would take its
+// lock from the node that runs the VM.
+func probeClustered(ctx context.Context, root string, t Target, m mounts.Mount) error {
+	dirs, _ := filepath.Glob(root + "/sys/fs/gfs2/*")
+	for _, dir := range dirs {
+		if fs := blockDevice(dir); fs.attribute("id") == m.Number && fs.attribute("withdraw") == "1" {
+			return &Outage{t, cluster.Failing, "has withdrawn after an error"}
+		}
+	}
+	for _, device := range deviceNumbered(root, m.Number).targets(root) {
+		if outage, failed := errors.AsType[*Outage](blockDriver{}.probe(ctx, root, device)); failed {
+			return &Outage{t, outage.Severity, "is on " + device.String() + ", which " + outage.Reason}
+		}
+	}
+	return nil
+}

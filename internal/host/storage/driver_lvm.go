@@ -1,0 +1,76 @@
+package storage
+
+import (
+	"context"
+	"slices"
+
+	"fangnetz/internal/host/lvm"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
+)
+
+// lvmDriver has the logical volumes of shared groups. Such a device exists only on
+// the node that runs the VM, so the targets are its physical volumes.
+type lvmDriver struct{}
+
+func (lvmDriver) name() string { return "lvm" }
+
+// lvmReports stands for the devices of inactive volumes while LVM cannot say which they are.
+var lvmReports = Target{Need: cluster.Need{Kind: cluster.NeedDevice, Name: "scan of LVM"}, Driver: "lvm"}
+
+func (lvmDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Location, bool) {
+	if !lvm.IsDevice(d.Path()) || !lvm.Enabled(s.Root) {
+		return Location{}, false
+	}
+	here, active := blockDriver{}.locate(ctx, s, d)
+	all, err := s.logicalVolumes(ctx)
+	v, ok := all.Find(d.Path())
+	switch {
+	case err != nil && active:
+		return Location{Targets: here.Targets, Unshareable: err}, true
+	case err != nil:
+		return Location{Err: err}, true
+	case !ok:
+		return Location{}, false
+	case active:
+		return Location{Targets: here.Targets, Unshareable: v.CheckShareable()}, true
+	}
+	layout, err := once(s, "pvs", func() (lvm.Layout, error) {
+		return guard(ctx, s, lvmReports, 2*s.Limit, func() (lvm.Layout, error) { return lvm.Local.Layout(ctx) })
+	})
+	l := Location{Err: err, Unshareable: v.CheckShareable()}
+	for _, device := range layout.Devices(v) {
+		below, _ := blockDriver{}.locate(ctx, s, domxml.Disk{Source: domxml.Source{Dev: device}})
+		l.Targets = append(l.Targets, below.Targets...)
+	}
+	return l, true
+}
+
+func (s *Survey) logicalVolumes(ctx context.Context) (lvm.Volumes, error) {
+	if !lvm.Enabled(s.Root) {
+		return nil, nil
+	}
+	return once(s, "lvs", func() (lvm.Volumes, error) {
+		return guard(ctx, s, lvmReports, 2*s.Limit, func() (lvm.Volumes, error) { return lvm.Local.List(ctx) })
+	})
+}
+
+// CheckReleasable returns why no other node could use the images of a VM after it has stopped here.
+func (s *Survey) CheckReleasable(ctx context.Context, images []domxml.Disk) error {
+	if !slices.ContainsFunc(images, func(d domxml.Disk) bool { return lvm.IsDevice(d.Path()) }) {
+		return nil
+	}
+	all, _ := s.logicalVolumes(ctx) // Locate reports the error
+	var own lvm.Volumes
+	for _, image := range images {
+		if v, ok := all.Find(image.Path()); ok {
+			own = append(own, v)
+		}
+	}
+	return all.CheckReleasable(s.Root, own)
+}
+
+func (lvmDriver) probe(ctx context.Context, _ string, _ Target) error {
+	_, err := lvm.Local.List(ctx)
+	return err
+}

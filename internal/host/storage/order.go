@@ -1,0 +1,163 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// ErrAbandoned means that the kernel has lockspaces that no dlm_controld can take over.
+var ErrAbandoned = errors.New("dlm_controld or corosync exited while this node held DLM locks; reboot this node")
+
+// step is the state of the storage, and the action that advances it, if there is one.
+type step struct {
+	state  cluster.StorageState
+	reason string
+	run    func(context.Context) error
+}
+
+// scripted reports whether cluster services start and stop s, typically after DRBD. Those
+// services cannot wait for it, nor for the mounts that depend on it.
+func (s Service) scripted(c *conf.Config) bool {
+	return c.DLM.CLVMDScript || s == GFS2 && c.DLM.GFS2Script
+}
+
+// nextStep defines the start order. It only reads local files, so it cannot hang on shared storage.
+func (s *Supervisor) nextStep(c *conf.Config) step {
+	h, p := s.Host, &s.progress
+	lvm, mounts := h.LVMLocking() == LockingDLM, h.ConfiguredMounts()
+	wanted := c.DLM.Wanted || lvm || len(mounts) > 0
+	if CLVMD.scripted(c) {
+		lvm = lvm && p.LocksStarted
+	}
+	if GFS2.scripted(c) {
+		mounts = nil
+	}
+	p.Mounted = p.Mounted || len(mounts) == 0
+	if !wanted && !p.DLM {
+		return step{}
+	}
+	if err := h.Prerequisites(c); err != nil {
+		if !p.Mounted && len(c.Nodes) > 1 { // services would write to the empty mount points
+			return step{state: cluster.StorageFailed, reason: err.Error()}
+		}
+		return step{state: cluster.StorageUnavailable, reason: err.Error()}
+	}
+	start := func(what string, run func(context.Context) error) step {
+		return step{cluster.StorageStarting, what, run}
+	}
+	dlm, clvmd := h.System.PID(dlmControld) != 0, lvm && !p.CLVMDStopped
+	switch {
+	case !dlm && len(h.Lockspaces()) > 0:
+		p.DLM = true
+		return step{state: cluster.StorageFailed, reason: ErrAbandoned.Error()}
+	case !dlm || !p.DLM:
+		return start("starting DLM", func(ctx context.Context) error { return s.startDLM(ctx, c) })
+	case clvmd && (!p.LocksStarted || h.LVMLockdPID() == 0):
+		return start("starting shared volume groups", s.startGroups)
+	case !p.Mounted && !p.GFS2Stopped:
+		return start("mounting GFS2 file systems", s.mountAll)
+	case lvm && p.CLVMDStopped:
+		return step{state: cluster.StorageStopped, reason: "clvmd is stopped; run service clvmd start"}
+	case len(mounts) > 0 && p.GFS2Stopped:
+		return step{state: cluster.StorageStopped, reason: "gfs2 is stopped; run service gfs2 start"}
+	}
+	return step{state: cluster.StorageReady}
+}
+
+// Prerequisites returns what an administrator must fix before shared storage can start.
+func (h Host) Prerequisites(c *conf.Config) error {
+	switch {
+	case len(c.Nodes) == 1:
+		return errors.New("DLM needs corosync, which a cluster of one node does not run")
+	case !h.System.Installed(dlmControld):
+		return errors.New("dlm_controld is not installed; install the package dlm-controld (dlm on RPM systems)")
+	case !h.kernelHasDLM():
+		return errors.New("the running kernel has no dlm module; install a kernel that has it, such as linux-image-amd64, or the extra modules of this one")
+	case h.LVMLocking() == LockingDLM && !h.System.Installed(lvmlockd):
+		return errors.New("lvmlockd is not installed; install the package lvm2-lockd")
+	case h.System.PID(dlmControld) != 0:
+		return nil
+	case onlyWatchdogFencing(c):
+		return errors.New("fence_watchdog does not release DLM locks; configure power or storage fencing")
+	}
+	return h.CheckDLMConf()
+}
+
+// onlyWatchdogFencing reports whether starting DLM would leave the cluster without automatic fencing.
+func onlyWatchdogFencing(c *conf.Config) bool {
+	watchdog := false
+	for _, d := range c.FenceDevices {
+		switch d.Agent {
+		case "fence_watchdog":
+			watchdog = true
+		case "fence_manual":
+		default:
+			return false
+		}
+	}
+	return watchdog
+}
+
+// killUsersAfter is how long a busy GFS2 mount can delay the shutdown of the host.
+const killUsersAfter = 30 * time.Second
+
+// leave stops the storage in reverse order. After a failure the node remains a member and retries.
+func (s *Supervisor) leave(ctx context.Context, shutdown bool) {
+	if !s.progress.DLM {
+		return
+	}
+	if s.leaveSince.IsZero() {
+		s.leaveSince = time.Now()
+		s.progress.Mounted = false
+		s.publish(cluster.StorageStopping, "stopping shared storage")
+	}
+	if shutdown && time.Since(s.leaveSince) > killUsersAfter {
+		s.killMountUsers(ctx)
+	}
+	for _, stop := range []func(context.Context) error{s.unmountAll, s.stopGroups, s.stopDLM} {
+		if err := stop(ctx); err != nil {
+			s.publish(cluster.StorageFailed, "cannot leave the cluster: "+err.Error())
+			return
+		}
+	}
+	s.progress, s.leaveSince = progress{Format: progressFormat}, time.Time{}
+	s.publish(cluster.StorageStopped, "the node is leaving the cluster")
+}
+
+func (s *Supervisor) startDLM(ctx context.Context, c *conf.Config) error {
+	h := s.Host
+	if err := h.writeDLMFiles(c, s.FenceCommand); err != nil || h.System.PID(dlmControld) != 0 {
+		return err
+	}
+	if !h.exists(lockspaceDir) {
+		if _, err := h.System.Run(ctx, "modprobe", "dlm"); err != nil {
+			return err
+		}
+	}
+	if !h.exists("/sys/kernel/config/dlm") {
+		_, err := h.System.Run(ctx, "mount", "-t", "configfs", "configfs", "/sys/kernel/config")
+		if err != nil && !h.exists("/sys/kernel/config/dlm") { // systemd also mounts it when the module loads
+			return err
+		}
+	}
+	// Options override dlm.conf. cmand does the startup fencing and applies the fencing delays.
+	argv := []string{dlmControld, "--foreground", "--enable_fencing=1", "--enable_startup_fencing=0", "--post_join_delay=0", "--enable_concurrent_fencing=1"}
+	return h.System.Start(ctx, argv, func() bool {
+		status, _ := h.System.Run(ctx, "dlm_tool", "status")
+		return strings.Contains(status, " M add ") // a member
+	})
+}
+
+func (s *Supervisor) stopDLM(ctx context.Context) error {
+	h := s.Host
+	if await(ctx, daemonTimeout, func() bool { return len(h.Lockspaces()) == 0 }) != nil {
+		return fmt.Errorf("DLM lockspaces are still in use: %s", strings.Join(h.Lockspaces(), ", "))
+	}
+	return h.System.Stop(ctx, dlmControld)
+}

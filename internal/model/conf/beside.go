@@ -1,0 +1,128 @@
+package conf
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Beside returns what there is to say about the file as the successor of the
+// configuration that is in force: what is in the way of an update, and what that does to
+// each service, a warning where one is removed or restarted. changes are those between
+// the two; st is the cluster's status: without one services are left out.
+func (d *Document) Beside(running *Document, changes []Change, st *cluster.Status) Faults {
+	var faults Faults
+	say := func(severity Severity, element, key, value, format string, args ...any) {
+		faults = append(faults, d.FaultAt(severity, element, key, value, fmt.Sprintf(format, args...)))
+	}
+	config, _ := d.Config()
+	now, _ := running.Config()
+	if config.Name != now.Name {
+		say(Error, "cluster", "name", config.Name, "the running cluster is named %q, and an update cannot change the name", now.Name)
+	}
+	if config.Version <= now.Version {
+		say(Error, "cluster", "config_version", strconv.Itoa(config.Version), "config_version %d must be greater than the active version, %d", config.Version, now.Version)
+	}
+	faults = append(faults, d.NeedsFullStop(now)...)
+	if st == nil {
+		return faults
+	}
+	consequence := Consequences(config, *st)
+	for _, change := range changes {
+		if change.Service == "" {
+			continue
+		}
+		severity := Advice
+		if change.Effect == Removed || change.Effect == Whole {
+			severity = Warning
+		}
+		element, name, _ := strings.Cut(change.Service, ":")
+		say(severity, element, "name", name, "%s (%s)", change, consequence(change))
+	}
+	return faults
+}
+
+// Consequences returns a function that says what a change does to its service, as that is now.
+// The text is empty if the change is about no service. after is the configuration with the changes.
+func Consequences(after *Config, st cluster.Status) func(Change) string {
+	configured, states := after.ServicesByName(), make(map[string]cluster.Service, len(st.Services))
+	for _, s := range st.Services {
+		states[s.Name] = s
+	}
+	return func(c Change) string { return c.consequence(configured[c.Service], states[c.Service], st) }
+}
+
+func (c Change) consequence(s *Service, now cluster.Service, st cluster.Status) string {
+	owner := ""
+	for _, m := range st.Members {
+		if now.Owner != 0 && m.ID == now.Owner && runs(now.State) {
+			owner = cmp.Or(m.Name, m.ID.String())
+		}
+	}
+	goesOn := ""
+	if owner != "" {
+		goesOn = "; keeps running on " + owner
+	}
+	switch c.Effect {
+	case Added:
+		switch {
+		case s == nil:
+		case s.VM == nil && s.Autostart:
+			return "its resources are stopped on every node first; then it is started"
+		case s.VM == nil:
+			return "its resources are stopped on every node first; it is not started because autostart is 0"
+		case !s.Autostart:
+			return "not started because autostart is 0; left running if it already runs"
+		}
+		return "will be started, or left running if it already runs"
+	case Removed:
+		switch {
+		case owner == "":
+			return withoutOwner(now, st)
+		case now.Flags&cluster.Frozen != 0:
+			return "left running on " + owner + " and no longer managed, because it is frozen"
+		}
+		if name, isVM := strings.CutPrefix(c.Service, "vm:"); isVM {
+			return "WILL BE STOPPED on " + owner + "; to keep it running, use ccs --releasevm " + name
+		}
+		return "WILL BE STOPPED on " + owner
+	case Immediate:
+		return "applies immediately" + goesOn
+	case NextStart:
+		return "applies at the next start" + goesOn
+	case NextMigration:
+		return "applies at the next migration" + goesOn
+	case Parts, Whole:
+		switch {
+		case owner == "":
+			return withoutOwner(now, st)
+		case now.Flags&cluster.Frozen != 0:
+			return "applies when unfrozen; keeps running on " + owner
+		case c.Effect == Whole:
+			return "WILL BE RESTARTED on " + owner
+		}
+		return "applies immediately; the other resources keep running on " + owner
+	}
+	return ""
+}
+
+// runs reports whether a service in that state may run on its owner.
+func runs(s cluster.State) bool {
+	switch s {
+	case cluster.Stopped, cluster.Disabled, cluster.Uninitialized, cluster.Recovering:
+		return false
+	}
+	return true
+}
+
+// withoutOwner describes a service that no member owns. Only some states prove that it is stopped.
+func withoutOwner(s cluster.Service, st cluster.Status) string {
+	switch s.State {
+	case cluster.Recoverable, cluster.Failed, cluster.Uninitialized:
+		return "may still be running on " + st.NodeName(s.LastOwner, "a node that has not reported")
+	}
+	return "not running"
+}

@@ -1,0 +1,57 @@
+package conf
+
+import (
+	"time"
+
+	"github.com/beevik/etree"
+
+	"fangnetz/internal/model/timing"
+)
+
+// Timing returns the settings from which the safety timeouts are derived.
+func (c *Config) Timing() timing.Settings {
+	device := c.Device()
+	return timing.Settings{Nodes: len(c.Nodes), Token: c.Totem.Token, Consensus: c.Totem.Consensus, Inquorate: c.InquorateTimeout,
+		Device: max(device.Timeout, device.SyncTimeout)}
+}
+
+// RingTimeout is the time within which a fenced node must have left the membership.
+func (c *Config) RingTimeout() time.Duration { return timing.Derive(c.Timing()).Confirm }
+
+// checkTimeouts warns of timeouts that do not fit each other.
+func (r *reader) checkTimeouts(totem *etree.Element, c *Config) {
+	if len(c.Nodes) <= 2 {
+		return
+	}
+	t, token := timing.Derive(c.Timing()), c.Totem.Token
+	if t.Consensus < token {
+		r.fault(Warning, totem, "consensus", "consensus %d is shorter than token %d: during a membership change, a healthy node that pauses for %v is fenced; remove consensus or set it to at least %d",
+			t.Consensus.Milliseconds(), token.Milliseconds(), t.Consensus, timing.DefaultConsensus(token, len(c.Nodes)).Milliseconds())
+	}
+	needed := t.LinkRecovery - t.Stale
+	if c.InquorateTimeout >= needed {
+		return
+	}
+	at, key := r.d.root().SelectElement("rm"), "inquorate_timeout"
+	if _, given := attr(at, key); !given {
+		at, key = totem, "token"
+	}
+	seconds := func(d time.Duration) int { return int((d + time.Second - 1) / time.Second) }
+	r.fault(Warning, at, key, "inquorate_timeout %d is too short for token %d and consensus %d: to allow time for recovery from a network failure, VMs are not killed until %d s after corosync hangs; lower the token or set inquorate_timeout to at least %d",
+		seconds(c.InquorateTimeout), token.Milliseconds(), t.Consensus.Milliseconds(), seconds(t.VMKill), seconds(needed))
+}
+
+// pathFailover is how long multipath commonly takes to give up a path.
+const pathFailover = 30 * time.Second
+
+// checkPathFailover warns if a quorum disk loses its votes during a path failover by default.
+func (r *reader) checkPathFailover(root *etree.Element, c *Config) {
+	q := c.QuorumDisk
+	if _, chosen := attr(root.SelectElement("cman"), "quorum_dev_poll"); q == nil || chosen {
+		return
+	}
+	if needed := pathFailover + q.SyncTimeout/4 + 2*q.Interval; q.VoteTimeout < needed {
+		r.fault(Advice, root.SelectElement("quorumd"), "", `a node that depends on the quorum disk destroys its VMs if the disk stalls for %v; <cman quorum_dev_poll="%d"/> outlasts a path failover of %v`,
+			q.VoteTimeout, max(needed, 45*time.Second).Milliseconds(), pathFailover)
+	}
+}

@@ -1,0 +1,143 @@
+package conf
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/beevik/etree"
+
+	"fangnetz/internal/model/timing"
+)
+
+// totemNumber is a number of <totem> that corosync 3 has too (corosync.conf(5)).
+type totemNumber struct {
+	key         string
+	least, most int
+	own         int // what corosync takes without it; 0: it works it out, or it is 0
+}
+
+// totemNumbers are those that have no field of their own. corosync does not
+// start with less than the least, and some of what is beyond the most makes it
+// end or hang.
+var totemNumbers = []totemNumber{
+	{"token_retransmits_before_loss_const", 1, 1000, 10}, // not the original's: see corosync.conf of package corosync
+	{"token_retransmit", minTimeout, maxTimeout, 0},
+	{"hold", 1, maxTimeout, 0},
+	{"join", minTimeout, maxTimeout, 50},
+	{"send_join", 0, 10000, 0},
+	{"merge", minTimeout, maxTimeout, 200},
+	{"downcheck", minTimeout, maxTimeout, 1000},
+	{"fail_recv_const", 1, 1000000, 2500},
+	{"seqno_unchanged_const", 1, 1000000, 30},
+	{"heartbeat_failures_allowed", 0, 1000, 0},
+	{"max_network_delay", minTimeout, maxTimeout, 50},
+	{"window_size", 1, 1000, 50},
+	{"max_messages", 1, 1000, 17},
+	{"miss_count_const", 1, 1000000, 5},
+}
+
+// Times that corosync takes, milliseconds: it refuses to start with less than
+// 30, and cannot divide a token of less than 150 into four.
+const (
+	minTimeout = 30
+	maxTimeout = 3600 * 1000
+	minToken   = 150
+)
+
+// Bytes that a network may carry in a packet: every IPv4 network carries 576.
+const (
+	minMTU = 576
+	maxMTU = 65535
+)
+
+// totem reads <totem> (cluster.conf, "totem"). What corosync would not start
+// with is warned of and left out.
+func (r *reader) totem(e *etree.Element, c *Config) {
+	t := &c.Totem
+	r.ticks(e, "token", time.Millisecond, minToken, &t.Token)
+	r.ticks(e, "consensus", time.Millisecond, minTimeout, &t.Consensus)
+	r.secAuth(e, t)
+	if c.KeyFile == "" {
+		r.text(e, "keyfile", &c.KeyFile)
+	}
+	if n, ok := r.within(e, "netmtu", minMTU, maxMTU); ok {
+		t.NetMTU = n
+	}
+	switch mode, ok := attr(e, "rrp_mode"); {
+	case mode == "passive", mode == "active":
+		t.RRPMode = mode
+	case ok && mode != "none":
+		r.warn(e, "rrp_mode", "rrp_mode %q is ignored: expected none, passive or active", mode)
+	}
+	for _, number := range totemNumbers {
+		n, ok := r.within(e, number.key, number.least, number.most)
+		switch ms := int(t.Token / time.Millisecond); {
+		case !ok || n == number.own:
+			continue
+		case number.key == "token_retransmits_before_loss_const" && ms*5 < minTimeout*(5*n+1):
+			r.warn(e, number.key, "%s %d is ignored: a token of %d ms allows at most %d retransmits, %d ms apart", number.key, n, ms, (ms*5/minTimeout-1)/5, minTimeout)
+			continue
+		case number.key == "token_retransmit" && n >= ms, number.key == "hold" && n >= ms:
+			r.warn(e, number.key, "%s %d is ignored: expected less than the token, %d", number.key, n, ms)
+			continue
+		}
+		t.Extra = append(t.Extra, Attr{number.key, strconv.Itoa(n)})
+	}
+}
+
+// secAuth reads secauth. RHCS took an unknown word for on, and release 0.2.0 takes it for
+// off. Nodes that disagree cannot communicate, so it stays off, and an update cannot introduce it.
+func (r *reader) secAuth(e *etree.Element, t *Totem) {
+	v, given := attr(e, "secauth")
+	if !given {
+		return
+	}
+	on, known := Bool(v)
+	switch t.SecAuth = on; {
+	case !known:
+		r.fault(Unpushable, e, "secauth", `secauth %q leaves cluster traffic unencrypted, unlike in RHCS: expected "on" or "off"; a cluster that runs with this value needs "off" until all nodes are stopped`, v)
+	case !on && v != "off":
+		r.warn(e, "secauth", `secauth %q turns encryption off, although in RHCS only "off" did; write "on" or "off"`, v)
+	}
+}
+
+// agreement makes sure that join is no longer than consensus: corosync does not
+// start otherwise.
+func (r *reader) agreement(e *etree.Element, c *Config) {
+	t := &c.Totem
+	join, at := 50, -1
+	for i, a := range t.Extra {
+		if a.Key == "join" {
+			join, at = atoi(a.Value), i
+		}
+	}
+	if given := int(t.Consensus / time.Millisecond); given > 0 && join > given {
+		r.warn(e, "consensus", "consensus %d is ignored: expected at least join, %d", given, join)
+		t.Consensus = 0
+	}
+	consensus := timing.DefaultConsensus(t.Token, len(c.Nodes))
+	if most := int(consensus / time.Millisecond); t.Consensus == 0 && join > most && at >= 0 {
+		r.warn(e, "join", "join %d is ignored: expected at most %d, unless consensus is raised to match", join, most)
+		t.Extra = append(t.Extra[:at:at], t.Extra[at+1:]...)
+	}
+}
+
+// within takes a number within bounds; others are ignored.
+func (r *reader) within(e *etree.Element, key string, least, most int) (int, bool) {
+	v, ok := attr(e, key)
+	if !ok {
+		return 0, false
+	}
+	if n := atoi(v); isNumber(v) && n >= least && n <= most {
+		return n, true
+	}
+	r.warn(e, key, "%s %q is ignored: expected a number from %d to %d", key, v, least, most)
+	return 0, false
+}
+
+// port takes a UDP port.
+func (r *reader) port(e *etree.Element, key string, to *int) {
+	if n, ok := r.within(e, key, 1, 65535); ok {
+		*to = n
+	}
+}

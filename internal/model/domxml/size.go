@@ -1,0 +1,59 @@
+package domxml
+
+import (
+	"cmp"
+	"encoding/xml"
+	"math"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// SizeOf returns the size in a definition, or zero if it has none. It uses <memory> rather than
+// <currentMemory>, because a guest can use all of it until its balloon driver loads.
+func SizeOf(definition string) cluster.Size {
+	var d struct {
+		Memory  amount   `xml:"memory"`
+		Devices []amount `xml:"devices>memory>target>size"`
+		Cells   []struct {
+			Amount uint64 `xml:"memory,attr"`
+			Unit   string `xml:"unit,attr"`
+		} `xml:"cpu>numa>cell"`
+		VCPU struct {
+			Max     uint16 `xml:",chardata"`
+			Current uint16 `xml:"current,attr"`
+		} `xml:"vcpu"`
+	}
+	if xml.Unmarshal([]byte(definition), &d) != nil {
+		return cluster.Size{}
+	}
+	var numa cluster.MiB
+	for _, cell := range d.Cells {
+		numa += Memory(cell.Amount, cell.Unit)
+	}
+	if numa > 0 { // libvirt then adds the memory devices, which <memory> already includes
+		for _, device := range d.Devices {
+			numa += Memory(device.Amount, device.Unit)
+		}
+	}
+	return cluster.Size{Memory: max(numa, Memory(d.Memory.Amount, d.Memory.Unit)), CPUs: int(cmp.Or(d.VCPU.Current, d.VCPU.Max, 1))}
+}
+
+type amount struct {
+	Amount uint64 `xml:",chardata"`
+	Unit   string `xml:"unit,attr"`
+}
+
+// maxMemory is 1 PiB. It keeps sums of mistyped sizes from overflowing.
+const maxMemory = 1 << 30
+
+// Memory converts an amount in one of libvirt's units, rounding up. The default is KiB. M and MiB
+// are powers of 1024, and MB is a power of 1000.
+func Memory(amount uint64, unit string) cluster.MiB {
+	unit = strings.ToLower(cmp.Or(unit, "k"))
+	base, power := 1024.0, max(0, strings.IndexByte("bkmgtpe", unit[0]))
+	if unit[1:] == "b" {
+		base = 1000
+	}
+	return cluster.MiB(min(maxMemory, math.Ceil(float64(amount)*math.Pow(base, float64(power))/(1<<20))))
+}

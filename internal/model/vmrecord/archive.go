@@ -1,0 +1,142 @@
+package vmrecord
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strconv"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Replaced records are archived as KIND-NUMBER. Each kind has its own limit, so a guest that
+// writes to its TPM all the time cannot push out an older definition.
+const (
+	kindDefinition = "definition" // replaced by a generation with another definition
+	kindMoved      = "moved"      // the last generation from one node
+	kindState      = "state"      // any other replaced generation
+	kindLocal      = "local"      // found in this node's libvirt, and different from the record
+	kindUnreadable = "unreadable" // a current file that this release could not read
+
+	keptPerKind = 10
+)
+
+// Copy is a stored record.
+type Copy struct {
+	ID      string // the file name
+	Version cluster.RecordVersion
+	Record
+}
+
+// Copies returns the readable copies of a record, newest first, and an error for the others.
+func Copies(files Files, service string) ([]Copy, error) {
+	names, failed := files.List(service)
+	var copies []Copy
+	for _, name := range names {
+		if kind, number := splitID(name); name != Current && (number == 0 || kind == kindUnreadable) {
+			continue
+		}
+		if c, err := Read(files, service, name); err == nil {
+			copies = append(copies, c)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			failed = errors.Join(failed, err)
+		}
+	}
+	slices.SortFunc(copies, func(a, b Copy) int { return cmp.Or(b.Version.Compare(a.Version), cmp.Compare(a.ID, b.ID)) })
+	return copies, failed
+}
+
+// splitID returns number 0 for a file that is not an archived record.
+func splitID(id string) (kind string, number int) {
+	kind, digits, _ := strings.Cut(id, "-")
+	number, _ = strconv.Atoi(digits)
+	return kind, number
+}
+
+// archiveCurrent keeps the current file before next replaces it. The caller holds s.writing.
+func (s *Store) archiveCurrent(service string, next Copy) error {
+	data, err := s.files.Read(service, Current)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	old, unreadable := Read(s.files, service, Current)
+	if old.Version.Holder == s.local && next.Version.Holder != s.local {
+		if err := s.files.Write(service, installedFile, data); err != nil {
+			return err
+		}
+	}
+	kind := kindState
+	switch {
+	case old.Version.Hash == next.Version.Hash:
+		return nil
+	case unreadable != nil:
+		kind = kindUnreadable
+	case old.Definition != next.Definition:
+		kind = kindDefinition
+	case old.Version.Holder != next.Version.Holder:
+		kind = kindMoved
+	}
+	_, err = s.archive(service, kind, func(id string) error { return s.files.Write(service, id, data) })
+	return err
+}
+
+// archive writes the next file of a kind and removes the oldest ones.
+func (s *Store) archive(service, kind string, write func(id string) error) (id string, err error) {
+	names, err := s.files.List(service)
+	if err != nil {
+		return "", err
+	}
+	next := 1
+	for _, name := range names {
+		if k, number := splitID(name); k == kind {
+			next = max(next, number+1)
+		}
+	}
+	id = fmt.Sprintf("%s-%d", kind, next)
+	if err := write(id); err != nil {
+		return "", err
+	}
+	for _, name := range names {
+		if k, number := splitID(name); k == kind && number <= next-keptPerKind {
+			err = errors.Join(err, s.files.Remove(service, name))
+		}
+	}
+	return id, err
+}
+
+// localCopy encodes what was found in libvirt and returns the ID under which it is already
+// archived, if any.
+func (s *Store) localCopy(service string, found Local) (e Encoded, id string, err error) {
+	found.Disks, found.File = nil, FileState{} // they come from the cluster's record
+	if e.Payload, err = found.Encode(); err != nil {
+		return e, "", err
+	}
+	e.Version = cluster.RecordVersion{Hash: Hash(e.Payload), Holder: s.local, Modified: found.Modified}
+	names, err := s.files.List(service)
+	for _, name := range names {
+		if kind, _ := splitID(name); kind != kindLocal {
+			continue
+		}
+		if kept, err := readRecord(s.files, service, name); err == nil && kept.Version == e.Version {
+			return e, name, nil
+		}
+	}
+	return e, "", err
+}
+
+// keepLocal archives what was found in libvirt, once.
+func (s *Store) keepLocal(service string, found Local) (id string, isNew bool, err error) {
+	e, id, err := s.localCopy(service, found)
+	if err != nil || id != "" {
+		return id, false, err
+	}
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
+	id, err = s.archive(service, kindLocal, func(id string) error { return writeRecord(s.files, service, id, e) })
+	return id, true, err
+}

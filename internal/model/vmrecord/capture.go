@@ -1,0 +1,184 @@
+package vmrecord
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+)
+
+// Change is a proposal for the next generation of a record.
+type Change struct {
+	Payload  []byte
+	Modified int64
+	Running  bool // the VM runs on this node
+	Edit     bool // a stopped VM was defined or edited on a node other than the holder
+	Partial  bool // this node's libvirt lacks some of the state
+	// OnlyMoved is set if the record differs from its predecessor only in what describes the node.
+	OnlyMoved bool
+}
+
+// NextRefresh says when a node has to compare its libvirt with the record again, apart from notifications.
+type NextRefresh int
+
+const (
+	Never      NextRefresh = iota // the node has no state of the VM
+	InNextRole                    // another role can give the node something to do
+	Soon                          // the domain was in transition, or the record had not arrived
+)
+
+// Refresh compares this node's libvirt with the record and does what the role of the node
+// allows. It returns the change to propose, or nil. A change can come with ErrIncomplete.
+func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.RecordRole) (change *Change, next NextRefresh, err error) {
+	base := k.newest(&svc)
+	stored := base.Record
+	limited, cancel := context.WithTimeout(ctx, fileTime)
+	base.Record, _ = k.forFile(limited, svc, base) // a start reports these errors
+	cancel()
+	if (base.Version.IsZero() || base.File.Other) && role.SoleOwner {
+		if r, former, _ := k.inherited(ctx, svc, base.Version); former != "" {
+			base.Record = r
+		}
+	}
+	local, err := k.read(ctx, svc, base.Record)
+	switch {
+	case err != nil, local.InTransition:
+		return nil, Soon, err
+	case role.Holder && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
+		change, err = k.capture(ctx, svc, role, local, base, stored)
+	case local.Running, base.Version.Compare(role.Version) < 0:
+		// The cluster has yet to locate the VM, or this node has nothing to compare with.
+	case role.Editable && k.edited(svc, local, base):
+		change, err = k.captureEdit(svc, local, base)
+	case role.Disabled && role.Editable && role.HolderAbsent && stored.hasTemporaryDisks():
+		var payload []byte
+		if payload, err = stored.withoutTemporaryDisks().Encode(); err == nil {
+			change = &Change{Payload: payload, Modified: base.Version.Modified + 1, Edit: true, Partial: true}
+		}
+	case role.Quiet && !base.Version.IsZero() && base.Version.Holder != k.Store.local:
+		err = k.removeLeftovers(ctx, svc, local, base.Record)
+	}
+	switch {
+	case base.Version.Compare(role.Version) < 0:
+		next = Soon
+	case local.Exists || stored.hasTemporaryDisks():
+		next = InNextRole
+	}
+	return change, next, err
+}
+
+// capture records the state on the node that runs the VM, or ran it last. base is the stored
+// record, adapted to this node's definition file.
+func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.RecordRole, local Local, base Copy, stored Record) (*Change, error) {
+	arrived := role.Version.Holder != k.Store.local
+	incomplete := !base.Empty() || local.Transient && !base.Transient
+	if arrived && local.Exists && domxml.SameUUID(local.UUID, base.UUID) && incomplete {
+		err := k.Host.CompleteArrival(ctx, svc, base.Record)
+		if err == nil {
+			local, err = k.read(ctx, svc, base.Record)
+		}
+		if err != nil || local.InTransition {
+			return nil, err
+		}
+	}
+	r := local.Record
+	if domxml.SameUUID(r.UUID, base.UUID) {
+		r.NVRAM, r.TPM = orRecorded(r.NVRAM, base.variablesFor(r.Definition)), orRecorded(r.TPM, base.TPM)
+	}
+	outdatedBase := base.Version.Compare(role.Version) < 0
+	var unreadable error
+	if r.Unreadable = local.Unreadable != nil; r.Unreadable {
+		switch neverRead := r.NVRAM != nil && !r.NVRAM.Exists() || r.TPM != nil && !r.TPM.Exists(); {
+		case outdatedBase: // the store may be on the same disk
+			return nil, local.Unreadable
+		case neverRead:
+			return nil, fmt.Errorf("%w: %w", ErrUnrecordable, local.Unreadable)
+		}
+		unreadable = fmt.Errorf("%w; %w", local.Unreadable, ErrIncomplete)
+	}
+	if role.Disabled && !local.Running {
+		r = r.withoutTemporaryDisks()
+	}
+	payload, err := r.Encode()
+	if err != nil {
+		return nil, err
+	}
+	firstRun := local.Running && role.Version.Term == 0
+	unchanged := Hash(payload) == role.Version.Hash && base.Version == role.Version
+	if unchanged && !arrived && !firstRun || outdatedBase && !local.Exists {
+		return nil, unreadable
+	}
+	onlyMoved := arrived && base.Version == role.Version && r.sameExceptNode(stored)
+	return &Change{Payload: payload, Modified: max(local.Modified, role.Version.Modified), Running: local.Running, OnlyMoved: onlyMoved}, unreadable
+}
+
+func (r Record) sameExceptNode(other Record) bool {
+	a, errA := r.withoutNode().Encode()
+	b, errB := other.withoutNode().Encode()
+	return errA == nil && errB == nil && bytes.Equal(a, b)
+}
+
+// withoutNode clears what depends on the node that runs the VM.
+func (r Record) withoutNode() Record {
+	r = r.withoutIdentity()
+	for _, s := range []*State{r.NVRAM, r.TPM} {
+		if s != nil {
+			s.Modified = 0
+		}
+	}
+	r.File.Node = 0
+	return r
+}
+
+func (r Record) hasTemporaryDisks() bool { return slices.ContainsFunc(r.Disks, Disk.temporary) }
+
+func (r Record) withoutTemporaryDisks() Record {
+	r.Disks = slices.DeleteFunc(slices.Clone(r.Disks), Disk.temporary)
+	return r
+}
+
+// edited reports whether an administrator has defined the VM here since the record was made.
+func (k Keeper) edited(svc conf.Service, local Local, base Copy) bool {
+	if base.Version.IsZero() {
+		return true
+	}
+	if !local.Exists || local.Modified <= base.Version.Modified || local.containedIn(base.Record) {
+		return false
+	}
+	if installed, ok := k.installed(svc); ok && installed.Definition == local.Definition {
+		return false
+	}
+	_, ignoredAs, err := k.Store.localCopy(svc.FullName(), local) // it was made while the VM ran elsewhere
+	return err == nil && ignoredAs == ""
+}
+
+// captureEdit records the local definition together with the newest known state. It also makes
+// the first record of a stopped VM.
+func (k Keeper) captureEdit(svc conf.Service, local Local, base Copy) (*Change, error) {
+	if local.Unreadable != nil {
+		return nil, local.Unreadable
+	}
+	r, partial := local.Record, false
+	if definition, modified := k.Legacy(&svc); definition != "" && modified >= local.Modified {
+		partial, r.Definition = definition != r.Definition, definition
+	}
+	if r.Definition == "" {
+		return nil, nil
+	}
+	if domxml.SameUUID(r.UUID, base.UUID) {
+		r.NVRAM, r.TPM, r.Disks = newerState(r.NVRAM, base.variablesFor(r.Definition)), newerState(r.TPM, base.TPM), base.Disks
+		if r.Empty() && !base.Empty() {
+			partial, r.Metadata = true, base.Metadata
+		}
+	}
+	payload, err := r.Encode()
+	if err != nil {
+		return nil, err
+	}
+	partial = partial || r.NVRAM != local.NVRAM || r.TPM != local.TPM
+	return &Change{Payload: payload, Modified: local.Modified, Edit: true, Partial: partial}, nil
+}

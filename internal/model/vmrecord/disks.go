@@ -1,0 +1,135 @@
+package vmrecord
+
+import (
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/model/domxml"
+)
+
+// Disk is a writable disk of a running VM.
+type Disk struct {
+	Target  string   // such as vda
+	Source  string   // the image that receives the writes
+	Backing []string `json:",omitempty"` // its backing files, nearest first
+	// Outdated is the image that the definition still names although the running VM has
+	// switched to Source, for example through a snapshot of a VM that was created from a file.
+	Outdated string `json:",omitempty"`
+	// Hotplugged is set for a disk that was attached without changing the definition.
+	Hotplugged bool `json:",omitempty"`
+	// Defined is set if a Hotplugged disk is missing only from this node's file.
+	Defined bool `json:",omitempty"`
+	// XML is the <disk> element. Release 0.3 stored it only if the disk was Outdated or Hotplugged.
+	XML string `json:",omitempty"`
+}
+
+// temporary reports whether the disk is in no definition. Disabling the VM detaches it.
+func (d Disk) temporary() bool { return d.Hotplugged && !d.Defined }
+
+// Resolver maps the name of an image to a canonical one, so that a symbolic link or a pool
+// volume (domxml.VolumePrefix) compares equal to its file.
+type Resolver func(image string) string
+
+// RunningDisks returns the disks in the live XML of a domain. configured is the definition
+// for its next start, and previous are the disks in its last record. The history tells a disk
+// that has left its definition behind from an edit that waits for the next start.
+func RunningDisks(live, configured *domxml.Document, previous []Disk) []Disk {
+	named := map[string]string{}
+	for _, e := range configured.Disks {
+		named[e.Target.Dev] = e.Image()
+	}
+	var disks []Disk
+	for i, e := range live.Disks {
+		if !e.Durable() {
+			continue
+		}
+		d := Disk{Target: e.Target.Dev, Source: e.Image(), XML: live.DiskXML(i)}
+		for _, b := range e.Chain()[1:] {
+			d.Backing = append(d.Backing, b.Image())
+		}
+		var before Disk
+		if i := slices.IndexFunc(previous, func(p Disk) bool { return p.Target == d.Target }); i >= 0 {
+			before = previous[i]
+		}
+		switch image, defined := named[d.Target]; {
+		case !defined:
+			d.Hotplugged, d.Defined = before.Target == "" || before.Hotplugged, before.Defined
+		case image == d.Source:
+		case image == before.Source, image == before.Outdated, slices.Contains(d.Backing, image):
+			d.Outdated = image
+		}
+		disks = append(disks, d)
+	}
+	return disks
+}
+
+// Difference describes how the disk differs from the definition; it is empty if it does not.
+func (d Disk) Difference() string {
+	switch {
+	case d.Defined:
+		return fmt.Sprintf("disk %s (%s) is missing from this node's definition", d.Target, d.Source)
+	case d.Hotplugged:
+		return fmt.Sprintf("disk %s (%s) was hot-plugged and is not in the definition", d.Target, d.Source)
+	case d.Outdated != "":
+		return fmt.Sprintf("disk %s uses %s, but the definition names %s", d.Target, d.Source, d.Outdated)
+	}
+	return ""
+}
+
+// endangered returns the disks to whose backing files a definition would write. They are all that
+// concerns another VM: ApplyDisks refuses the definition, and cannot attach them.
+func endangered(disks []Disk, definition string) (found []Disk) {
+	domain, _ := domxml.Parse(definition) // an invalid definition writes nothing
+	for _, d := range disks {
+		if slices.ContainsFunc(domain.Disks, func(e domxml.Disk) bool { return e.Durable() && slices.Contains(d.Backing, e.Image()) }) {
+			found = append(found, Disk{Target: d.Target, Source: d.Source, Backing: d.Backing})
+		}
+	}
+	return found
+}
+
+// Apply is ApplyDisks for a whole record: it also removes the disks that the VM has left.
+func (r Record) Apply(domain *domxml.Document, resolve Resolver) (differences []string, err error) {
+	for _, image := range r.File.Detached {
+		if i := slices.IndexFunc(domain.Disks, func(e domxml.Disk) bool { return e.Durable() && e.Image() == image }); i >= 0 {
+			differences = append(differences, fmt.Sprintf("disk %s (%s) was detached, but is still in this node's definition", domain.Disks[i].Target.Dev, image))
+			domain.DetachDisk(i)
+		}
+	}
+	changed, err := ApplyDisks(domain, r.Disks, resolve)
+	for _, d := range changed {
+		differences = append(differences, d.Difference())
+	}
+	return differences, err
+}
+
+// ApplyDisks changes a definition so that the VM starts on the disks it last ran on, and
+// returns the disks that it changed. It fails if the VM would write to one of their backing files.
+func ApplyDisks(domain *domxml.Document, disks []Disk, resolve Resolver) (changed []Disk, err error) {
+	for _, d := range disks {
+		conflicts := func(e domxml.Disk) bool { return e.Target.Dev == d.Target || e.Image() == d.Source }
+		outdated := slices.IndexFunc(domain.Disks, func(e domxml.Disk) bool { return e.Durable() && e.Image() == d.Outdated })
+		switch {
+		case d.XML == "":
+			continue
+		case d.Hotplugged && !slices.ContainsFunc(domain.Disks, conflicts):
+			err = domain.AttachDisk(d.XML)
+		case !d.Hotplugged && outdated >= 0:
+			err = domain.ReplaceImage(outdated, d.XML)
+		default:
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		changed = append(changed, d)
+	}
+	for _, e := range domain.Disks {
+		for _, d := range disks {
+			if e.Durable() && slices.ContainsFunc(d.Backing, func(b string) bool { return resolve(b) == resolve(e.Image()) }) {
+				return nil, fmt.Errorf("disk %s would write to %s, which is a backing file of %s, the image that the VM last ran on", e.Target.Dev, e.Image(), d.Source)
+			}
+		}
+	}
+	return changed, nil
+}

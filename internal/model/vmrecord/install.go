@@ -1,0 +1,239 @@
+package vmrecord
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+)
+
+// Prepare installs a VM's record in libvirt and returns it for the start. It refuses if this
+// node lacks version newest. If newest is zero, the cluster does not replicate a record of this
+// VM: the start uses definition, and a stored record only supplies state that is newer than
+// this node's.
+func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.RecordVersion, definition string) (Record, error) {
+	name, c := svc.FullName(), k.newest(&svc)
+	if c.Version.Compare(newest) < 0 {
+		return Record{}, fmt.Errorf("this node lacks generation %d of the VM record (%s); start a node that has it, "+
+			"or accept an older copy with 'cmand record restore %s ID'", newest.Generation, k.Store.files.Path(name, Current), name)
+	}
+	inherited, former, err := k.inherited(ctx, svc, c.Version)
+	switch {
+	case err != nil:
+		return Record{}, err
+	case former != "":
+		if _, repeated := k.Store.renames.LoadOrStore([2]string{former, name}, true); !repeated { // a failing start is retried
+			k.Warn("the VM was renamed; starting it with the state recorded under its former name", "service", name, "former", former)
+		}
+		c.Record = inherited
+	case c.Version.IsZero():
+		return Record{Definition: definition}, nil
+	default:
+		if c.Record, err = k.forFile(ctx, svc, c); err != nil {
+			return Record{}, err
+		}
+	}
+	r := c.Record
+	local, err := k.Host.ReadState(ctx, svc, r)
+	if local.InTransition { // it can disappear before the start, which would then find no state
+		return r, errors.New("libvirt is still starting the VM or receiving a migration of it")
+	}
+	if err != nil || local.Running {
+		return r, err
+	}
+	if r.File.Other {
+		file, err := k.Host.DefinitionFile(ctx, svc)
+		if err != nil {
+			return Record{}, err
+		}
+		return Record{Disks: endangered(local.Disks, file.Text)}, k.prepareOther(ctx, svc, local, r)
+	}
+	if newest.IsZero() && former == "" {
+		r.Definition, r.NVRAM, r.TPM, r.Metadata = definition, newerState(local.NVRAM, r.NVRAM), newerState(local.TPM, r.TPM), local.Metadata
+	} else if local, err = k.removeConflicts(ctx, svc, local, r); err != nil {
+		return r, err
+	}
+	if err := k.checkNotRenamed(svc, local, c); err != nil {
+		return r, err
+	}
+	if local.Exists && r.UUID != "" && !domxml.SameUUID(local.UUID, r.UUID) {
+		return r, nil // an unrelated VM has this name, and the start reports that
+	}
+	if id, _, err := k.preserve(svc, local, r); err != nil {
+		return r, err
+	} else if id != "" {
+		k.Warn("replacing this node's copy of the VM with the cluster's record; 'cmand record restore' can bring the copy back", "service", name, "copy", id)
+	}
+	if !r.NVRAM.Exists() && k.variablesOfOther(svc, local, r.UUID) {
+		if err := k.Host.RemoveState(ctx, svc, []*State{local.NVRAM}); err != nil {
+			return r, err
+		}
+	}
+	if r.Unreadable {
+		k.Warn("starting the VM with the last UEFI variables and TPM state that its former node could read; later changes are lost", "service", name)
+	}
+	return r, k.Host.InstallState(ctx, svc, r)
+}
+
+// prepareOther prepares the start from a file that describes another VM than the record r. The
+// first generation of the new VM turns r into a copy.
+func (k Keeper) prepareOther(ctx context.Context, svc conf.Service, local Local, r Record) error {
+	k.Warn("the XML file describes another VM than the record, so the VM starts without the recorded disks, UEFI variables, TPM and snapshots; "+
+		"if it is the same VM, put the recorded UUID into the file and run 'cmand record restore'", "service", svc.FullName(), "uuid", r.UUID)
+	if local.Exists && !domxml.SameUUID(local.UUID, r.UUID) {
+		return nil
+	}
+	if _, _, err := k.preserve(svc, local, r.withoutIdentity()); err != nil {
+		return err
+	}
+	var states []*State
+	if local.NVRAM.Exists() && k.Store.otherName(svc.FullName(), fingerprint{UUID: r.UUID}, cluster.RecordVersion{}) == "" {
+		states = append(states, local.NVRAM) // its default path depends only on the name
+	}
+	return k.Host.RemoveState(ctx, svc, states)
+}
+
+// variablesOfOther reports whether the local UEFI variables are those of an earlier VM with this
+// name, which is archived and does not live on under another name.
+func (k Keeper) variablesOfOther(svc conf.Service, local Local, uuid string) bool {
+	if !local.NVRAM.Exists() {
+		return false
+	}
+	copies, _ := Copies(k.Store.files, svc.FullName()) // an unreadable copy only leaves the file in place
+	return slices.ContainsFunc(copies, func(c Copy) bool {
+		renamed := k.Store.otherName(svc.FullName(), fingerprint{UUID: c.UUID}, cluster.RecordVersion{}) != ""
+		return !c.Version.IsZero() && !domxml.SameUUID(c.UUID, uuid) && !renamed && local.NVRAM.SameContent(c.NVRAM)
+	})
+}
+
+// ExplainStart adds the remedy to the error of a start that included a temporary disk.
+func (r Record) ExplainStart(service string, err error) error {
+	i := slices.IndexFunc(r.Disks, Disk.temporary)
+	if i < 0 {
+		return err
+	}
+	return fmt.Errorf("%w; %s; to start without it, run 'clusvcadm -d %s' or 'cmand record restore --forget-disks %[3]s current', and enable the VM",
+		err, r.Disks[i].Difference(), service)
+}
+
+// StartFailed notes that the definition which a failed start may have left is not an administrator's.
+func (k Keeper) StartFailed(svc conf.Service, r Record) error {
+	payload, err := r.Encode()
+	if err != nil || r.UUID == "" {
+		return err
+	}
+	return writeRecord(k.Store.files, svc.FullName(), installedFile, Encoded{Version: cluster.RecordVersion{Hash: Hash(payload)}, Payload: payload})
+}
+
+// installed returns the last generation that this node held, if cmand has not removed it yet.
+func (k Keeper) installed(svc conf.Service) (Record, bool) {
+	if c, err := Read(k.Store.files, svc.FullName(), Current); err == nil && c.Version.Holder == k.Store.local {
+		return c.Record, true // its successor is still being written
+	}
+	c, err := Read(k.Store.files, svc.FullName(), installedFile)
+	return c.Record, err == nil
+}
+
+// preserve archives the local state unless a record contains it; the ID is then empty.
+func (k Keeper) preserve(svc conf.Service, local Local, newest Record) (id string, isNew bool, err error) {
+	if local.containedIn(newest) {
+		return "", false, nil
+	}
+	if installed, ok := k.installed(svc); ok && local.containedIn(installed.withoutIdentity()) {
+		return "", false, nil
+	}
+	if id, isNew, err = k.Store.keepLocal(svc.FullName(), local); err != nil {
+		return "", false, fmt.Errorf("cannot save this node's copy of the VM before replacing it: %w", err)
+	}
+	return id, isNew, nil
+}
+
+// withoutIdentity returns a record whose state files are compared by content only.
+func (r Record) withoutIdentity() Record {
+	for _, s := range []**State{&r.NVRAM, &r.TPM} {
+		if *s != nil {
+			anonymous := **s
+			anonymous.Identity, *s = "", &anonymous
+		}
+	}
+	return r
+}
+
+// removeLeftovers cleans up on a node that is not the holder. It removes what the cluster has
+// left in libvirt, so that nobody edits or starts an outdated copy. It archives an
+// administrator's own copy, because an incoming migration would overwrite it.
+func (k Keeper) removeLeftovers(ctx context.Context, svc conf.Service, local Local, newest Record) error {
+	if _, err := k.Store.Flush(svc.FullName()); err != nil {
+		return err
+	}
+	local, err := k.removeConflicts(ctx, svc, local, newest)
+	if err != nil {
+		return err
+	}
+	installed, wasHolder := k.installed(svc)
+	if wasHolder && (!local.Exists || local.Definition == installed.Definition) {
+		if err := k.remove(ctx, svc, local, newest); err != nil {
+			return err
+		}
+		if err := k.Store.files.Remove(svc.FullName(), installedFile); !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		return nil
+	}
+	id, isNew, err := k.preserve(svc, local, newest)
+	if fromFile := newest.File.Named != nil; isNew && !fromFile && local.Definition != newest.Definition {
+		k.Warn("ignoring this node's definition of the VM, which differs from the cluster's record; edit a VM on the node that runs it", "service", svc.FullName(), "copy", id)
+	}
+	return err
+}
+
+// removeConflicts removes domains that prevent libvirt from defining the VM: the same VM under
+// its former name, and a former VM with the same name. It returns the remaining local state.
+func (k Keeper) removeConflicts(ctx context.Context, svc conf.Service, local Local, newest Record) (Local, error) {
+	former := svc
+	if former.Name = local.OtherName; former.Name != "" && k.Conf.Service(former.FullName()) == nil && k.Definition(&former) != "" {
+		vm := *svc.VM
+		vm.Path, former.VM = "", &vm // cluster.conf no longer names the file that has the former name
+		renamed, err := k.Host.ReadState(ctx, former, Record{})
+		if err == nil && renamed.Exists && !renamed.Running {
+			local.OtherName, err = "", k.remove(ctx, former, renamed, newest)
+		}
+		if err != nil {
+			return local, err
+		}
+	}
+	if !local.Exists || domxml.SameUUID(local.UUID, newest.UUID) {
+		return local, nil
+	}
+	copies, _ := Copies(k.Store.files, svc.FullName()) // an unreadable copy only leaves the domain in place
+	if !slices.ContainsFunc(copies, func(c Copy) bool { return !c.Version.IsZero() && domxml.SameUUID(c.UUID, local.UUID) }) {
+		return local, nil
+	}
+	if err := k.remove(ctx, svc, local, newest); err != nil {
+		return local, err
+	}
+	return k.Host.ReadState(ctx, svc, newest)
+}
+
+// remove archives the local state if necessary and deletes it. State files are deleted only if
+// they are known not to be the files that the holder uses.
+func (k Keeper) remove(ctx context.Context, svc conf.Service, local Local, newest Record) error {
+	if _, _, err := k.preserve(svc, local, newest); err != nil {
+		return err
+	}
+	var private []*State
+	for _, s := range []struct{ local, recorded *State }{{local.NVRAM, newest.NVRAM}, {local.TPM, newest.TPM}} {
+		if !s.local.Exists() || !s.recorded.Exists() {
+			continue
+		}
+		if s.recorded.Identity != "" && s.local.Identity != s.recorded.Identity {
+			private = append(private, s.local)
+		}
+	}
+	return k.Host.RemoveState(ctx, svc, private)
+}

@@ -1,0 +1,135 @@
+package vmrecord
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+)
+
+// Host is this node's libvirt (package hypervisor).
+type Host interface {
+	// ReadState returns what libvirt keeps for a VM. base is the newest record: it locates the
+	// state files of a domain that libvirt no longer knows, and supplies the disks of a stopped VM.
+	ReadState(ctx context.Context, svc conf.Service, base Record) (Local, error)
+	// InstallState writes the state files of a stopped VM. Its snapshots and checkpoints
+	// replace the existing ones as soon as the domain exists.
+	InstallState(ctx context.Context, svc conf.Service, r Record) error
+	// DefinitionFile returns the VM's xmlfile or file in path, if any.
+	DefinitionFile(ctx context.Context, svc conf.Service) (XMLFile, error)
+	// CompleteArrival adds what a manual migration leaves behind: the checkpoints and snapshots
+	// of r, and its persistent definition.
+	CompleteArrival(ctx context.Context, svc conf.Service, r Record) error
+	// RemoveState undefines a stopped domain and deletes the given state files. A domain stays
+	// defined if libvirt keeps it in the file that cluster.conf names.
+	RemoveState(ctx context.Context, svc conf.Service, states []*State) error
+}
+
+// Local is the state of a VM on this node.
+type Local struct {
+	Record
+	Exists  bool // libvirt knows the domain
+	Running bool
+	// InTransition is set while libvirt is starting, migrating or snapshotting the domain; the record is then empty.
+	InTransition bool
+	// Modified is when the domain was last edited, or the present time for a running VM, in
+	// milliseconds since the epoch; 0 if unknown.
+	Modified int64
+	// OtherName is another domain that has the UUID of the base record.
+	OtherName string
+	// Unreadable is why the UEFI variables or the TPM cannot be read. They then appear to be missing.
+	Unreadable error
+}
+
+// Keeper moves state between this node's libvirt and its store.
+type Keeper struct {
+	Host  Host
+	Store *Store
+	Conf  *conf.Config
+	// Legacy returns a definition that release 0.2.0 stored, and the time of its file.
+	Legacy func(svc *conf.Service) (definition string, modified int64)
+	Warn   func(text string, args ...any)
+}
+
+// Definition returns the definition that this node has stored for a VM, if any.
+func (k Keeper) Definition(svc *conf.Service) string {
+	if definition, _ := k.Legacy(svc); definition != "" { // removed whenever a record is stored
+		return definition
+	}
+	return k.newest(svc).Definition
+}
+
+// newest returns an empty copy if the stored one is unreadable.
+func (k Keeper) newest(svc *conf.Service) Copy {
+	c, err := k.Store.Newest(svc.FullName())
+	if err != nil {
+		k.Warn("cannot read the VM record; requesting it from another node", "service", svc.FullName(), "err", err)
+		return Copy{}
+	}
+	return c
+}
+
+// read returns the state of a VM on this node. A domain that only has the name of the recorded VM
+// inherits nothing from base.
+func (k Keeper) read(ctx context.Context, svc conf.Service, base Record) (Local, error) {
+	local, err := k.Host.ReadState(ctx, svc, base)
+	if err == nil && local.Exists && !local.InTransition && !base.describes(local.UUID) {
+		base.Disks, base.File = endangered(base.Disks, local.Definition), FileState{Node: base.File.Node, UUID: base.File.UUID, Named: base.File.Named}
+		local, err = k.Host.ReadState(ctx, svc, base)
+	}
+	local.followFile(base)
+	return local, err
+}
+
+// containedIn reports whether replacing the local state with r loses nothing.
+func (l Local) containedIn(r Record) bool {
+	state := func(local, recorded *State) bool {
+		return !local.Exists() || local.Supersedes(recorded) || local.SameContent(recorded)
+	}
+	subset := func(local, recorded []Snapshot) bool {
+		return !slices.ContainsFunc(local, func(s Snapshot) bool { return !slices.Contains(recorded, s) })
+	}
+	sameFiles := state(l.NVRAM, r.NVRAM) && state(l.TPM, r.TPM)
+	sameDomain := l.Definition == r.Definition && subset(l.Snapshots, r.Snapshots) && subset(l.Checkpoints, r.Checkpoints)
+	return sameFiles && (!l.Exists || sameDomain)
+}
+
+// SameContent reports whether both states exist and have equal files.
+func (s *State) SameContent(other *State) bool {
+	return s.Exists() && other.Exists() && maps.EqualFunc(s.Files, other.Files, bytes.Equal)
+}
+
+// variablesFor returns the recorded UEFI variables, unless a definition creates its store from
+// another template.
+func (r Record) variablesFor(definition string) *State {
+	if definition == r.Definition {
+		return r.NVRAM
+	}
+	before, _ := domxml.Parse(r.Definition) // an invalid definition has no template
+	now, _ := domxml.Parse(definition)
+	if a, b := before.OS.NVRAM.Template, now.OS.NVRAM.Template; a != "" && b != "" && a != b {
+		return nil
+	}
+	return r.NVRAM
+}
+
+// orRecorded returns the recorded state if the VM has the device and its files are missing.
+// libvirt deletes them after a migration, and a power failure can leave them empty. Another path is
+// another store, which libvirt creates.
+func orRecorded(local, recorded *State) *State {
+	if local != nil && !local.Exists() && recorded.Exists() && local.Path == recorded.Path {
+		return recorded
+	}
+	return local
+}
+
+// newerState is orRecorded for a node that is not known to have run the VM last.
+func newerState(local, recorded *State) *State {
+	if local.Exists() && recorded.Exists() && local.Path == recorded.Path && local.Modified < recorded.Modified {
+		local = &State{Path: local.Path}
+	}
+	return orRecorded(local, recorded)
+}

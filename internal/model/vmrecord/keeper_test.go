@@ -1,0 +1,114 @@
+package vmrecord
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// stubHost reports one state and records what is removed.
+type stubHost struct {
+	Host
+	local     Local
+	file      XMLFile
+	stopped   bool // the disks come from the base record
+	undefined bool
+	deleted   []*State
+}
+
+func (h *stubHost) ReadState(_ context.Context, _ conf.Service, base Record) (Local, error) {
+	if h.stopped {
+		h.local.Disks = base.Disks
+	}
+	return h.local, nil
+}
+func (h *stubHost) InstallState(context.Context, conf.Service, Record) error { return nil }
+
+func (h *stubHost) DefinitionFile(context.Context, conf.Service) (XMLFile, error) { return h.file, nil }
+
+func (h *stubHost) RemoveState(_ context.Context, _ conf.Service, states []*State) error {
+	h.undefined, h.deleted = true, states
+	return nil
+}
+
+func newKeeper(t *testing.T, local Record) (Keeper, *stubHost, conf.Service) {
+	host := &stubHost{local: Local{Record: local, Exists: true}}
+	k := Keeper{Host: host, Store: newStore(t), Legacy: func(*conf.Service) (string, int64) { return "", 0 }, Warn: func(string, ...any) {}}
+	return k, host, conf.Service{Type: "vm", Name: strings.TrimPrefix(service, "vm:")}
+}
+
+func TestStartIsRefusedWithoutNewestRecord(t *testing.T) {
+	k, _, svc := newKeeper(t, withTPM("d", "old"))
+	put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 3}, withTPM("d", "old"))
+	_, err := k.Prepare(t.Context(), svc, cluster.RecordVersion{Term: 1, Generation: 4}, "")
+	if err == nil || !strings.Contains(err.Error(), k.Store.files.Path(service, Current)) {
+		t.Errorf("Prepare: %v; want an error that names the file", err)
+	}
+}
+
+func TestStartKeepsTheOnlyCopyOfATPM(t *testing.T) {
+	k, _, svc := newKeeper(t, withTPM("d", "only here"))
+	_, err := k.Prepare(t.Context(), svc, put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1, Holder: 2}, withTPM("d", "other")), "")
+	must(t, err)
+	if c, err := Read(k.Store.files, service, "local-1"); err != nil || string(c.TPM.Files["state"]) != "only here" {
+		t.Errorf("local-1: %v, %v", c, err)
+	}
+}
+
+func TestLostTPMFileDoesNotReplaceTheRecord(t *testing.T) {
+	k, _, svc := newKeeper(t, Record{UUID: "u", Definition: "d", TPM: &State{Path: "/tpm"}})
+	v := put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1, Holder: 1}, withTPM("d", "keys"))
+	if change, _, err := k.Refresh(t.Context(), svc, cluster.RecordRole{Version: v, Holder: true}); change != nil || err != nil {
+		t.Errorf("Refresh proposed %v, %v; want no change", change, err)
+	}
+}
+
+func TestRestoreChecksNameAndDisks(t *testing.T) {
+	ranOnCopy := []Disk{{Target: "vda", Source: "/copy"}}
+	for definition, want := range map[string]string{
+		"<domain><name>other</name></domain>":    `belongs to the VM "other"`,
+		domainWith(t, "vda=/abandoned").String(): "last ran on /copy",
+		domainWith(t, "vda=/copy").String():      "<nil>",
+	} {
+		if got := fmt.Sprint(checkRestorable("a", Record{Definition: definition, Disks: ranOnCopy})); !strings.Contains(got, want) {
+			t.Errorf("%s: %s; want %s", definition, got, want)
+		}
+	}
+}
+
+func TestLeftoversOfAFencedNode(t *testing.T) {
+	for identity, private := range map[string]bool{"own disk": true, "holder's directory": false} {
+		local, newest := withTPM("d", "unreplicated"), withTPM("d", "after failover")
+		local.TPM.Identity, newest.TPM.Identity = identity, "holder's directory"
+		k, host, svc := newKeeper(t, local)
+		host.local.Modified = 1 << 50 // its clock is ahead
+		put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1, Holder: 1}, withTPM("d", "replicated"))
+		v := put(t, k.Store, cluster.RecordVersion{Term: 2, Generation: 2, Holder: 2}, newest)
+		change, _, err := k.Refresh(t.Context(), svc, cluster.RecordRole{Version: v, Quiet: true, Editable: true})
+		if change != nil || err != nil || !host.undefined {
+			t.Errorf("%s: change %v, error %v, undefined %v", identity, change, err, host.undefined)
+		}
+		_, missing := Read(k.Store.files, service, "local-1")
+		if saved, deleted := missing == nil, len(host.deleted) > 0; saved != private || deleted != private {
+			t.Errorf("%s: saved %v, deleted %v; want both %v", identity, saved, deleted, private)
+		}
+	}
+}
+
+func TestMoveIsNoChange(t *testing.T) {
+	for content, want := range map[string]bool{"keys": true, "new keys": false} {
+		local := withTPM("d", content)
+		local.TPM.Identity, local.TPM.Modified = "own disk", 7
+		k, host, svc := newKeeper(t, local)
+		host.local.Running = true
+		v := put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1, Holder: 2}, withTPM("d", "keys"))
+		change, _, err := k.Refresh(t.Context(), svc, cluster.RecordRole{Version: v, SoleOwner: true})
+		if err != nil || change == nil || change.OnlyMoved != want {
+			t.Errorf("%s: %+v, %v; want OnlyMoved %v", content, change, err, want)
+		}
+	}
+}

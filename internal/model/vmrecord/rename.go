@@ -1,0 +1,93 @@
+package vmrecord
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+)
+
+// fingerprint recognizes a VM whatever its name. It is in the header of a record file, so that
+// the store can index it without decoding the payload.
+type fingerprint struct {
+	UUID   string   `json:",omitempty"`
+	Images []string `json:",omitempty"` // the disks, as the VM's definition names them
+}
+
+func (r Record) fingerprint() fingerprint {
+	f := fingerprint{UUID: r.UUID}
+	for _, d := range r.Disks {
+		if !d.Hotplugged {
+			f.Images = append(f.Images, cmp.Or(d.Outdated, d.Source))
+		}
+	}
+	return f
+}
+
+// matches compares UUIDs, or the first disks if f has no UUID.
+func (f fingerprint) matches(recorded fingerprint) bool {
+	if f.UUID != "" {
+		return domxml.SameUUID(f.UUID, recorded.UUID)
+	}
+	return len(f.Images) > 0 && len(recorded.Images) > 0 && f.Images[0] == recorded.Images[0]
+}
+
+// otherName returns the other service with the latest record of the same VM, if that is newer than own.
+func (s *Store) otherName(service string, f fingerprint, own cluster.RecordVersion) (name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	latest := own.Modified
+	for other, recorded := range s.fingerprints {
+		if modified := s.stored[other].Modified; other != service && modified > latest && f.matches(recorded) {
+			name, latest = other, modified
+		}
+	}
+	return name
+}
+
+// inherited returns the record that a VM with an XML file had under its former name, if any.
+// libvirt knows nothing about such a VM while it is stopped, so `virsh domrename` cannot carry its state over.
+func (k Keeper) inherited(ctx context.Context, svc conf.Service, own cluster.RecordVersion) (r Record, former string, err error) {
+	file, err := k.Host.DefinitionFile(ctx, svc)
+	if file.Text == "" || err != nil {
+		return r, "", err
+	}
+	domain, err := domxml.Open(file.Text)
+	if err != nil {
+		return r, "", err
+	}
+	f := Record{UUID: domain.UUID, Disks: RunningDisks(domain, domain, nil)}.fingerprint()
+	if former = k.Store.otherName(svc.FullName(), f, own); former == "" || k.Conf.Service(former) != nil {
+		return r, "", nil
+	}
+	c, err := k.Store.Newest(former)
+	if err != nil {
+		return r, "", err
+	}
+	c.Definition = file.Text
+	local, err := k.Host.ReadState(ctx, svc, c.Record)
+	if err != nil {
+		return r, "", err
+	}
+	if local.NVRAM != nil && c.NVRAM != nil { // its default path contains the name
+		c.NVRAM.Path = local.NVRAM.Path
+	}
+	r, err = c.ForFile(file, k.Store.local)
+	return r, former, err
+}
+
+// checkNotRenamed refuses to revive a VM under its old name, which would run it twice.
+func (k Keeper) checkNotRenamed(svc conf.Service, local Local, c Copy) error {
+	current := local.OtherName
+	if current == "" && !local.Exists && !c.Transient {
+		current = strings.TrimPrefix(k.Store.otherName(svc.FullName(), fingerprint{UUID: c.UUID}, c.Version), "vm:")
+	}
+	if current == "" {
+		return nil
+	}
+	return fmt.Errorf("the VM with UUID %s is now named %q; correct the name in cluster.conf, or define a new VM named %q", c.UUID, current, svc.Name)
+}

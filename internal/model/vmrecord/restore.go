@@ -1,0 +1,47 @@
+package vmrecord
+
+import (
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+)
+
+// Restore returns the payload that makes a stored copy the newest generation. The disks stay
+// those that the VM last ran on, because restoring a record does not roll back their content.
+func (k Keeper) Restore(svc *conf.Service, id string, forgetDisks bool) ([]byte, error) {
+	c, err := Read(k.Store.files, svc.FullName(), id)
+	if err != nil {
+		return nil, err
+	}
+	if c.Disks, c.File = nil, (FileState{}); !forgetDisks {
+		newest := k.newest(svc)
+		c.Disks, c.File = newest.Disks, newest.File
+	}
+	if id != Current {
+		if err := checkRestorable(svc.Name, c.Record); err != nil {
+			return nil, err
+		}
+	}
+	return c.withoutIdentity().Encode() // the next start must overwrite the files, even on the same node
+}
+
+// checkRestorable verifies that a copy belongs to the VM and uses the disks in r.
+func checkRestorable(name string, r Record) error {
+	domain, err := domxml.Open(r.Definition)
+	if err != nil {
+		return err
+	}
+	if domain.Name != "" && domain.Name != name {
+		return fmt.Errorf("the copy belongs to the VM %q", domain.Name)
+	}
+	ApplyDisks(domain, r.Disks, func(image string) string { return image }) // a backing file is reported below
+	for _, e := range domain.Disks {
+		if i := slices.IndexFunc(r.Disks, func(d Disk) bool { return d.Target == e.Target.Dev && d.Source != e.Image() }); i >= 0 && e.Durable() {
+			return fmt.Errorf("the copy uses %s as disk %s, but the VM last ran on %s; add --forget-disks to accept that, "+
+				"and correct the definition before the start if necessary", e.Image(), e.Target.Dev, r.Disks[i].Source)
+		}
+	}
+	return nil
+}

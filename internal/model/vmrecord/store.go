@@ -1,0 +1,188 @@
+package vmrecord
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
+	"sync"
+
+	"fangnetz/internal/model/cluster"
+)
+
+const (
+	// Current is the ID of the newest stored generation.
+	Current = "current"
+	// installedFile is the last generation that this node held or tried to start. It exists until the
+	// definition has been removed from this node's libvirt.
+	installedFile = "installed"
+)
+
+// Store holds one node's copies of all records, by service name. A received generation is
+// usable at once, so a slow or full disk does not delay a start. It is safe for concurrent use.
+type Store struct {
+	renames sync.Map // pairs of former and current name that have been logged
+	failing sync.Map // services whose last Flush has failed
+
+	files Files
+	local cluster.NodeID
+
+	writing chan struct{} // held while files are written
+
+	mu           sync.Mutex
+	stored       map[string]cluster.RecordVersion // on disk
+	fingerprints map[string]fingerprint           // of those
+	unsaved      map[string]Encoded               // newer than stored
+	received     chan struct{}                    // closed and replaced by Receive
+}
+
+// Open reads the index of the store. The store is usable even after an error: it lacks the
+// unreadable records, and other nodes send them again.
+func Open(files Files, local cluster.NodeID) (*Store, error) {
+	s := &Store{files: files, local: local, writing: make(chan struct{}, 1), fingerprints: map[string]fingerprint{},
+		stored: map[string]cluster.RecordVersion{}, unsaved: map[string]Encoded{}, received: make(chan struct{})}
+	services, failed := files.Services()
+	for _, service := range services {
+		e, err := readRecord(files, service, Current)
+		if err == nil {
+			s.stored[service], s.fingerprints[service] = e.Version, e.fingerprint
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			failed = errors.Join(failed, err)
+		}
+	}
+	return s, failed
+}
+
+// Versions returns the versions that are on disk.
+func (s *Store) Versions() map[string]cluster.RecordVersion {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return maps.Clone(s.stored)
+}
+
+// Leftovers returns the services whose state this node has yet to remove from its libvirt.
+func (s *Store) Leftovers() []string {
+	services, _ := s.files.Services() // Open reports this error
+	return slices.DeleteFunc(services, func(service string) bool {
+		names, _ := s.files.List(service)
+		return !slices.Contains(names, installedFile)
+	})
+}
+
+// Has reports whether Load would return version v or a newer one.
+func (s *Store) Has(service string, v cluster.RecordVersion) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.has(service, v)
+}
+
+func (s *Store) has(service string, v cluster.RecordVersion) bool {
+	return s.stored[service].Compare(v) >= 0 || s.unsaved[service].Version.Compare(v) >= 0
+}
+
+// Await returns when the store has version v, or when ctx ends.
+func (s *Store) Await(ctx context.Context, service string, v cluster.RecordVersion) {
+	for {
+		s.mu.Lock()
+		has, received := s.has(service, v), s.received
+		s.mu.Unlock()
+		if has {
+			return
+		}
+		select {
+		case <-received:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// Receive accepts a generation in memory, unless the store has a newer one. Flush writes it.
+func (s *Store) Receive(service string, e Encoded) error {
+	if Hash(e.Payload) != e.Version.Hash {
+		return fmt.Errorf("generation %d of %s: checksum mismatch", e.Version.Generation, service)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.has(service, e.Version) {
+		s.unsaved[service] = e
+		close(s.received)
+		s.received = make(chan struct{})
+	}
+	return nil
+}
+
+// Flush writes the newest received generation, archives the one that it replaces, and returns
+// the version on disk.
+func (s *Store) Flush(service string) (cluster.RecordVersion, error) {
+	s.writing <- struct{}{}
+	defer func() { <-s.writing }()
+	s.mu.Lock()
+	next, unsaved := s.unsaved[service]
+	stored := s.stored[service]
+	s.mu.Unlock()
+	if !unsaved {
+		return stored, nil
+	}
+	successor, err := Decode(next.Payload)
+	if err != nil {
+		return stored, err
+	}
+	next.fingerprint = successor.fingerprint()
+	if err := s.archiveCurrent(service, Copy{Current, next.Version, successor}); err != nil {
+		return stored, err
+	}
+	if err := writeRecord(s.files, service, Current, next); err != nil {
+		return stored, err
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.stored[service], s.fingerprints[service] = next.Version, next.fingerprint
+	if s.unsaved[service].Version == next.Version {
+		delete(s.unsaved, service)
+	}
+	return next.Version, nil
+}
+
+// BeginsFailing takes the result of a Flush, and reports whether it is the first failure in a row.
+func (s *Store) BeginsFailing(service string, err error) bool {
+	if err == nil {
+		s.failing.Delete(service)
+		return false
+	}
+	_, repeated := s.failing.LoadOrStore(service, true)
+	return !repeated
+}
+
+// Load returns the newest generation; it is zero if there is none. The store forgets a
+// generation that it cannot read, so that it accepts the generation again.
+func (s *Store) Load(service string) (Encoded, error) {
+	s.mu.Lock()
+	e, unsaved := s.unsaved[service]
+	stored := s.stored[service]
+	s.mu.Unlock()
+	if unsaved || stored.IsZero() {
+		return e, nil
+	}
+	e, err := readRecord(s.files, service, Current)
+	if err != nil {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.stored[service] == stored {
+			delete(s.stored, service)
+		}
+	}
+	return e, err
+}
+
+// Newest is Load followed by Decode.
+func (s *Store) Newest(service string) (Copy, error) {
+	e, err := s.Load(service)
+	if err != nil || e.Version.IsZero() {
+		return Copy{}, err
+	}
+	r, err := Decode(e.Payload)
+	return Copy{Current, e.Version, r}, err
+}

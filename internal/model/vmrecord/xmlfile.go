@@ -1,0 +1,185 @@
+package vmrecord
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+)
+
+const (
+	// maxFormer limits FileState.Former. A backup tool leaves an overlay behind at every run.
+	maxFormer = 64
+	// fileTime limits the reading of a file in a refresh, which must succeed without it.
+	fileTime = 2 * time.Second
+)
+
+// XMLFile is the file from which a node creates a VM (xmlfile or path). It is zero if there is none.
+type XMLFile struct {
+	Path, Text string
+	Modified   int64 // in milliseconds since the epoch
+}
+
+// FileState describes the XML file against which the disks of a record were compared. Each node
+// can have its own file, and a change of the disks usually reaches only one of them.
+type FileState struct {
+	Node  cluster.NodeID
+	UUID  string            `json:",omitempty"`
+	Named map[string]string // images by target; nil if Node has no file
+	// Other is set if the file describes another VM than the record.
+	Other bool `json:",omitempty"`
+	// Former are the images that the VM has run on and left, oldest first.
+	Former []string `json:",omitempty"`
+	// Detached are the former images that the file still has as additional disks.
+	Detached []string `json:",omitempty"`
+}
+
+// ForFile returns the record as it applies to the XML file of a node. A change of the file that
+// the record has seen is an edit. The file of another node may instead have missed a change.
+func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
+	r, seen := c.Record, c.File
+	if seen.Node == 0 { // the record is from release 0.3, or the VM had no file
+		seen = FileState{Node: node, UUID: r.UUID}
+	}
+	r.File = FileState{Node: node, Former: seen.Former}
+	if file.Text == "" {
+		return r, nil
+	}
+	domain, err := domxml.Open(file.Text)
+	if err != nil {
+		return c.Record, err
+	}
+	r.File.UUID, r.File.Named = domain.UUID, durableImages(domain)
+	foreign := seen.Node != node
+	predates := foreign && file.Modified <= c.Version.Modified
+	hasUUID, sameUUID := domain.UUID != "", domxml.SameUUID(domain.UUID, seen.UUID)
+	switch {
+	case r.UUID == "", domxml.SameUUID(domain.UUID, r.UUID):
+	case sameUUID && (hasUUID || maps.Equal(r.File.Named, seen.Named)):
+		r.File.Other = seen.Other
+	case hasUUID: // libvirt makes one up on each node on which a template is defined
+		elsewhere := foreign || c.File.Node == 0 && c.Version.Holder != node
+		replaced := !elsewhere && seen.UUID != ""
+		r.File.Other = replaced || !r.sharesDevice(domain)
+		if r.File.Other && predates && len(r.Disks) > 0 {
+			return c.Record, fmt.Errorf("%s is older than the VM record and describes another VM (UUID %s, expected %s); "+
+				"copy the file from the node that ran the VM last, or touch it to replace that VM", file.Path, domain.UUID, r.UUID)
+		}
+	default:
+		r.File.Other = len(r.Disks) > 0 && !predates && !r.sharesDevice(domain)
+	}
+	if r.File.Other {
+		return r, nil
+	}
+	r.Disks = slices.Clone(r.Disks)
+	for i, d := range r.Disks {
+		if image := r.File.Named[d.Target]; foreign && (seen.Named == nil || image != seen.Named[d.Target]) {
+			left := slices.Contains(seen.Former, image) || slices.Contains(d.Backing, image)
+			r.Disks[i] = d.against(image, left || predates)
+		}
+	}
+	for _, target := range slices.Sorted(maps.Keys(r.File.Named)) {
+		image := r.File.Named[target]
+		inUse := slices.ContainsFunc(r.Disks, func(d Disk) bool { return d.Target == target || d.Source == image })
+		missed := foreign && slices.Contains(seen.Former, image) && seen.Named[target] != image
+		if !inUse && (missed || slices.Contains(seen.Detached, image)) {
+			r.File.Detached = append(r.File.Detached, image)
+		}
+	}
+	return r, nil
+}
+
+// against compares a disk with the image that another node's file has at its target.
+func (d Disk) against(image string, stale bool) Disk {
+	temporary := d.temporary()
+	d.Outdated, d.Hotplugged, d.Defined = "", false, false
+	switch {
+	case image == "":
+		d.Hotplugged, d.Defined = true, !temporary
+	case image != d.Source && stale:
+		d.Outdated = image
+	}
+	return d
+}
+
+// durableImages returns the images of a domain by target.
+func durableImages(domain *domxml.Document) map[string]string {
+	images := map[string]string{}
+	for _, e := range domain.Disks {
+		if e.Durable() {
+			images[e.Target.Dev] = e.Image()
+		}
+	}
+	return images
+}
+
+// sharesDevice reports whether a definition has a MAC address of the recorded VM, or boots from
+// one of its images. Further disks prove nothing, because a data disk can pass to another VM.
+func (r Record) sharesDevice(domain *domxml.Document) bool {
+	if recorded, err := domxml.Open(r.Definition); err == nil {
+		if slices.ContainsFunc(domain.MACs(), func(mac string) bool { return slices.Contains(recorded.MACs(), mac) }) {
+			return true
+		}
+	}
+	first := slices.IndexFunc(domain.Disks, domxml.Disk.Durable)
+	if first < 0 {
+		return false
+	}
+	image := domain.Disks[first].Image()
+	return slices.Contains(r.File.Former, image) || slices.ContainsFunc(r.Disks, func(d Disk) bool {
+		return !d.temporary() && (d.Source == image || d.Outdated == image || slices.Contains(d.Backing, image))
+	})
+}
+
+// describes reports whether the domain with a UUID is the recorded VM. A VM that is created from a
+// file without a UUID gets a new one at every start.
+func (r Record) describes(uuid string) bool {
+	fromFile := r.File.Named != nil && !r.File.Other && (r.File.UUID == "" || domxml.SameUUID(r.File.UUID, uuid))
+	return r.UUID == "" || domxml.SameUUID(r.UUID, uuid) || fromFile
+}
+
+// followFile continues the file state of base in the state that was read from libvirt.
+func (l *Local) followFile(base Record) {
+	if l.File = base.File; l.File.Node == 0 || !l.Running {
+		return
+	}
+	l.File.Other = l.File.Other && l.File.UUID != "" // nobody replaces a VM while it runs
+	inUse := func(image string) bool {
+		return slices.ContainsFunc(l.Disks, func(d Disk) bool { return d.Source == image })
+	}
+	former := slices.Clone(base.File.Former)
+	for _, d := range base.Disks {
+		if !d.temporary() && !slices.Contains(former, d.Source) {
+			former = append(former, d.Source)
+		}
+	}
+	former = slices.DeleteFunc(former, inUse)
+	if excess := len(former) - maxFormer; excess > 0 { // a file that was never updated names one of the first
+		former = slices.Delete(former, maxFormer/2, maxFormer/2+excess)
+	}
+	l.File.Former, l.File.Detached = former, slices.DeleteFunc(slices.Clone(l.File.Detached), inUse)
+	l.Disks = slices.Clone(l.Disks)
+	for i, d := range l.Disks {
+		if image := l.File.Named[d.Target]; slices.Contains(former, image) { // an old file has come back
+			l.Disks[i].Outdated = image
+		}
+	}
+}
+
+// forFile is ForFile for this node. After an error it returns the record as it is.
+func (k Keeper) forFile(ctx context.Context, svc conf.Service, c Copy) (Record, error) {
+	if svc.VM == nil || svc.VM.XMLFile == "" && svc.VM.Path == "" {
+		c.File = FileState{}
+		return c.Record, nil
+	}
+	file, err := k.Host.DefinitionFile(ctx, svc)
+	if err != nil {
+		return c.Record, err
+	}
+	return c.ForFile(file, k.Store.local)
+}

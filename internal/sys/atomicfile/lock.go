@@ -1,0 +1,91 @@
+package atomicfile
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/sys/wait"
+)
+
+// LockTime is how long Lock waits for another editor.
+const LockTime = 30 * time.Second
+
+// Lock keeps other editors of the file at path waiting until unlock is called or the program
+// ends. It is an flock(2) of the file, which only those can hold up who may read it; of its
+// folder while there is none. What cannot be locked, as in a folder that is not there, needs
+// no unlocking. The error says that another editor did not end in time.
+func Lock(ctx context.Context, path string) (unlock func(), err error) {
+	ctx, cancel := context.WithTimeout(ctx, LockTime)
+	defer cancel()
+	for {
+		f, err := openLock(Follow(path))
+		if err != nil {
+			return func() {}, nil
+		}
+		err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+		busy := errors.Is(err, syscall.EWOULDBLOCK) || errors.Is(err, syscall.EINTR)
+		if busy && inherited(f) {
+			f.Close()
+			return func() {}, nil
+		}
+		if !busy && isLatest(f, Follow(path)) {
+			return func() { f.Close() }, nil
+		}
+		f.Close()
+		if wait.Sleep(ctx, 20*time.Millisecond) != nil {
+			return nil, fmt.Errorf("another program is editing %s: %w", path, ctx.Err())
+		}
+	}
+}
+
+// inherited reports whether the program that has started this one holds the lock, as flock(1)
+// does: an open file that was handed on shares it.
+func inherited(f *os.File) bool {
+	own, err := f.Stat()
+	if err != nil {
+		return false
+	}
+	entries, err := os.ReadDir("/proc/self/fd")
+	if err != nil {
+		return false
+	}
+	for _, e := range entries {
+		fd, err := strconv.Atoi(e.Name())
+		if err != nil {
+			continue
+		}
+		if flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil || flags&unix.FD_CLOEXEC != 0 {
+			continue // this program's own
+		}
+		if fi, err := os.Stat("/proc/self/fd/" + e.Name()); err == nil && os.SameFile(fi, own) && syscall.Flock(fd, syscall.LOCK_EX|syscall.LOCK_NB) == nil {
+			return true
+		}
+	}
+	return false
+}
+
+func openLock(path string) (*os.File, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // so that a FIFO does not block
+	if errors.Is(err, os.ErrNotExist) {
+		return os.Open(filepath.Dir(path))
+	}
+	return f, err
+}
+
+// isLatest reports whether no editor has put another file at path since f was opened.
+func isLatest(f *os.File, path string) bool {
+	now, err := os.Stat(path)
+	if err != nil {
+		return true // there is none
+	}
+	fi, err := f.Stat()
+	return err == nil && os.SameFile(fi, now)
+}

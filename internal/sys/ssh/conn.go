@@ -1,0 +1,119 @@
+package ssh
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	keepaliveInterval = 5 * time.Second
+	keepaliveTimeout  = 20 * time.Second // then the connection is taken for dead
+)
+
+// Conn is a connection that ends when the far end falls silent.
+type Conn struct {
+	*ssh.Client
+	transport *batchConn
+	redial    func() (*Conn, error) // logs in to the same host again
+	shut      func() bool           // sshd forwards no sockets; asked once
+}
+
+// RoundTrip returns the lowest round-trip time that TCP has measured. It is 0 through a proxy.
+func (c *Conn) RoundTrip() (rtt time.Duration) {
+	tcp, ok := c.transport.Conn.(*net.TCPConn)
+	if !ok {
+		return 0
+	}
+	if raw, err := tcp.SyscallConn(); err == nil {
+		raw.Control(func(fd uintptr) {
+			if info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+				rtt = time.Duration(info.Min_rtt) * time.Microsecond
+			}
+		})
+	}
+	return rtt
+}
+
+// session opens a session and returns the connection that carries it. Beyond sshd's
+// MaxSessions, that is a new connection, which closes with c.
+func (c *Conn) session() (*ssh.Session, *Conn, error) {
+	s, err := c.NewSession()
+	if _, refused := errors.AsType[*ssh.OpenChannelError](err); !refused {
+		return s, c, err
+	}
+	extra, err := c.redial()
+	if err != nil {
+		return nil, nil, err
+	}
+	go func() {
+		c.Wait()
+		extra.Close()
+	}()
+	s, err = extra.NewSession()
+	return s, extra, err
+}
+
+// keepalive asks for an answer at each interval, and closes the connection
+// when there is none within timeout; whatever the tunnel carries then ends
+// with an error.
+func (c *Conn) keepalive(interval, timeout time.Duration) {
+	gone := make(chan struct{})
+	go func() {
+		c.Wait()
+		close(gone)
+	}()
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-gone:
+			return
+		case <-tick.C:
+		}
+		silent := time.AfterFunc(timeout, func() { c.Close() })
+		_, _, err := c.SendRequest("keepalive@openssh.com", true, nil)
+		silent.Stop()
+		if err != nil {
+			return
+		}
+	}
+}
+
+// Run runs a command through the login shell and waits for it. The error holds what it printed to
+// stderr.
+func (c *Conn) Run(ctx context.Context, command string) error {
+	_, err := c.Output(ctx, command, "")
+	return err
+}
+
+// Output is Run with stdin for the command, and returns what it printed to stdout.
+func (c *Conn) Output(ctx context.Context, command, stdin string) (string, error) {
+	return wait.Call(ctx, func(ctx context.Context) (string, error) {
+		s, _, err := c.session()
+		if err != nil {
+			return "", err
+		}
+		stop := context.AfterFunc(ctx, func() { s.Close() })
+		defer stop()
+		defer s.Close()
+		var stdout, stderr bytes.Buffer
+		s.Stdin, s.Stdout, s.Stderr = strings.NewReader(stdin), &stdout, &stderr
+		if err = s.Run(command); err != nil && stderr.Len() > 0 {
+			err = fmt.Errorf("%w: %s", err, strings.TrimSpace(stderr.String()))
+		}
+		return stdout.String(), err
+	})
+}
+
+// Quote makes one shell word of s.
+func Quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

@@ -1,0 +1,254 @@
+// Package ssh dials other hosts as OpenSSH's ssh would: with its options, known
+// hosts and private keys (ssh_config(5), sshd(8) "SSH_KNOWN_HOSTS FILE FORMAT").
+// There is no user to ask: what ssh would ask for is refused.
+package ssh
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/crypto/ssh"
+
+	"fangnetz/internal/sys/wait"
+)
+
+const tryAgain = time.Second // after a host has turned a connection away
+
+// Destination is what a host is called on an ssh command line.
+type Destination struct {
+	Host string // a name for ~/.ssh/config to translate
+	User string // empty: as configured
+	Port string // empty: as configured
+	Key  string // file of the private key to log in with; empty: as configured
+	Any  bool   // trust any host key, as StrictHostKeyChecking no
+}
+
+// Dialer reaches other hosts as the ssh command of the running user does. Its
+// methods may be called from several goroutines at once.
+type Dialer struct {
+	File string            // options stand in this file alone (ssh -F); empty: the user's and the system's
+	Warn func(text string) // gets what is left out, once of each file; nil: it is not reported
+
+	ssh  string // program; empty: ssh
+	mu   sync.Mutex
+	said map[string]string // the last warning, by file
+}
+
+// warn tells of something in a file, unless that has been said already; empty:
+// nothing is wrong with it.
+func (d *Dialer) warn(file, text string) {
+	d.mu.Lock()
+	news := d.said[file] != text
+	if d.said == nil {
+		d.said = map[string]string{}
+	}
+	d.said[file] = text
+	d.mu.Unlock()
+	if news && text != "" && d.Warn != nil {
+		d.Warn(text)
+	}
+}
+
+// Dial connects and logs in with a private key. The error says which host, at
+// which address, and what failed.
+func (d *Dialer) Dial(ctx context.Context, to Destination) (*Conn, error) {
+	o, err := d.options(ctx, to)
+	if err != nil {
+		return nil, fmt.Errorf("ssh to %s: %w", to.Host, err)
+	}
+	s, err := o.resolve(to)
+	if err != nil {
+		return nil, fmt.Errorf("ssh to %s: %w", to.Host, err)
+	}
+	c, err := d.dial(ctx, s)
+	if err != nil {
+		return nil, fmt.Errorf("ssh to %s (%s@%s): %w", to.Host, s.user, net.JoinHostPort(s.host, s.port), err)
+	}
+	return c, nil
+}
+
+// dial logs in within the time given. A host that turns a connection away before
+// it has said a word, as sshd does at random when many log in at a time
+// (sshd_config(5), "MaxStartups"), is tried again.
+func (d *Dialer) dial(ctx context.Context, s sshOptions) (*Conn, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, s.timeout, fmt.Errorf("timed out after %v", s.timeout))
+	defer cancel()
+	var last error
+	until, _ := ctx.Deadline()
+	for {
+		c, err := d.login(ctx, s)
+		switch _, away := errors.AsType[turnedAway](err); {
+		case err == nil:
+			return c, nil
+		case away:
+			last = err
+		case last == nil || time.Now().Before(until):
+			return nil, err
+		}
+		if wait.Sleep(ctx, tryAgain) != nil {
+			return nil, last
+		}
+	}
+}
+
+// turnedAway says that the host closed the connection, with these words at most.
+type turnedAway struct{ words string }
+
+func (t turnedAway) Error() string {
+	return fmt.Sprintf("the remote sshd rejected the connection (%s); check its limit on concurrent logins (MaxStartups in sshd_config) and its bans (fail2ban, hosts.deny, PerSourcePenalties); add the nodes to PerSourcePenaltyExemptList", cmp.Or(t.words, "no reason given"))
+}
+
+// greeted keeps the begin of what a host sends.
+type greeted struct {
+	net.Conn
+	begin []byte
+}
+
+func (g *greeted) Read(b []byte) (int, error) {
+	n, err := g.Conn.Read(b)
+	if room := 255 - len(g.begin); room > 0 {
+		g.begin = append(g.begin, b[:min(n, room)]...)
+	}
+	return n, err
+}
+
+func (d *Dialer) login(ctx context.Context, s sshOptions) (*Conn, error) {
+	raw, err := d.connect(ctx, s) // before the keys: that there is no such host is the first thing to know
+	if err != nil {
+		return nil, fmt.Errorf("cannot connect: %w", err)
+	}
+	keys, err := s.signers()
+	if err != nil {
+		raw.Close()
+		return nil, err
+	}
+	algorithms, checkKey, err := d.hostKeyPolicy(ctx, s)
+	if err != nil {
+		raw.Close()
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { raw.Close() })
+	transport := newBatchConn(raw)
+	far := &greeted{Conn: transport}
+	conn, channels, requests, err := ssh.NewClientConn(far, net.JoinHostPort(s.host, s.port), &ssh.ClientConfig{
+		Config:            s.crypto,
+		User:              s.user,
+		Auth:              []ssh.AuthMethod{ssh.PublicKeys(keys...)},
+		HostKeyCallback:   checkKey,
+		HostKeyAlgorithms: algorithms,
+		ClientVersion:     "SSH-2.0-Fangnetz",
+	})
+	if !stop() && err == nil {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		raw.Close()
+		if ctx.Err() != nil {
+			return nil, fmt.Errorf("the login did not complete: %w", context.Cause(ctx))
+		}
+		if _, proxy := raw.(*proxyConn); !proxy && !bytes.Contains(far.begin, []byte("SSH-")) {
+			return nil, turnedAway{strings.TrimSpace(string(far.begin))}
+		}
+		return nil, s.failure(raw, err)
+	}
+	c := &Conn{Client: ssh.NewClient(conn, channels, requests), transport: transport}
+	c.shut = sync.OnceValue(c.forwardingProhibited)
+	c.redial = func() (*Conn, error) { return d.dial(context.Background(), s) }
+	go c.keepalive(keepaliveInterval, keepaliveTimeout)
+	return c, nil
+}
+
+// failure words why there was no login over raw.
+func (s sshOptions) failure(raw net.Conn, err error) error {
+	if p, ok := raw.(*proxyConn); ok && p.stderr.String() != "" {
+		return fmt.Errorf("%w (%s: %s)", err, p.what, &p.stderr)
+	}
+	if r, ok := errors.AsType[refusal](err); ok {
+		return r
+	}
+	if n, ok := errors.AsType[*ssh.AlgorithmNegotiationError](err); ok && n.What == "host key" {
+		return fmt.Errorf("no matching host key type: the server offers %s, but this node accepts %s",
+			strings.Join(n.RequestedAlgorithms, ", "), strings.Join(n.SupportedAlgorithms, ", "))
+	}
+	if strings.Contains(err.Error(), "unable to authenticate") {
+		return fmt.Errorf("authentication failed for %s with %s: %w", s.user, strings.Join(s.identities, ", "), err)
+	}
+	return err
+}
+
+// signers reads the private keys, and the certificates for them. A key behind
+// a passphrase cannot be used: there is no user to ask.
+func (s sshOptions) signers() ([]ssh.Signer, error) {
+	var keys, certified []ssh.Signer
+	var faults []string
+	certificates := slices.Clone(s.certificates)
+	for _, f := range s.identities {
+		b, err := os.ReadFile(f)
+		var key ssh.Signer
+		if err == nil {
+			key, err = ssh.ParsePrivateKey(b)
+		}
+		var locked *ssh.PassphraseMissingError
+		switch {
+		case err == nil:
+			keys = append(keys, key)
+			if own := f + "-cert.pub"; exists(own) { // as ssh
+				certificates = append(certificates, own)
+			}
+		case errors.Is(err, os.ErrNotExist):
+			faults = append(faults, f+": no such file")
+		case errors.As(err, &locked):
+			faults = append(faults, f+": protected by a passphrase")
+		default:
+			faults = append(faults, f+": cannot be read as a private key")
+		}
+	}
+	if len(keys) == 0 {
+		return nil, fmt.Errorf("no usable private key (%s); create one without a passphrase with ssh-keygen", strings.Join(faults, "; "))
+	}
+	for _, f := range certificates {
+		signer, err := certify(f, keys)
+		if err != nil {
+			return nil, fmt.Errorf("certificate %s: %w", f, err)
+		}
+		certified = append(certified, signer)
+	}
+	return append(certified, keys...), nil
+}
+
+// certify returns the key of keys that the certificate in file is for, along
+// with it.
+func certify(file string, keys []ssh.Signer) (ssh.Signer, error) {
+	b, err := os.ReadFile(file)
+	if err != nil {
+		return nil, err
+	}
+	public, _, _, _, err := ssh.ParseAuthorizedKey(b)
+	if err != nil {
+		return nil, err
+	}
+	cert, ok := public.(*ssh.Certificate)
+	if !ok {
+		return nil, errors.New("the file is a public key, not a certificate")
+	}
+	for _, key := range keys {
+		if bytes.Equal(key.PublicKey().Marshal(), cert.Key.Marshal()) {
+			return ssh.NewCertSigner(cert, key)
+		}
+	}
+	return nil, errors.New("no IdentityFile has the matching private key")
+}
+
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
+}

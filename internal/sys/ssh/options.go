@@ -1,0 +1,213 @@
+package ssh
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/kevinburke/ssh_config"
+
+	"fangnetz/internal/sys/proc"
+)
+
+// askTime bounds one run of ssh -G: it may run the commands of a Match exec,
+// and ask a name server for a canonical name.
+const askTime = 15 * time.Second
+
+// options are what ssh_config(5) comes to for one host: the arguments of each
+// line, by keyword in lower case. Where one value counts it is the first one.
+type options map[string][]string
+
+// get returns the value of key, otherwise where there is none.
+func (o options) get(key, otherwise string) string {
+	if v := o[key]; len(v) > 0 && v[0] != "" {
+		return v[0]
+	}
+	return otherwise
+}
+
+// options asks ssh itself what the files say about a host. Where OpenSSH's is
+// not installed they are read here, as far as they are understood.
+func (d *Dialer) options(ctx context.Context, to Destination) (options, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, askTime, fmt.Errorf("timed out after %v", askTime))
+	defer cancel()
+	args := []string{"-G", "-T"}
+	if d.File != "" {
+		args = append(args, "-F", d.File)
+	}
+	if to.User != "" {
+		args = append(args, "-l", to.User)
+	}
+	if to.Port != "" {
+		args = append(args, "-p", to.Port)
+	}
+	if to.Key != "" {
+		args = append(args, "-i", to.Key)
+	}
+	if to.Any {
+		args = append(args, "-o", "StrictHostKeyChecking=no")
+	}
+	cmd := exec.Command(d.program(), append(args, "--", to.Host)...)
+	stdout, stderr := proc.Head(1<<20), proc.Head(4<<10)
+	cmd.Stdout, cmd.Stderr = stdout, stderr
+	err := proc.Run(ctx, cmd)
+	said := strings.Join(strings.Split(strings.TrimSpace(stderr.String()), "\n"), "; ")
+	switch {
+	case errors.Is(err, exec.ErrNotFound), errors.Is(err, os.ErrNotExist),
+		err != nil && ctx.Err() == nil && strings.Contains(said, "usage:"): // another ssh, which knows no -G
+		return d.read(to)
+	case ctx.Err() != nil:
+		return nil, fmt.Errorf("ssh -G %s: %w", to.Host, context.Cause(ctx))
+	case err != nil && said != "":
+		return nil, errors.New(said) // it names file and line
+	case err != nil:
+		return nil, fmt.Errorf("ssh -G %s: %w", to.Host, err)
+	case stdout.Truncated():
+		return nil, fmt.Errorf("ssh -G %s: output exceeds 1 MiB", to.Host)
+	}
+	o := options{}
+	for line := range strings.Lines(stdout.String()) {
+		key, value, _ := strings.Cut(strings.TrimRight(line, "\n"), " ")
+		o[strings.ToLower(key)] = append(o[strings.ToLower(key)], value)
+	}
+	if len(o["hostname"]) == 0 {
+		return nil, fmt.Errorf("ssh -G %s: the output contains no host name", to.Host)
+	}
+	return o, nil
+}
+
+func (d *Dialer) program() string {
+	return cmp.Or(d.ssh, "ssh")
+}
+
+// understood are the keywords that options.resolve looks at.
+var understood = []string{"HostName", "User", "Port", "HostKeyAlias", "StrictHostKeyChecking", "UserKnownHostsFile",
+	"GlobalKnownHostsFile", "HashKnownHosts", "HostKeyAlgorithms", "IdentityFile", "CertificateFile", "ConnectTimeout",
+	"AddressFamily", "BindAddress", "ProxyCommand", "ProxyJump", "RevokedHostKeys", "KnownHostsCommand", "BindInterface",
+	"Ciphers", "KexAlgorithms", "MACs"}
+
+// read is options without ssh: what the library can read of the files. A
+// fault in the user's file is an error, one in the system's a warning: some
+// distributions put a Match block there that the library does not know.
+func (d *Dialer) read(to Destination) (options, error) {
+	home, err := homeDir()
+	if err != nil {
+		return nil, err
+	}
+	own, system := filepath.Join(home, ".ssh/config"), "/etc/ssh/ssh_config"
+	if d.File != "" {
+		own, system = d.File, ""
+	}
+	var files []*ssh_config.Config
+	switch c, err := decode(own); {
+	case err == nil:
+		files = append(files, c)
+	case d.File != "" || !errors.Is(err, os.ErrNotExist):
+		return nil, fmt.Errorf("%s: %v; install the OpenSSH client for full ssh_config support", own, err)
+	}
+	switch c, err := decode(system); {
+	case err == nil:
+		files = append(files, c)
+	case !errors.Is(err, os.ErrNotExist):
+		d.warn(system, fmt.Sprintf("%s is ignored: %v; install the OpenSSH client for full ssh_config support", system, err))
+	}
+	o := options{}
+	for _, key := range understood {
+		for _, f := range files {
+			v, err := f.GetAll(to.Host, key)
+			if err == nil {
+				o[strings.ToLower(key)] = append(o[strings.ToLower(key)], v...)
+			}
+		}
+	}
+	if to.User != "" {
+		o["user"] = []string{to.User}
+	}
+	if to.Port != "" {
+		o["port"] = []string{to.Port}
+	}
+	if to.Key != "" {
+		o["identityfile"] = append([]string{to.Key}, o["identityfile"]...)
+	}
+	if to.Any {
+		o["stricthostkeychecking"] = []string{"no"}
+	}
+	if name, err := expand(o.get("hostname", to.Host), map[byte]string{'h': to.Host, 'n': to.Host}); err != nil {
+		return nil, fmt.Errorf("HostName: %v", err)
+	} else {
+		o["hostname"] = []string{name}
+	}
+	timeout, err := seconds(o.get("connecttimeout", "none"))
+	if err != nil {
+		return nil, fmt.Errorf("ConnectTimeout: %v", err)
+	}
+	o["connecttimeout"] = []string{timeout}
+	return o, nil
+}
+
+func decode(name string) (*ssh_config.Config, error) {
+	b, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	// The library takes quotes, and the criteria of a Match after its first one,
+	// for patterns of hosts: the block would silently apply where it must not.
+	n := 0
+	for line := range strings.Lines(string(b)) {
+		n++
+		line, _, _ = strings.Cut(line, "#")
+		words := strings.FieldsFunc(line, func(r rune) bool { return strings.ContainsRune(" \t=\r\n", r) })
+		if len(words) == 0 {
+			continue
+		}
+		match := strings.EqualFold(words[0], "Match")
+		switch {
+		case (match || strings.EqualFold(words[0], "Host")) && strings.Contains(line, `"`):
+			return nil, fmt.Errorf("line %d: quoted patterns are not supported", n)
+		case match && len(words) > 3:
+			return nil, fmt.Errorf("line %d: Match with several criteria is not supported", n)
+		}
+	}
+	return ssh_config.DecodeBytes(b)
+}
+
+// seconds turns a time of ssh's (sshd_config(5), "TIME FORMATS": 90, 1m30s)
+// into a number of seconds; none stays.
+func seconds(text string) (string, error) {
+	if text == "none" {
+		return text, nil
+	}
+	units := map[byte]int{'s': 1, 'm': 60, 'h': 3600, 'd': 24 * 3600, 'w': 7 * 24 * 3600}
+	sum, number, digits := 0, 0, false
+	for _, c := range []byte(strings.ToLower(text) + "s") {
+		unit := units[c]
+		switch {
+		case c >= '0' && c <= '9' && number < 1<<30:
+			number, digits = number*10+int(c-'0'), true
+		case unit > 0 && digits && number*unit < 1<<31:
+			sum, number, digits = sum+number*unit, 0, false
+		case unit == 1 && sum > 0 && number == 0: // the s that was appended after a unit
+		default:
+			return "", fmt.Errorf("%q is not a valid duration", text)
+		}
+	}
+	return strconv.Itoa(sum), nil
+}
+
+// homeDir is the folder that ssh takes for the running user's: the one of the
+// user database, whatever HOME says.
+func homeDir() (string, error) {
+	me, err := user.Current()
+	if err != nil {
+		return "", err
+	}
+	return me.HomeDir, nil
+}

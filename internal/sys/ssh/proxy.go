@@ -1,0 +1,99 @@
+package ssh
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+
+	"fangnetz/internal/sys/proc"
+)
+
+// connect returns the connection that SSH is spoken over.
+func (d *Dialer) connect(ctx context.Context, s sshOptions) (net.Conn, error) {
+	switch {
+	case s.proxy != "":
+		shell := cmp.Or(os.Getenv("SHELL"), "/bin/sh")
+		return startProxy("ProxyCommand", exec.Command(shell, "-c", "exec "+s.proxy))
+	case s.jump != "":
+		return startProxy("ProxyJump", exec.Command(d.program(), d.jumpArgs(s)...))
+	}
+	dialer := net.Dialer{}
+	if s.bind != "" {
+		addr, err := net.ResolveTCPAddr(s.network, net.JoinHostPort(s.bind, "0"))
+		if err != nil {
+			return nil, fmt.Errorf("BindAddress: %w", err)
+		}
+		dialer.LocalAddr = addr
+	}
+	c, err := dialer.DialContext(ctx, s.network, net.JoinHostPort(s.host, s.port))
+	if err != nil && ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
+	return c, err
+}
+
+// jumpArgs are for the ssh that connects through the last host of
+// ProxyJump, which it reaches through the others.
+func (d *Dialer) jumpArgs(s sshOptions) []string {
+	args := []string{"-T", "-o", "BatchMode=yes"}
+	if d.File != "" {
+		args = append(args, "-F", d.File)
+	}
+	last := s.jump
+	if i := strings.LastIndexByte(last, ','); i >= 0 {
+		args, last = append(args, "-J", last[:i]), last[i+1:]
+	}
+	if !strings.HasPrefix(last, "ssh://") {
+		last = "ssh://" + last
+	}
+	return append(args, "-W", net.JoinHostPort(s.host, s.port), "--", last)
+}
+
+// proxyConn is the connection that a program provides on its standard
+// input and output. Closing it ends the program.
+type proxyConn struct {
+	*net.UnixConn
+	what string // option that named the program
+
+	child  *proc.Process
+	stderr oneLine
+}
+
+// oneLine formats a program's output for an error message.
+type oneLine struct{ *proc.Buffer }
+
+func (o oneLine) String() string {
+	return strings.ReplaceAll(strings.TrimSpace(o.Buffer.String()), "\n", "; ")
+}
+
+func startProxy(what string, cmd *exec.Cmd) (net.Conn, error) {
+	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM|syscall.SOCK_CLOEXEC, 0)
+	if err != nil {
+		return nil, err
+	}
+	near, far := os.NewFile(uintptr(fds[0]), what), os.NewFile(uintptr(fds[1]), what)
+	defer near.Close()
+	defer far.Close()
+	conn, err := net.FileConn(near)
+	if err != nil {
+		return nil, err
+	}
+	p := &proxyConn{UnixConn: conn.(*net.UnixConn), what: what, stderr: oneLine{proc.Head(1000)}}
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = far, far, p.stderr
+	if p.child, err = proc.Start(cmd); err != nil {
+		conn.Close()
+		return nil, fmt.Errorf("%s: %w", what, err)
+	}
+	return p, nil
+}
+
+func (p *proxyConn) Close() error {
+	killed := p.child.Kill() // first, while it can still be found with its descendants
+	return errors.Join(p.UnixConn.Close(), killed)
+}

@@ -1,0 +1,313 @@
+package luci
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+)
+
+// offered is what can be done with a service in its state.
+func offered(s cluster.Service) []cluster.VerbInfo {
+	verbs := []cluster.Verb{cluster.Enable, cluster.Disable}
+	switch {
+	case s.Flags&cluster.Frozen != 0:
+		verbs = []cluster.Verb{cluster.Unfreeze}
+	case s.State == cluster.Failed:
+		verbs = []cluster.Verb{cluster.Disable}
+	case s.AwaitsRoom:
+		verbs = []cluster.Verb{cluster.Stop, cluster.Disable}
+	case s.State == cluster.Started:
+		verbs = []cluster.Verb{cluster.Relocate, cluster.Restart, cluster.Stop, cluster.Disable, cluster.Freeze}
+		if strings.HasPrefix(s.Name, "vm:") {
+			verbs = slices.Insert(verbs, 0, cluster.Migrate)
+		}
+		if s.Flags&cluster.Partial != 0 {
+			verbs = slices.Insert(verbs, 0, cluster.Convalesce)
+		}
+	}
+	var all []cluster.VerbInfo
+	for _, v := range verbs {
+		all = append(all, v.Info())
+	}
+	return all
+}
+
+// action is what a form asks for: the action and the names in it.
+type action struct {
+	wire.Action
+	What  string // as people say it: drain node1
+	Means string // what that is
+	Node  string
+	Next  string // the page to go to
+	List  bool   // the form came from the VMs page
+}
+
+// formAction reads a form, for one of the services that it names.
+func (q *request) formAction(p picture, service string) (action, error) {
+	verb, node := cluster.Verb(q.FormValue("verb")), q.FormValue("node")
+	o := verb.Info()
+	if o.Verb == "" {
+		return action{}, problem{http.StatusBadRequest, fmt.Sprintf("Unknown action %q.", verb)}
+	}
+	w := action{Action: wire.Action{Verb: verb}, What: strings.ReplaceAll(string(verb), "-", " "), Means: o.Help, Next: "/"}
+	if o.Scope == cluster.ServiceScope {
+		if service == "" {
+			return action{}, problem{http.StatusBadRequest, "Select at least one managed VM or service."}
+		}
+		s, err := p.find(service)
+		if err != nil {
+			return action{}, err
+		}
+		service = s.Name
+		if verb == cluster.Migrate && node == "" {
+			ctx, cancel := context.WithTimeout(q.Context(), 2*pulse)
+			defer cancel()
+			candidates, err := q.site.feed.cmand.Candidates(ctx, service) // the cached ratings can be out of date
+			if err != nil {
+				return action{}, problem{http.StatusBadGateway, explain(err)}
+			}
+			id := p.migrationTarget(s, candidates[service])
+			if id == 0 {
+				return action{}, problem{http.StatusConflict, "Cannot migrate " + service + ": no other node is eligible. See Placement on its page."}
+			}
+			node = p.NodeName(id)
+		}
+		w.Service, w.Next = service, link("/service", "name", service)
+		w.What += " " + service
+		if w.List = q.FormValue("list") != ""; w.List {
+			w.Next, w.ByDomain = "/vms", verb == cluster.Enable && node == "" // otherwise all would start on luci's node
+		}
+	}
+	if o.Scope == cluster.NodeScope || o.Target && node != "" {
+		m, err := p.member(node)
+		if err != nil {
+			return action{}, err
+		}
+		w.Target, w.Node = m.ID, m.Name
+		if o.Scope == cluster.NodeScope {
+			w.What += " " + m.Name
+			w.Next = link("/node", "name", m.Name)
+		} else {
+			w.What += " to " + m.Name
+		}
+	}
+	return w, nil
+}
+
+// migrationTarget proposes an eligible node other than the owner, or 0. It prefers a node that
+// passes the readiness check, then the best rating, then the most free memory.
+func (p picture) migrationTarget(s cluster.Service, candidates []cluster.Candidate) cluster.NodeID {
+	candidates = slices.DeleteFunc(slices.Clone(candidates), func(c cluster.Candidate) bool { return c.Node == s.Owner || verdictOf(c).Class == "never" })
+	if len(candidates) == 0 {
+		return 0
+	}
+	free := map[cluster.NodeID]cluster.MiB{}
+	for _, m := range p.Status.Members {
+		if m.Capacity != nil {
+			free[m.ID] = m.Capacity.Free()
+		}
+	}
+	rank := func(c cluster.Candidate) int {
+		if slices.ContainsFunc(s.NotReady, func(n cluster.NotReady) bool { return n.Node == c.Node }) {
+			return -1
+		}
+		return slices.Index([]string{"good", "better", "best"}, c.Score)
+	}
+	return slices.MaxFunc(candidates, func(a, b cluster.Candidate) int {
+		return cmp.Or(rank(a)-rank(b), cmp.Compare(free[a.Node], free[b.Node]))
+	}).Node
+}
+
+// Title is What as a title.
+func (w action) Title() string { return strings.ToUpper(w.What[:1]) + w.What[1:] }
+
+// previewTime includes the readiness check on all nodes.
+const previewTime = replyTime - patience
+
+// preview is an action with the answer of its dry run.
+type preview struct {
+	action
+	wire.Answer
+}
+
+// Possible reports whether the action is expected to succeed.
+func (p preview) Possible() bool {
+	return p.Result == cluster.Success || p.Result == cluster.AlreadyRunning
+}
+
+// try shows what an action would lead to, and for each node why, before the button
+// that has it done. It changes nothing.
+func (q *request) try() error {
+	p, _ := q.site.feed.now(q.Context())
+	service := q.FormValue("service")
+	if len(q.Form["service"]) > 1 {
+		return q.trySeveral(p)
+	}
+	w, err := q.formAction(p, service)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(q.Context(), previewTime)
+	defer cancel()
+	a := w.Action
+	a.DryRun = true
+	answer, err := q.session.cmand.Act(ctx, a)
+	if err != nil {
+		return problem{http.StatusBadGateway, "Cannot preview the action. " + explain(err)}
+	}
+	if answer.Result == cluster.Denied {
+		return problem{http.StatusForbidden, "You have read-only access. To operate services, join the group cluster and log in again."}
+	}
+	return q.show("try", w.Title(), false, p, preview{w, answer})
+}
+
+// act has it done.
+func (q *request) act() error {
+	p, _ := q.site.feed.now(q.Context())
+	if len(q.Form["service"]) > 1 {
+		return q.actOnSeveral(p)
+	}
+	w, err := q.formAction(p, q.FormValue("service"))
+	if err != nil {
+		return err
+	}
+	return q.begin(w.What, w.Next, func(ctx context.Context, c *wire.Client) (outcome, error) { return w.run(ctx, c, p) })
+}
+
+func (w action) run(ctx context.Context, c *wire.Client, p picture) (outcome, error) {
+	answer, err := c.Act(ctx, w.Action)
+	if err != nil {
+		return outcome{}, err
+	}
+	end := outcome{failed: answer.Result.ExitStatus() != 0, words: answer.Result.String()}
+	if answer.Problem != "" {
+		end.lines = strings.Split(answer.Problem, "\n")
+	}
+	if answer.Owner != 0 && !end.failed {
+		end.words += ", now running on " + p.NodeName(answer.Owner)
+	}
+	return end, nil
+}
+
+// abort has a migration given up.
+func (q *request) abort() error {
+	p, _ := q.site.feed.now(q.Context())
+	s, err := p.find(q.PostFormValue("service"))
+	if err != nil {
+		return err
+	}
+	return q.begin("cancel the migration of "+s.Name, link("/service", "name", s.Name), func(ctx context.Context, c *wire.Client) (outcome, error) {
+		return outcome{words: "the VM keeps running on " + p.NodeName(s.Owner)}, c.AbortMigration(ctx, s.Name)
+	})
+}
+
+// rehearse has all fence devices asked for their state.
+func (q *request) rehearse() error {
+	return q.begin("test all fence devices", "/fencing", func(ctx context.Context, c *wire.Client) (outcome, error) {
+		answer, err := c.Rehearse(ctx, wire.Rehearsal{All: true})
+		if err != nil {
+			return outcome{}, err
+		}
+		end, failed := outcome{}, 0
+		for _, r := range answer.Runs {
+			line := fmt.Sprintf("%s by %s, from %s: %s", r.Node, cmp.Or(r.Name, r.Agent), r.From, r.Result)
+			if !r.OK() {
+				failed++
+				line += ": " + cluster.FenceCause(r.Error)
+			}
+			end.lines = append(end.lines, line)
+		}
+		for _, n := range answer.Silent {
+			failed++
+			end.lines = append(end.lines, n.Node+" did not run the test: "+n.Problem)
+		}
+		end.failed, end.words = failed > 0, fmt.Sprintf("%d of %d tests passed", len(answer.Runs)+len(answer.Silent)-failed, len(answer.Runs)+len(answer.Silent))
+		return end, nil
+	})
+}
+
+// acknowledge takes the user's word that a node is off. Its name has to be typed.
+func (q *request) acknowledge() error {
+	p, _ := q.site.feed.now(q.Context())
+	node := q.PostFormValue("node")
+	m, err := p.member(node)
+	if err != nil {
+		return err
+	}
+	if !p.Status.AwaitsFencing(m.ID) {
+		return problem{http.StatusConflict, node + " is not waiting to be fenced."}
+	}
+	if err := q.typed(node); err != nil {
+		return err
+	}
+	return q.begin("confirm that "+node+" is powered off", "/fencing", func(ctx context.Context, c *wire.Client) (outcome, error) {
+		return outcome{words: "Marked as fenced"}, c.AckFence(ctx, node)
+	})
+}
+
+// fence has a node's power cut by its fence devices, with all that runs there.
+func (q *request) fence() error {
+	p, _ := q.site.feed.now(q.Context())
+	m, err := p.member(q.PostFormValue("node"))
+	if err != nil {
+		return err
+	}
+	if m.Local {
+		return problem{http.StatusConflict, m.Name + " runs this luci and cannot fence itself. Use luci on another node, or reboot the node from its shell."}
+	}
+	if err := q.typed(m.Name); err != nil {
+		return err
+	}
+	return q.begin("fence "+m.Name, link("/node", "name", m.Name), func(ctx context.Context, c *wire.Client) (outcome, error) {
+		answer, err := c.Fence(ctx, wire.FenceRequest{Node: m.Name, Action: wire.FenceOff})
+		if err != nil {
+			return outcome{}, err
+		}
+		end := outcome{failed: answer.Result != wire.FenceSuccess, words: string(answer.Result)}
+		for _, r := range answer.Runs {
+			end.lines = append(end.lines, strings.TrimSuffix(fmt.Sprintf("%s: %s: %s", cmp.Or(r.Name, r.Agent), r.Result, cluster.FenceCause(r.Error)), ": "))
+		}
+		if answer.Problem != "" {
+			end.lines = append(end.lines, answer.Problem)
+		}
+		return end, nil
+	})
+}
+
+// typed wants the name of a node or the cluster to have been typed, for what cannot be taken back.
+func (q *request) typed(name string) error {
+	if typed := strings.TrimSpace(q.PostFormValue("typed")); typed != name {
+		return problem{http.StatusBadRequest, fmt.Sprintf("Nothing was changed because you typed %q. To confirm, type the name %s.", typed, name)}
+	}
+	return nil
+}
+
+// leave takes the node out of the cluster that luci runs on: its cmand can be told
+// so, and no other.
+func (q *request) leave() error {
+	p, _ := q.site.feed.now(q.Context())
+	m, err := p.member(q.PostFormValue("node"))
+	if err != nil {
+		return err
+	}
+	if !m.Local {
+		return problem{http.StatusConflict, m.Name + " is not the local node. Use luci on that node, or run cman_tool leave there."}
+	}
+	if err := q.typed(m.Name); err != nil {
+		return err
+	}
+	return q.begin("stop cmand on "+m.Name, link("/node", "name", m.Name), func(ctx context.Context, c *wire.Client) (outcome, error) {
+		err := c.LeaveCluster(ctx, wire.Leaving{})
+		if errors.Is(err, &wire.Refusal{Code: wire.Busy}) {
+			return outcome{failed: true, words: "refused because services are running; drain the node first"}, nil
+		}
+		return outcome{words: "cmand is stopping"}, err
+	})
+}

@@ -1,0 +1,191 @@
+package luci
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/conf"
+)
+
+// section is a part of the configuration, with what can be added to it.
+type section struct {
+	Title, Place string
+	Add          []string
+	Branches     []branch
+}
+
+// pushed is a version that was in force.
+type pushed struct {
+	wire.ConfigEntry
+	By string // who pushed it, if the history says so
+}
+
+// configuration shows the draft by its parts, and the versions that were in force.
+func (q *request) configuration() error {
+	d, root, err := q.drafted()
+	if err != nil {
+		return err
+	}
+	p, _ := q.site.feed.now(q.Context())
+	page := struct {
+		Draft    review
+		Sections []section
+		Rest     []branch
+		Past     []pushed
+	}{}
+	if page.Draft, err = p.review(d, q.site.agents.resources(q.Context())); err != nil {
+		return err
+	}
+	secrets := secretsOf(string(d.text))
+	page.Sections = []section{
+		{Title: "Nodes", Place: "clusternodes", Add: []string{"clusternode"}},
+		{Title: "VMs and services", Place: "rm", Add: []string{"vm", "service"}},
+		{Title: "Failover domains", Place: "rm/failoverdomains", Add: []string{"failoverdomain"}},
+		{Title: "Fence devices", Place: "fencedevices", Add: []string{"fencedevice"}},
+		{Title: "Shared resources", Place: "rm/resources"},
+	}
+	for i := range page.Sections {
+		s := &page.Sections[i]
+		if e, err := find(root, s.Place); err == nil {
+			s.Branches = branches(e, s.Place, secrets)
+		}
+		if s.Place == "rm" {
+			s.Branches = slices.DeleteFunc(s.Branches, func(b branch) bool { return b.Tag != "vm" && b.Tag != "service" })
+		}
+	}
+	settings := []string{"cman", "totem", "fence_daemon", "rm"}
+	for _, optional := range []string{"quorumd", "arbiter", "dlm", "logging"} {
+		if _, present := root.First(optional); present {
+			settings = append(settings, optional)
+		}
+	}
+	for _, name := range settings {
+		b := branch{Tag: name, Place: name}
+		for _, one := range branches(root, "", secrets) {
+			if one.Tag == name {
+				b.Says = one.Says
+			}
+		}
+		page.Rest = append(page.Rest, b)
+	}
+	ctx, cancel := context.WithTimeout(q.Context(), patience)
+	defer cancel()
+	versions, _ := q.site.feed.cmand.ConfigHistory(ctx) // without it there is nothing to go back to
+	past, _ := q.past("")
+	for _, v := range slices.Backward(versions) {
+		page.Past = append(page.Past, pushed{v, author(past, v.Version)})
+	}
+	return q.show("configuration", "Configuration", false, p, page)
+}
+
+// texts is the page with the text.
+type texts struct {
+	Text   string // masked
+	Seen   string // which draft it was made from
+	Faults conf.Faults
+	Said   string
+}
+
+// text shows the draft as a text that can be edited.
+func (q *request) text() error {
+	d, err := q.draft()
+	if err != nil {
+		return err
+	}
+	return q.showText(d, string(d.text), nil, "")
+}
+
+func (q *request) showText(d draft, text string, faults conf.Faults, said string) error {
+	q.session.mu.Lock()
+	q.session.shown = d.text
+	masked := q.session.masker.mask(text)
+	q.session.mu.Unlock()
+	p, _ := q.site.feed.now(q.Context())
+	return q.show("text", "Edit cluster.conf", false, p, texts{masked, fmt.Sprintf("%x", digest(d.text)), faults, said})
+}
+
+func digest(text []byte) []byte {
+	sum := sha256.Sum256(text)
+	return sum[:8]
+}
+
+// write takes the text. What was changed elsewhere since it was shown stays.
+func (q *request) write() error {
+	d, err := q.draft()
+	if err != nil {
+		return err
+	}
+	typed := strings.ReplaceAll(q.PostFormValue("text"), "\r\n", "\n")
+	q.session.mu.Lock()
+	shown := q.session.shown
+	text, err := q.session.masker.unmask(typed)
+	q.session.mu.Unlock()
+	if err != nil {
+		return q.showText(d, typed, nil, err.Error())
+	}
+	if _, err := conf.Edit("cluster.conf", []byte(text)); err != nil {
+		faults, _ := errors.AsType[conf.Faults](err)
+		return q.showText(d, text, faults, "")
+	}
+	next := []byte(text)
+	if seen := q.PostFormValue("seen"); seen != fmt.Sprintf("%x", digest(d.text)) {
+		if seen != fmt.Sprintf("%x", digest(shown)) {
+			return q.showText(d, text, nil, "The configuration changed after you opened the editor. Your text is below. Submitting it again overwrites the other changes.")
+		}
+		var conflicts []string
+		if next, conflicts, err = merge(shown, next, d.text); err != nil {
+			return err
+		}
+		for _, c := range conflicts {
+			d.said = append(d.said, "Review this conflict: "+c)
+		}
+	}
+	d.text = next
+	q.keep(d)
+	q.redirect("/configuration/review")
+	return nil
+}
+
+// review shows what the draft changes, and what is wrong with it, before it is pushed.
+func (q *request) review() error {
+	_, r, err := q.reviewed()
+	if err != nil {
+		return err
+	}
+	return q.showReview(r)
+}
+
+func (q *request) showReview(r review) error {
+	p, _ := q.site.feed.now(q.Context())
+	return q.show("review", fmt.Sprintf("Review configuration version %d", r.Next), false, p, r)
+}
+
+// back makes an older version the draft.
+func (q *request) back() error {
+	n, err := strconv.Atoi(q.PostFormValue("version"))
+	if err != nil || n < 1 {
+		return problem{http.StatusBadRequest, fmt.Sprintf("%q is not a configuration version.", q.PostFormValue("version"))}
+	}
+	now, err := q.inForce(0)
+	if err != nil {
+		return err
+	}
+	old, err := q.inForce(n)
+	if err != nil {
+		return err
+	}
+	doc, err := conf.Parse("cluster.conf", old.Text)
+	if err != nil {
+		return err
+	}
+	q.keep(draft{base: now.Version, before: now.Text, text: doc.WithVersion(now.Version), said: []string{fmt.Sprintf("This restores version %d under a new version number.", n)}})
+	q.redirect("/configuration/review")
+	return nil
+}

@@ -1,0 +1,50 @@
+package luci
+
+import (
+	"context"
+	"time"
+
+	"fangnetz/internal/admin/doctor"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+)
+
+// examination is what all nodes found out about themselves, the worst first.
+type examination struct {
+	At    time.Time // zero: there was none
+	Found []cluster.Finding
+}
+
+// doctor shows what the latest examination of this session has found.
+func (q *request) doctor() error {
+	p, _ := q.site.feed.now(q.Context())
+	q.session.mu.Lock()
+	found := q.session.examined
+	q.session.mu.Unlock()
+	return q.show("doctor", "Doctor", false, p, found)
+}
+
+// examine has all nodes look for what is wrong with them, as cmand doctor does.
+func (q *request) examine() error {
+	p, _ := q.site.feed.now(q.Context())
+	one := q.session
+	return q.begin("check all nodes", "/doctor", func(ctx context.Context, c *wire.Client) (outcome, error) {
+		answer, err := c.Examine(ctx)
+		if err != nil {
+			return outcome{}, err
+		}
+		var found []cluster.Finding
+		for _, n := range answer.Nodes {
+			found = append(found, n.Findings...)
+		}
+		found = append(found, doctor.Compare(answer.Nodes, p.Status)...)
+		for _, n := range answer.Silent {
+			found = append(found, cluster.Finding{Severity: cluster.FoundError, Node: n.Node, Text: "cannot check this node: " + n.Problem})
+		}
+		found = doctor.Merge(append(found, doctor.Protection(ctx, p.Status, c.Protection)...))
+		one.mu.Lock()
+		defer one.mu.Unlock()
+		one.examined = examination{time.Now(), found}
+		return outcome{failed: len(found) > 0 && found[0].Severity != cluster.FoundAdvice, words: count(len(found), "finding")}, nil
+	})
+}

@@ -1,0 +1,224 @@
+package luci
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/admin/confcheck"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// draft is what an administrator has changed and not pushed yet. It is the session's.
+type draft struct {
+	base   int      // the version in force that it stands on
+	before []byte   // the text of that
+	text   []byte   // the same with the changes
+	said   []string // what became of them when another version came into force
+}
+
+// changed reports whether there is something to push.
+func (d draft) changed() bool { return !bytes.Equal(d.before, d.text) }
+
+// inForce is the configuration, or an older one, which the user must have the right to
+// see.
+func (q *request) inForce(version int) (wire.ConfigText, error) {
+	ctx, cancel := context.WithTimeout(q.Context(), 2*patience)
+	defer cancel()
+	text, err := q.session.cmand.Config(ctx, version)
+	if errors.Is(err, &wire.Refusal{Code: wire.Denied}) {
+		return text, problem{http.StatusForbidden, "Only administrators can view the configuration because it contains passwords."}
+	}
+	if err != nil {
+		return text, problem{http.StatusBadGateway, explain(err)}
+	}
+	return text, nil
+}
+
+// draft is the session's; without changes it is the configuration in force. When another
+// version has come into force, the changes are made in that.
+func (q *request) draft() (draft, error) {
+	now, err := q.inForce(0)
+	if err != nil {
+		return draft{}, err
+	}
+	q.session.mu.Lock()
+	defer q.session.mu.Unlock()
+	d := q.session.draft
+	switch {
+	case !d.changed():
+		return draft{base: now.Version, before: now.Text, text: now.Text}, nil
+	case d.base == now.Version:
+		return d, nil
+	}
+	merged, conflicts, err := merge(d.before, d.text, now.Text)
+	if err != nil {
+		return draft{}, err
+	}
+	d = draft{base: now.Version, before: now.Text, text: merged, said: append(d.said, fmt.Sprintf("Version %d was activated while you were editing. Your changes have been merged into it.", now.Version))}
+	for _, c := range conflicts {
+		d.said = append(d.said, "Review this conflict: "+c)
+	}
+	q.session.draft = d
+	return d, nil
+}
+
+// merge makes the changes from base to mine in theirs.
+func merge(base, mine, theirs []byte) (merged []byte, conflicts []string, err error) {
+	var three [3]*conf.Editor
+	for i, text := range [][]byte{base, mine, theirs} {
+		if three[i], err = conf.Edit("cluster.conf", text); err != nil {
+			return nil, nil, err
+		}
+	}
+	conflicts = conf.Merge(three[0], three[1], three[2])
+	return three[2].Bytes(), conflicts, nil
+}
+
+// keep makes d the session's draft.
+func (q *request) keep(d draft) {
+	q.session.mu.Lock()
+	defer q.session.mu.Unlock()
+	q.session.draft = d
+}
+
+// review is what there is to say about a draft before it is pushed.
+type review struct {
+	Base, Next int
+	Changes    []consequence
+	Errors     conf.Faults // that are in the way
+	Warnings   conf.Faults
+	Said       []string
+	Seen       string // tells whether what is pushed is what was shown
+	text       []byte // as it is pushed
+}
+
+// consequence is a change and what it does to a service.
+type consequence struct {
+	conf.Change
+	Does string
+	Harm bool // a service is stopped, or restarted
+}
+
+// Changed reports whether there is something to push.
+func (r review) Changed() bool { return len(r.Changes) > 0 }
+
+// Pushable reports whether cmand may take it.
+func (r review) Pushable() bool { return len(r.Errors) == 0 && r.Changed() }
+
+// review lists a draft's changes and the errors that are cheap to find, for the banner on
+// every page. reviewed adds the full validation.
+func (p picture) review(d draft, types resource.Agents) (review, error) {
+	r := review{Base: d.base, Next: d.base + 1, Said: d.said, Seen: fmt.Sprintf("%d-%x", d.base, digest(d.text))}
+	if !d.changed() {
+		return r, nil
+	}
+	before, err := conf.Parse("active cluster.conf", d.before)
+	if err != nil {
+		return r, err
+	}
+	next, err := conf.Parse("cluster.conf", d.text)
+	if err == nil {
+		next, err = conf.Parse("cluster.conf", next.WithVersion(r.Next))
+	}
+	if faults, ok := errors.AsType[conf.Faults](err); ok {
+		r.Errors = faults
+		return r, nil
+	}
+	if err != nil {
+		return r, err
+	}
+	r.text = next.Bytes()
+	config, _ := next.Config()
+	effect := conf.Consequences(config, p.Status)
+	for _, c := range resource.Diff(types, before, next) {
+		does := effect(c)
+		r.Changes = append(r.Changes, consequence{c, does, strings.Contains(does, "STOPPED") || strings.Contains(does, "RESTARTED")})
+	}
+	if len(r.Changes) == 0 {
+		r.Changes = []consequence{{Change: conf.Change{Subject: "text", Text: "formatting changed only"}}}
+	}
+	r.Errors = append(next.Check().Since(before.Check()), next.Beside(before, nil, nil)...).Blocking()
+	return r, nil
+}
+
+// reviewed is the draft, what it changes, and what is wrong with it.
+func (q *request) reviewed() (d draft, r review, err error) {
+	p, _ := q.site.feed.now(q.Context())
+	if d, err = q.draft(); err == nil {
+		r, err = p.review(d, q.site.agents.resources(q.Context()))
+	}
+	if err != nil || r.text == nil {
+		return d, r, err
+	}
+	faults := confcheck.Remote.Ask(q.Context(), q.session.cmand, "cluster.conf", r.text, false)
+	r.Errors = faults.Blocking()
+	for _, f := range faults {
+		if f.Severity == conf.Warning {
+			r.Warnings = append(r.Warnings, f)
+		}
+	}
+	return d, r, nil
+}
+
+// push makes what was reviewed the configuration of all nodes, or of none.
+func (q *request) push() error {
+	d, r, err := q.reviewed()
+	if err != nil {
+		return err
+	}
+	if !r.Pushable() || q.PostFormValue("seen") != r.Seen {
+		if r.Changed() && len(r.Errors) == 0 {
+			r.Said = append(r.Said, "Nothing was pushed because the configuration changed after your review. Review it again.")
+		}
+		return q.showReview(r)
+	}
+	one := q.session
+	return q.begin(fmt.Sprintf("push configuration %d", r.Next), "/configuration", func(ctx context.Context, c *wire.Client) (outcome, error) {
+		answer, err := c.Update(ctx, "cluster.conf", r.text)
+		if err != nil {
+			return outcome{}, err
+		}
+		end := outcome{words: "active on all nodes", lines: answer.Faults}
+		for _, n := range answer.Nodes {
+			end.lines = append(end.lines, n.Node+" rejected the configuration: "+n.Problem)
+		}
+		if answer.Problem != "" || len(answer.Faults) > 0 {
+			end.failed, end.words = true, "refused. The active configuration is unchanged and your draft is kept. "+answer.Problem
+			return end, nil
+		}
+		end.lines = append(end.lines, fmt.Sprintf("To undo this change, roll back to version %d on the Configuration page.", r.Base))
+		one.mu.Lock()
+		defer one.mu.Unlock()
+		if bytes.Equal(one.draft.text, d.text) {
+			one.draft = draft{}
+		}
+		return end, nil
+	})
+}
+
+// discard throws the draft away.
+func (q *request) discard() error {
+	q.keep(draft{})
+	q.redirect("/configuration")
+	return nil
+}
+
+// author is who activated a version, as the history has it; empty: it does not say.
+func author(past []cluster.Entry, version int) string {
+	for _, e := range slices.Backward(past) {
+		var from, to int
+		activated := e.What == "update" && (e.Result == cluster.Success || e.Result == cluster.Warning)
+		if _, err := fmt.Sscanf(e.Reason, "version %d to %d", &from, &to); err == nil && activated && to == version {
+			return e.By
+		}
+	}
+	return ""
+}

@@ -1,0 +1,332 @@
+package luci
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"fangnetz/internal/model/conf"
+)
+
+// branch is an element with all below it, for a page.
+type branch struct {
+	Tag, Name string
+	Place     string // see find
+	Says      string // its attributes that are no secret
+	Plain     bool   // it has no attributes, and is there for its children
+	Children  []branch
+}
+
+// place is where a child stands below its parent's place: rm/service=files/fs=data, with
+// a number behind a comma when there are more of that kind and name.
+func place(parent conf.Element, above string, e conf.Element) string {
+	step, n := e.Name(), 0
+	id := identity(e)
+	if id != "" {
+		step += "=" + url.PathEscape(id)
+	}
+	for _, other := range parent.All(e.Name()) {
+		if identity(other) == id {
+			n++
+		}
+		if other == e {
+			break
+		}
+	}
+	if n > 1 {
+		step += "," + strconv.Itoa(n)
+	}
+	return strings.TrimPrefix(above+"/"+step, "/")
+}
+
+// word is what people call an element.
+func word(tag string) string {
+	return cmp.Or(map[string]string{"clusternode": "node", "failoverdomainnode": "node", "failoverdomain": "failover domain", "fencedevice": "fence device",
+		"method": "fence method", "vm": "VM", "altname": "redundant link", "ip": "IP address", "fs": "file system"}[tag], tag)
+}
+
+// find goes from the root to a place.
+func find(root conf.Element, place string) (conf.Element, error) {
+	e := root
+	for step := range strings.SplitSeq(place, "/") {
+		if step == "" {
+			continue
+		}
+		step, number, _ := strings.Cut(step, ",")
+		tag, id, _ := strings.Cut(step, "=")
+		id, err := url.PathUnescape(id)
+		alike := slices.DeleteFunc(e.All(tag), func(c conf.Element) bool { return identity(c) != id })
+		n := max(1, conf.Atoi(number))
+		if err != nil || len(alike) < n {
+			return e, problem{http.StatusNotFound, strings.TrimSpace(fmt.Sprintf("The configuration has no %s %s at this location. It may have been removed or renamed.", tag, id))}
+		}
+		e = alike[n-1]
+	}
+	return e, nil
+}
+
+// branches are the children of an element; of those in whose place their own children
+// are shown there is only one: fence.
+func branches(e conf.Element, at string, secrets *conf.Secrets) (all []branch) {
+	for _, c := range e.Elements() {
+		b := branch{Tag: c.Name(), Name: identity(c), Place: place(e, at, c), Plain: len(c.Attrs()) == 0}
+		b.Children = branches(c, b.Place, secrets)
+		if c.Name() == "fence" {
+			all = append(all, b.Children...)
+			continue
+		}
+		var words []string
+		for _, a := range c.Attrs() {
+			if a.Value != b.Name && !isSecret(secrets, c.Name(), a.Key, a.Value) && len(words) < 4 {
+				words = append(words, a.Key+" "+a.Value)
+			}
+		}
+		b.Says = strings.Join(words, ", ")
+		all = append(all, b)
+	}
+	return all
+}
+
+// edit has a change made to the draft, which is then kept.
+func (q *request) edit(change func(root conf.Element) error) error {
+	d, err := q.draft()
+	if err != nil {
+		return err
+	}
+	e, err := conf.Edit("cluster.conf", d.text)
+	if err != nil {
+		return problem{http.StatusConflict, err.Error() + ". Correct it in the XML editor."}
+	}
+	if err := change(e.Root()); err != nil {
+		return err
+	}
+	d.text = e.Bytes()
+	q.keep(d)
+	return nil
+}
+
+// drafted is the root of the draft, to be read.
+func (q *request) drafted() (draft, conf.Element, error) {
+	d, err := q.draft()
+	if err != nil {
+		return d, conf.Element{}, err
+	}
+	e, err := conf.Edit("cluster.conf", d.text)
+	if err != nil {
+		return d, conf.Element{}, problem{http.StatusConflict, err.Error() + ". Correct it in the XML editor."}
+	}
+	return d, e.Root(), nil
+}
+
+// form is the page of an element.
+type form struct {
+	At, New, In string // the place; what is added there, and the element between
+	Tag, Name   string
+	Meaning     string
+	Choose      bool // it is asked first which agent or device it is about
+	Fields      []field
+	Rare        []field
+	Children    []branch
+	Additions   []addition
+	Unmanaged   []unmanagedGuest // offered for a new VM
+	Above       string           // place
+	Draft       review
+}
+
+// element shows the form of an element that is there, or is to be added.
+func (q *request) element() error {
+	d, root, err := q.drafted()
+	if err != nil {
+		return err
+	}
+	f := form{At: q.FormValue("at"), New: q.FormValue("new"), In: q.FormValue("in")}
+	e, err := find(root, f.At)
+	if err != nil && strings.ContainsAny(f.At, "=,") {
+		return err
+	}
+	var attrs []conf.Attr
+	secrets := secretsOf(string(d.text))
+	known := &q.site.agents
+	if f.New != "" {
+		f.Tag, f.Above = f.New, f.At
+		attrs = proposed(root, f.New, q.URL.Query())
+		f.Choose = (f.New == "fencedevice" && q.FormValue("agent") == "") || (f.New == "device" && q.FormValue("name") == "")
+	} else {
+		steps := strings.Split(f.At, "/")
+		f.Tag, _, _ = strings.Cut(steps[len(steps)-1], "=")
+		f.Tag = strings.Split(f.Tag, ",")[0]
+		f.Above = strings.Join(steps[:len(steps)-1], "/")
+		if err == nil { // a section such as totem need not be there yet
+			f.Name, attrs, f.Children = identity(e), e.Attrs(), branches(e, f.At, secrets)
+		}
+		if f.At == "" {
+			f.Tag, f.Children = "cluster", nil
+		} else {
+			f.Additions = known.additions(q.Context(), f.Tag)
+		}
+	}
+	if i := slices.IndexFunc(conf.Rules(), func(r conf.Rule) bool { return r.Element == f.Tag }); i >= 0 {
+		f.Meaning = conf.Rules()[i].Meaning
+	}
+	for _, one := range known.fields(q.Context(), root, f.Tag, attrs) {
+		one.New = f.New != ""
+		one.Secret = isSecret(secrets, f.Tag, one.Name, one.Value)
+		if one.Secret {
+			one.Value = ""
+		}
+		switch {
+		case f.Choose && one.Name != "agent" && one.Name != "name":
+		case one.Main || one.Set:
+			f.Fields = append(f.Fields, one)
+		default:
+			f.Rare = append(f.Rare, one)
+		}
+	}
+	p, _ := q.site.feed.now(q.Context())
+	if f.Draft, err = p.review(d, q.site.agents.resources(q.Context())); err != nil {
+		return err
+	}
+	if f.New == "vm" {
+		f.Unmanaged = p.unmanaged(names(root, "rm", "vm"))
+	}
+	title := strings.TrimSpace(word(f.Tag) + " " + f.Name)
+	if f.New != "" {
+		title = "Add " + word(f.New)
+	}
+	return q.show("element", title, false, p, f)
+}
+
+// proposed are the attributes of a new element: what the address has, and a node's next
+// free number.
+func proposed(root conf.Element, tag string, given url.Values) (attrs []conf.Attr) {
+	for _, key := range []string{"name", "agent"} {
+		if v := given.Get(key); v != "" {
+			attrs = append(attrs, conf.Attr{Key: key, Value: v})
+		}
+	}
+	if tag == "clusternode" {
+		free := 1
+		if nodes, ok := root.First("clusternodes"); ok {
+			for _, n := range nodes.All(tag) {
+				id, _ := n.Attr("nodeid")
+				free = max(free, conf.Atoi(id)+1)
+			}
+		}
+		attrs = append(attrs, conf.Attr{Key: "nodeid", Value: strconv.Itoa(free)})
+	}
+	return attrs
+}
+
+// save takes the form of an element. Only what was changed in it is changed: a field says
+// what it showed.
+func (q *request) save() error {
+	at, tag, in := q.PostFormValue("at"), q.PostFormValue("new"), q.PostFormValue("in")
+	next := ""
+	err := q.edit(func(root conf.Element) error {
+		e, err := reach(root, at)
+		if err != nil {
+			return err
+		}
+		above := at
+		if tag != "" {
+			if !conf.ValidName(tag) || in != "" && !conf.ValidName(in) {
+				return problem{http.StatusBadRequest, fmt.Sprintf("%q is not a valid element name.", tag)}
+			}
+			if in != "" {
+				above += "/" + in
+				if e, err = reach(root, above); err != nil {
+					return err
+				}
+			}
+			parent := e
+			e = e.Add(tag)
+			defer func() { next = place(parent, above, e) }()
+		}
+		return q.fill(e)
+	})
+	if err != nil {
+		return err
+	}
+	if next == "" {
+		next = q.PostFormValue("above")
+	}
+	if next == "" || len(q.site.agents.additions(q.Context(), tag)) == 0 { // nothing to go on with
+		q.redirect("/configuration")
+		return nil
+	}
+	q.redirect(link("/configuration/element", "at", next))
+	return nil
+}
+
+// reach finds a place, and makes the sections on the way that have no name.
+func reach(root conf.Element, place string) (conf.Element, error) {
+	e := root
+	for step := range strings.SplitSeq(place, "/") {
+		next, err := find(e, step)
+		switch {
+		case err == nil:
+			e = next
+		case conf.ValidName(step):
+			e = e.Add(step)
+		default:
+			return e, err
+		}
+	}
+	return e, nil
+}
+
+// fill gives an element what was changed in its form: an empty field takes the attribute
+// away, and an empty password stays as it was.
+func (q *request) fill(e conf.Element) error {
+	set := func(key, value string) error {
+		if !conf.ValidName(key) || !conf.ValidValue(value) {
+			return problem{http.StatusBadRequest, fmt.Sprintf("Attribute %q with value %q is not valid in cluster.conf.", key, value)}
+		}
+		e.Set(key, value)
+		return nil
+	}
+	for _, name := range q.PostForm["field"] {
+		value, was := q.PostFormValue("is."+name), q.PostFormValue("was."+name)
+		var err error
+		switch {
+		case q.PostFormValue("drop."+name) != "":
+			e.Unset(name)
+		case value == was:
+		case value == "":
+			e.Unset(name)
+		default:
+			err = set(name, value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if key := strings.TrimSpace(q.PostFormValue("other")); key != "" {
+		return set(key, q.PostFormValue("other value"))
+	}
+	return nil
+}
+
+// remove takes an element out of the draft.
+func (q *request) remove() error {
+	at := q.PostFormValue("at")
+	err := q.edit(func(root conf.Element) error {
+		e, err := find(root, at)
+		if err != nil {
+			return err
+		}
+		if at == "" || e == root {
+			return problem{http.StatusBadRequest, "The cluster itself cannot be removed."}
+		}
+		e.Remove()
+		return nil
+	})
+	if err == nil {
+		q.redirect("/configuration")
+	}
+	return err
+}

@@ -1,0 +1,75 @@
+package luci
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// The history stores its reasons as text, and clustat prints them as they are. This file
+// shortens them for the pages. An unknown text is shown unchanged.
+
+// keepsPlacement reports whether an entry left its service running where it was.
+func keepsPlacement(e cluster.Entry) bool {
+	return slices.Contains([]string{"freeze", "unfreeze", "degraded", "convalesce"}, e.What)
+}
+
+// why explains a service's placement from its history; empty: the history has no entry.
+func (p picture) why(past []cluster.Entry) string {
+	if len(past) == 0 {
+		return ""
+	}
+	var e cluster.Entry
+	for _, e = range slices.Backward(past) {
+		if !keepsPlacement(e) {
+			break
+		}
+	}
+	words := e.What + " by " + cmp.Or(e.By, "cmand")
+	switch {
+	case e.Result != cluster.Success:
+		return words + " failed: " + cmp.Or(e.Reason, e.Result.String())
+	case p.foundRunning(e):
+		return p.Reason(e)
+	case e.Reason != "":
+		return words + "; " + e.Reason
+	}
+	return words
+}
+
+// foundRunning reports whether a start adopted a running service. The rating of the nodes in
+// its reason then had no effect.
+func (p picture) foundRunning(e cluster.Entry) bool {
+	isStart := e.What == "start" || e.What == string(cluster.Enable)
+	return isStart && e.Result == cluster.Success && strings.HasSuffix("; "+e.Reason, "; found on "+p.NodeName(e.To))
+}
+
+var fenceAttempt = regexp.MustCompile(`(?s)^method "[^"]*", device "([^"]*)"(?:, agent \S+?)?: (.*)`)
+
+// Reason describes the result and the cause of an entry.
+func (p picture) Reason(e cluster.Entry) string {
+	switch {
+	case p.foundRunning(e):
+		columns := p.columns()
+		if i := slices.IndexFunc(columns, func(c column) bool { return c.ID == e.To }); i >= 0 {
+			return "already running on " + columns[i].Short
+		}
+		return "already running on " + p.NodeName(e.To)
+	case e.Result == cluster.Success:
+		return e.Reason
+	case e.What == "quorum" && e.Result == cluster.NoQuorum:
+		return "quorum lost"
+	case e.What == "fence" && e.Reason != "":
+		if m := fenceAttempt.FindStringSubmatch(e.Reason); m != nil {
+			return cluster.DeviceFailure(m[1], m[2])
+		}
+		return cluster.FenceCause(e.Reason)
+	}
+	return strings.TrimSuffix(e.Result.String()+": "+e.Reason, ": ")
+}
+
+// target names the node that an entry is about, even if it has been removed since.
+func (p picture) target(e cluster.Entry) string { return cmp.Or(e.NodeName, p.NodeName(e.To)) }

@@ -1,0 +1,246 @@
+package luci
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"fangnetz/internal/host/fence"
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/model/conf"
+)
+
+// field is an attribute in a form. All of them come from what ccs_tool check goes by:
+// the rules of cluster.conf, and what agents say of themselves.
+type field struct {
+	Name, Value string
+	Meaning     string
+	Default     string
+	Unit        string
+	Choices     []string // the only values
+	Known       []string // values that are likely
+	Secret      bool     // its value is not shown
+	Set         bool     // it has one
+	Main        bool     // else it stands among the rarer ones
+	Required    bool
+	New         bool // the element is: its value is to be taken as a change
+}
+
+// agents knows what the agents on this host say of themselves.
+type agents struct {
+	fence fence.Fencer
+
+	mu    sync.Mutex
+	types resource.Agents
+	asked time.Time
+}
+
+// resources are the types that are installed here, and for all others what RHEL had.
+func (a *agents) resources(ctx context.Context) resource.Agents {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if time.Since(a.asked) < 5*time.Minute {
+		return a.types
+	}
+	// The answer is for all: whoever asked may have gone by then.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*patience)
+	defer cancel()
+	a.types, _, _ = resource.Known(ctx, resource.Folder) // without those of this host, if they cannot be read
+	a.asked = time.Now()
+	return a.types
+}
+
+// common are attributes that most fence devices need; the others are rare.
+const common = " name agent ip ipaddr username login password passwd plug port lanplus "
+
+// fields are the attributes that an element has and may have. root is the whole
+// configuration: names that stand there are offered.
+func (a *agents) fields(ctx context.Context, root conf.Element, tag string, attrs []conf.Attr) []field {
+	all := ruled(root, tag)
+	value := func(key string) string {
+		for _, at := range attrs {
+			if at.Key == key {
+				return at.Value
+			}
+		}
+		return ""
+	}
+	agent := value("agent")
+	if tag == "device" {
+		if devices, ok := root.First("fencedevices"); ok {
+			if d, ok := devices.Find("fencedevice", "name", value("name")); ok {
+				agent, _ = d.Attr("agent")
+			}
+		}
+	}
+	if agent != "" {
+		all = append(all, a.ofFenceAgent(ctx, agent, value)...)
+	}
+	if tag == "fencedevice" {
+		all[slices.IndexFunc(all, func(f field) bool { return f.Name == "agent" })].Known = a.fence.Installed()
+	}
+	if t := a.resources(ctx).WithOCF(tag).Find(tag); t != nil && tag != "service" && tag != "vm" {
+		all = append(all, ofResource(root, t)...)
+	}
+	for _, at := range attrs {
+		i := slices.IndexFunc(all, func(f field) bool { return f.Name == at.Key })
+		if i < 0 {
+			i = len(all)
+			all = append(all, field{Name: at.Key})
+		}
+		f := &all[i]
+		f.Value, f.Set, f.Main = at.Value, true, true
+		if len(f.Choices) > 0 && !slices.Contains(f.Choices, at.Value) {
+			f.Choices = append(f.Choices, at.Value)
+		}
+	}
+	return slices.DeleteFunc(all, func(f field) bool {
+		return f.Name == "config_version" || f.Name == "ref" && !f.Set && len(f.Choices) == 0
+	})
+}
+
+// ruled are the attributes that cluster.conf's rules have.
+func ruled(root conf.Element, tag string) (all []field) {
+	i := slices.IndexFunc(conf.Rules(), func(r conf.Rule) bool { return r.Element == tag })
+	if i < 0 {
+		return nil
+	}
+	for n, at := range conf.Rules()[i].Attrs {
+		f := field{Name: at.Name, Meaning: at.Meaning, Default: at.Default, Unit: at.Unit, Main: n < 6, Required: at.Name == "name"}
+		switch {
+		case at.Kind == conf.Flag:
+			f.Choices = []string{"0", "1"}
+		case at.Kind == conf.YesNo:
+			f.Choices = []string{"yes", "no"}
+		case strings.Contains(string(at.Kind), "|"):
+			f.Choices = strings.Split(string(at.Kind), "|")
+		}
+		switch tag + " " + at.Name {
+		case "service domain", "vm domain":
+			f.Choices = names(root, "rm/failoverdomains", "failoverdomain")
+		case "service anti_affinity", "vm anti_affinity", "rm placement":
+			f.Main = true
+		case "failoverdomainnode name":
+			f.Choices = names(root, "clusternodes", "clusternode")
+		case "device name":
+			f.Choices = names(root, "fencedevices", "fencedevice")
+		case "service depend", "vm depend":
+			for _, kind := range []string{"vm", "service"} {
+				for _, name := range names(root, "rm", kind) {
+					f.Choices = append(f.Choices, kind+":"+name)
+				}
+			}
+		case "service ref", "vm ref":
+			f.Choices = names(root, "rm/resources", tag)
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// names are those of the elements of a kind below a place.
+func names(root conf.Element, place, tag string) (all []string) {
+	for step := range strings.SplitSeq(place, "/") {
+		next, ok := root.First(step)
+		if !ok {
+			return nil
+		}
+		root = next
+	}
+	for _, e := range root.All(tag) {
+		all = append(all, identity(e))
+	}
+	return all
+}
+
+// identity is what tells an element from others of its kind.
+func identity(e conf.Element) string {
+	for _, key := range []string{"name", "ref", "address"} {
+		if v, ok := e.Attr(key); ok {
+			return v
+		}
+	}
+	return ""
+}
+
+// ofFenceAgent are the attributes that an agent takes. An old name is shown where it is
+// used, and then not the new one.
+func (a *agents) ofFenceAgent(ctx context.Context, agent string, value func(string) string) (all []field) {
+	meta, err := a.fence.Metadata(ctx, agent)
+	if err != nil {
+		return nil // it is not installed here, or says nothing: attributes can be typed
+	}
+	old := map[string]bool{}
+	for _, p := range meta.Parameters {
+		old[p.Obsoletes] = old[p.Obsoletes] || value(p.Obsoletes) != ""
+	}
+	for _, p := range meta.Parameters {
+		if p.Deprecated && value(p.Name) == "" || !p.Deprecated && p.Obsoletes != "" && old[p.Obsoletes] {
+			continue
+		}
+		f := field{Name: p.Name, Meaning: p.About, Default: p.Default, Main: strings.Contains(common, " "+p.Name+" ")}
+		if p.Type == "boolean" {
+			f.Choices = []string{"1", "0"}
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// ofResource are the attributes of a resource; ref takes them all from a shared one.
+func ofResource(root conf.Element, t *resource.Type) []field {
+	all := []field{{Name: "ref", Meaning: "Name of a shared resource to use instead of the other attributes.", Choices: names(root, "rm/resources", t.Name), Main: true}}
+	for _, p := range t.Parameters {
+		f := field{Name: p.Name, Meaning: p.About, Main: p.Required || p.Primary}
+		if p.Default != nil {
+			f.Default = *p.Default
+		}
+		all = append(all, f)
+	}
+	return all
+}
+
+// addition is an element that may be put into another.
+type addition struct {
+	Tag     string
+	In      string // the element between them, which is made when it is missing
+	Meaning string
+}
+
+// additions are what may stand in an element.
+func (a *agents) additions(ctx context.Context, tag string) (all []addition) {
+	rules := conf.Rules()
+	find := func(tag string) *conf.Rule {
+		if i := slices.IndexFunc(rules, func(r conf.Rule) bool { return r.Element == tag }); i >= 0 {
+			return &rules[i]
+		}
+		return nil
+	}
+	r := find(tag)
+	if r != nil && r.Children != "*" {
+		for _, child := range strings.Fields(r.Children) {
+			c := find(child)
+			switch {
+			case c == nil || !slices.Contains(strings.Fields(c.In), tag):
+			case len(c.Attrs) == 0:
+				all = append(all, addition{c.Children, child, c.Meaning})
+			default:
+				all = append(all, addition{child, "", c.Meaning})
+			}
+		}
+		return all
+	}
+	types := a.resources(ctx)
+	if r == nil && types.WithOCF(tag).Find(tag) == nil {
+		return nil
+	}
+	for _, t := range types {
+		if t.Name != "service" && t.Name != "vm" || tag == "resources" {
+			all = append(all, addition{t.Name, "", cmp.Or(t.About, t.Name)})
+		}
+	}
+	return all
+}

@@ -1,0 +1,135 @@
+package luci
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// guestLine is a row of the VMs page.
+type guestLine struct {
+	ID, Name     string
+	Service      string // empty: the guest is unmanaged
+	State, Class string
+	Node, Note   string
+	Use          use
+	Migration    *wire.Migration
+	Verbs        []cluster.Verb
+}
+
+// listVerbs are the actions for several VMs. The rows offer them too, except Freeze.
+var listVerbs = []cluster.Verb{cluster.Migrate, cluster.Restart, cluster.Enable, cluster.Disable, cluster.Freeze, cluster.Unfreeze}
+
+// domainsOf returns libvirt's names of the VMs in a service.
+func domainsOf(s cluster.Service) []string {
+	if name, isVM := strings.CutPrefix(s.Name, "vm:"); isVM {
+		return []string{name}
+	}
+	return s.VMs
+}
+
+// guests lists all VMs and unmanaged domains.
+func (q *request) guests() error {
+	p := q.site.feed.withUsage(q.Context())
+	all, filter := p.guestLines(), q.FormValue("filter")
+	words := strings.Fields(strings.ToLower(filter))
+	lines := slices.DeleteFunc(slices.Clone(all), func(g guestLine) bool { return !hasWords(words, g.Name, g.State, g.Node, g.Note) })
+	return q.show("vms", "VMs", true, p, struct {
+		Lines    []guestLine
+		Total    int
+		Filter   string
+		Selected bool
+		Columns  []column
+		Verbs    []cluster.Verb
+	}{lines, len(all), filter, q.FormValue("select") != "", p.columns(), listVerbs})
+}
+
+// guestLines are sorted by name.
+func (p picture) guestLines() (lines []guestLine) {
+	columns := p.columns()
+	short := map[string]string{}
+	for _, c := range columns {
+		short[c.Name] = c.Short
+	}
+	for _, r := range p.rows(func(s cluster.Service) bool { return len(domainsOf(s)) > 0 }) {
+		g := guestLine{ID: r.Name, Name: strings.Join(domainsOf(r.Service), ", "), Service: r.Name, State: r.State.String(), Class: r.Class,
+			Use: p.UseOf(r.Service), Migration: r.Migration}
+		notes := r.Flags.Names()
+		if r.Runs {
+			g.Node = short[r.Node]
+		}
+		if r.Waits != "" {
+			notes = append(notes, "may still be running on "+short[r.Waits])
+		}
+		if len(r.VMs) > 0 {
+			notes = append(notes, "in "+r.Name)
+		}
+		for _, v := range offered(r.Service) {
+			pointless := v.Verb == cluster.Disable && r.State == cluster.Disabled
+			if slices.Contains(listVerbs, v.Verb) && v.Verb != cluster.Freeze && !pointless {
+				g.Verbs = append(g.Verbs, v.Verb)
+			}
+		}
+		g.Note = strings.Join(notes, ", ")
+		lines = append(lines, g)
+	}
+	for _, u := range p.unmanaged(p.managedDomains()) {
+		g := guestLine{ID: fmt.Sprintf("%s@%d", u.Name, u.NodeID), Name: u.Name, State: "shut off", Class: "off", Node: short[u.Node], Note: "unmanaged",
+			Use: p.guestUse(u.NodeID, u.Size, u.Name)}
+		if u.Running {
+			g.State, g.Class = "running", "busy"
+		}
+		lines = append(lines, g)
+	}
+	slices.SortStableFunc(lines, func(a, b guestLine) int { return cmp.Compare(a.Name, b.Name) })
+	return lines
+}
+
+// managedDomains matters after an update, until the nodes have measured again.
+func (p picture) managedDomains() (domains []string) {
+	for _, s := range p.Status.Services {
+		domains = append(domains, domainsOf(s)...)
+	}
+	return domains
+}
+
+// protect adds unmanaged guests to the draft and leads to its review. A guest that is shut off stays off.
+func (q *request) protect() error {
+	p, _ := q.site.feed.now(q.Context())
+	unmanaged := p.unmanaged(p.managedDomains())
+	err := q.edit(func(root conf.Element) error {
+		if len(q.PostForm["guest"]) == 0 {
+			return problem{http.StatusBadRequest, "Select at least one unmanaged guest."}
+		}
+		rm, err := reach(root, "rm")
+		if err != nil {
+			return err
+		}
+		for _, name := range q.PostForm["guest"] {
+			found := slices.DeleteFunc(slices.Clone(unmanaged), func(g unmanagedGuest) bool { return g.Name != name })
+			switch {
+			case len(found) == 0 || !conf.ValidValue(name):
+				return problem{http.StatusConflict, fmt.Sprintf("No node has an unmanaged guest %q.", name)}
+			case len(found) > 1:
+				return problem{http.StatusConflict, fmt.Sprintf("A guest named %q runs on both %s and %s. Stop or rename one of them first.", name, found[0].Node, found[1].Node)}
+			}
+			if _, drafted := rm.Find("vm", "name", name); drafted {
+				continue
+			}
+			if vm := rm.Add("vm", conf.Attr{Key: "name", Value: name}); !found[0].Running {
+				vm.Set("autostart", "0")
+			}
+		}
+		return nil
+	})
+	if err == nil {
+		q.redirect("/configuration/review")
+	}
+	return err
+}

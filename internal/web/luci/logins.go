@@ -1,0 +1,64 @@
+package luci
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/web/login"
+
+	"github.com/coreos/go-systemd/v22/activation"
+)
+
+// ServeLogins is the part with root's rights. systemd makes its socket, or it is made
+// here.
+func ServeLogins(ctx context.Context, path string, log *slog.Logger) error {
+	web, err := user.Lookup("luci")
+	if err != nil {
+		return fmt.Errorf("cannot find the system user luci: %w", err)
+	}
+	uid, err := strconv.Atoi(web.Uid)
+	if err != nil {
+		return err
+	}
+	l, err := loginListener(path, uid)
+	if err != nil {
+		return err
+	}
+	defer context.AfterFunc(ctx, func() { l.Close() })()
+	s := &login.Server{Service: "luci", Cmand: cmp.Or(os.Getenv("CMAND_SOCKET"), wire.Socket), Client: uint32(uid), Log: log}
+	return s.Serve(l)
+}
+
+func loginListener(path string, uid int) (*net.UnixListener, error) {
+	given, err := activation.Listeners()
+	if err != nil {
+		return nil, err
+	}
+	if len(given) == 1 {
+		if l, ok := given[0].(*net.UnixListener); ok {
+			return l, nil
+		}
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return nil, err
+	}
+	os.Remove(path) // of an earlier one; if it cannot be removed, the next line says why
+	l, err := net.ListenUnix("unixpacket", &net.UnixAddr{Name: path, Net: "unixpacket"})
+	if err != nil {
+		return nil, err
+	}
+	if err := errors.Join(os.Chmod(path, 0o600), os.Chown(path, uid, -1)); err != nil {
+		l.Close()
+		return nil, err
+	}
+	return l, nil
+}

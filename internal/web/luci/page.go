@@ -1,0 +1,249 @@
+package luci
+
+import (
+	"bytes"
+	"crypto/subtle"
+	"embed"
+	"errors"
+	"fmt"
+	"html/template"
+	"io"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+)
+
+//go:embed pages
+var pageFiles embed.FS
+
+// pages are the templates; each page defines its own.
+var pages = template.Must(template.New("").Funcs(template.FuncMap{
+	"link": link, "left": left, "word": word, "clock": clock, "ago": func(seconds int64) string { return clock(time.Unix(seconds, 0)) }, "mib": mib, "attempts": attempts, "count": count, "cause": cluster.FenceCause,
+	"help": func(v cluster.Verb) string { return v.Info().Help },
+}).ParseFS(pageFiles, "pages/*.html"))
+
+// request is one of a user who is logged in.
+type request struct {
+	*http.Request
+	site    *site
+	session *session
+	w       http.ResponseWriter
+}
+
+// view is what the frame around each page shows.
+type view struct {
+	picture
+	Title   string
+	User    string
+	Token   string // for forms
+	Live    bool   // it is loaded again when something has changed
+	Busy    bool   // something that the user asked for is under way
+	Menu    []entry
+	Operate bool // the user may operate services
+	Admin   bool // and configure
+	Banners []banner
+	Tasks   []task // the latest first
+	Recent  *task  // to be shown on any page
+	Page    any
+}
+
+// Drafted is what the template of a draft takes.
+func (v view) Drafted(r review) any {
+	return struct {
+		Token string
+		Draft review
+	}{v.Token, r}
+}
+
+// entry is one of the menu.
+type entry struct {
+	Path, Name string
+	Here       bool
+	Wrong      int // how much is
+}
+
+// menu is what the user may see; the pages below an entry are named after it.
+func menu(here string, right wire.Right, wrong []banner) []entry {
+	all := []entry{{Path: "/", Name: "Status"}, {Path: "/vms", Name: "VMs"}, {Path: "/history", Name: "History"}, {Path: "/fencing", Name: "Fencing"}}
+	if right >= wire.Operate {
+		all = append(all, entry{Path: "/whatif", Name: "What if"})
+	}
+	if right >= wire.Configure {
+		all = append(all, entry{Path: "/configuration", Name: "Configuration"}, entry{Path: "/doctor", Name: "Doctor"})
+	}
+	for _, b := range wrong {
+		if b.Bad && here != "/" {
+			all[0].Wrong++
+		}
+	}
+	for i := range all {
+		all[i].Here = here == all[i].Path || all[i].Path != "/" && strings.HasPrefix(here, all[i].Path+"/")
+	}
+	return all
+}
+
+// show renders a page. What is in it stands in page; the name is its template's.
+func (q *request) show(name, title string, live bool, p picture, page any) error {
+	right := q.session.may(q.Context(), q.site.now())
+	v := view{picture: p, Title: title, User: q.session.user, Token: q.session.token, Live: live, Page: page,
+		Operate: right >= wire.Operate, Admin: right >= wire.Configure, Banners: banners(p, q.site.now())}
+	v.Menu = menu(q.URL.Path, right, v.Banners)
+	q.session.mu.Lock()
+	for _, t := range q.session.tasks {
+		v.Tasks = append([]task{*t}, v.Tasks...)
+	}
+	q.session.mu.Unlock()
+	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	if name != "status" { // which has them all
+		v.Banners = slices.DeleteFunc(v.Banners, func(b banner) bool { return b.Link != "" })
+	}
+	if len(v.Tasks) > 0 && name != "tasks" && (v.Tasks[0].Ended.IsZero() || q.site.now().Sub(v.Tasks[0].Ended) < shown) {
+		v.Recent = &v.Tasks[0]
+	}
+	v.Busy = slices.ContainsFunc(v.Tasks, func(t task) bool { return t.Ended.IsZero() })
+	v.Live = (live || v.Busy) && q.Method == http.MethodGet // an update would lose the form of a POST
+	return render(q.w, name, v)
+}
+
+// shown is how long the end of a task stands on each page.
+const shown = 2 * time.Minute
+
+// render writes a page as a whole, or an error and nothing of it.
+func render(w io.Writer, name string, data any) error {
+	var b bytes.Buffer
+	if err := pages.ExecuteTemplate(&b, name, data); err != nil {
+		return err
+	}
+	w.Write(b.Bytes()) // fails only when the browser is gone
+	return nil
+}
+
+// fail shows an error as a page.
+func (q *request) fail(status int, words string) {
+	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	q.w.WriteHeader(status)
+	p, _ := q.site.feed.now(q.Context())
+	if q.show("problem", http.StatusText(status), false, p, words) != nil {
+		io.WriteString(q.w, "luci cannot display this page")
+	}
+}
+
+func (q *request) redirect(to string) { http.Redirect(q.w, q.Request, to, http.StatusSeeOther) }
+
+// problem is an error that the browser gets with a status.
+type problem struct {
+	status int
+	words  string
+}
+
+func (p problem) Error() string { return p.words }
+
+// statusOf is the HTTP status of an error.
+func statusOf(err error) int {
+	if p, ok := errors.AsType[problem](err); ok {
+		return p.status
+	}
+	if r, ok := errors.AsType[*wire.Refusal](err); ok {
+		switch r.Code {
+		case wire.Denied:
+			return http.StatusForbidden
+		case wire.TooMany:
+			return http.StatusServiceUnavailable
+		}
+	}
+	return http.StatusBadGateway
+}
+
+// same compares two secrets in constant time; an empty one is like none.
+func same(a, b string) bool { return a != "" && subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
+
+// link is a path with a query, whose names and values are free text.
+func link(path string, pairs ...string) string {
+	query := url.Values{}
+	for i := 0; i+1 < len(pairs); i += 2 {
+		if pairs[i+1] != "" {
+			query.Set(pairs[i], pairs[i+1])
+		}
+	}
+	return path + "?" + query.Encode()
+}
+
+// clock is a time of this host, with its date unless that is today's.
+func clock(t time.Time) string {
+	if t.Unix() <= 0 {
+		return "–"
+	}
+	if now := time.Now(); t.Format(time.DateOnly) == now.Format(time.DateOnly) {
+		return t.Format(time.TimeOnly)
+	}
+	return t.Format(time.DateTime)
+}
+
+// count formats a number with a noun in the singular or plural.
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprintf("%d %s", n, noun)
+}
+
+func mib(bytes any) string {
+	switch n := bytes.(type) {
+	case uint64:
+		return fmt.Sprintf("%d MiB", n>>20)
+	case float64:
+		return fmt.Sprintf("%.0f MiB", n/(1<<20))
+	}
+	return "?"
+}
+
+// NodeName is what the node with an id is called.
+func (p picture) NodeName(id cluster.NodeID) string {
+	if id == 0 {
+		return "none"
+	}
+	return p.Status.NodeName(id, "node "+id.String())
+}
+
+// member finds a node by its name.
+func (p picture) member(name string) (cluster.Member, error) {
+	for _, m := range p.Status.Members {
+		if m.Name == name && !m.QuorumDevice {
+			return m, nil
+		}
+	}
+	return cluster.Member{}, problem{http.StatusNotFound, fmt.Sprintf("Node %q does not exist.", name)}
+}
+
+// find looks a service up by its full name.
+func (p picture) find(name string) (cluster.Service, error) {
+	for _, s := range p.Status.Services {
+		if s.Name == name {
+			return s, nil
+		}
+	}
+	for _, s := range p.Status.Services {
+		if formLineBreaks.Replace(s.Name) == name {
+			return s, nil
+		}
+	}
+	return cluster.Service{}, problem{http.StatusNotFound, fmt.Sprintf("Service %q does not exist.", name)}
+}
+
+// migration is a service's that is under way; nil: there is none.
+func (p picture) migration(service string) *wire.Migration {
+	for _, m := range p.Migrations {
+		if m.Service == service {
+			return &m
+		}
+	}
+	return nil
+}
+
+// formLineBreaks changes a value as a browser does when it submits a form.
+var formLineBreaks = strings.NewReplacer("\r\n", "\r\n", "\r", "\r\n", "\n", "\r\n")

@@ -1,0 +1,67 @@
+package luci
+
+import (
+	"context"
+	"reflect"
+	"slices"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
+)
+
+// followProtection keeps the protection report current until ctx ends, so that no page waits for it.
+func (f *feed) followProtection(ctx context.Context) {
+	for ctx.Err() == nil {
+		_, changed := f.now(ctx)
+		began := time.Now()
+		f.fetchProtection(ctx)
+		wait.Sleep(ctx, min(pulse, max(patience, share*time.Since(began))))
+		select {
+		case <-changed:
+		case <-time.After(pulse):
+		case <-ctx.Done():
+		}
+	}
+}
+
+func (f *feed) fetchProtection(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, replyTime)
+	defer cancel()
+	var latest *cluster.Protection
+	if report, err := f.cmand.Protection(ctx); err == nil {
+		latest = &report
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if !reflect.DeepEqual(latest, f.protection) {
+		f.protection = latest
+		f.tell()
+	}
+}
+
+// Healthy reports whether there is nothing to warn of, no service is in transition, and every
+// started service is known to be protected.
+func (v view) Healthy() bool {
+	unsettled := func(s cluster.Service) bool {
+		return s.State != cluster.Started && s.State != cluster.Disabled && s.State != cluster.Stopped
+	}
+	protected := v.Protection != nil && len(v.Protection.Risks) == 0
+	return protected && len(v.Banners) == 0 && !slices.ContainsFunc(v.Status.Services, unsettled)
+}
+
+// RisksOf returns the risks that concern a node or a service.
+func (p picture) RisksOf(name string) (risks []cluster.Risk) {
+	if p.Protection == nil {
+		return nil
+	}
+	for _, r := range p.Protection.Risks {
+		if r.Node == name {
+			risks = append(risks, r)
+		} else if slices.Contains(r.Services, name) {
+			r.Services = []string{name}
+			risks = append(risks, r)
+		}
+	}
+	return risks
+}

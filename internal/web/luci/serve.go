@@ -1,0 +1,80 @@
+// Package luci is the web interface (luci(8)). It reads and changes the cluster only
+// through the socket of the local cmand, with the rights of the logged-in user.
+package luci
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/web/login"
+	"fangnetz/internal/web/metrics"
+
+	"github.com/coreos/go-systemd/v22/daemon"
+)
+
+// Options are the command-line options of the web server.
+type Options struct{ Listen, Certificate, LoginSocket, Metrics string }
+
+// Serve shows the pages until ctx ends.
+func Serve(ctx context.Context, o Options, log *slog.Logger) error {
+	cert, made, err := certificate(o.Certificate)
+	if err != nil {
+		return fmt.Errorf("cannot use the certificate %s: %w", o.Certificate, err)
+	}
+	log.Info("certificate", "file", o.Certificate, "generated", made, "sha256", fingerprint(cert))
+	l, err := net.Listen("tcp", o.Listen)
+	if err != nil {
+		return err
+	}
+	f := newFeed(wire.New(""))
+	s := newSite(ctx, f, log, func(ctx context.Context, user, password, address string) (string, account, error) {
+		session, err := login.Open(ctx, o.LoginSocket, user, password, address)
+		if err != nil {
+			return "", nil, err
+		}
+		return session.User, session, nil
+	})
+	hs := &http.Server{
+		Handler: s.handler(), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
+		TLSConfig: &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{cert}},
+		ErrorLog:  slog.NewLogLogger(log.Handler(), slog.LevelDebug), // each browser that breaks off
+	}
+	s.tasks.Go(func() { f.run(ctx) })
+	failed := make(chan error, 2)
+	go func() { failed <- hs.ServeTLS(newDoor(l), "", "") }()
+	if o.Metrics != "" {
+		ml, err := net.Listen("tcp", o.Metrics)
+		if err != nil {
+			return err
+		}
+		ms := metrics.NewServer(f.cmand)
+		defer ms.Close()
+		go func() { failed <- ms.Serve(newDoor(ml)) }()
+	}
+	name, _, _ := net.SplitHostPort(o.Listen)
+	if name == "" {
+		name, _ = os.Hostname()
+	}
+	log.Info("Point your web browser to https://" + net.JoinHostPort(name, strconv.Itoa(l.Addr().(*net.TCPAddr).Port)) + " (or equivalent) to access luci")
+	_, _ = daemon.SdNotify(false, daemon.SdNotifyReady) // systemctl start waits for it
+	select {
+	case err := <-failed:
+		return err
+	case <-ctx.Done():
+	}
+	grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
+	defer cancel()
+	if err := hs.Shutdown(grace); err != nil {
+		hs.Close()
+	}
+	s.tasks.Wait()
+	return nil
+}

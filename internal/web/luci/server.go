@@ -1,0 +1,291 @@
+package luci
+
+import (
+	"context"
+	"embed"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"fangnetz/internal/sys/wait"
+	"fangnetz/internal/web/login"
+)
+
+//go:embed assets
+var assets embed.FS
+
+// Largest bodies, in bytes, and what else a browser may take up.
+const (
+	maxForm    = 64 << 10
+	maxConfig  = 16 << 20
+	maxName    = 256 // of a user; failed ones are remembered
+	maxStreams = 500
+	maxHis     = 10 // streams of a session
+	replyTime  = 30 * time.Second
+)
+
+// site is luci's web server.
+type site struct {
+	open     func(ctx context.Context, user, password, address string) (name string, a account, err error)
+	feed     *feed
+	sessions sessions
+	delays   delays
+	agents   agents
+	log      *slog.Logger
+	now      func() time.Time
+	bodyTime time.Duration // that a request may take to arrive
+
+	playing chan struct{} // one simulation at a time: each takes a core
+	streams atomic.Int32
+	tasks   sync.WaitGroup
+	ending  context.Context // of the process: tasks outlive their requests
+}
+
+func newSite(ctx context.Context, f *feed, log *slog.Logger, open func(context.Context, string, string, string) (string, account, error)) *site {
+	return &site{open: open, feed: f, log: log, now: time.Now, bodyTime: 30 * time.Second, ending: ctx, playing: make(chan struct{}, 1),
+		sessions: sessions{all: map[string]*session{}, now: time.Now},
+		delays:   delays{failed: map[string]*failures{}, now: time.Now}}
+}
+
+// handler serves all pages. Nothing is changed by GET; a POST takes the session's
+// token and must not come from another site.
+func (s *site) handler() http.Handler {
+	mux := http.NewServeMux()
+	mux.Handle("GET /assets/{file}", http.FileServerFS(assets))
+	mux.HandleFunc("GET /login", s.askLogin)
+	mux.HandleFunc("POST /login", s.login)
+	mux.HandleFunc("GET /events", s.events)
+	for path, show := range map[string]func(*request) error{
+		"GET /{$}":     (*request).status,
+		"GET /service": (*request).service,
+		"GET /node":    (*request).node,
+		"GET /try":     (*request).try,
+		"GET /history": (*request).history,
+		"GET /fencing": (*request).fencing,
+		"GET /tasks":   (*request).tasks,
+		"GET /doctor":  (*request).doctor,
+
+		"GET /vms":        (*request).guests,
+		"GET /screenshot": (*request).screenshot,
+		"GET /shutdown":   (*request).shutdownGuide,
+		"POST /try":       (*request).try, // a selection of VMs is too long for a URL
+		"POST /protect":   (*request).protect,
+		"POST /shutdown":  (*request).shutdown,
+
+		"GET /configuration":          (*request).configuration,
+		"GET /configuration/element":  (*request).element,
+		"GET /configuration/text":     (*request).text,
+		"GET /configuration/review":   (*request).review,
+		"POST /configuration/element": (*request).save,
+		"POST /configuration/remove":  (*request).remove,
+		"POST /configuration/text":    (*request).write,
+		"POST /configuration/back":    (*request).back,
+		"POST /configuration/discard": (*request).discard,
+		"POST /configuration/push":    (*request).push,
+
+		"GET /whatif":   (*request).whatIf,
+		"POST /examine": (*request).examine,
+
+		"POST /logout":   (*request).logout,
+		"POST /act":      (*request).act,
+		"POST /abort":    (*request).abort,
+		"POST /rehearse": (*request).rehearse,
+		"POST /leave":    (*request).leave,
+		"POST /ack":      (*request).acknowledge,
+		"POST /fence":    (*request).fence,
+	} {
+		mux.HandleFunc(path, s.page(show))
+	}
+	return s.guard(http.NewCrossOriginProtection().Handler(mux))
+}
+
+// guard sets the headers of all answers, and bounds what a request may take.
+func (s *site) guard(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		h := w.Header()
+		h.Set("Content-Security-Policy", "default-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'")
+		h.Set("Cache-Control", "no-store")
+		h.Set("Referrer-Policy", "same-origin")
+		h.Set("X-Content-Type-Options", "nosniff")
+		h.Set("Strict-Transport-Security", "max-age=31536000")
+		limit := int64(maxForm)
+		if r.URL.Path == "/configuration/text" {
+			limit = maxConfig
+		}
+		r.Body = http.MaxBytesReader(w, r.Body, limit)
+		rc := http.NewResponseController(w)
+		now := time.Now()
+		if errors.Join(rc.SetReadDeadline(now.Add(s.bodyTime)), rc.SetWriteDeadline(now.Add(s.bodyTime+replyTime))) != nil {
+			http.Error(w, "cannot set the connection timeout", http.StatusInternalServerError)
+			return
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// page serves who is logged in; others are sent to the login first.
+func (s *site) page(show func(*request) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		found := s.sessions.of(r, r.Header.Get("Luci-Refresh") == "" && r.Header.Get("Sec-Fetch-Dest") != "image")
+		if found == nil {
+			back := ""
+			if r.Method == http.MethodGet {
+				back = "?to=" + url.QueryEscape(r.URL.RequestURI())
+			}
+			http.Redirect(w, r, "/login"+back, http.StatusSeeOther)
+			return
+		}
+		q := &request{Request: r, site: s, session: found, w: w}
+		if r.Method == http.MethodPost {
+			if err := r.ParseForm(); err != nil {
+				q.fail(http.StatusBadRequest, "The form cannot be read: "+err.Error())
+				return
+			}
+			if !same(r.PostForm.Get("token"), found.token) {
+				s.log.Warn("rejected a form with a missing or invalid CSRF token", "user", found.user, "address", r.RemoteAddr, "path", r.URL.Path)
+				q.fail(http.StatusForbidden, "This form belongs to a different session. Go back, reload the page and try again.")
+				return
+			}
+		}
+		if err := show(q); err != nil {
+			q.fail(statusOf(err), err.Error())
+		}
+	}
+}
+
+// askLogin shows the form, without a session: a new one begins with each login.
+func (s *site) askLogin(w http.ResponseWriter, r *http.Request) {
+	s.showLogin(w, http.StatusOK, r.FormValue("to"), "")
+}
+
+func (s *site) showLogin(w http.ResponseWriter, status int, to, problem string) {
+	w.Header().Set("Content-Type", "text/html; charset=utf-8")
+	w.WriteHeader(status)
+	host, _ := os.Hostname() // the certificate has it, too
+	render(w, "login", struct{ Host, To, Problem string }{host, to, problem})
+}
+
+// login takes a name and a password.
+func (s *site) login(w http.ResponseWriter, r *http.Request) {
+	if err := r.ParseForm(); err != nil || len(r.PostFormValue("user")) > maxName {
+		s.showLogin(w, http.StatusBadRequest, "", "The form cannot be read.")
+		return
+	}
+	user, to := r.PostFormValue("user"), r.PostFormValue("to")
+	address, _, err := net.SplitHostPort(r.RemoteAddr)
+	if err != nil {
+		address = r.RemoteAddr
+	}
+	if wait := s.delays.begin(address, user); wait > 0 {
+		w.Header().Set("Retry-After", fmt.Sprint(int(wait.Seconds())+1))
+		s.showLogin(w, http.StatusTooManyRequests, to, fmt.Sprintf("Too many failed logins. Try again in %d s.", int(wait.Seconds())+1))
+		return
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), s.bodyTime)
+	defer cancel()
+	name, a, err := s.open(ctx, user, r.PostFormValue("password"), address)
+	if errors.Is(err, login.ErrRefused) {
+		s.log.Warn("login refused", "user", user, "address", address)
+		s.showLogin(w, http.StatusForbidden, to, "The user name or password is incorrect, or the account is locked.")
+		return
+	}
+	if err != nil {
+		s.log.Error("authentication is unavailable; check luci-login.socket", "err", err)
+		s.showLogin(w, http.StatusServiceUnavailable, to, "Authentication is unavailable: "+err.Error())
+		return
+	}
+	s.delays.succeed(address, user)
+	s.sessions.end(r)
+	id, ok := s.sessions.add(name, address, a)
+	if !ok {
+		a.Close()
+		s.showLogin(w, http.StatusServiceUnavailable, to, "Too many sessions are open. Log out of another session.")
+		return
+	}
+	s.log.Info("login", "user", name, "address", address)
+	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: id, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
+	http.Redirect(w, r, local(to), http.StatusSeeOther)
+}
+
+// local is a path of this site, whatever a link to the login asked for.
+func local(to string) string {
+	u, err := url.Parse(to)
+	if err != nil || len(to) < 2 || to[0] != '/' || to[1] == '/' || to[1] == '\\' || u.Host != "" || u.Scheme != "" {
+		return "/"
+	}
+	return u.RequestURI()
+}
+
+// logout ends the session, here and at the helper.
+func (q *request) logout() error {
+	q.site.sessions.end(q.Request)
+	http.SetCookie(q.w, &http.Cookie{Name: cookieName, Path: "/", MaxAge: -1, Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
+	http.Redirect(q.w, q.Request, "/login", http.StatusSeeOther)
+	return nil
+}
+
+// events tells a page that something has changed, as server-sent events; the page
+// then asks for itself again.
+func (s *site) events(w http.ResponseWriter, r *http.Request) {
+	found := s.sessions.of(r, false)
+	if found == nil {
+		http.Error(w, "not logged in", http.StatusForbidden)
+		return
+	}
+	leave, ok := s.enter(found)
+	if !ok {
+		http.Error(w, "too many pages are open", http.StatusServiceUnavailable)
+		return
+	}
+	defer leave()
+	w.Header().Set("Content-Type", "text/event-stream")
+	rc := http.NewResponseController(w)
+	rc.SetReadDeadline(time.Time{})
+	seen := r.FormValue("seen") // when the page was made
+	for s.sessions.of(r, false) == found {
+		p, changed := s.feed.now(r.Context())
+		said := ": \n\n" // an empty comment shows both ends that the other is there
+		if now := fmt.Sprint(p.Seen); now != seen {
+			seen, said = now, "data: changed\n\n"
+		}
+		if rc.SetWriteDeadline(time.Now().Add(replyTime)) != nil {
+			return
+		}
+		if _, err := fmt.Fprint(w, said); err != nil || rc.Flush() != nil {
+			return
+		}
+		wait.Sleep(r.Context(), time.Second) // changes that follow each other are drawn together
+		select {
+		case <-changed:
+		case <-time.After(20 * time.Second):
+		case <-r.Context().Done():
+			return
+		case <-s.ending.Done():
+			return
+		}
+	}
+}
+
+// enter counts a stream of a session, until leave.
+func (s *site) enter(one *session) (leave func(), ok bool) {
+	one.mu.Lock()
+	defer one.mu.Unlock()
+	if one.streams >= maxHis || s.streams.Load() >= maxStreams {
+		return nil, false
+	}
+	one.streams++
+	s.streams.Add(1)
+	return func() {
+		one.mu.Lock()
+		defer one.mu.Unlock()
+		one.streams--
+		s.streams.Add(-1)
+	}, true
+}

@@ -1,0 +1,104 @@
+package luci
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+)
+
+// batch is one action for each of several VMs, in the order of their execution.
+type batch []action
+
+// formBatch reads a form that names several services.
+func (q *request) formBatch(p picture) (b batch, err error) {
+	services := q.Form["service"]
+	switch verb := cluster.Verb(q.FormValue("verb")); {
+	case verb.Info().Scope != cluster.ServiceScope:
+		return nil, problem{http.StatusBadRequest, fmt.Sprintf("%q is not an action for several VMs.", verb)}
+	case len(services) > wire.MaxPreview:
+		return nil, problem{http.StatusBadRequest, fmt.Sprintf("Select at most %d VMs.", wire.MaxPreview)}
+	case verb == cluster.Migrate && q.FormValue("node") == "":
+		return nil, problem{http.StatusBadRequest, "Choose the node to which the VMs should migrate. To empty a node, drain it."}
+	}
+	for _, service := range services {
+		w, err := q.formAction(p, service)
+		if err != nil {
+			return nil, err
+		}
+		b = append(b, w)
+	}
+	return b, nil
+}
+
+// what is the action for n of the VMs: migrate 3 VMs to node2.
+func (b batch) what(n int) action {
+	w := b[0]
+	if w.What = string(w.Verb) + " " + count(n, "VM"); w.Node != "" {
+		w.What += " to " + w.Node
+	}
+	return w
+}
+
+// trySeveral previews a batch. Its button confirms only the actions that would succeed.
+func (q *request) trySeveral(p picture) error {
+	b, err := q.formBatch(p)
+	if err != nil {
+		return err
+	}
+	var actions []wire.Action
+	for _, w := range b {
+		actions = append(actions, w.Action)
+	}
+	ctx, cancel := context.WithTimeout(q.Context(), previewTime)
+	defer cancel()
+	answers, err := q.session.cmand.Preview(ctx, actions)
+	if err != nil {
+		return problem{statusOf(err), "Cannot preview the action. " + explain(err)}
+	}
+	page := struct {
+		action
+		Previews []preview
+		Confirm  string // the button; empty: nothing is possible
+	}{action: b.what(len(b))}
+	possible := 0
+	for i, answer := range answers {
+		if page.Previews = append(page.Previews, preview{b[i], answer}); page.Previews[i].Possible() {
+			possible++
+			page.Confirm = b.what(possible).Title()
+		}
+	}
+	return q.show("try several", page.Title(), false, p, page)
+}
+
+// actOnSeveral ends at the first failure, because its cause may harm the other VMs too.
+func (q *request) actOnSeveral(p picture) error {
+	b, err := q.formBatch(p)
+	if err != nil {
+		return err
+	}
+	return q.begin(b.what(len(b)).What, "/vms", func(ctx context.Context, c *wire.Client) (outcome, error) {
+		for i, w := range b {
+			end, err := w.run(ctx, c, p)
+			if err != nil {
+				end = outcome{failed: true, words: explain(err)}
+			}
+			if !end.failed {
+				continue
+			}
+			var rest []string
+			for _, skipped := range b[i+1:] {
+				rest = append(rest, skipped.Service)
+			}
+			if len(rest) > 0 {
+				end.lines = append(end.lines, "Not attempted: "+strings.Join(rest, ", "))
+			}
+			end.words = fmt.Sprintf("%d of %d done. %s: %s", i, len(b), w.Service, end.words)
+			return end, nil
+		}
+		return outcome{words: cluster.Success.String()}, nil
+	})
+}

@@ -1,0 +1,271 @@
+package luci
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+)
+
+// row is a service in a table.
+type row struct {
+	cluster.Service
+	Node      string // that it runs on, or ran on last
+	Runs      bool   // there now
+	Class     string // for its colour: good, busy, off, bad
+	Migration *wire.Migration
+	Waits     string // for this node to be fenced
+}
+
+// rows are the services that want accepts.
+func (p picture) rows(want func(cluster.Service) bool) []row {
+	var all []row
+	for _, s := range p.Status.Services {
+		if !want(s) {
+			continue
+		}
+		r := row{Service: s, Node: p.NodeName(s.Owner), Runs: s.Owner != 0, Class: "busy", Migration: p.migration(s.Name), Waits: p.waitsFor(s)}
+		if !r.Runs {
+			r.Node = p.NodeName(s.LastOwner)
+		}
+		switch s.State {
+		case cluster.Started:
+			r.Class = "good"
+		case cluster.Stopped, cluster.Disabled:
+			r.Class = "off"
+		case cluster.Failed:
+			r.Class = "bad"
+		}
+		outOfService := s.Incident != nil && (s.Incident.Kind == cluster.IncidentDown || s.Incident.Kind == cluster.IncidentImpaired)
+		if len(s.DuplicateOn) > 1 || outOfService {
+			r.Class = "bad"
+		}
+		all = append(all, r)
+	}
+	return all
+}
+
+// status is the first page: who runs what, and what is wrong.
+func (q *request) status() error {
+	p, _ := q.site.feed.now(q.Context())
+	b := p.board(q.FormValue("filter"), func() map[string][]cluster.Candidate { return q.site.feed.suits(q.Context()) })
+	if !b.Cells && b.Filter == "" {
+		var err error
+		if b.List, err = q.site.feed.drawn.draw(b); err != nil {
+			return err
+		}
+	}
+	return q.show("status", "Status", true, p, b)
+}
+
+// service shows one service, why it is where it is, and what can be done with it.
+func (q *request) service() error {
+	p := q.site.feed.withUsage(q.Context())
+	s, err := p.find(q.FormValue("name"))
+	if err != nil {
+		return err
+	}
+	all, err := q.past("")
+	own := slices.DeleteFunc(slices.Clone(all), func(e cluster.Entry) bool { return e.Service != s.Name })
+	r := p.rows(func(o cluster.Service) bool { return o.Name == s.Name })[0]
+	return q.show("service", s.Name, true, p, struct {
+		row
+		Parts    parts
+		Verbs    []cluster.VerbInfo
+		Verdicts []verdict
+		Past     []cluster.Entry
+		Line     timeLine
+		Silent   bool     // the history is not to be had
+		Why      string   // it is as it is
+		Advice   []string // when it needs a person
+		Place    string   // in the configuration
+	}{r, q.parts(r), offered(s), view{}.Verdicts(q.site.feed.suits(q.Context())[s.Name]),
+		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, p.why(own), p.advice(s), serviceAt(s.Name)})
+}
+
+// serviceAt is a service's place in the configuration.
+func serviceAt(full string) string {
+	tag, name, _ := strings.Cut(full, ":")
+	return "rm/" + tag + "=" + url.PathEscape(name)
+}
+
+// waitsFor is the node that has to be fenced before a service starts elsewhere; empty:
+// none.
+func (p picture) waitsFor(s cluster.Service) string {
+	if s.Owner != 0 || s.State == cluster.Disabled || !p.Status.AwaitsFencing(s.LastOwner) {
+		return ""
+	}
+	return p.NodeName(s.LastOwner)
+}
+
+// advice is what a person has to do about a service that cmand cannot help.
+func (p picture) advice(s cluster.Service) []string {
+	if len(s.DuplicateOn) > 1 {
+		return []string{"The service is active on multiple nodes that write to the same disk (split brain). Stop all but one instance immediately (virsh destroy for a VM), then check its file systems."}
+	}
+	if s.State == cluster.Failed {
+		return []string{fmt.Sprintf("The service failed to stop and may still be running on %s. Log in to that node and stop its remaining resources. Then disable the service and enable it again.", p.NodeName(s.LastOwner))}
+	}
+	if i := s.Incident; i != nil && p.waitsFor(s) == "" {
+		remedy := map[cluster.IncidentKind]string{
+			cluster.IncidentDown:     "Fix the cause, then enable the service.",
+			cluster.IncidentBlocked:  "Check the Fencing page, and cmand and libvirt on that node.",
+			cluster.IncidentImpaired: "Repair the storage, the network or the guest. A VM that an I/O error has paused is then resumed.",
+			cluster.IncidentDegraded: "Fix the resource, then restart it with Repair (convalesce).",
+		}
+		if s.Retrying {
+			remedy[cluster.IncidentDown] = "Fix the cause. The start is repeated automatically."
+		}
+		if s.AwaitsRoom {
+			remedy[i.Kind] = "Stop or move another service, or add a node."
+		}
+		return []string{i.Describe(s.Name) + ". " + remedy[i.Kind]}
+	}
+	return nil
+}
+
+// node shows one node: what runs there, and draining it.
+func (q *request) node() error {
+	p := q.site.feed.withUsage(q.Context())
+	m, err := p.member(q.FormValue("name"))
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(q.Context(), patience)
+	defer cancel()
+	votes, err := q.site.feed.cmand.Membership(ctx)
+	var voter cluster.Voter
+	if i := slices.IndexFunc(votes.Nodes, func(v cluster.Voter) bool { return v.ID == m.ID }); i >= 0 {
+		voter = votes.Nodes[i]
+	}
+	columns := p.columns()
+	gone := url.Values{"asked": {"1"}}
+	for _, c := range columns {
+		if c.Online != (c.ID == m.ID) {
+			gone.Add("up", c.Name)
+		}
+	}
+	past, _ := q.past("")
+	return q.show("node", m.Name, true, p, struct {
+		column
+		Voter    cluster.Voter
+		Silent   bool // the votes are not to be had
+		Services []row
+		Waiting  []row // until it is fenced
+		Past     []cluster.Entry
+		IfGone   string // where it is played that it is not as it is
+		Place    string // in the configuration
+	}{columns[slices.IndexFunc(columns, func(c column) bool { return c.ID == m.ID })], voter, err != nil, p.rows(func(s cluster.Service) bool { return s.Owner == m.ID }),
+		p.rows(func(s cluster.Service) bool { return s.LastOwner == m.ID && p.waitsFor(s) != "" }),
+		latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.From != m.ID && e.To != m.ID }), 10), "/whatif?" + gone.Encode(), "clusternodes/clusternode=" + url.PathEscape(m.Name)})
+}
+
+// past is what was done with a service, or with all, the oldest first.
+func (q *request) past(service string) ([]cluster.Entry, error) {
+	ctx, cancel := context.WithTimeout(q.Context(), patience)
+	defer cancel()
+	return q.site.feed.cmand.History(ctx, service)
+}
+
+// latest are the last n entries, the latest first.
+func latest(past []cluster.Entry, n int) []cluster.Entry {
+	past = slices.Clone(past[max(0, len(past)-n):])
+	slices.Reverse(past)
+	return past
+}
+
+// historyLength is how many entries the history shows.
+const historyLength = 500
+
+// history shows who did what, of a service or a node or all.
+func (q *request) history() error {
+	p, _ := q.site.feed.now(q.Context())
+	service, node := q.FormValue("service"), q.FormValue("node")
+	var id cluster.NodeID
+	if node != "" {
+		m, err := p.member(node)
+		if err != nil {
+			return err
+		}
+		id = m.ID
+	}
+	past, err := q.past("")
+	if err != nil {
+		return problem{http.StatusBadGateway, explain(err)}
+	}
+	entries := slices.DeleteFunc(slices.Clone(past), func(e cluster.Entry) bool {
+		return service != "" && e.Service != service || id != 0 && e.From != id && e.To != id
+	})
+	entries = latest(entries, historyLength)
+	return q.show("history", "History", false, p, struct {
+		Service, Node string
+		Past          []cluster.Entry
+		Full          bool // there may be more
+		Line          timeLine
+	}{service, node, entries, len(entries) == historyLength, p.timeLine(past, service, q.site.now())})
+}
+
+// tasks shows what the user had done in this session.
+func (q *request) tasks() error {
+	p, _ := q.site.feed.now(q.Context())
+	return q.show("tasks", "Tasks", true, p, nil)
+}
+
+// fencing shows who waits to be fenced, and what was tried.
+func (q *request) fencing() error {
+	p, _ := q.site.feed.now(q.Context())
+	past, err := q.past("")
+	return q.show("fencing", "Fencing", true, p, struct {
+		Past   []cluster.Entry
+		Silent bool
+	}{latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.What != "fence" }), 50), err != nil})
+}
+
+// At is when an attempt to fence ended.
+func (p picture) At(ms int64) string { return clock(time.UnixMilli(ms)) }
+
+// Took is how long an entry of the history took.
+func (p picture) Took(e cluster.Entry) string {
+	return (time.Duration(max(0, e.Ended-e.Began)) * time.Millisecond).Round(100 * time.Millisecond).String()
+}
+
+// Heard is when cmand answered last.
+func (p picture) Heard() time.Time { return p.heard }
+
+// Way is from where to where an entry of the history went.
+func (p picture) Way(e cluster.Entry) string {
+	switch {
+	case e.What == "fence" && e.From != 0:
+		return p.target(e) + ", from " + p.NodeName(e.From)
+	case e.Service == "" && e.To != 0: // of a node
+		return p.target(e)
+	case e.From != 0 && e.To != 0 && e.From != e.To:
+		return "from " + p.NodeName(e.From) + " to " + p.NodeName(e.To)
+	case e.From != 0 || e.To != 0:
+		return "on " + p.NodeName(max(e.From, e.To))
+	}
+	return ""
+}
+
+// Verdicts says of each candidate what speaks for or against it.
+func (v view) Verdicts(all []cluster.Candidate) (said []verdict) {
+	for _, c := range all {
+		said = append(said, verdictOf(c))
+	}
+	return said
+}
+
+// table is what the template of the history takes.
+type table struct {
+	picture
+	Past []cluster.Entry
+}
+
+// Entries is a table of the history.
+func (v view) Entries(past []cluster.Entry) table { return table{v.picture, past} }

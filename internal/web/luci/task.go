@@ -1,0 +1,87 @@
+package luci
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"fangnetz/internal/api/wire"
+)
+
+// task is something that cmand does for a user, while the pages go on being shown.
+type task struct {
+	What    string
+	Began   time.Time
+	Ended   time.Time // zero: it is under way
+	Failed  bool
+	Outcome string   // in words
+	Lines   []string // what else there is to say
+}
+
+const (
+	keptTasks = 20 // of a session
+	maxUnder  = 10 // under way, of a session
+	// quick is how long a page waits for the end of what it asked for.
+	quick = 700 * time.Millisecond
+)
+
+// outcome is the end of a task.
+type outcome struct {
+	failed bool
+	words  string
+	lines  []string
+}
+
+// begin has cmand do something as the user, and sends the browser to a page.
+func (q *request) begin(what, next string, do func(context.Context, *wire.Client) (outcome, error)) error {
+	t := &task{What: what, Began: q.site.now()}
+	one := q.session
+	one.mu.Lock()
+	under := 0
+	for _, other := range one.tasks {
+		if other.Ended.IsZero() {
+			under++
+		}
+	}
+	if under >= maxUnder {
+		one.mu.Unlock()
+		return &wire.Refusal{Code: wire.TooMany, Message: "Too many of your tasks are in progress. Wait for one to finish."}
+	}
+	if i := slices.IndexFunc(one.tasks, func(t *task) bool { return !t.Ended.IsZero() }); len(one.tasks) >= keptTasks && i >= 0 {
+		one.tasks = slices.Delete(one.tasks, i, i+1)
+	}
+	one.tasks = append(one.tasks, t)
+	one.mu.Unlock()
+
+	log := q.site.log.With("user", one.user, "address", one.address, "what", what)
+	log.Info("task started")
+	ended := make(chan struct{})
+	q.site.tasks.Go(func() {
+		defer close(ended)
+		end, err := do(q.site.ending, one.cmand)
+		if err != nil {
+			end = outcome{failed: true, words: explain(err)}
+		}
+		log.Info("task finished", "failed", end.failed, "outcome", end.words)
+		one.mu.Lock()
+		t.Ended, t.Failed, t.Outcome, t.Lines = q.site.now(), end.failed, end.words, end.lines
+		one.mu.Unlock()
+		q.site.feed.set(func() {}) // the pages show it
+	})
+	select {
+	case <-ended:
+	case <-time.After(quick):
+	}
+	q.redirect(next)
+	return nil
+}
+
+// explain says why cmand did not do something.
+func explain(err error) string {
+	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
+		return refusal.Message
+	}
+	return fmt.Sprintf("cmand is not responding: %s", wire.SystemError(err))
+}

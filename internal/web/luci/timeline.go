@@ -1,0 +1,194 @@
+package luci
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// stay is a time that a service was on a node.
+type stay struct {
+	Service  string
+	Node     cluster.NodeID
+	From, To int64 // milliseconds since the epoch
+}
+
+// mishap is something that went wrong with a service.
+type mishap struct {
+	Service string
+	At      int64
+	Words   string
+}
+
+// stays reads from the history, the oldest entry first, where services were from a time
+// on. What the history does not reach back to is known from where they came from.
+func (p picture) stays(past []cluster.Entry, from, now int64) (all []stay, wrong []mishap) {
+	open := map[string]*stay{}
+	leave := func(service string, at int64) {
+		if s := open[service]; s != nil {
+			s.To = at
+			all = append(all, *s)
+			delete(open, service)
+		}
+	}
+	seen := map[string]bool{}
+	for _, e := range past {
+		if e.What == "fence" && e.Result == 0 {
+			for name, s := range open {
+				if s.Node == e.To {
+					leave(name, e.Began)
+				}
+			}
+		}
+		if e.Service == "" || e.From == 0 && e.To == 0 {
+			continue
+		}
+		if e.Result != 0 {
+			wrong = append(wrong, mishap{e.Service, e.Ended, fmt.Sprintf("%s: %v. %s", e.What, e.Result, e.Reason)})
+			continue
+		}
+		if !seen[e.Service] && e.From != 0 {
+			open[e.Service] = &stay{Service: e.Service, Node: e.From, From: from}
+		}
+		seen[e.Service] = true
+		if keepsPlacement(e) {
+			continue
+		}
+		gone := e.Began
+		if strings.HasPrefix(e.Service, "vm:") && slices.Contains([]string{"migrate", "drain", "undrain", "failback"}, e.What) {
+			gone = e.Ended // it ran all the time
+		}
+		leave(e.Service, gone)
+		if e.To != 0 {
+			open[e.Service] = &stay{Service: e.Service, Node: e.To, From: e.Ended}
+		}
+	}
+	for _, s := range p.Status.Services {
+		if o := open[s.Name]; o != nil && o.Node != s.Owner || s.Owner == 0 {
+			gone := max(s.LastTransition, 0)
+			for _, f := range p.Status.Fencing {
+				if o != nil && f.Node == o.Node {
+					gone = max(gone, f.Since)
+				}
+			}
+			leave(s.Name, gone*1000)
+		}
+		if s.Owner != 0 && open[s.Name] == nil {
+			open[s.Name] = &stay{Service: s.Name, Node: s.Owner, From: s.LastTransition * 1000}
+		}
+		leave(s.Name, now)
+	}
+	return all, wrong
+}
+
+// timeLine is what the template draws: rows of bars, with places in percent.
+type timeLine struct {
+	From, Middle string
+	Rows         []track
+	Key          []span // the colours of the nodes, where a row has several
+}
+
+type track struct {
+	Name, Link, Words string
+	Spans             []span
+	Faults            []span
+}
+
+type span struct {
+	X, Width     string
+	Colour       int // of the node
+	Label, Words string
+}
+
+// windows are how much a time line may show.
+var windows = []time.Duration{time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour, 6 * time.Hour, 24 * time.Hour, 7 * 24 * time.Hour, 30 * 24 * time.Hour, 365 * 24 * time.Hour}
+
+// window is the shortest that has the latest three entries.
+func window(past []cluster.Entry, now int64) time.Duration {
+	since := now
+	if len(past) > 0 {
+		since = past[max(0, len(past)-3)].Began
+	}
+	for _, w := range windows {
+		if now-since <= w.Milliseconds() {
+			return w
+		}
+	}
+	return windows[len(windows)-1]
+}
+
+// maxTracks is how many services a time line has.
+const maxTracks = 30
+
+// timeLine draws where services were. One service has a row for each of its nodes.
+func (p picture) timeLine(past []cluster.Entry, service string, now time.Time) timeLine {
+	own := slices.DeleteFunc(slices.Clone(past), func(e cluster.Entry) bool { return e.Service == "" || service != "" && e.Service != service })
+	if len(own) == 0 {
+		return timeLine{}
+	}
+	end := now.UnixMilli()
+	width := window(own, end).Milliseconds()
+	from := end - width
+	t := timeLine{From: clock(time.UnixMilli(from)), Middle: clock(time.UnixMilli(from + width/2))}
+	columns := p.columns()
+	stays, wrong := p.stays(past, from, end)
+	at := func(ms int64) string { return fmt.Sprintf("%.2f", 100*float64(max(ms, from)-from)/float64(width)) }
+	tracks := map[string]*track{}
+	find := func(service, node string) *track {
+		name, to := service, link("/service", "name", service)
+		if node != "" {
+			name, to = node, ""
+		}
+		if tracks[name] == nil {
+			tracks[name] = &track{Name: name, Link: to}
+		}
+		return tracks[name]
+	}
+	for _, s := range stays {
+		if s.To <= from || service != "" && s.Service != service {
+			continue
+		}
+		i := slices.IndexFunc(columns, func(c column) bool { return c.ID == s.Node })
+		name := p.NodeName(s.Node)
+		if i >= 0 {
+			name = columns[i].Short
+		}
+		in := span{X: at(s.From), Width: fmt.Sprintf("%.2f", max(0.3, 100*float64(s.To-max(s.From, from))/float64(width))), Colour: max(i, 0) % 8,
+			Words: fmt.Sprintf("%s on %s, %s to %s", s.Service, p.NodeName(s.Node), clock(time.UnixMilli(s.From)), clock(time.UnixMilli(s.To)))}
+		if service == "" && s.To-max(s.From, from) > width/6 {
+			in.Label = name
+		}
+		on := ""
+		if service != "" {
+			on = name
+		}
+		r := find(s.Service, on)
+		r.Spans, r.Words = append(r.Spans, in), r.Words+in.Words+". "
+	}
+	for _, w := range wrong {
+		if w.At > from && (service == "" || w.Service == service) {
+			for _, r := range tracks {
+				if service != "" || r.Name == w.Service {
+					r.Faults = append(r.Faults, span{X: at(w.At), Words: w.Words})
+				}
+			}
+		}
+	}
+	for i, c := range columns {
+		if r := tracks[c.Short]; r != nil && service != "" {
+			t.Rows = append(t.Rows, *r)
+		}
+		if service == "" && len(columns) <= 8 {
+			t.Key = append(t.Key, span{Colour: i, Label: c.Short})
+		}
+	}
+	for _, s := range p.Status.Services {
+		if r := tracks[s.Name]; r != nil && service == "" && len(t.Rows) < maxTracks {
+			t.Rows = append(t.Rows, *r)
+		}
+	}
+	return t
+}

@@ -1,0 +1,105 @@
+package luci
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/wait"
+)
+
+const (
+	usageInterval = 10 * time.Second
+	usageMaxAge   = 3 * usageInterval // older figures are not shown
+)
+
+// measurement is the latest load of the nodes.
+type measurement struct {
+	at    time.Time
+	nodes map[cluster.NodeID]cluster.Usage
+	err   error
+}
+
+// withUsage is now for a page that shows the load. No page waits for a measurement: its result
+// updates the open pages, which thereby ask for the next one.
+func (f *feed) withUsage(ctx context.Context) picture {
+	wait.Wake(f.usageWanted)
+	p, _ := f.now(ctx)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.usage.at) < usageMaxAge {
+		p.usage = f.usage
+	}
+	return p
+}
+
+// followUsage measures for as long as pages ask for it.
+func (f *feed) followUsage(ctx context.Context) {
+	for {
+		select {
+		case <-f.usageWanted:
+		case <-ctx.Done():
+			return
+		}
+		all, err := f.cmand.Usage(ctx)
+		m := measurement{time.Now(), map[cluster.NodeID]cluster.Usage{}, err}
+		for _, u := range all {
+			m.nodes[u.Node] = u
+		}
+		f.set(func() { f.usage = m })
+		wait.Sleep(ctx, usageInterval)
+	}
+}
+
+// use is a load beside its size, in words. Without a load it is the size alone.
+type use struct {
+	CPU, Memory string
+	Measured    bool
+}
+
+func useOf(load cluster.Load, measured bool, size cluster.Size, cpu string) use {
+	u := use{Measured: measured}
+	if size.CPUs > 0 {
+		u.CPU, u.Memory = count(size.CPUs, cpu), size.Memory.String()
+	}
+	if measured && size.CPUs > 0 {
+		u.CPU = fmt.Sprintf("%.0f%% of %s", 100*load.CPUs/float64(size.CPUs), u.CPU)
+		if load.Memory > 0 {
+			u.Memory = load.Memory.String() + " of " + u.Memory
+		}
+	}
+	return u
+}
+
+// guestUse adds up domains that run on a node.
+func (p picture) guestUse(node cluster.NodeID, size cluster.Size, domains ...string) use {
+	var sum cluster.Load
+	measured := false
+	for _, name := range domains {
+		if load, ok := p.usage.nodes[node].Guests[name]; ok {
+			sum, measured = cluster.Load{CPUs: sum.CPUs + load.CPUs, Memory: sum.Memory + load.Memory}, true
+		}
+	}
+	return useOf(sum, measured, size, "vCPU")
+}
+
+// UseOf is the load of the VMs in a service.
+func (p picture) UseOf(s cluster.Service) use { return p.guestUse(s.Owner, s.Size, domainsOf(s)...) }
+
+// NodeUse describes the load of a node, or why it is unknown.
+func (p picture) NodeUse(m cluster.Member) string {
+	u, asked := p.usage.nodes[m.ID]
+	switch {
+	case !m.Manager:
+		return ""
+	case p.usage.err != nil:
+		return "Usage is unknown: " + explain(p.usage.err)
+	case u.Problem != "":
+		return "Usage is unknown: " + u.Problem
+	case !asked || m.Capacity == nil:
+		return "Measuring the usage…"
+	}
+	node := useOf(u.Load, true, m.Capacity.Host, "CPU")
+	return "In use: " + node.CPU + ", " + node.Memory
+}

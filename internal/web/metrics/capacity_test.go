@@ -1,0 +1,37 @@
+package metrics
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"fangnetz/internal/model/cluster"
+)
+
+func (f *fake) Disks(context.Context, string) ([]cluster.VMDisk, error) { return nil, nil }
+func (f *fake) Outline(context.Context) (string, error)                 { return "", nil }
+func (f *fake) Protection(context.Context) (cluster.Protection, error) {
+	return cluster.Protection{Risks: []cluster.Risk{
+		{Node: "n", Kind: cluster.RiskMemory, Services: []string{"vm:a"}},
+		{Node: "n", Kind: cluster.RiskMemory, Services: []string{"vm:b"}},
+		{Node: "n", Kind: cluster.RiskFencing, Services: []string{"vm:a"}}}}, nil
+}
+
+func TestCapacityMetrics(t *testing.T) {
+	l := start(t)
+	l.mu.Lock()
+	l.status.Members[0].Name, l.status.Members[0].Capacity = "n", &cluster.Capacity{Usable: 1}
+	l.status.Violations = []cluster.Violation{{Group: "dns", Node: 1, Services: []string{"vm:a", "vm:b"}}}
+	l.mu.Unlock()
+	text := scrape(t, l.client)
+	for _, line := range []string{
+		`fangnetz_services_unprotected 2`,
+		`fangnetz_node_failure_risk{kind="memory",node="n"} 2`,
+		`fangnetz_node_memory_bytes{node="n",type="usable"} 1.048576e+06`,
+		`fangnetz_anti_affinity_violation{group="dns",node="n"} 2`,
+	} {
+		if !strings.Contains(text, "\n"+line+"\n") {
+			t.Errorf("missing: %s", line)
+		}
+	}
+}
