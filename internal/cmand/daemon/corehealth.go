@@ -29,7 +29,7 @@ func (c *Core) SetHealth(now time.Time, h cluster.NodeHealth) []Effect {
 // syncHealth sends the report if the replicated state has a different one.
 func (c *Core) syncHealth() {
 	m := c.replica.Manager()
-	if m == nil || !m.TracksHealth() || m.Member(c.local).Incarnation == 0 {
+	if m == nil || m.Member(c.local).Incarnation == 0 {
 		return
 	}
 	inFlight := c.healthSent.Equal(c.health) && c.now.Sub(c.healthSentAt) < healthResend
@@ -44,7 +44,7 @@ const healthResend = time.Second
 
 // reportFault tells all nodes of a change in the fault of a VM that runs here.
 func (c *Core) reportFault(service string, op rgmanager.Op, h cluster.Health) {
-	if m := c.replica.Manager(); m.TracksHealth() && m.Fault(service) != h.Fault {
+	if c.replica.Manager().Fault(service) != h.Fault {
 		c.multicast(rgmanager.Impaired{Node: c.local, Service: service, Op: op, Fault: h.Fault, Detail: c.Conf().Secrets.Redact(h.Detail)})
 	}
 }

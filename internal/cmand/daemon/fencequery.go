@@ -35,7 +35,7 @@ func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, n
 		return
 	}
 	f.update(ctx, func(core *Core) {
-		if !f.tracksHealth() {
+		if f.replica.Manager() == nil {
 			return
 		}
 		problems := map[cluster.NodeID]string{}
@@ -54,7 +54,7 @@ func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, n
 // FenceView implements [health.Fencing].
 func (f *fenceCommands) FenceView(ctx context.Context) (v health.FenceView) {
 	f.query(ctx, func() {
-		if f.runner == nil || !f.tracksHealth() {
+		if f.runner == nil || f.replica.Manager() == nil {
 			return
 		}
 		m := f.replica.Manager()

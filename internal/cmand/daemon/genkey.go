@@ -56,7 +56,7 @@ const (
 	keyStore = "store"
 	keyDrop  = "drop"
 
-	// The online switch. Release 0.3 ignores these steps.
+	// The online switch.
 	keyStage   = "stage"
 	keyLoad    = "load"
 	keyConfirm = "confirm"
@@ -72,13 +72,13 @@ type (
 		Members cluster.NodeIDs           `json:",omitempty"` // offer: the nodes that are to have it
 		Sealed  map[cluster.NodeID][]byte `json:",omitempty"` // store: the key, for each member
 		Sum     string                    `json:",omitempty"` // from drop on: of the key
-		Online  bool                      `json:",omitempty"` // offer: an end step will follow
+		Online  bool                      `json:",omitempty"` // offer: always true; release 0.4 reads it
 	}
 	// keyDone answers a step.
 	keyDone struct {
 		ID, Do  string
 		Public  []byte `json:",omitempty"` // offer
-		Online  bool   `json:",omitempty"` // the member can switch online
+		Online  bool   `json:",omitempty"` // always true; release 0.4 reads it
 		Problem string `json:",omitempty"` // why it was not done
 	}
 	// keyLeft asks about a key that waits here: cmand was restarted, and does
@@ -196,19 +196,15 @@ func (r *keyRotation) lead(ctx context.Context, members cluster.NodeIDs) (postpo
 	rand.Read(key) // never fails
 	id := rand.Text()
 	defer r.step(ctx, cluster.NodeIDs{r.local}, keyStep{ID: id, Do: keyEnd}) // its delivery here orders it before the next offer
-	offers, err := r.distribute(ctx, id, key, members)
-	if err != nil {
+	if err := r.distribute(ctx, id, key, members); err != nil {
 		return "", err
-	}
-	if i := slices.IndexFunc(offers, func(o keyAnswer) bool { return !o.Online }); i >= 0 {
-		return r.nameOf(ctx, offers[i].node) + " runs an older release", nil
 	}
 	return r.switchKey(ctx, keyStep{ID: id, Sum: KeySum(key)}, members)
 }
 
-// distribute has all members store a key, and returns their answers to the offer. After an
-// error no member has the key, or each finds out that it was aborted.
-func (r *keyRotation) distribute(ctx context.Context, id string, key []byte, members cluster.NodeIDs) ([]keyAnswer, error) {
+// distribute has all members store a key. After an error no member has the key, or each finds out
+// that it was aborted.
+func (r *keyRotation) distribute(ctx context.Context, id string, key []byte, members cluster.NodeIDs) error {
 	kem, kdf, aead := keySuite()
 	sealed := map[cluster.NodeID][]byte{}
 	offers, err := r.step(ctx, members, keyStep{ID: id, Do: keyOffer, Members: members, Online: true})
@@ -226,9 +222,9 @@ func (r *keyRotation) distribute(ctx context.Context, id string, key []byte, mem
 	}
 	if err != nil {
 		r.broadcastAside(ctx, aside{KeyStep: &keyStep{ID: id, Do: keyDrop, Sum: KeySum(key)}})
-		return nil, fmt.Errorf("nothing was changed: %w", err)
+		return fmt.Errorf("nothing was changed: %w", err)
 	}
-	return offers, nil
+	return nil
 }
 
 func (r *keyRotation) nameOf(ctx context.Context, id cluster.NodeID) string {

@@ -41,8 +41,7 @@ func (h *healthChecks) SubmitHealth(ctx context.Context, report cluster.NodeHeal
 // the health of each member that has answered with a report.
 func (h *healthChecks) askChecks(ctx context.Context, limit time.Duration, questions map[cluster.NodeID]health.Question) map[cluster.NodeID]answer {
 	var members cluster.NodeIDs
-	tracked := false
-	h.query(ctx, func() { members, tracked = h.replica.View().Members, h.tracksHealth() })
+	h.query(ctx, func() { members = h.replica.View().Members })
 	ctx, cancel := context.WithTimeoutCause(ctx, limit+checkAnswerTime, errLate)
 	defer cancel()
 	answers := map[cluster.NodeID]answer{}
@@ -51,10 +50,7 @@ func (h *healthChecks) askChecks(ctx context.Context, limit time.Duration, quest
 	for _, id := range members {
 		if what, asked := questions[id]; asked {
 			wg.Go(func() {
-				a := answer{Problem: "a member runs an older release"}
-				if tracked {
-					a = h.askMember(ctx, id, limit, func(q *question) aside { return aside{Check: &checkQuestion{*q, what}} })
-				}
+				a := h.askMember(ctx, id, limit, func(q *question) aside { return aside{Check: &checkQuestion{*q, what}} })
 				mu.Lock()
 				defer mu.Unlock()
 				answers[id] = a
@@ -99,7 +95,7 @@ func (h *healthChecks) CheckMigration(ctx context.Context, service, node, live s
 	}
 	var known []cluster.Problem
 	h.query(ctx, func() {
-		if h.tracksHealth() {
+		if h.replica.Manager() != nil {
 			known = h.replica.Manager().Health(target.ID).Problems
 		}
 	})

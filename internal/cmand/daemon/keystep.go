@@ -90,9 +90,7 @@ func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keySt
 			return
 		}
 		r.pending, r.known = &newKey{id: s.ID, from: from, members: s.Members, private: private, since: time.Now()}, true
-		if s.Online {
-			r.change = &keyChange{id: s.ID, from: from, since: time.Now()}
-		}
+		r.change = &keyChange{id: s.ID, from: from, since: time.Now()}
 		r.wg.Go(func() { done(private.PublicKey().Bytes(), nil) })
 	case s.Do == keyStore && k != nil && k.id == s.ID:
 		k.steps.run(&r.wg, func() {

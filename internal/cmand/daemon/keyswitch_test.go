@@ -1,7 +1,6 @@
 package daemon_test
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"strings"
@@ -124,26 +123,5 @@ func TestUnconfirmedKeyChangeFencesNobody(t *testing.T) {
 		if on, _ := c.World.Running("a"); !on.Has(1) || c.World.Boots(1) != boots {
 			t.Errorf("the VM runs on %v; want it undisturbed on node1", on)
 		}
-	})
-}
-
-// The answers of release 0.3 lack the field Online.
-func TestKeyIsOnlyStoredBesideAnOlderRelease(t *testing.T) {
-	keyed(t, func(t *testing.T, c *daemontest.Cluster, r *keyrings) {
-		r.reload = r.switchAll
-		c.Net.BeforeSend(func(from cluster.NodeID, data []byte) {
-			if i := bytes.Index(data, []byte(`"Online":true`)); from == 3 && i >= 0 && bytes.Contains(data, []byte("KeyDone")) {
-				data[i+1] = 'X'
-			}
-		})
-		a, err := c.Node(1).Genkey(t.Context(), wire.Genkey{})
-		if err != nil || a.Active || a.Postponed != "node3 runs an older release" || r.waiting(1, 2, 3) == "" {
-			t.Errorf("Genkey = %+v, %v", a, err)
-		}
-		r.each(func(id cluster.NodeID, n *keys) {
-			if n.loaded != "" {
-				t.Errorf("node %d has loaded the key", id)
-			}
-		})
 	})
 }

@@ -76,12 +76,6 @@ func (l *link) ActiveConfig(ctx context.Context) (c *conf.Config, err error) {
 	return c, nil
 }
 
-// tracksHealth reports whether the cluster accepts health reports. It runs on the loop.
-func (l *link) tracksHealth() bool {
-	m := l.replica.Manager()
-	return m != nil && m.TracksHealth()
-}
-
 // managerCopy is a copy of the manager as it stands, for what would keep the loop waiting;
 // nil without quorum. also is called on the loop at the same moment.
 func (l *link) managerCopy(ctx context.Context, also func()) (*rgmanager.Manager, error) {

@@ -25,7 +25,7 @@ const (
 	usageMaxAge = 5 * time.Second // limits the cluster traffic that any local user can cause
 )
 
-// observation asks a member for its usage, or for a screenshot. Release 0.3 ignores it.
+// observation asks a member for its usage, or for a screenshot.
 type observation struct {
 	question
 	Screenshot string `json:",omitempty"` // the name of a domain
@@ -90,13 +90,7 @@ func (o *observer) askToObserve(ctx context.Context, on cluster.NodeID, screensh
 	if on == o.local {
 		return o.observe(ctx, screenshot)
 	}
-	late := errLate
-	o.query(ctx, func() {
-		if o.mixedReleases() {
-			late = fmt.Errorf("%w; it may run an older release", errLate)
-		}
-	})
-	ctx, cancel := context.WithTimeoutCause(ctx, observeTime+time.Second, late)
+	ctx, cancel := context.WithTimeoutCause(ctx, observeTime+time.Second, errLate)
 	defer cancel()
 	return o.askMember(ctx, on, observeTime, func(q *question) aside { return aside{Observe: &observation{*q, screenshot}} })
 }

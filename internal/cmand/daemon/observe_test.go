@@ -99,7 +99,7 @@ func TestUsageAndScreenshots(t *testing.T) {
 			t.Errorf("service:s contains %q; want inner", vms)
 		}
 
-		// Node 3 drops the question, as release 0.3 does.
+		// The question does not reach node 3.
 		c.Net.BeforeSend(func(_ cluster.NodeID, data []byte) {
 			if bytes.Contains(data, []byte(`"On":3`)) {
 				copy(data, bytes.Replace(data, []byte(`"Observe"`), []byte(`"Unknown"`), 1))

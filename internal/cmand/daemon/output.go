@@ -56,9 +56,6 @@ func (c *Core) applyOutput(out replica.Output) {
 		c.abortMigrations()
 	}
 	for _, ev := range out.Refused {
-		if p, ok := ev.(rgmanager.Probed); ok && c.probing == nil { // an older member needs the VMs too
-			c.execute(rgmanager.Probe{Op: p.Op, On: c.local})
-		}
 		c.refuse(rgmanager.RequestID(ev))
 	}
 	if out.Loaded {

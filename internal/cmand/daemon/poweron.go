@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"log/slog"
 
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/conf"
@@ -21,21 +20,11 @@ func (c *Core) watchAbsence() {
 // an administrator may have switched the victim off since.
 func (c *Core) beginPowerOn(a rgmanager.PowerOn) {
 	if c.absentSinceFence {
-		c.reportPowerOn(rgmanager.PoweredOn{Op: a.Op, Error: "the node that was to switch it on had lost contact with the cluster"})
+		c.multicast(rgmanager.PoweredOn{Op: a.Op, Error: "the node that was to switch it on had lost contact with the cluster"})
 		return
 	}
 	c.fencing[a.Op] = c.task(a, "")
 	c.start(c.fencing[a.Op])
-}
-
-// reportPowerOn multicasts the result, unless a member is too old to understand it.
-func (c *Core) reportPowerOn(ev rgmanager.PoweredOn) {
-	switch {
-	case c.replica.Protocol() >= ev.Since():
-		c.multicast(ev)
-	case ev.Error != "":
-		c.log(slog.LevelError, "a fenced node may still be off; switch it on manually", "err", c.Conf().Secrets.Redact(ev.Error))
-	}
 }
 
 // endPowerOn takes the end of a PowerOn task.
@@ -48,7 +37,7 @@ func (c *Core) endPowerOn(t *Task, a rgmanager.PowerOn, ev rgmanager.Event) {
 	if !ok {
 		result = rgmanager.PoweredOn{Op: a.Op, Error: "the fence agent was aborted"}
 	}
-	c.reportPowerOn(result)
+	c.multicast(result)
 }
 
 func (x *Executor) powerOn(ctx context.Context, a rgmanager.PowerOn, c *conf.Config) rgmanager.Event {

@@ -37,10 +37,8 @@ type rehearseQuestion struct {
 func (f *fenceCommands) Rehearse(ctx context.Context, q wire.Rehearsal) (wire.RehearsalAnswer, error) {
 	var c *conf.Config
 	var members cluster.NodeIDs
-	sampled := false // an older member would ignore rehearseQuestion.Victim
-	if !f.query(ctx, func() {
-		c, members, sampled = f.conf(), f.replica.View().Members, q.All && q.Sample && f.tracksHealth()
-	}) {
+	sampled := q.All && q.Sample
+	if !f.query(ctx, func() { c, members = f.conf(), f.replica.View().Members }) {
 		return wire.RehearsalAnswer{}, errStopping
 	}
 	answer := wire.RehearsalAnswer{Runs: []wire.FenceRun{}}

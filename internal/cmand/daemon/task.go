@@ -172,9 +172,6 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 		switch {
 		case c.probing != t:
 			ev = nil // there is a newer one, or a newer picture
-		case ev != nil && a.VMsOptional && !c.replica.Manager().ProbesWithoutVMs(): // an older member has joined
-			c.execute(rgmanager.Probe{Op: a.Op, On: a.On})
-			ev = nil
 		case ev == nil:
 			c.probeAt = c.now.Add(probePause)
 		default:

@@ -109,14 +109,18 @@ func (e *ReleaseError) Error() string {
 	return fmt.Sprintf("incompatible cluster protocol version (the cluster uses %d, this node %d); %s", e.There, e.Here, upgradeAdvice(min(e.Here, e.There)))
 }
 
-// protocolOfRelease02 is the newest version that release 0.2 speaks.
-const protocolOfRelease02 = 9
+// upgradePaths maps the newest protocol version of a release that cannot share a cluster with
+// this one to the steps of a rolling upgrade.
+var upgradePaths = map[int]string{
+	9:  "from release 0.2 goes through 0.3 and 0.4: upgrade all nodes to 0.3 first",
+	10: "from release 0.3 goes through 0.4: upgrade all nodes to 0.4 first",
+}
 
 // upgradeAdvice is the remedy for releases that cannot share a cluster. older is the newest
 // version that the older release speaks.
 func upgradeAdvice(older int) string {
-	if older == protocolOfRelease02 {
-		return "a rolling upgrade from release 0.2 goes through 0.3: upgrade all nodes to 0.3 first, or upgrade all nodes at the same time"
+	if path, known := upgradePaths[older]; known {
+		return "a rolling upgrade " + path + ", or upgrade all nodes at the same time"
 	}
 	return "upgrade one release at a time, or upgrade all nodes at the same time"
 }

@@ -68,16 +68,17 @@ func TestVersionsText(t *testing.T) {
 	}
 }
 
-// Whichever of 0.2 and this release is left out, this release names the path through 0.3.
-func TestRelease02IsToldTheUpgradePath(t *testing.T) {
-	const want = "goes through 0.3"
-	old, own := hello{Oldest: 8, Newest: 9, Blank: true}, hello{Oldest: Spoken().Oldest, Newest: Spoken().Newest, Quorate: true}
-	v, r := &viewChange{hellos: map[cluster.NodeID]hello{1: own, 2: own, 3: old}}, &Replica{}
-	r.warnExcluded(v, v.compatible(cluster.NodeIDs{1, 2, 3}))
-	if got := r.out.Warn; len(got) != 1 || !strings.HasPrefix(got[0], "node 3 cannot join") || !strings.Contains(got[0], want) {
-		t.Errorf("the members log %q; want one warning about node 3 with %q", got, want)
-	}
-	if err := (&ReleaseError{Here: own.Newest, There: old.Newest}); !strings.Contains(err.Error(), want) {
-		t.Errorf("a joining node reports %q; want %q", err, want)
+// Whichever of an old release and this one is left out, this release names the upgrade path.
+func TestOldReleaseIsToldTheUpgradePath(t *testing.T) {
+	for newest, want := range map[int]string{9: "0.2 goes through 0.3 and 0.4", 10: "0.3 goes through 0.4"} {
+		old, own := hello{Oldest: newest - 1, Newest: newest, Blank: true}, hello{Oldest: Spoken().Oldest, Newest: Spoken().Newest, Quorate: true}
+		v, r := &viewChange{hellos: map[cluster.NodeID]hello{1: own, 2: own, 3: old}}, &Replica{}
+		r.warnExcluded(v, v.compatible(cluster.NodeIDs{1, 2, 3}))
+		if got := r.out.Warn; len(got) != 1 || !strings.HasPrefix(got[0], "node 3 cannot join") || !strings.Contains(got[0], want) {
+			t.Errorf("the members log %q; want one warning about node 3 with %q", got, want)
+		}
+		if err := (&ReleaseError{Here: own.Newest, There: old.Newest}); !strings.Contains(err.Error(), want) {
+			t.Errorf("a joining node reports %q; want %q", err, want)
+		}
 	}
 }

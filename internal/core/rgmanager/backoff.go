@@ -99,7 +99,7 @@ func (m *Manager) backoffPurpose(s *service) (purpose, time.Duration) {
 
 // supervise starts and cancels the timers of the services.
 func (m *Manager) supervise() {
-	if !m.Quorate || !m.has(featureHealth) {
+	if !m.Quorate {
 		return
 	}
 	anyProblems := m.anyProblems()
@@ -163,7 +163,7 @@ func (m *Manager) restartNow(s *service) {
 // countJob updates the back-off of a service whose job begins.
 func (m *Manager) countJob(s *service, j *job) {
 	switch b := &s.Backoff; {
-	case !m.has(featureHealth) || j.Kind == look || j.Kind == migrate:
+	case j.Kind == look || j.Kind == migrate:
 	case j.Request != nil:
 		b.reset()
 	case j.Kind == recovery && s.conf.VM != nil:
@@ -176,7 +176,7 @@ func (m *Manager) countJob(s *service, j *job) {
 // countResult updates the back-off of a service whose job has ended.
 func (m *Manager) countResult(s *service, j *job) {
 	switch b := &s.Backoff; {
-	case !m.has(featureHealth) || j.Kind == look || j.Kind == migrate:
+	case j.Kind == look || j.Kind == migrate:
 	case s.State == cluster.Started:
 		b.Attempts, b.Reported = 0, false
 	case s.State != cluster.Stopped:

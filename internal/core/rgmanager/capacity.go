@@ -23,22 +23,6 @@ func (m *Manager) rank() {
 	})
 }
 
-// placementOrder is the order in which services get their targets when a node is emptied.
-func (m *Manager) placementOrder() []*service {
-	if m.constrains() {
-		return m.ranked
-	}
-	return m.moveOrder()
-}
-
-// moveOrder is the order in which services take the free slots.
-func (m *Manager) moveOrder() []*service {
-	if m.has(featureMovePriority) {
-		return m.ranked
-	}
-	return m.order
-}
-
 // footprint returns the nodes on which a service needs room: wherever it may be running, the
 // node that its job has chosen, and the node to which a failed move would return it.
 func (s *service) footprint() cluster.NodeIDs {

@@ -29,9 +29,6 @@ type DeviceChanged struct {
 
 func (DeviceChanged) kind() string { return "device" }
 
-// Since returns the protocol version that introduced the event.
-func (DeviceChanged) Since() int { return int(featurePlannedStop) }
-
 func (e DeviceChanged) String() string {
 	if e.Lost {
 		return "quorum device lost on " + e.Node.String()
@@ -48,7 +45,7 @@ func (m *Manager) deviceChanged(ev DeviceChanged) {
 // AwaitsDevice reports whether an event would tell the manager something new.
 func (m *Manager) AwaitsDevice(ev DeviceChanged) bool {
 	n := m.node(ev.Node)
-	return m.has(featurePlannedStop) && n.takesPart() && n.DeviceLost != ev.Lost
+	return n.takesPart() && n.DeviceLost != ev.Lost
 }
 
 // withdraws reports whether the node's vote is about to go.
@@ -72,7 +69,7 @@ func (m *Manager) quorateAlone(ids cluster.NodeIDs) bool {
 
 // followStop begins and ends the stop of the cluster.
 func (m *Manager) followStop() {
-	stopping := m.has(featurePlannedStop) && m.Quorate && m.anyNode((*node).withdraws) && !m.quorateAlone(m.nodesWhere((*node).mayStay))
+	stopping := m.Quorate && m.anyNode((*node).withdraws) && !m.quorateAlone(m.nodesWhere((*node).mayStay))
 	if stopping == m.Stopping {
 		return
 	}
@@ -96,7 +93,7 @@ func (m *Manager) strandedNodes() cluster.NodeIDs {
 // the staying nodes keep theirs without quorum.
 func (m *Manager) Empties(id cluster.NodeID) bool {
 	n := m.node(id)
-	return m.has(featurePlannedStop) && (n.leaves() || m.Stopping && n.takesPart() && !m.Maintenance.On)
+	return n.leaves() || m.Stopping && n.takesPart() && !m.Maintenance.On
 }
 
 // mustStop reports whether a planned stop has to take a service off a node. A leaving node
@@ -121,7 +118,7 @@ func (m *Manager) StopsStorage(id cluster.NodeID) bool {
 
 // votesNeeded reports whether the leaving nodes must keep their votes.
 func (m *Manager) votesNeeded() bool {
-	if !m.has(featurePlannedStop) || m.quorateAlone(m.nodesWhere((*node).stays)) {
+	if m.quorateAlone(m.nodesWhere((*node).stays)) {
 		return false
 	}
 	runsDLM := func(id cluster.NodeID) bool { return m.Empties(id) && m.node(id).runsDLM() }
@@ -134,7 +131,7 @@ func (m *Manager) Leaves(id cluster.NodeID) bool { return m.node(id).leaves() }
 // OnlyVotes reports whether a leaving node runs nothing, and remains only for the others.
 func (m *Manager) OnlyVotes(id cluster.NodeID) bool {
 	n := m.node(id)
-	return m.has(featurePlannedStop) && n.State == leaving && n.answers() && !m.busy(id)
+	return n.State == leaving && n.answers() && !m.busy(id)
 }
 
 // StopSteps counts what the planned stops of all nodes still have to do. It changes whenever a
@@ -184,21 +181,8 @@ func (m *Manager) stopsLater(s *service, id cluster.NodeID) bool {
 
 // recordDestroyed reports a VM that its node destroys at quorum loss.
 func (m *Manager) recordDestroyed(s *service, id cluster.NodeID) {
-	if m.has(featurePlannedStop) && s.hasGuest() && s.Owner == id {
+	if s.hasGuest() && s.Owner == id {
 		m.note(id, "warning", "Destroying %s without a shutdown, because this node has lost quorum", s.name)
 		m.record(cluster.Entry{Service: s.name, What: "destroy", From: id, Reason: m.because(whyDestroyed, m.nodeName(id)).String()})
-	}
-}
-
-// forgetPlannedStop clears the state of featurePlannedStop.
-func (st *state) forgetPlannedStop() {
-	st.Stopping = false
-	for _, n := range st.Nodes {
-		n.Departed, n.Lingers, n.DeviceLost = false, false, false
-	}
-	for op, w := range st.Timers {
-		if n := st.Nodes[w.Node]; w.Purpose == departTimer && n != nil && n.State != leaving {
-			delete(st.Timers, op)
-		}
 	}
 }

@@ -27,12 +27,12 @@ func (m *Manager) drain(r Request) {
 	n.Drained, n.Drain = r.Verb == cluster.Drain, &drain{Request: r, Began: m.Now, Failed: map[string]reason{}}
 	m.intentChanged()
 	if n.Drained {
-		for _, s := range m.placementOrder() {
+		for _, s := range m.ranked {
 			m.evacuate(s)
 		}
 		return
 	}
-	for _, s := range m.moveOrder() {
+	for _, s := range m.ranked {
 		m.bringBack(s)
 	}
 	m.evaluate()
@@ -184,7 +184,7 @@ func (m *Manager) answerDrains() {
 func (m *Manager) unmanagedGuests(id cluster.NodeID) (warnings []string) {
 	n := m.node(id)
 	for _, g := range n.Size.Unmanaged {
-		if m.has(featurePlannedStop) && n.Drained && n.takesPart() && g.Running {
+		if n.Drained && n.takesPart() && g.Running {
 			warnings = append(warnings, g.Name+": this unmanaged guest keeps running on "+m.nodeName(id)+", and a reboot would stop it")
 		}
 	}

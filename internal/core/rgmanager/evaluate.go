@@ -124,7 +124,7 @@ func (m *Manager) stay(id cluster.NodeID) {
 // failback moves services to a node that came up where they belong. One that
 // something is being done with is looked at when that has ended.
 func (m *Manager) failback(id cluster.NodeID) {
-	for _, s := range m.moveOrder() {
+	for _, s := range m.ranked {
 		m.offerNode(s, id)
 	}
 }

@@ -95,7 +95,7 @@ type (
 		Unstarted bool `json:",omitempty"`
 		// Failure is what has failed, of a service; nil: not known.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
-		Quiet   bool                     `json:",omitempty" since:"11"` // see Quiet
+		Quiet   bool                     `json:",omitempty"` // see Quiet
 	}
 
 	// Found says which services a node runs, in answer to Find.
@@ -105,7 +105,7 @@ type (
 		Services []Sighting
 		// Measurement is set with memory placement, so that a start uses the latest size.
 		Measurement Measurement `json:",omitzero"`
-		Quiet       bool        `json:",omitempty" since:"11"` // see Quiet
+		Quiet       bool        `json:",omitempty"` // see Quiet
 	}
 
 	// Fenced ends the operation Op that was to fence Victim by one method.
@@ -122,7 +122,7 @@ type (
 		// CutOff: the member that was to fence has itself been cut off from its storage.
 		CutOff bool `json:",omitempty"`
 		// LeftOff: the agent has run only the first half of a reboot, see Fence.Split.
-		LeftOff bool `json:",omitempty" since:"11"`
+		LeftOff bool `json:",omitempty"`
 		// ByHand: it was fence_node, and Op is zero.
 		ByHand *ByHand `json:",omitempty"`
 	}
@@ -157,7 +157,7 @@ type (
 		Measurement Measurement     `json:",omitzero"`
 		Storage     cluster.Storage `json:",omitzero"`
 		// VMsUnknown: libvirtd did not answer, so Running says nothing about VMs.
-		VMsUnknown bool `json:",omitempty" since:"11"`
+		VMsUnknown bool `json:",omitempty"`
 	}
 
 	// Broken says that a service that should run on a node does not.
@@ -171,7 +171,7 @@ type (
 		// Reason is libvirt's word, e.g. crashed.
 		Reason string
 		// ProgramFailed: the VM runs, but its status_program has failed.
-		ProgramFailed bool `json:",omitempty" since:"11"`
+		ProgramFailed bool `json:",omitempty"`
 		// Failure is what has failed; nil: not known.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 	}
@@ -223,15 +223,15 @@ type (
 	Leaving struct {
 		Node cluster.NodeID
 		At   Time
-		Host bool `json:",omitempty"`            // its host is shut down or rebooted
-		All  bool `json:",omitempty" since:"11"` // all members are to leave
+		Host bool `json:",omitempty"` // its host is shut down or rebooted
+		All  bool `json:",omitempty"` // all members are to leave
 	}
 
 	// Elapsed ends a Wait.
 	Elapsed struct {
 		Wait  Op
 		At    Time
-		Quiet bool `json:",omitempty" since:"11"` // see Quiet
+		Quiet bool `json:",omitempty"` // see Quiet
 	}
 )
 

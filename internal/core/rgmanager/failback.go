@@ -9,7 +9,7 @@ var whyReturnsAfterDelay = define("returns-after-delay", "will move back when fa
 
 // noteNodeFailed records that a node was lost, or that its storage or uplink has failed.
 func (m *Manager) noteNodeFailed(id cluster.NodeID) {
-	m.node(id).Failed = m.has(featureHealth) && m.conf.FailbackDelay > 0
+	m.node(id).Failed = m.conf.FailbackDelay > 0
 }
 
 // beginProbation starts the delay of a node that has failed and works again.

@@ -28,9 +28,6 @@ type Impaired struct {
 
 func (Impaired) kind() string { return "impaired" }
 
-// Since returns the protocol version that introduced the event.
-func (Impaired) Since() int { return int(featureHealth) }
-
 func (e Impaired) String() string {
 	if e.Fault == "" {
 		return fmt.Sprintf("working %s on %d", e.Service, e.Node)
@@ -52,7 +49,7 @@ func (i impairment) pausedByStorage() bool {
 
 func (m *Manager) impaired(ev Impaired) {
 	s := m.Services[ev.Service]
-	if s == nil || !m.has(featureHealth) {
+	if s == nil {
 		return
 	}
 	if current := s.Owner == ev.Node && s.State == cluster.Started && s.LastOp == ev.Op; current {

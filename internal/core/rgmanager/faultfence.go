@@ -29,7 +29,7 @@ func (n *node) evicted() bool { return n.Condemned != nil && n.Condemned.Evicted
 
 // fencesFor reports whether cluster.conf allows fencing for a service.
 func (m *Manager) fencesFor(s *service) bool {
-	return m.has(featureHealth) && m.conf.FaultFencing && s.conf.VM != nil && !s.removed && s.conf.VM.FaultTimeout > 0
+	return m.conf.FaultFencing && s.conf.VM != nil && !s.removed && s.conf.VM.FaultTimeout > 0
 }
 
 // condemn begins the evacuation of a node, unless fencing it would do harm.
@@ -126,7 +126,7 @@ func (m *Manager) advanceCondemnations() {
 			m.spare(id, why)
 			continue
 		}
-		for _, s := range m.placementOrder() {
+		for _, s := range m.ranked {
 			if s.Job == nil && m.worksOn(s, id) && m.stranded(s, id) == "" {
 				m.vacate(s)
 			}

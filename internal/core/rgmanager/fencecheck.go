@@ -15,9 +15,6 @@ type FenceChecked struct {
 
 func (FenceChecked) kind() string { return "fence-check" }
 
-// Since returns the protocol version that introduced the event.
-func (FenceChecked) Since() int { return int(featureHealth) }
-
 func (e FenceChecked) String() string {
 	return fmt.Sprintf("fence devices of %s checked by %d", cluster.Plural(len(e.Problems), "node"), e.Node)
 }
@@ -35,9 +32,6 @@ const fenceCheckOverlap = 60_000
 // fenceChecked stores results. Members take turns at fencing, so it is enough if one of them,
 // other than the victim, reaches the devices.
 func (m *Manager) fenceChecked(ev FenceChecked) {
-	if !m.has(featureHealth) {
-		return
-	}
 	for victim, problem := range ev.Problems {
 		n := m.node(victim)
 		last := n.FenceCheck

@@ -28,9 +28,6 @@ type HealthChanged struct {
 
 func (HealthChanged) kind() string { return "health" }
 
-// Since returns the protocol version that introduced the event.
-func (HealthChanged) Since() int { return int(featureHealth) }
-
 func (e HealthChanged) String() string {
 	return fmt.Sprintf("health of %d: %s", e.Node, cluster.Plural(len(e.Health.Problems), "problem"))
 }
@@ -187,7 +184,7 @@ func (m *Manager) safeToMove(s *service, id cluster.NodeID) bool {
 // healthChanged stores a report. For the VMs that the node now suits better, it is like a join.
 func (m *Manager) healthChanged(ev HealthChanged) {
 	n := m.node(ev.Node)
-	if !n.takesPart() || !m.has(featureHealth) {
+	if !n.takesPart() {
 		return
 	}
 	before := n.Health
@@ -211,33 +208,5 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 	}
 }
 
-// TracksHealth reports whether all members understand health reports.
-func (m *Manager) TracksHealth() bool { return m.has(featureHealth) }
-
 // Health returns the latest report of a member. The caller may not change it.
 func (m *Manager) Health(id cluster.NodeID) cluster.NodeHealth { return m.node(id).Health.NodeHealth }
-
-// forgetHealth clears what protocol 10 lacks.
-func (st *state) forgetHealth() {
-	newer := []purpose{failbackTimer, evictTimer, retryTimer, resumeTimer, resumedTimer, stableTimer, faultTimer, deadTimer}
-	for n, w := range st.Timers {
-		if w.Service = ""; slices.Contains(newer, w.Purpose) {
-			delete(st.Timers, n)
-		}
-	}
-	for _, n := range st.Nodes {
-		if n.Condemned != nil && n.State == ready {
-			n.Policy, n.Until = "", 0
-		}
-		n.Health, n.FenceCheck, n.Failed, n.Condemned, n.Spared = health{}, nil, false, nil, ""
-	}
-	for _, s := range st.Services {
-		s.Backoff, s.FaultTimer, s.Impairment = backoff{}, Op{}, impairment{}
-		if j := s.Job; j != nil {
-			j.Retry, j.Remedy = false, false
-		}
-	}
-	if r := st.Rebalance; r != nil {
-		r.Refused = nil
-	}
-}

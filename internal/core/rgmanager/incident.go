@@ -67,7 +67,7 @@ func (m *Manager) noteStopper(s *service, j *job) {
 		return
 	}
 	s.StoppedBy = ""
-	failedDisable := j.Kind == disable && s.State == cluster.Failed && m.has(featureHealth)
+	failedDisable := j.Kind == disable && s.State == cluster.Failed
 	requested := j.Kind == stop && j.Request != nil || failedDisable
 	if s.Owner == 0 && (requested || j.Kind == recovery) {
 		s.StoppedBy = j.Kind

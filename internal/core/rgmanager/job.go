@@ -238,7 +238,7 @@ func (m *Manager) stopNow(s *service) {
 // sendStop sends the Stop of a job, for the first time or after a restart of the node's cmand.
 func (m *Manager) sendStop(s *service, op Op) {
 	j := s.Job
-	mayBeRefused := m.has(featureHealth) && s.conf.VM != nil && j.From == j.Node && j.Kind != leave
+	mayBeRefused := s.conf.VM != nil && j.From == j.Node && j.Kind != leave
 	m.do(Stop{Op: op, On: j.Node, Service: s.name, Hard: m.destroys(s), Guarded: mayBeRefused})
 }
 

@@ -14,7 +14,7 @@ func (m *Manager) leaving(ev Leaving) {
 	if !m.node(ev.Node).takesPart() {
 		return
 	}
-	if ev.All && m.has(featurePlannedStop) {
+	if ev.All {
 		for _, id := range m.nodeIDs() {
 			m.beginLeave(Leaving{Node: id})
 		}
@@ -74,7 +74,7 @@ func (m *Manager) depart() {
 }
 
 func (m *Manager) vacateNode(id cluster.NodeID, stranded bool) {
-	for _, s := range m.placementOrder() {
+	for _, s := range m.ranked {
 		switch {
 		case s.Job != nil:
 		case s.Owner == id && (!s.Frozen || stranded):

@@ -107,7 +107,7 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 			clean := n.State == released || reasons[id] == cluster.LeftCleanly
 			idle := n.answers() && !m.busy(id) || len(m.mayRunOn(id)) == 0 && !m.paused()
 			if !up && clean && idle && !n.evicted() {
-				planned := m.has(featurePlannedStop) && n.leaves()
+				planned := n.leaves()
 				n.Departed, n.Lingers = planned && !ev.CorosyncStays, planned && ev.CorosyncStays
 				m.move(id, down)
 			} else {

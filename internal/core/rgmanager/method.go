@@ -115,7 +115,7 @@ func (m *Manager) selfFencing(method conf.FenceMethod) bool {
 func (m *Manager) fabric(method conf.FenceMethod) bool {
 	return slices.ContainsFunc(method.Devices, func(d conf.Device) bool {
 		return slices.ContainsFunc(m.conf.Nodes, func(n conf.Node) bool {
-			return slices.ContainsFunc(m.unfenceDevices(&n), func(u conf.Device) bool { return u.Name == d.Name })
+			return slices.ContainsFunc(unfenceDevices(&n), func(u conf.Device) bool { return u.Name == d.Name })
 		})
 	})
 }

@@ -103,7 +103,7 @@ func (m *Manager) migrated(s *service, ev Done) {
 	m.note(j.Node, "err", "Migration of %s to %s failed: %s", s.name, m.nodeName(j.Target), ev.Error)
 	if ev.Running && m.node(j.Target).answers() {
 		s.MayRun = s.MayRun.Without(j.Target)
-		if !ev.Unstarted || !m.has(featureHealth) || !m.tryNextTarget(s) {
+		if !ev.Unstarted || !m.tryNextTarget(s) {
 			m.finish(s, cluster.RunsOnOriginal)
 		}
 		return

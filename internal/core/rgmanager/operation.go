@@ -59,7 +59,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason) {
 		s.DefinedOn = j.Node
 		m.finish(s, cluster.Success)
 	case cleaning, stopping:
-		if ev.Error != "" && ev.Unstarted && m.has(featureHealth) {
+		if ev.Error != "" && ev.Unstarted {
 			m.stopRefused(s)
 			return
 		}

@@ -37,9 +37,6 @@ type PoweredOn struct {
 
 func (PoweredOn) kind() string { return "power-on" }
 
-// Since returns the protocol version that introduced the event.
-func (PoweredOn) Since() int { return int(featureSplitReboot) }
-
 func (e PoweredOn) String() string { return "power-on ended" + failure(e.Error) }
 
 func (e PoweredOn) op() Op { return e.Op }
@@ -63,7 +60,7 @@ func (r *reboot) powerOn() PowerOn {
 func (m *Manager) beginReboot(id cluster.NodeID) {
 	v := &m.node(id).Victim
 	switchesPower := v.Method < len(m.methods(id)) && !v.Fabric && !v.Watchdog
-	if switchesPower && m.has(featureSplitReboot) {
+	if switchesPower {
 		m.dropReboots(func(r *reboot) bool { return r.Victim == id && r.Method == v.Method })
 		m.Reboots = append(m.Reboots, &reboot{Victim: id, Method: v.Method, By: v.By, Off: v.Op})
 	}
@@ -72,11 +69,8 @@ func (m *Manager) beginReboot(id cluster.NodeID) {
 // poweredOff takes the result of the method under way, whether or not it proves to be true:
 // a device that is wired to the wrong host has switched that one off.
 func (m *Manager) poweredOff(ev Fenced) {
-	switch v := &m.node(ev.Victim).Victim; {
-	case !ev.LeftOff:
+	if !ev.LeftOff {
 		m.dropReboots(func(r *reboot) bool { return r.Off == ev.Op })
-	case !m.has(featureSplitReboot): // an older member has joined meanwhile, so the state must not change
-		m.do(PowerOn{Op: ev.Op, On: v.By, Victim: ev.Victim, Method: v.Method})
 	}
 }
 

@@ -17,7 +17,7 @@ type rebooting struct {
 	log     string // the actions that concern the power-on
 }
 
-func newRebooting(t *testing.T, protocol int) *rebooting {
+func newRebooting(t *testing.T) *rebooting {
 	var nodes string
 	for id := 1; id <= 3; id++ {
 		nodes += fmt.Sprintf(`<clusternode name="node%d" nodeid="%[1]d"><fence><method name="1"><device name="pdu" plug="%[1]d"/></method></fence></clusternode>`, id)
@@ -27,16 +27,16 @@ func newRebooting(t *testing.T, protocol int) *rebooting {
 		t.Fatal(err)
 	}
 	r := &rebooting{Manager: m}
-	r.view(protocol, 1, 2, 3)
-	r.view(protocol, 1, 2)
-	if want := protocol > OldestProtocol; r.fence.Victim != 3 || r.fence.Split != want {
-		t.Fatalf("protocol %d orders %+v; want Split = %t", protocol, r.fence, want)
+	r.view(1, 2, 3)
+	r.view(1, 2)
+	if r.fence.Victim != 3 || !r.fence.Split {
+		t.Fatalf("the manager orders %+v; want a split reboot of node3", r.fence)
 	}
 	return r
 }
 
-func (r *rebooting) view(protocol int, ids ...cluster.NodeID) {
-	v := View{Protocol: protocol, Quorate: len(ids) > 1, Online: ids}
+func (r *rebooting) view(ids ...cluster.NodeID) {
+	v := View{Quorate: len(ids) > 1, Online: ids}
 	for _, id := range ids {
 		member := Member{Node: id}
 		if r.members.Has(id) {
@@ -80,11 +80,9 @@ func (r *rebooting) happen(word string) {
 	case "on-fails":
 		r.step(PoweredOn{Op: r.powerOn.Op, Error: "timeout"})
 	case "fencer-dies":
-		r.view(0, r.members.Without(1)...)
+		r.view(r.members.Without(1)...)
 	case "rejoins":
-		r.view(0, 1, 2, 3)
-	case "downgrade":
-		r.view(OldestProtocol, 1, 2)
+		r.view(1, 2, 3)
 	case "ack":
 		r.step(Acknowledged{From: 2, Node: 3, Incarnation: r.Incarnation(3)})
 	case "fence_node":
@@ -104,9 +102,8 @@ func TestPowerOn(t *testing.T) {
 		"off rejoins on-fails":     "power on 3 by 1; cancelled; ",
 		"off fence_node":           "power on 3 by 1; cancelled; ",
 		"ack off fencer-dies":      "",
-		"downgrade off":            "power on 3 by 1; ",
 	} {
-		r := newRebooting(t, NewestProtocol)
+		r := newRebooting(t)
 		for word := range strings.FieldsSeq(events) {
 			r.happen(word)
 		}
@@ -117,16 +114,9 @@ func TestPowerOn(t *testing.T) {
 }
 
 func TestRecoveryPrecedesPowerOn(t *testing.T) {
-	r := newRebooting(t, NewestProtocol)
+	r := newRebooting(t)
 	r.happen("off")
 	if state, err := r.Lifecycle(3); state != down || err != nil {
 		t.Errorf("after the power-off the victim is %s, %v; want down", state, err)
-	}
-}
-
-func TestOlderProtocolKeepsReboot(t *testing.T) {
-	r := newRebooting(t, OldestProtocol)
-	if r.happen("fencer-dies"); r.log != "" {
-		t.Errorf("protocol %d orders %q; want nothing", OldestProtocol, r.log)
 	}
 }

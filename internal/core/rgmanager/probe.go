@@ -19,19 +19,8 @@ func (m *Manager) probe(id cluster.NodeID) {
 // vmsOptional reports whether a node may answer its probe before libvirtd does.
 func (m *Manager) vmsOptional(n *node) bool {
 	plainService := slices.ContainsFunc(m.order, func(s *service) bool { return !s.hasGuest() })
-	return m.has(featureVMsUnknown) && plainService && (!n.answers() || n.VMsUnknown)
+	return plainService && (!n.answers() || n.VMsUnknown)
 }
-
-// Since keeps an answer without VMs from older members, which would read it as "no VM runs here".
-func (e Probed) Since() int {
-	if e.VMsUnknown {
-		return int(featureVMsUnknown)
-	}
-	return 0
-}
-
-// ProbesWithoutVMs reports whether all members understand Probed.VMsUnknown.
-func (m *Manager) ProbesWithoutVMs() bool { return m.has(featureVMsUnknown) }
 
 // awaitsLibvirt reports whether a node has reported its other services, but not this one, which has a VM.
 func (m *Manager) awaitsLibvirt(s *service, id cluster.NodeID) bool {

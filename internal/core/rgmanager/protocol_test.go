@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"reflect"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -17,10 +16,6 @@ import (
 
 var newProtocol = flag.Bool("new-protocol", false, "write testdata/protocol for a version that has no file yet")
 
-// retired matches what the recording of protocol 10 has only because release 0.3.0 also spoke
-// protocol 9. No member sends it under protocol 10.
-var retired = regexp.MustCompile(`,\s*"(Disabled9|Kept)": true|,\s*"defined",\s*\{[^}]*\}`)
-
 // TestProtocol holds state and events, with everything in them set, to what each
 // protocol version had when it was released: a field that came later is not written
 // in an earlier one. A file of a released version never changes.
@@ -28,9 +23,7 @@ func TestProtocol(t *testing.T) {
 	for version := OldestProtocol; version <= NewestProtocol; version++ {
 		var st state
 		fill(reflect.ValueOf(&st).Elem())
-		if version < NewestProtocol {
-			st.forget(version)
-		}
+		clearLater(reflect.ValueOf(&st).Elem(), version)
 		all := []any{st}
 		for _, ev := range eventTypes {
 			if later, ok := ev.(interface{ Since() int }); ok && later.Since() > version {
@@ -53,20 +46,29 @@ func TestProtocol(t *testing.T) {
 		if os.IsNotExist(err) && version == NewestProtocol {
 			continue // not released yet
 		}
-		if diff := cmp.Diff(strings.Split(retired.ReplaceAllString(string(want), ""), "\n"), strings.Split(string(text), "\n")); err != nil || diff != "" {
+		if diff := cmp.Diff(strings.Split(string(want), "\n"), strings.Split(string(text), "\n")); err != nil || diff != "" {
 			t.Errorf("protocol version %d (CONTRIBUTING.md, \"How to change the replicated state\"): %v\n%s", version, err, diff)
 		}
 	}
 }
 
-// clearLater clears the fields of an event whose tag names a later version. An older member
-// ignores such a field, so a rule that reads it must test the feature.
-func clearLater(ev reflect.Value, version int) {
-	for i := range ev.NumField() {
-		if since, _ := strconv.Atoi(ev.Type().Field(i).Tag.Get("since")); since > version {
-			ev.Field(i).SetZero()
-		} else if ev.Field(i).Kind() == reflect.Struct {
-			clearLater(ev.Field(i), version)
+// clearLater clears the fields whose tag names a later version. An older member ignores such a
+// field, so a rule that reads it must test the feature.
+func clearLater(v reflect.Value, version int) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		clearLater(v.Elem(), version)
+	case reflect.Slice, reflect.Map:
+		for _, element := range v.Seq2() {
+			clearLater(element, version)
+		}
+	case reflect.Struct:
+		for i := range v.NumField() {
+			if since, _ := strconv.Atoi(v.Type().Field(i).Tag.Get("since")); since > version {
+				v.Field(i).SetZero()
+			} else {
+				clearLater(v.Field(i), version)
+			}
 		}
 	}
 }

@@ -29,7 +29,7 @@ func (m *Manager) safeImprovement() (next improvement, skipped []string) {
 	risky := riskyMoves{}
 	var before []cluster.Risk
 	for range max(1, riskBudget/max(1, len(m.order)*len(m.Nodes))) {
-		if next = m.bestImprovement(risky); next.service == nil || !m.has(featureHealth) {
+		if next = m.bestImprovement(risky); next.service == nil {
 			return next, skipped
 		}
 		added := m.risksAfter(next)

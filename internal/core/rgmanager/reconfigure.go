@@ -68,7 +68,7 @@ func (m *Manager) reconfigure(text string) {
 		switch was := old.NodeByID(id); {
 		case !m.needsUnfencing(id):
 			m.node(id).apply(onUnfenceRequired)
-		case was == nil || !reflect.DeepEqual(m.unfenceDevices(was), m.unfenceDevices(m.conf.NodeByID(id))):
+		case was == nil || !reflect.DeepEqual(unfenceDevices(was), unfenceDevices(m.conf.NodeByID(id))):
 			m.node(id).apply(onUnfenceRequired)
 			m.unfence(id)
 		}

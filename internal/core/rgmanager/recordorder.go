@@ -32,13 +32,13 @@ func (m *Manager) quorumTerm() uint64 {
 func (m *Manager) isWork(ev RecordChanged) bool {
 	onlyHere := len(m.Services[ev.Service].MayRun.Without(ev.Node)) == 0
 	compared := !slices.ContainsFunc(m.nodeIDs(), m.AwaitsInventory)
-	return m.has(featureRecordOrder) && compared && (ev.Running || onlyHere && !m.VMRecords[ev.Service].Version.IsZero())
+	return compared && (ev.Running || onlyHere && !m.VMRecords[ev.Service].Version.IsZero())
 }
 
 // unreportedVoters returns the online nodes whose records a VM must wait for. Only a quorum of
 // inventories is sure to include the newest record, and a node can vote without having sent its own.
 func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
-	if s.conf.VM == nil || s.Owner != 0 || len(m.RecordKeys) == 0 || !m.has(featureRecordOrder) {
+	if s.conf.VM == nil || s.Owner != 0 || len(m.RecordKeys) == 0 {
 		return nil
 	}
 	reported := func(id cluster.NodeID) bool { return m.RecordKeys[id].Public != nil }

@@ -18,7 +18,7 @@ func (m *Manager) broken(ev Broken) {
 		s.LastOp != ev.Op || s.Frozen || !m.node(ev.Node).answers() {
 		return
 	}
-	if ev.ProgramFailed && m.has(featureHealth) && m.excusesProgram(s) {
+	if ev.ProgramFailed && m.excusesProgram(s) {
 		return
 	}
 	if j := s.Job; j != nil {

@@ -372,7 +372,7 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 	case s.Frozen:
 		return nil, cluster.FrozenService
 	case k == stop && (s.State == cluster.Stopped || s.State == cluster.Disabled || s.State == cluster.Uninitialized):
-		if len(s.AwaitsRoom) > 0 || s.State == cluster.Stopped && m.has(featureHealth) {
+		if len(s.AwaitsRoom) > 0 || s.State == cluster.Stopped {
 			s.AwaitsRoom, s.StoppedBy = nil, stop
 			s.Backoff.reset()
 		}

@@ -47,12 +47,11 @@ func (r Roster) synced(id cluster.NodeID) bool { return r.Complete(id) || r.Lags
 type StoreFailed struct{ Node cluster.NodeID }
 
 func (StoreFailed) kind() string     { return "store failed" }
-func (StoreFailed) Since() int       { return int(featureStamp) }
 func (e StoreFailed) String() string { return fmt.Sprintf("store failed on %d", e.Node) }
 
 // CountsAsComplete reports whether a node must send StoreFailed after a failed write.
 func (m *Manager) CountsAsComplete(id cluster.NodeID) bool {
-	return m.has(featureStamp) && m.Quorate && m.Roster.Complete(id)
+	return m.Quorate && m.Roster.Complete(id)
 }
 
 func (m *Manager) storeFailed(ev StoreFailed) {
@@ -66,7 +65,7 @@ func (m *Manager) keepsRoster() bool { return m.conf.WaitsIfStale() }
 
 // StampsDisk reports whether the quorum disk is told which changes a node has missed.
 func (m *Manager) StampsDisk() bool {
-	return m.has(featureStamp) && m.Quorate && m.keepsRoster() && m.conf.QuorumDisk != nil
+	return m.Quorate && m.keepsRoster() && m.conf.QuorumDisk != nil
 }
 
 // stateChanged follows every change to cluster.conf, the intent or the content of a record.
@@ -100,7 +99,7 @@ func (m *Manager) updateRoster() {
 		return
 	}
 	m.setRoster(0)
-	if m.has(featureStamp) && m.keepsRoster() {
+	if m.keepsRoster() {
 		m.QuorateIn = m.Ring
 	}
 	if m.StampsDisk() {
@@ -120,7 +119,7 @@ func (m *Manager) setRoster(failed cluster.NodeID) {
 		case !listed:
 		case !m.staysSynced(id) && !(m.hasAllRecords(id) && m.joinStored()):
 			ids = append(ids, id.String())
-		case staysComplete || !m.has(featureStamp) || m.hasStoredAll(id):
+		case staysComplete || m.hasStoredAll(id):
 			ids = append(ids, id.String()+completeMark)
 		default:
 			ids = append(ids, id.String()+laggingMark)
@@ -150,7 +149,7 @@ func (m *Manager) leftBeforeJoinStored() bool {
 }
 
 func (m *Manager) provesByRoster() bool {
-	return m.has(featureStamp) && m.keepsRoster() && m.conf.QuorumDisk == nil
+	return m.keepsRoster() && m.conf.QuorumDisk == nil
 }
 
 // staysSynced relies on the rule that no record is acknowledged while an online node lacks it.
@@ -184,14 +183,4 @@ func (m *Manager) hasStoredAll(id cluster.NodeID) bool {
 // lostSyncedNodes reports whether only nodes remain that joined too recently to have the VM records.
 func (m *Manager) lostSyncedNodes() bool {
 	return slices.ContainsFunc(m.nodeIDs(), m.Roster.synced) && !slices.ContainsFunc(m.nodeIDs(), m.staysSynced)
-}
-
-// forgetStamp returns to the roster and the epochs of release 0.3.
-func (st *state) forgetStamp() {
-	st.QuorateIn, st.Missed, st.DiskStamped = cluster.RingID{}, 0, 0
-	st.Roster = Roster(strings.NewReplacer(laggingMark, completeMark, shrinkMark, "").Replace(string(st.Roster)))
-	if st.Update != nil {
-		st.Update.LowersQuorum = false
-	}
-	st.Stale.DiskMissed = 0
 }

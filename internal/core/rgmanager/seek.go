@@ -191,7 +191,7 @@ func (m *Manager) found(ev Found) {
 	for _, s := range ev.Services {
 		asked[s.Op] = s
 	}
-	services := m.placementOrder()
+	services := m.ranked
 	if !m.constrains() { // that is the order of the agenda
 		services = slices.Clone(m.awake())
 	}

@@ -86,7 +86,7 @@ func (m *Manager) acquire(s *service) {
 // size, so small VMs overtake none.
 func (m *Manager) moveShare(s *service) int {
 	small := s.Demand.Memory > 0 && s.Demand.Memory <= smallVM
-	if small && !m.conf.Limits.MigrationsSet && m.has(featureSmallMigrations) {
+	if small && !m.conf.Limits.MigrationsSet {
 		return halfSlot
 	}
 	return wholeSlot

@@ -23,7 +23,7 @@ type staleCheck struct {
 type DiskEpoch struct {
 	Ring   cluster.RingID // in which it was read
 	Epoch  uint64
-	Missed uint64 `json:",omitempty" since:"11"`
+	Missed uint64 `json:",omitempty"`
 }
 
 func (DiskEpoch) kind() string     { return "disk epoch" }
@@ -53,9 +53,7 @@ func (m *Manager) diskEpoch(ev DiskEpoch) {
 	switch {
 	case !m.AwaitsDiskEpoch() || ev.Ring != m.Ring:
 	case !m.Quorate:
-		if m.Stale.DiskRead, m.Stale.DiskEpoch = true, ev.Epoch; m.has(featureStamp) {
-			m.Stale.DiskMissed = ev.Missed
-		}
+		m.Stale.DiskRead, m.Stale.DiskEpoch, m.Stale.DiskMissed = true, ev.Epoch, ev.Missed
 	case ev.Epoch > m.Latest(): // from an earlier cluster, or from before the nodes were restored
 		m.Promised, m.Missed = ev.Epoch+1, ev.Epoch+1
 	case ev.Epoch == 0: // the disk is not in use
@@ -68,7 +66,7 @@ func (m *Manager) diskEpoch(ev DiskEpoch) {
 // resetStaleCheck drops the evidence that a new view outdates.
 func (m *Manager) resetStaleCheck(ev View) {
 	returned := slices.ContainsFunc(ev.Members, func(member Member) bool { return m.Stale.Awaited.Has(member.Node) })
-	gaveUpVote := m.has(featureStamp) && m.conf.Arbiter != nil && m.Outdated() && !ev.Quorate
+	gaveUpVote := m.conf.Arbiter != nil && m.Outdated() && !ev.Quorate
 	switch {
 	case ev.Ring != m.Ring:
 		m.Stale = staleCheck{}
@@ -121,7 +119,7 @@ func (m *Manager) mayBeStale(latest uint64) bool {
 // provenCurrent reports whether the members cannot have missed a change.
 func (m *Manager) provenCurrent(absent cluster.NodeIDs, latest uint64) bool {
 	// In an unchanged ring, only a node of that ring can have continued without the members.
-	sameRing := m.has(featureStamp) && m.QuorateIn == m.Ring && !slices.ContainsFunc(absent, m.online().Has)
+	sameRing := m.QuorateIn == m.Ring && !slices.ContainsFunc(absent, m.online().Has)
 	hasState := func(id cluster.NodeID) bool { return m.Roster.Complete(id) || sameRing && m.Roster.Lags(id) } // its VMs still run
 	wereInLast := slices.ContainsFunc(m.nodesWhere((*node).takesPart), hasState) && latest <= m.Latest()
 	switch {

@@ -67,7 +67,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 			svc.FailedResources = s.FailedResources
 		}
 		m.showReadiness(&svc, s, online, anyProblems)
-		svc.Retrying = m.has(featureHealth) && m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
+		svc.Retrying = m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
 		st.Services = append(st.Services, svc)
 	}
 	return st

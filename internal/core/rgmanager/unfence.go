@@ -1,7 +1,6 @@
 package rgmanager
 
 import (
-	"slices"
 	"time"
 
 	"fangnetz/internal/model/cluster"
@@ -40,29 +39,15 @@ func (m *Manager) admit(id cluster.NodeID) {
 // needsUnfencing reports whether a node has something to do before it may use
 // its storage.
 func (m *Manager) needsUnfencing(id cluster.NodeID) bool {
-	return len(m.unfenceDevices(m.conf.NodeByID(id))) > 0
+	return len(unfenceDevices(m.conf.NodeByID(id))) > 0
 }
 
-// unfenceDevices returns the unfence devices of a node, which may be nil, that count under the protocol.
-func (m *Manager) unfenceDevices(n *conf.Node) []conf.Device {
-	switch {
-	case n == nil:
+// unfenceDevices returns the unfence devices of a node, which may be nil.
+func unfenceDevices(n *conf.Node) []conf.Device {
+	if n == nil {
 		return nil
-	case m.has(featureImpliedUnfence):
-		return n.Unfence
 	}
-	return filter(n.Unfence, func(d conf.Device) bool { return !d.Implied })
-}
-
-// unfenceImplied registers the members that joined under a protocol that did not ask for it.
-func (m *Manager) unfenceImplied() {
-	for _, c := range m.conf.Nodes {
-		n := m.node(c.ID)
-		implied := slices.ContainsFunc(c.Unfence, func(d conf.Device) bool { return d.Implied })
-		if implied && n.Unfence == (Op{}) && !m.timerRuns(unfenceTimer, c.ID) {
-			m.unfenceAgain(c.ID)
-		}
-	}
+	return n.Unfence
 }
 
 // keptOut reports whether a node is given nothing though its cmand takes part.

@@ -68,7 +68,7 @@ func (m *Manager) proposed(ev Proposed) {
 		return
 	}
 	m.Update = &update{ID: ev.ID, From: ev.From, By: ev.By, Began: m.Now, Text: ev.Text, Version: c.Version, Old: m.conf.Version,
-		Errors: map[cluster.NodeID]reason{}, LowersQuorum: m.has(featureStamp) && m.lowersQuorum(c)}
+		Errors: map[cluster.NodeID]reason{}, LowersQuorum: m.lowersQuorum(c)}
 	m.updatePhase(func(op Op, id cluster.NodeID) Action { return Stage{Op: op, On: id, Text: ev.Text} })
 }
 

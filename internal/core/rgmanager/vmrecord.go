@@ -71,7 +71,7 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 		return cluster.RecordRole{}, false
 	}
 	// A start has its record already. What the former holder finds now would be lost again, after it was acknowledged.
-	if startsElsewhere := s.Job != nil && s.Job.Phase == starting && s.Job.Node != id; startsElsewhere && m.holder(name) == id && m.has(featureRecordOrder) {
+	if startsElsewhere := s.Job != nil && s.Job.Phase == starting && s.Job.Node != id; startsElsewhere && m.holder(name) == id {
 		return cluster.RecordRole{}, false
 	}
 	version := m.VMRecords[name].Version
@@ -200,7 +200,7 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 			m.VMRecords[name] = r
 		}
 	}
-	if ev.Key != nil && m.has(featureRecordOrder) {
+	if ev.Key != nil {
 		m.inventoryReported(ev)
 	} else {
 		for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {

@@ -27,7 +27,7 @@ type (
 		Partial  bool   // Node's libvirt lacks some of the state, so Node does not become the holder
 		Problem  string // why Node cannot record the VM
 		// OnlyMoved is set if the VM would start alike from the previous generation.
-		OnlyMoved bool `json:",omitempty" since:"11"`
+		OnlyMoved bool `json:",omitempty"`
 	}
 
 	// RecordRestored asks to make an archived copy the newest generation. Answer: Reply.

@@ -28,7 +28,7 @@ func (m *Manager) readStamp(c *clock, at Time) {
 		m.Now += passed
 		// An irregular clock may have been set forward, which puts the others behind.
 		// A forgotten stamp alone is no sign of that, or the nodes would forget each other's for ever.
-		onlyForgotten := c.Stamp == 0 && passed <= stampGap && m.has(featureSteadyClock)
+		onlyForgotten := c.Stamp == 0 && passed <= stampGap
 		if !regular && !onlyForgotten {
 			m.forgetStamps()
 		}

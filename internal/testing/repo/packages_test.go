@@ -123,10 +123,11 @@ END`, `^403\n303\n$`, ``, ``},
 		{"an upgrade restarts cmand and stops nothing", `echo '#mine' >>/etc/default/cman; ` + install + `tail -1 /etc/default/cman`,
 			`#mine\n$`, `(?m)^try-restart cmand.service$`, `(?m)^stop|mask`},
 		{"a member that runs 0.2 must go through 0.3", `mkdir /old /member; echo 'echo cmand version 0.2.0' >/old/cmand; echo 'seq 2' >/member/cman_tool
-			chmod +x /old/* /member/*; ! PATH=/member:/old:$PATH ` + install, `goes through 0.3`, ``, `restart|stop`},
+			chmod +x /old/* /member/*; ! PATH=/member:/old:$PATH ` + install, `from 0.2 through 0.3`, ``, `restart|stop`},
+		{"a member that runs 0.3 must go through 0.4", `echo 'echo cmand version 0.3.0' >/old/cmand; ! PATH=/member:/old:$PATH ` + install, `goes through 0.4`, ``, `restart|stop`},
 		{"unless all nodes are upgraded at once", `FANGNETZ_UPGRADE_ALL=1 PATH=/member:/old:$PATH ` + install, `Setting up fangnetz`, ``, ``},
 		{"or its cmand is stopped", `PATH=/old:$PATH ` + install, `Setting up fangnetz`, ``, ``},
-		{"<quorumd> does not prevent an upgrade from 0.2", `sed -i 's,<clusternodes>,<quorumd label="q"/>&,' /etc/cluster/cluster.conf; PATH=/old:$PATH ` + install,
+		{"<quorumd> does not prevent an upgrade", `sed -i 's,<clusternodes>,<quorumd label="q"/>&,' /etc/cluster/cluster.conf; PATH=/old:$PATH ` + install,
 			`Setting up fangnetz`, ``, ``},
 		{"a removal stops cmand and keeps what it knew", `echo state >/var/lib/cmand/epoch; dpkg --no-triggers --remove fangnetz
 			cat /var/lib/cmand/epoch /etc/default/cman; head -1 /usr/sbin/fence_ack_manual; ls /usr/sbin/fence_ack_manual.fence-agents 2>&1 || true`,

@@ -16,7 +16,7 @@ const retryBound = probeInterval + 30_000 + 10_000
 // without a request or a change of members. Until then the status has an incident.
 func (s *Sim) checkRecovery() {
 	p := s.inStep()
-	if !s.faultsOff || p == nil || s.split || !p.core.Manager().TracksHealth() || p.core.Manager().Maintenance.Active() {
+	if !s.faultsOff || p == nil || s.split || p.core.Manager().Maintenance.Active() {
 		clear(s.down)
 		return
 	}

@@ -166,9 +166,6 @@ func TestGuestRequestsThatAreRefused(t *testing.T) {
 	refused("Select at least one", "/protect")
 	refused("Nothing was changed", "/shutdown", "typed", "alpha")
 	st := sample()
-	st.Manager.MixedReleases = true
-	l.hears(t, st)
-	refused("older release", "/shutdown", "typed", name("alpha"))
 	st.Quorate = false
 	l.hears(t, st)
 	refused("may not reach all nodes", "/shutdown", "typed", name("alpha"))

@@ -53,8 +53,6 @@ func (p picture) shutdownObstacle() string {
 		return "cmand is not responding on this node." + instead
 	case !p.Status.Quorate:
 		return "This partition has no quorum, so the request may not reach all nodes." + instead
-	case p.Status.Manager.MixedReleases:
-		return "A node runs an older release, which would ignore the request." + instead
 	}
 	return ""
 }
