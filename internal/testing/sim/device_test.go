@@ -8,9 +8,6 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// TestQuorumDevice checks the invariants with a vote that is late, lost or held by both sides.
-func TestQuorumDevice(t *testing.T) { simulateAll(t, shortened(*seeds/12), NewDevice) }
-
 func TestDeviceSchedules(t *testing.T) {
 	const (
 		starts, waits = "2 begins: start", "2 note: Quorum: waiting"

@@ -8,9 +8,6 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// TestMaintenance checks the invariants while faults hit the switch to and from maintenance mode.
-func TestMaintenance(t *testing.T) { simulateAll(t, *seeds/4, NewMaintenance) }
-
 // traceOf runs commands on three nodes that prefer watchdog fencing, each with one VM.
 func traceOf(t *testing.T, commands string) string {
 	t.Helper()

@@ -19,7 +19,7 @@ for patch in "${@:-internal/testing/sim/testdata/planted/*.patch}"; do
 			printf '%-24s kept: %s\n' "$name" "$(sed -n 's,^    --- FAIL: TestKept/\([^ ]*\).txt .*,\1,p' "$work/out" | head -1)"
 		elif ! go test -overlay "$work/overlay.json" "./$(dirname "$file")" ./internal/cmand/daemon >"$work/out" 2>&1; then
 			printf '%-24s test: %s\n' "$name" "$(sed -n 's,^ *--- FAIL: \([^ ]*\) .*,\1,p' "$work/out" | tail -1)"
-		elif (cd internal/testing/sim && "$work/test" -test.run 'Test(Schedules|Faults|Predictions)$' -test.failfast -test.timeout 0 -test.v -limit "$limit" -seeds 1000000000 -stop 1) >"$work/out" 2>&1; then
+		elif (cd internal/testing/sim && "$work/test" -test.run '^TestSchedules$' -test.failfast -test.timeout 0 -test.v -limit "$limit" -seeds 1000000000 -stop 1) >"$work/out" 2>&1; then
 			printf '%-24s NOT FOUND: %s\n' "$name" "$(grep -o '[0-9]* schedules in.*' "$work/out" | tail -1)"
 		else
 			printf '%-24s %s\n' "$name" "$(grep -m1 -o 'seed [0-9]* after .*' "$work/out")"

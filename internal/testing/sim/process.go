@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"fangnetz/internal/cmand/daemon"
@@ -238,7 +239,7 @@ func (p *process) carryOut(effects []daemon.Effect) {
 		}
 		if p.crashAfter > 0 {
 			if p.crashAfter--; p.crashAfter == 0 {
-				s.trace(h.ID, "dies before %T", e)
+				s.trace(h.ID, "dies before %s", typeName(e))
 				if p.cut {
 					h.off()
 				} else {
@@ -294,6 +295,13 @@ func (p *process) carryOut(effects []daemon.Effect) {
 		}
 	}
 	s.stepped(p, effects)
+}
+
+// typeName returns the name of an effect's type without its package, so that moving the type
+// does not change the trace hash.
+func typeName(e daemon.Effect) string {
+	name := fmt.Sprintf("%T", e)
+	return name[strings.LastIndex(name, ".")+1:]
 }
 
 // end is the end of cmand's Run: unless it left, it destroys its machines. In

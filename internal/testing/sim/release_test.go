@@ -38,29 +38,6 @@ func newUpgrade(seed uint64) *Schedule {
 	return p
 }
 
-// TestTwoReleases upgrades clusters: either all nodes hear of what is new, or none
-// does.
-func TestTwoReleases(t *testing.T) {
-	taken, refused := 0, 0
-	for seed := uint64(1); seed <= shortened(few/10); seed++ {
-		p := newUpgrade(seed)
-		err := p.Run(func(_ int64, _ cluster.NodeID, what string) {
-			switch {
-			case strings.HasPrefix(what, "event ") && strings.Contains(what, ": enable"):
-				taken++
-			case strings.Contains(what, "not available until all nodes are upgraded"):
-				refused++
-			}
-		})
-		if err != nil {
-			t.Errorf("seed %d: %v\n%v", seed, err, p)
-		}
-	}
-	if taken == 0 || refused == 0 {
-		t.Errorf("requests of the new release were taken %d times and refused %d times; want both", taken, refused)
-	}
-}
-
 // TestReleasesApart has a cluster form anew of two releases that do not speak with
 // each other: the two nodes of the old one go on, though the first has the greatest
 // claim. They fence it once, as any node that does not join when a cluster forms,

@@ -134,8 +134,14 @@ func build(set settings, seed uint64) *Sim {
 }
 
 // Run plays a schedule to its end and returns what was wrong; nil: nothing.
-func (p *Schedule) Run(trace func(at int64, node cluster.NodeID, what string)) (err error) {
-	s := build(p.settings, p.Seed)
+func (p *Schedule) Run(trace func(at int64, node cluster.NodeID, what string)) error {
+	_, err := p.play(trace)
+	return err
+}
+
+// play is Run, and also returns the cluster in its final state.
+func (p *Schedule) play(trace func(at int64, node cluster.NodeID, what string)) (s *Sim, err error) {
+	s = build(p.settings, p.Seed)
 	s.Trace, s.taken = trace, p.taken
 	defer func() {
 		if r := recover(); r != nil {
@@ -175,7 +181,7 @@ func (p *Schedule) Run(trace func(at int64, node cluster.NodeID, what string)) (
 	if s.broken == nil {
 		s.final()
 	}
-	return s.broken
+	return s, s.broken
 }
 
 const (

@@ -3,7 +3,6 @@ package sim
 import (
 	"math/rand/v2"
 	"slices"
-	"testing"
 
 	"fangnetz/internal/admin/scenario"
 )
@@ -42,6 +41,3 @@ func newOutage(seed uint64) *Schedule {
 	slices.SortStableFunc(p.Commands, func(a, b Command) int { return int(a.At - b.At) })
 	return p
 }
-
-// TestOutages checks all invariants, and I11 in particular, across outages of the whole cluster.
-func TestOutages(t *testing.T) { simulateAll(t, *seeds/8, newOutage) }

@@ -1,0 +1,53 @@
+package sim
+
+import (
+	"regexp"
+	"testing"
+)
+
+// scheduleGenerator is one kind of random schedule.
+type scheduleGenerator struct {
+	name     string // of the subtest of TestSchedules
+	schedule func(seed uint64) *Schedule
+	share    uint64 // percentage of -seeds and of -limit
+
+	// reaches are situations that the generator exists for. Each must match a trace line of some
+	// schedule in a run of regular length.
+	reaches []*regexp.Regexp
+}
+
+// generators feeds the regular tests, the long run and the trace hash. Bug reports cite a name and
+// a seed, so add a generator rather than change the schedules of an existing one.
+var generators = []scheduleGenerator{
+	{name: "random", schedule: New, share: 30},
+	{name: "services", schedule: NewServices, share: 10},
+	{name: "faults", schedule: NewFaults, share: 10},
+	{name: "maintenance", schedule: NewMaintenance, share: 10},
+	{name: "outages", schedule: newOutage, share: 7},
+	{name: "device", schedule: NewDevice, share: 7},
+	{name: "histories", schedule: NewHistory, share: 7},
+	{name: "planned", schedule: NewPlanned, share: 5},
+	{name: "predictions", schedule: NewPredictions, share: 5},
+	{name: "reboots", schedule: NewReboots, share: 5},
+	{name: "upgrades", schedule: newUpgrade, share: 4, reaches: []*regexp.Regexp{
+		regexp.MustCompile(`^event .*: enable`), // a request of the new release is accepted
+		regexp.MustCompile(`not available until all nodes are upgraded`),
+	}},
+}
+
+// portion returns the generator's share of total, rounded up so that every generator runs.
+func (g scheduleGenerator) portion(total uint64) uint64 { return (total*g.share + 99) / 100 }
+
+func TestGeneratorTable(t *testing.T) {
+	names, total := map[string]bool{}, uint64(0)
+	for _, g := range generators {
+		if names[g.name] || g.share == 0 {
+			t.Errorf("generator %q has share %d; want a unique name and a positive share", g.name, g.share)
+		}
+		names[g.name] = true
+		total += g.share
+	}
+	if total != 100 {
+		t.Errorf("the shares add up to %d; want 100", total)
+	}
+}
