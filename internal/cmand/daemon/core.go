@@ -302,9 +302,7 @@ func (c *Core) Tick(now time.Time) []Effect {
 	}
 	if due(&c.heartbeatAt) {
 		if !c.hears(now) { // another member fences them by now: an agent that ends later would hit a node that was let in again
-			for _, t := range c.fencing {
-				c.emit(Cancel{Task: t}) // Ended says that it has failed
-			}
+			c.cancelFencing() // Ended says that it has failed
 		}
 		c.heartbeat()
 		c.syncIntent()

@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"log/slog"
 	"maps"
 	"slices"
@@ -126,13 +127,19 @@ func (c *Core) reset() {
 	}
 	c.dropDeferred()
 	c.queue(c.task(rgmanager.Stage{On: c.local}, configKey)) // an update may have come to nothing meanwhile
-	for op, t := range c.fencing {
-		c.emit(Cancel{Task: t})
-		delete(c.fencing, op)
-	}
+	c.cancelFencing()
+	clear(c.fencing)
 	c.probing, c.probeAt, c.timers = nil, time.Time{}, nil
 	clear(c.looking)
 	clear(c.checks.running)
+}
+
+// cancelFencing cancels the running fence agents, the oldest first.
+func (c *Core) cancelFencing() {
+	byAge := func(a, b rgmanager.Op) int { return cmp.Compare(a.N, b.N) }
+	for _, op := range slices.SortedFunc(maps.Keys(c.fencing), byAge) {
+		c.emit(Cancel{Task: c.fencing[op]})
+	}
 }
 
 // probed reports whether an event says what runs here.
