@@ -32,12 +32,12 @@ func (n *node) deviceStatus(ctx context.Context) *cluster.QuorumDevice {
 	return n.qdisk.Status(ctx)
 }
 
-// deviceObjections refuses an update with a quorum device that cannot work yet.
+// deviceObjections returns the reasons to refuse an update whose quorum device cannot work yet.
 func deviceObjections(active, next *conf.Config) []string {
 	return append(quorumDiskObjections(active.QuorumDisk, next.QuorumDisk), arbiterObjections(active.Arbiter, next.Arbiter)...)
 }
 
-// arbiterObjections refuses an update with an arbiter that this node cannot use.
+// arbiterObjections returns the reasons to refuse an update whose arbiter this node cannot use.
 func arbiterObjections(active, next *conf.Arbiter) []string {
 	if next == nil || active != nil && *active == *next {
 		return nil

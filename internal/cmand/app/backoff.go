@@ -18,15 +18,16 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// backoff is the file that says that this node was in the way of the others'
-// ring: how often in a row, and since its last change; it is gone after a boot.
-// Each try to come back costs the others a ring, so each waits longer.
+// backoff is the path of a file that counts how many times in a row this node prevented the other nodes from
+// forming a membership. Its modification time is the time of the last failure, and a reboot removes it. Each
+// attempt to rejoin disrupts the membership of the other nodes, so the delay grows with each failure.
 type backoff string
 
-// maxBackoff limits the doubling of the pause.
+// maxBackoff limits the doubling of the delay.
 const maxBackoff = 10 * time.Minute
 
-// count reads the file.
+// count returns the number of consecutive failures and the time of the last one, or 0 if the backoff file
+// cannot be read.
 func (b backoff) count() (n int, since time.Time) {
 	info, err := os.Stat(string(b))
 	text, rerr := os.ReadFile(string(b))
@@ -37,21 +38,22 @@ func (b backoff) count() (n int, since time.Time) {
 	return max(n, 1), info.ModTime()
 }
 
-// unchangedSince tells whether a file is unchanged since before the last try: no administrator
-// has put another one in its place, as the log asks for.
+// unchangedSince reports whether a failure is recorded and file has not changed since then. The log asks the
+// administrator to replace the file after such a failure.
 func (b backoff) unchangedSince(file string) bool {
 	n, since := b.count()
 	var now unix.Stat_t
 	return n > 0 && unix.Stat(file, &now) == nil && time.Unix(now.Ctim.Unix()).Before(since)
 }
 
-// note adds one.
+// note records one more failure.
 func (b backoff) note() error {
 	n, _ := b.count()
 	return atomicfile.WriteFile(string(b), fmt.Appendln(nil, n+1), 0o644)
 }
 
-// joined takes the outcome of a try.
+// joined records the outcome of a join attempt. A split membership counts as a failure, and success resets
+// the count.
 func (b backoff) joined(err error, log *slog.Logger) {
 	var outside *corosync.SplitRingError
 	var ferr error
@@ -66,8 +68,8 @@ func (b backoff) joined(err error, log *slog.Logger) {
 	}
 }
 
-// wait waits until the next try is due. Two nodes that do not hear each other do
-// not try at the same time. The pause begins at first and doubles with each failure.
+// wait blocks until the next join attempt is due. The delay starts at first and doubles with each failure. An
+// offset by node ID keeps two nodes that cannot reach each other from trying at the same time.
 func (b backoff) wait(ctx context.Context, local cluster.NodeID, first time.Duration, log *slog.Logger) error {
 	n, since := b.count()
 	if n == 0 {
@@ -76,7 +78,7 @@ func (b backoff) wait(ctx context.Context, local cluster.NodeID, first time.Dura
 	limit := max(maxBackoff, first)
 	pause := min(limit, first<<min(n-1, 6))
 	left := time.Until(since.Add(pause + time.Duration(local%8)*2*time.Second))
-	left = min(left, limit) // whatever the clock has done
+	left = min(left, limit) // the clock may have been set back
 	if left <= 0 {
 		return nil
 	}
@@ -97,14 +99,14 @@ func (b backoff) wait(ctx context.Context, local cluster.NodeID, first time.Dura
 	}
 }
 
-// ring is the daemon's view of a corosync.
+// ring adds the join backoff to corosync, for the daemon's Ring option.
 type ring struct {
 	*corosync.Corosync
 	backoff backoff
 }
 
-// Leave stops corosync, and with it the daemon. A corosync without a token cannot exit
-// cleanly, so having to kill it is not an error.
+// Leave records a failure and stops corosync, which also stops the daemon. A corosync without a token cannot
+// exit cleanly, so having to kill it is not an error.
 func (r ring) Leave(ctx context.Context) error {
 	noted := r.backoff.note()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timing.CorosyncExit)

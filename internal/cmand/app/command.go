@@ -1,5 +1,6 @@
-// Package app assembles cmand: its command line, this node's identity, key and log, the
-// integration with systemd, and the drivers that package daemon works with.
+// Package app is the main program of cmand. It parses the command line, finds this node in cluster.conf, sets
+// up the corosync key, logging and the systemd integration, and connects the drivers to package daemon. It
+// also implements the subcommands, such as cmand doctor.
 package app
 
 import (
@@ -26,13 +27,13 @@ import (
 // version is set by the linker.
 var version = "unreleased"
 
-// paths are cmand's files and folders.
+// paths holds the locations of cmand's files and directories.
 type paths struct{ config, socket, runDir, stateDir, logDir, watchdog string }
 
 // Run executes a cmand command line and returns the exit status.
 func Run(args []string, stdout, stderr io.Writer) int {
 	var p paths
-	said := stderr // where the last error goes
+	said := stderr // destination of the final error message
 	app := &cli.App{
 		Name: "cmand", Usage: "cluster membership, fencing and service manager", Version: version + ", " + stateOfRelease,
 		Description: "Normally started by systemd. See cmand(8). Examples:\n\nsystemctl enable --now cmand\ncmand doctor",
@@ -54,7 +55,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 				return usageError{fmt.Errorf("unexpected argument %q", c.Args().First())}
 			}
 			ignoreSignals()
-			debug.SetGCPercent(50) // it rests most of the time: memory matters more
+			debug.SetGCPercent(50) // cmand is mostly idle, so memory matters more than CPU time
 			sink := openLog(stderr)
 			said = sink
 			logs := openRHCSLog(sink, p.logDir, syslogSocket)
@@ -82,12 +83,12 @@ func Run(args []string, stdout, stderr io.Writer) int {
 // usageError is a mistake in the command line.
 type usageError struct{ error }
 
-// configError is a mistake in cluster.conf, or in the key of the ring.
+// configError is a mistake in cluster.conf or in the corosync authentication key.
 type configError struct{ error }
 
-// exitStatus is what a program ends with after err (sysexits.h): 78 where it is of
-// no use to try again. It is never 2, with which Go ends a program that crashes:
-// systemd restarts cmand unless it was told that in vain (RestartPreventExitStatus).
+// exitStatus returns the exit status for err (sysexits.h). Status 78 means that a restart would not help. The
+// status is never 2, which Go uses for a crash, because systemd must restart cmand after a crash. It restarts
+// cmand for every status that RestartPreventExitStatus does not list.
 func exitStatus(err error) int {
 	const usage, config = 64, 78
 	switch {
@@ -102,30 +103,28 @@ func exitStatus(err error) int {
 	return 1
 }
 
-// ignoreSignals keeps this process running when its log has lost its reader, or its
-// terminal hangs up. What it starts has SIGPIPE as every program, but no hang-up
-// either: one that is sent to the whole unit must not end corosync.
+// ignoreSignals keeps this process running when its log pipe is closed or its terminal hangs up. Child
+// processes get the default handling of SIGPIPE, but also ignore SIGHUP: a SIGHUP that is sent to the whole
+// unit must not terminate corosync.
 func ignoreSignals() {
 	signal.Ignore(syscall.SIGHUP)
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // discarded
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // nothing reads this channel
 }
 
 const (
-	// endTime bounds what is left to do once the loop has ended, or the start was
-	// given up.
+	// endTime is the timeout for the cleanup after the event loop has exited or startup was aborted.
 	endTime = 18 * time.Second
-	// destroyTime is the same when the daemon ends without having been told to: the
-	// machines are destroyed first.
+	// destroyTime replaces endTime when the daemon exits without a signal, because it then destroys the VMs
+	// first.
 	destroyTime = 2 * time.Minute
-	// hungTime is how long the loop may not answer in a cmand that was told to end.
+	// hungTime is how long the event loop may be unresponsive after a shutdown request.
 	hungTime = 20 * time.Second
 )
 
-// serve runs the daemon until it is told to end. A first signal lets it leave in
-// good order, a second one ends it at once and leaves its machines alone, and so
-// does a first one when systemd restarts cmand: the next one takes them over. If
-// something hangs, the process still ends, as after a second signal, and logs
-// that.
+// serve runs the daemon until it exits or a signal stops it. The first signal makes it leave the cluster
+// cleanly. A second signal stops it immediately and leaves its VMs running. So does the first signal during a
+// systemd restart, because the next cmand takes over the VMs. If the shutdown hangs, serve logs that and
+// returns as it would after a second signal.
 func serve(p paths, logs *rhcsLog) error {
 	log := logs.logger()
 	signals := make(chan os.Signal, 2)
@@ -179,19 +178,19 @@ func serve(p paths, logs *rhcsLog) error {
 	}
 }
 
-// ending is how far cmand is on the way to its end.
+// ending tracks the progress of cmand's shutdown.
 type ending struct {
 	paths
 	log     *slog.Logger
-	running context.Context // until the daemon is killed
-	giveUp  func()          // the start
-	kill    func()          // the daemon, not the machines
+	running context.Context // canceled by kill
+	giveUp  func()          // aborts startup
+	kill    func()          // stops the daemon immediately and leaves the VMs running
 
-	node       *node // nil: it is still starting
-	told       int   // signals
+	node       *node // nil during startup
+	told       int   // number of signals received
 	purposes   chan purpose
 	late, hung <-chan time.Time
-	over       <-chan struct{} // the loop has ended
+	over       <-chan struct{} // closed when the event loop has exited
 }
 
 func (e *ending) started(n *node) {
@@ -216,8 +215,8 @@ func (e *ending) signalled(s os.Signal) {
 	}
 }
 
-// ask learns from systemd what cmand is to end for, and for a restart whether the
-// next one could start.
+// ask queries systemd for the reason of the shutdown and sends it to e.purposes. A restart becomes a stop if
+// the next cmand could not start.
 func (e *ending) ask(n *node) {
 	why, err := askPurpose(e.running)
 	if err != nil {
@@ -248,7 +247,8 @@ func (e *ending) end(why purpose) {
 	e.hung = e.node.hung()
 }
 
-// result is cmand's own, from that of its node.
+// result converts the error of the node into cmand's final error. It returns nil after a clean leave or an
+// aborted startup.
 func (e *ending) result(err error) error {
 	switch {
 	case errors.Is(err, daemon.ErrLeft):

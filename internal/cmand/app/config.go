@@ -9,14 +9,15 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// configuration reads what this node starts with: cluster.conf, or what was last in
-// force here if inForce is set. That is so while the cluster keeps running without this
-// cmand: corosync still runs on this host, or this node left the ring so that the others
-// could form one. Then the file may have an edit that no administrator has pushed yet,
-// or half of one. This node alone would follow it, and lose the ring, or be fenced
-// because its cmand cannot start.
+// configuration returns the text that this node starts with: cluster.conf, or the last active configuration
+// if inForce is set or the file is a pending edit.
 //
-// A version that no update could follow is refused, unless it was in force before.
+// Callers set inForce if the cluster kept running without this cmand: corosync still runs on this host, or
+// this node left so that the other nodes could form a membership. The file may then contain a partial edit,
+// or one that no administrator has activated yet. Only this node would use the edit, so it could lose its
+// membership, or be fenced because its cmand cannot start.
+//
+// A config_version that no update could increase is refused, unless the same text was active before.
 func configuration(p paths, inForce bool, log *slog.Logger) ([]byte, error) {
 	text, err := conf.ReadFile(p.config)
 	kept := daemon.LastConfig(p.stateDir)
@@ -44,8 +45,8 @@ func configuration(p paths, inForce bool, log *slog.Logger) ([]byte, error) {
 	return text, nil
 }
 
-// usable reads the text of cluster.conf, and what is to be said about it. The
-// error is a configError: a cmand could not start from it.
+// usable parses the text of cluster.conf and returns the configuration with its warnings and advice. It
+// returns a configError if cmand could not start from the text.
 func usable(file string, text []byte) (c *conf.Config, faults conf.Faults, err error) {
 	doc, err := conf.Parse(file, text)
 	if err != nil {

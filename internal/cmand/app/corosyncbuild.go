@@ -19,7 +19,7 @@ func checkCorosyncBuild(ctx context.Context, runDir string, c *conf.Config) erro
 	defer cancel()
 	cmd, out := exec.Command("corosync", "-v"), proc.Head(4<<10)
 	cmd.Stdout = out
-	_ = proc.Run(ctx, cmd) // starting corosync reports a failure
+	_ = proc.Run(ctx, cmd) // ignore a failure: the start of corosync reports it
 	if why := c.UnsupportedBy(out.String()); why != "" {
 		return configError{errors.New(why)}
 	}

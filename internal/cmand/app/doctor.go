@@ -21,24 +21,23 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// visit is `cmand doctor`: what is wrong with the nodes, or will be when it is
-// needed. Standard output gets the findings, the worst first, with the command
-// that mends each. Exit status: 0 when there is nothing but advice, 1 when there
-// are warnings or errors, or nothing could be looked at; 64 for wrong usage.
+// visit is one run of `cmand doctor`, which reports current and latent problems of the nodes. It prints the
+// findings on standard output, most severe first, each with a command that fixes it. The exit status is 0 if
+// there is at most advice, 1 if there are warnings or errors or no check could run, and 64 for a usage error.
 type visit struct {
 	paths    paths
 	client   *wire.Client
 	local    bool
 	progress *progress
 
-	nodes    []string          // that were examined
-	findings []cluster.Finding // of one each
+	nodes    []string          // the nodes that were examined
+	findings []cluster.Finding // not yet merged across nodes
 }
 
-// devicesTime is what all fence devices together have to answer all nodes.
+// devicesTime is the total timeout for querying all fence devices from all nodes.
 const devicesTime = 3 * time.Minute
 
-// errFound says that there are warnings or errors, which have been printed.
+// errFound means that the doctor has found and already printed warnings or errors.
 var errFound = errors.New("there are warnings or errors")
 
 func doctorCommand(p *paths, stdout io.Writer) *cli.Command {
@@ -73,7 +72,8 @@ func doctorCommand(p *paths, stdout io.Writer) *cli.Command {
 	}
 }
 
-// look has the nodes examined: all of them by their cmands, or this one from here.
+// look collects the findings. Normally the cmand of each node examines that node. With --local, or if cmand
+// is not running, this process examines only the local node.
 func (v *visit) look(ctx context.Context) error {
 	st, err := v.client.Status(ctx)
 	if err == nil && !v.local {
@@ -105,7 +105,7 @@ func (v *visit) look(ctx context.Context) error {
 	return nil
 }
 
-// beside does something else meanwhile; what it returns waits for the findings.
+// beside runs the fence device check do in the background. The returned function waits for its findings.
 func (v *visit) beside(do func(other *visit)) func() []cluster.Finding {
 	other := &visit{paths: v.paths, client: v.client, local: v.local}
 	done := make(chan struct{})
@@ -120,7 +120,7 @@ func (v *visit) beside(do func(other *visit)) func() []cluster.Finding {
 	}
 }
 
-// all has every member look at itself, and its fence devices asked meanwhile.
+// all asks every member to examine itself, and queries the fence devices concurrently.
 func (v *visit) all(ctx context.Context, st cluster.Status) error {
 	asking := v.beside(func(other *visit) { other.rehearse(ctx) })
 	done := v.progress.step(cluster.Plural(len(st.Members), "node"))
@@ -134,7 +134,7 @@ func (v *visit) all(ctx context.Context, st cluster.Status) error {
 		return err
 	}
 	defer v.progress.step("the failure of each node")()
-	if now, err := v.client.Status(ctx); err == nil { // the nodes have published what they found
+	if now, err := v.client.Status(ctx); err == nil { // refresh: the checks have updated the status
 		st = now
 	}
 	v.take(a.Nodes, st)
@@ -158,12 +158,12 @@ func (v *visit) say(severity, node, check, command, text string) {
 	v.findings = append(v.findings, cluster.Finding{Severity: severity, Node: node, Check: check, Text: text, Command: command})
 }
 
-// rehearse has cmand ask the fence devices, as fence_check does.
+// rehearse asks cmand to query the fence devices, as fence_check does.
 func (v *visit) rehearse(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, devicesTime)
 	defer cancel()
 	a, err := v.client.Rehearse(ctx, wire.Rehearsal{All: !v.local, Sample: !v.local})
-	if errors.Is(err, &wire.Refusal{Code: wire.BadRequest}) { // cmand is of an earlier release
+	if errors.Is(err, &wire.Refusal{Code: wire.BadRequest}) { // an earlier release of cmand does not support Sample
 		a, err = v.client.Rehearse(ctx, wire.Rehearsal{All: !v.local})
 	}
 	if err != nil {
@@ -171,29 +171,29 @@ func (v *visit) rehearse(ctx context.Context) {
 		return
 	}
 	for _, r := range a.Runs {
-		if r.Name != "" && !r.OK() { // a node without a device is a finding about cluster.conf
+		if r.Name != "" && !r.OK() { // the configuration check reports nodes without a device
 			v.mute(r.From, r.Node, r.Name, r.Agent, r.Error)
 		}
 	}
 	for _, n := range a.Silent {
-		if n.Problem != wire.NotMember { // that is an error already
+		if n.Problem != wire.NotMember { // already reported as an error
 			v.say(cluster.FoundWarning, n.Node, "fence devices", "fence_check --all -v", "cannot query the fence devices: "+n.Problem)
 		}
 	}
 }
 
-// devices asks them without cmand.
+// devices queries the fence devices directly, without cmand.
 func (v *visit) devices(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, devicesTime)
 	defer cancel()
 	c, me, err := whoIsHere(ctx, v.paths)
 	if err != nil {
-		return // printed already
+		return // look reports this error
 	}
 	agents := &fence.Fencer{}
 	for _, n := range c.Nodes {
 		for method := range n.Fence {
-			states, _ := agents.Status(ctx, c, n.ID, method) // there is that method
+			states, _ := agents.Status(ctx, c, n.ID, method) // cannot fail: the method exists
 			for _, s := range states {
 				if s.Error != "" {
 					v.mute(me.Name, n.Name, s.Device, s.Agent, c.Secrets.Redact(s.Error))
@@ -203,19 +203,20 @@ func (v *visit) devices(ctx context.Context) {
 	}
 }
 
-// mute tells of a device that does not answer, unless it is no program.
+// mute reports a fence device that does not respond. It skips fence_manual and fence_watchdog, which have no
+// agent program.
 func (v *visit) mute(from, node, device, agent, problem string) {
 	if name := filepath.Base(agent); name == "fence_manual" || name == "fence_watchdog" {
 		return
 	}
-	if strings.Contains(problem, "ERROR:") { // a Python agent repeats it with a timestamp, which would keep findings apart
+	if strings.Contains(problem, "ERROR:") { // Python agents repeat the error with a timestamp, which would prevent merging
 		problem = cluster.FenceCause(problem)
 	}
 	v.say(cluster.FoundError, from, "fence devices", "fence_node -vv -S "+node,
 		fmt.Sprintf("fence device %s (%s) cannot report the status of %s: %s", device, agent, node, strings.Join(strings.Fields(problem), " ")))
 }
 
-// verdict is the end of the command.
+// verdict returns errFound if there is a warning or an error among the findings.
 func (v *visit) verdict() error {
 	if slices.ContainsFunc(v.findings, func(f cluster.Finding) bool { return f.Severity != cluster.FoundAdvice }) {
 		return errFound
@@ -223,7 +224,8 @@ func (v *visit) verdict() error {
 	return nil
 }
 
-// text prints a finding that several nodes have once, and abbreviates a series of similar ones.
+// text prints the findings. It merges identical findings of several nodes and abbreviates a series of similar
+// ones.
 func (v *visit) text(w io.Writer) error {
 	count := map[string]int{}
 	for _, f := range doctor.Condense(doctor.Merge(v.findings)) {
@@ -241,8 +243,8 @@ func (v *visit) text(w io.Writer) error {
 	return v.verdict()
 }
 
-// json prints the document of --json (cmand(8), "DOCTOR"). Members may be added,
-// and none may change while schema is 1.
+// json prints the document of --json (cmand(8), "DOCTOR"). Fields may be added, but none may change while
+// schema is 1.
 func (v *visit) json(w io.Writer) error {
 	document := struct {
 		Schema   int               `json:"schema"`

@@ -13,7 +13,7 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// ringConfig is what the ring needs of the configuration.
+// ringConfig extracts the corosync settings from the configuration.
 func ringConfig(p paths, c *conf.Config, me *conf.Node) corosync.RingConfig {
 	s := corosync.RingConfig{
 		Name: c.Name, ID: c.ClusterID, Local: me.ID,
@@ -29,7 +29,7 @@ func ringConfig(p paths, c *conf.Config, me *conf.Node) corosync.RingConfig {
 		s.Device.Net = corosync.NetDevice{Host: a.Host, Port: a.Port, Algorithm: a.Algorithm, TieBreaker: a.TieBreaker, TLS: a.TLS}
 	}
 	for _, a := range c.Totem.Extra {
-		if n, err := strconv.Atoi(a.Value); err == nil { // it is: conf has looked at it
+		if n, err := strconv.Atoi(a.Value); err == nil { // always true: package conf has validated the value
 			s.Totem = append(s.Totem, corosync.Option{Key: a.Key, Value: n})
 		}
 	}
@@ -40,8 +40,7 @@ func ringConfig(p paths, c *conf.Config, me *conf.Node) corosync.RingConfig {
 	return s
 }
 
-// openHost returns this host's hypervisor, and tells the log what its settings
-// leave to chance.
+// openHost returns this host's hypervisor, and logs warnings about unsafe libvirt settings.
 func openHost(p paths, node string, log *slog.Logger) *hypervisor.Host {
 	for _, advice := range hypervisor.Advice("/etc") {
 		log.Warn(advice)
@@ -54,8 +53,7 @@ func openHost(p paths, node string, log *slog.Logger) *hypervisor.Host {
 	})
 }
 
-// configure tells the hypervisor which machines there are, and the log what
-// they ask for and will not get.
+// configure passes the list of VMs to the hypervisor, and logs the VM settings that cannot be honored.
 func configure(h *hypervisor.Host, c *conf.Config, log *slog.Logger) {
 	h.Configure(c)
 	for _, svc := range c.Services {
@@ -68,7 +66,7 @@ func configure(h *hypervisor.Host, c *conf.Config, log *slog.Logger) {
 	}
 }
 
-// host is package hypervisor as the daemon wants it.
+// host adapts hypervisor.Host to the daemon's Hypervisor interface.
 type host struct{ *hypervisor.Host }
 
 func (h host) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (bool, error) {

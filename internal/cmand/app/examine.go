@@ -19,8 +19,7 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// examineHost looks for what is wrong with this host, as the file of its
-// configuration has it.
+// examineHost runs the doctor's checks on this host, using the cluster.conf on disk.
 func examineHost(ctx context.Context, p paths, samplePeers bool) (cluster.Examination, error) {
 	c, me, err := whoIsHere(ctx, p)
 	if err != nil {
@@ -46,14 +45,14 @@ func whoIsHere(ctx context.Context, p paths) (*conf.Config, *conf.Node, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	me := c.LocalNode(s.hostname, nil) // a node whose name does not resolve gets a finding about it
+	me := c.LocalNode(s.hostname, nil) // match by host name first, so that an unresolvable name becomes a finding
 	if me == nil {
 		me, err = s.whoAmI(ctx, c)
 	}
 	return c, me, err
 }
 
-// view is this host as package doctor wants it.
+// view returns the doctor.Host that describes this host.
 func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Host {
 	agents := &fence.Fencer{}
 	dialer := &ssh.Dialer{}
@@ -65,7 +64,7 @@ func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Ho
 		return corosync.Locate(ctx, names, corosync.KnownAddresses(p.runDir, p.stateDir))
 	})
 	home := ""
-	if u, err := user.Current(); err == nil { // without one there are no keys
+	if u, err := user.Current(); err == nil { // without a home directory there are no SSH keys to check
 		home = u.HomeDir
 	}
 	return doctor.Host{

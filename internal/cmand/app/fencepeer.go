@@ -19,17 +19,17 @@ const (
 	// I/O stays suspended and a promotion fails.
 	exitPeerFenced exitCode = 7
 
-	// linkPatience is how long the replication link to a member may be down. The node with the
-	// higher ID waits three times as long, so that the two do not fence each other.
+	// linkPatience is how long the replication link to a member may be down before that member is fenced. The
+	// node with the higher ID waits three times as long, so that the two do not fence each other.
 	linkPatience = 30 * time.Second
 	linkInterval = 5 * time.Second
 )
 
-// fencePeer is DRBD's fence-peer handler. It waits for the cluster's own fencing, and fences the
-// peer itself only if that remains a member.
+// fencePeer is DRBD's fence-peer handler. It waits for the cluster's own fencing, and fences the peer itself
+// only if the peer remains a member.
 func fencePeer(ctx context.Context, client *wire.Client) error {
 	resource := os.Getenv("DRBD_RESOURCE")
-	host := cmp.Or(os.Getenv("DRBD_NODE_ID_"+os.Getenv("DRBD_PEER_NODE_ID")), os.Getenv("DRBD_PEERS")) // DRBD 9, and 8.4
+	host := cmp.Or(os.Getenv("DRBD_NODE_ID_"+os.Getenv("DRBD_PEER_NODE_ID")), os.Getenv("DRBD_PEERS")) // variables of DRBD 9 and DRBD 8.4
 	if resource == "" {
 		return usageError{errors.New("DRBD_RESOURCE is not set; only DRBD runs this command")}
 	}
@@ -83,7 +83,8 @@ func fenceMember(ctx context.Context, client *wire.Client, resource, host, node 
 	return fmt.Errorf("cannot fence %s: %w", node, cmp.Or(err, errors.New(answer.Problem)))
 }
 
-// checkSurvivor returns an error if this node must not continue alone, or no longer has to.
+// checkSurvivor returns an error if this node must not continue without its DRBD peer, or if the peer is
+// connected again.
 func checkSurvivor(ctx context.Context, resource, host string) (primary bool, err error) {
 	devices, err := drbd.Read(ctx)
 	devices = slices.DeleteFunc(devices, func(d drbd.Device) bool { return d.Resource != resource })
@@ -102,7 +103,7 @@ func checkSurvivor(ctx context.Context, resource, host string) (primary bool, er
 	return devices[0].IsPrimary(), nil
 }
 
-// peerNode returns the node with a host name. In a cluster of two, that is the other node.
+// peerNode returns the node that has the given host name. In a two-node cluster, it returns the other node.
 func peerNode(status cluster.Status, host string) (cluster.Member, error) {
 	others := slices.DeleteFunc(slices.Clone(status.Members), func(m cluster.Member) bool {
 		return !m.Configured || m.QuorumDevice || m.ID == status.Local

@@ -11,16 +11,16 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// fencer is package fence as the daemon wants it.
+// fencer adapts fence.Fencer to the daemon's fencing interfaces.
 type fencer struct {
 	*fence.Fencer
 	ring  channel
 	local cluster.NodeID
-	mark  string // file that holds the boot of the host after which this node was unfenced
-	boot  string // this one
+	mark  string // path of the file that records in which boot this node was unfenced
+	boot  string // ID of the current boot; see hostBoot
 }
 
-// Fence runs a method. The daemon verifies a reported success.
+// Fence runs one fence method. The daemon verifies a reported success.
 func (f fencer) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fence) ([]cluster.Attempt, error) {
 	if a.Split {
 		return f.PowerOff(ctx, c, a.Victim, a.Method)
@@ -38,7 +38,7 @@ func (f fencer) Unfence(ctx context.Context, c *conf.Config, node cluster.NodeID
 	}
 	tried, err := f.Fencer.Unfence(ctx, c, node)
 	if err == nil && node == f.local {
-		err = atomicfile.WriteFile(f.mark, []byte(f.boot), 0o644) // else a restart of cmand would unfence a node that was cut off
+		err = atomicfile.WriteFile(f.mark, []byte(f.boot), 0o644) // keeps a restart of cmand from unfencing a fabric-fenced node
 	}
 	return tried, err
 }

@@ -17,11 +17,11 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// keyMode is that of a key: read-only, and for root alone.
+// keyMode is the mode of a key file: readable only by root.
 const keyMode = 0o400
 
-// keyFile is the file that holds the key of the ring: the one that
-// cluster.conf names, else authkey beside cluster.conf, which need not be there.
+// keyFile returns the path of the corosync authentication key: the file that cluster.conf names, or authkey
+// in the directory of cluster.conf. The default file need not exist.
 func keyFile(p paths, c *conf.Config) string {
 	if c.KeyFile != "" {
 		return c.KeyFile
@@ -29,12 +29,12 @@ func keyFile(p paths, c *conf.Config) string {
 	return filepath.Join(filepath.Dir(p.config), "authkey")
 }
 
-// pendingKey is where a new key waits for the online switch, or until all nodes
-// have been stopped.
+// pendingKey returns the path where a new key is stored until the cluster switches to it, either online or
+// after all nodes have been stopped.
 func pendingKey(file string) string { return file + conf.PendingKeySuffix }
 
-// inUse is what package corosync is to read the key from; empty: it makes one
-// of the cluster's name.
+// inUse returns the key file to pass to package corosync. An empty result makes that package derive the key
+// from the cluster name.
 func inUse(p paths, c *conf.Config) string {
 	file := keyFile(p, c)
 	if c.KeyFile == "" && !exists(file) {
@@ -43,9 +43,9 @@ func inUse(p paths, c *conf.Config) string {
 	return file
 }
 
-// startRing enters the ring. A key that waits is the first that is tried: when no
-// node answers, all have been stopped. When the other nodes use another key,
-// which must be the old one, this node does so too, and the new one waits on.
+// startRing starts corosync and joins the cluster. It tries a pending key first, which succeeds if all other
+// nodes are stopped or use that key too. If they use a different key, which must be the old one, this node
+// falls back to the old key and the new key stays pending.
 func startRing(ctx context.Context, p paths, c *conf.Config, o corosync.Options, log *slog.Logger) (*corosync.Corosync, error) {
 	file := keyFile(p, c)
 	waits := exists(pendingKey(file))
@@ -67,7 +67,7 @@ func startRing(ctx context.Context, p paths, c *conf.Config, o corosync.Options,
 		return nil, fmt.Errorf("%w, and too few nodes share this node's key; retrying. %s must be identical on all nodes", err, file)
 	}
 	err = fmt.Errorf("%w: copy %s from there to this node, mode %04o, and start cmand again", err, file, keyMode)
-	if waits { // the others may be trying the new one, and come back to the old one
+	if waits { // allow a retry: the other nodes may be trying the new key and then fall back to the old one
 		return nil, err
 	}
 	return nil, configError{err}
@@ -81,10 +81,10 @@ type keyedRing interface {
 	ReloadKey(ctx context.Context) error
 }
 
-// ringKey is the key of the ring as the daemon wants it.
+// ringKey implements the daemon's Keyring for the corosync authentication key.
 type ringKey struct {
 	ring keyedRing
-	file atomic.Pointer[string] // of the configuration in force
+	file atomic.Pointer[string] // key file of the active configuration
 }
 
 func newRingKey(ring keyedRing, file string) *ringKey {
@@ -93,7 +93,7 @@ func newRingKey(ring keyedRing, file string) *ringKey {
 	return k
 }
 
-// follow takes the file that a new configuration names.
+// follow switches to the key file of a new configuration.
 func (k *ringKey) follow(file string) {
 	if k != nil {
 		k.file.Store(&file)
@@ -103,7 +103,7 @@ func (k *ringKey) follow(file string) {
 func (k *ringKey) File() string { return *k.file.Load() }
 
 func (k *ringKey) Store(key []byte) error {
-	if err := k.Drop(); err != nil { // its mode may be another
+	if err := k.Drop(); err != nil { // an existing pending file may have the wrong mode
 		return err
 	}
 	return atomicfile.WriteFile(pendingKey(k.File()), key, keyMode)
@@ -143,7 +143,7 @@ func (k *ringKey) Keep() (bool, error) {
 	if used, err := k.ring.Key(); err != nil || !bytes.Equal(used, key) {
 		return false, err
 	}
-	if err := os.Chmod(file, keyMode); err != nil && !errors.Is(err, fs.ErrNotExist) { // WriteFile keeps its mode
+	if err := os.Chmod(file, keyMode); err != nil && !errors.Is(err, fs.ErrNotExist) { // WriteFile preserves the mode of an existing file
 		return false, err
 	}
 	if err := atomicfile.WriteFile(file, key, keyMode); err != nil {
@@ -152,8 +152,8 @@ func (k *ringKey) Keep() (bool, error) {
 	return true, k.Drop()
 }
 
-// source is the file that holds the key of a ring that runs: one that was started
-// with a new key has it from where that waited, until it is kept.
+// source returns the file that holds the key of the running corosync. If corosync uses a new key, that is the
+// pending file until Keep has made the key permanent.
 func (k *ringKey) source(p paths, c *conf.Config) string {
 	if k != nil {
 		waits := pendingKey(keyFile(p, c))
@@ -171,7 +171,7 @@ func (k *ringKey) Sums() (kept, waits string, err error) {
 	return kept, waits, errors.Join(err, werr)
 }
 
-// sum is the hash of a file; empty without one.
+// sum returns the hash of a key file, or "" if the file does not exist.
 func sum(file string) (string, error) {
 	key, err := os.ReadFile(file)
 	switch {

@@ -20,15 +20,14 @@ import (
 )
 
 const (
-	// sinkSize is how many lines wait for a log that does not take them.
+	// sinkSize is the number of lines that are queued while the log is blocked.
 	sinkSize = 4096
-	// sinkTries is how often a line is offered that the log refuses, and
-	// sinkPause the pause in between: a restart of journald
-	// loses no lines.
+	// sinkTries is the number of attempts to write a line, and sinkPause is the delay between them. The
+	// retries keep a restart of journald from losing lines.
 	sinkTries, sinkPause = 5, time.Second
-	// flushTime is how long the end of a process waits for its last lines.
+	// flushTime is how long an exiting process waits for its last lines to be written.
 	flushTime = time.Second
-	// maxLine is how much of one line the journal is sent, in bytes.
+	// maxLine is the maximum length of a line that is sent to the journal, in bytes.
 	maxLine = 64 << 10
 )
 
@@ -36,28 +35,27 @@ const (
 type line struct {
 	level slog.Level
 	text  string
-	rhcs  *rhcsOrigin // nil: a line of cmand itself
+	rhcs  *rhcsOrigin // nil unless the line is logged under the name of an RHCS daemon
 }
 
-// sink takes the lines of the log without blocking the caller: a goroutine of
-// its own hands them on, for as long as that takes. What comes while the queue
-// is full is dropped, and counted in a line that follows.
+// sink queues log lines without blocking the caller. Its own goroutine writes them, without a timeout. Lines
+// that arrive while the queue is full are dropped, and a later line reports their number.
 type sink struct {
-	put       func(line) error              // the goroutine's; may take for ever
-	format    func(func(line)) slog.Handler // makes lines of records, and calls that for each
+	put       func(line) error              // writes a line; called only by run; may block forever
+	format    func(func(line)) slog.Handler // returns a handler that passes each record, as a line, to the callback
 	isJournal bool
 
 	mu    sync.Mutex
 	queue []line
-	lost  int // lines since that was said last
+	lost  int // number of dropped lines that have not been reported yet
 	ended bool
 
-	more chan struct{} // something has changed
-	done chan struct{} // closed when it has ended, and all is written
+	more chan struct{} // wakes run when queue or ended changes
+	done chan struct{} // closed when the sink has been flushed and the queue is empty
 }
 
-// openLog returns the log of a process: its standard error, or the journal
-// where standard error leads there.
+// openLog returns the log of this process. It writes directly to the journal if standard error is connected
+// to the journal, and to standard error otherwise.
 func openLog(stderr io.Writer) *sink {
 	if ok, err := journal.StderrIsJournalStream(); ok && err == nil && stderr == os.Stderr {
 		s := newSink((&journald{path: journalSocket}).send, func(emit func(line)) slog.Handler { return &journalHandler{emit: emit} })
@@ -79,13 +77,13 @@ func newSink(put func(line) error, format func(func(line)) slog.Handler) *sink {
 // logger returns a logger whose lines go to the sink.
 func (s *sink) logger() *slog.Logger { return slog.New(s.format(s.add)) }
 
-// Write takes text that is no record, such as the last error of a command.
+// Write queues plain text at error level, such as the final error of a command.
 func (s *sink) Write(text []byte) (int, error) {
 	s.add(line{level: slog.LevelError, text: string(text)})
 	return len(text), nil
 }
 
-// add takes a line. It does not wait.
+// add queues a line, or drops it if the queue is full. It never blocks.
 func (s *sink) add(l line) {
 	s.mu.Lock()
 	if len(s.queue) < sinkSize {
@@ -97,7 +95,7 @@ func (s *sink) add(l line) {
 	wait.Wake(s.more)
 }
 
-// run hands lines on.
+// run writes the queued lines until the sink has been flushed.
 func (s *sink) run() {
 	defer close(s.done)
 	for {
@@ -119,8 +117,7 @@ func (s *sink) run() {
 	}
 }
 
-// offer hands a line on, if need be in several attempts, and says how many
-// were dropped before.
+// offer writes a line, with retries. After a success, it also reports how many earlier lines were dropped.
 func (s *sink) offer(l line) {
 	for tries := 1; s.put(l) != nil; tries++ {
 		s.mu.Lock()
@@ -148,8 +145,7 @@ func (s *sink) offer(l line) {
 	}
 }
 
-// flush ends the sink. It waits until all lines are written, but not for
-// longer than that.
+// flush closes the sink and waits at most limit for the queued lines to be written.
 func (s *sink) flush(limit time.Duration) {
 	s.mu.Lock()
 	s.ended = true
@@ -161,7 +157,7 @@ func (s *sink) flush(limit time.Duration) {
 	}
 }
 
-// emitter makes a line of each Write, as slog.TextHandler calls it.
+// emitter turns each Write into one line. slog.TextHandler calls Write once per record.
 type emitter func(line)
 
 func (e emitter) Write(text []byte) (int, error) {
@@ -169,8 +165,8 @@ func (e emitter) Write(text []byte) (int, error) {
 	return len(text), nil
 }
 
-// journalHandler makes a line of each record. The journal has the time, and
-// the level has its own field.
+// journalHandler turns each record into a line. The text omits the time and the level, because the journal
+// stores them in separate fields.
 type journalHandler struct {
 	emit  func(line)
 	attrs string
@@ -183,7 +179,7 @@ func (h *journalHandler) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-// recordText is a record's message, followed by attrs and its own attributes.
+// recordText returns a record's message, followed by attrs and the record's own attributes.
 func recordText(r slog.Record, attrs string) string {
 	return r.Message + attrs + attrText(slices.Collect(r.Attrs))
 }
@@ -201,19 +197,18 @@ func (h *journalHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 
 func (h *journalHandler) WithGroup(string) slog.Handler { return h }
 
-// journalSocket is where journald reads.
+// journalSocket is the socket on which journald receives messages.
 const journalSocket = "/run/systemd/journal/socket"
 
-// journald sends lines to the journal in its native protocol
-// (systemd.io/JOURNAL_NATIVE_PROTOCOL). Its socket is connected, which
-// journal.Send's is not: only then does the kernel say when there is room again.
+// journald sends lines to the journal in its native protocol (systemd.io/JOURNAL_NATIVE_PROTOCOL). Unlike
+// journal.Send, it uses a connected socket, because only then does the kernel signal when the socket is
+// writable again.
 type journald struct {
 	path string
-	conn net.Conn // nil: none yet
+	conn net.Conn // nil while not connected
 }
 
-// send waits until the journal has taken the line. An error says that there is
-// no journal to take it.
+// send blocks until the journal has accepted the line. An error means that the journal is unavailable.
 func (j *journald) send(l line) error {
 	if j.conn == nil {
 		conn, err := net.Dial("unixgram", j.path)
@@ -230,7 +225,7 @@ func (j *journald) send(l line) error {
 	return nil
 }
 
-// entry is a line as journald reads it.
+// entry encodes a line in journald's native protocol.
 func entry(l line) []byte {
 	priority := journal.PriInfo
 	switch {

@@ -8,8 +8,9 @@ import (
 	"fangnetz/internal/host/watchdog"
 )
 
-// disarmedFile exists while maintenance mode has disarmed this node. A restarted cmand needs
-// it before it has quorum. A reboot removes it, and also ends the services that it protects.
+// disarmedFile returns the path of a file that exists while maintenance mode has disarmed this node's
+// watchdog. A restarted cmand needs this state before it has quorum. A reboot removes the file, but also
+// stops the services that it protects.
 func disarmedFile(p paths) string { return filepath.Join(p.runDir, "maintenance") }
 
 func isDisarmed(file string) bool {
@@ -17,7 +18,7 @@ func isDisarmed(file string) bool {
 	return err == nil
 }
 
-// setDisarmed returns when the watchdog process has confirmed the change.
+// setDisarmed disarms or rearms the watchdog, and waits until the watchdog process has confirmed the change.
 func (g *watchdogProcess) setDisarmed(disarmed bool) error {
 	var err error
 	if disarmed {
@@ -34,7 +35,8 @@ func (g *watchdogProcess) setDisarmed(disarmed bool) error {
 	return err
 }
 
-// send configures the watchdog process for the current mode. nil repeats the last configuration.
+// send configures the watchdog process for the current mode. If next is nil, it repeats the last
+// configuration.
 func (g *watchdogProcess) send(ctx context.Context, next *watchdog.Config) (watchdog.Armed, error) {
 	g.sending.Lock()
 	defer g.sending.Unlock()
@@ -43,7 +45,7 @@ func (g *watchdogProcess) send(ctx context.Context, next *watchdog.Config) (watc
 	}
 	c := g.config
 	if isDisarmed(g.disarmedFile) {
-		// A process that the previous release started ignores Suspended, but obeys empty lists.
+		// A watchdog process from the previous release ignores Suspended, but obeys empty lists.
 		c.Suspended, c.VMs, c.Services = true, nil, ""
 	}
 	return g.Configure(ctx, c)

@@ -8,14 +8,13 @@ import (
 	"path/filepath"
 )
 
-// mend takes away what others may do with the files that cmand itself wrote,
-// perhaps in an earlier release, beyond what they need: history, kept
-// configurations, definitions of machines, corosync's files.
+// mend removes excess permissions from the files that cmand wrote, possibly in an earlier release: the
+// history, stored configurations, VM definitions and corosync's files.
 func mend(p paths, log *slog.Logger) {
 	limit := func(path string, most fs.FileMode) {
 		fi, err := os.Lstat(path)
 		if err != nil || fi.Mode()&fs.ModeSymlink != 0 || fi.Mode().Perm()&^most == 0 {
-			return // nothing there, or nothing to mend
+			return // the file is missing, is a link, or needs no fix
 		}
 		if err := os.Chmod(path, fi.Mode().Perm()&most); err != nil {
 			log.Warn("cannot correct file permissions", "err", err)
@@ -39,7 +38,7 @@ func mend(p paths, log *slog.Logger) {
 		limit(dir, 0o700)
 		files, err := os.ReadDir(dir)
 		if err != nil {
-			continue // none yet
+			continue // the directory does not exist yet
 		}
 		for _, f := range files {
 			limit(filepath.Join(dir, f.Name()), 0o600)

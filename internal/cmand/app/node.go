@@ -21,25 +21,25 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// stopTime bounds the end of the watchdog process and of corosync.
+// stopTime is the timeout for stopping the watchdog process and corosync.
 const stopTime = 15 * time.Second
 
-// node is everything that one cmand consists of.
+// node holds all components of a running cmand.
 type node struct {
 	daemon   *daemon.Daemon
 	channel  channel
 	runDir   string
 	host     *hypervisor.Host
-	watchdog *watchdogProcess // nil: none
+	watchdog *watchdogProcess // nil in a single-node cluster
 	qdisk    *qdiskd.Supervisor
 	arbiter  arbiter.Supervisor
 	listener net.Listener
-	admins   atomic.Pointer[string] // <cman admin_group> of the configuration in force
+	admins   atomic.Pointer[string] // <cman admin_group> of the active configuration
 	log      *slog.Logger
 }
 
-// hostBoot is a text that differs each time the host is booted, also one that
-// shares its kernel with others.
+// hostBoot returns an ID that changes with each boot of the host. It includes the start time of PID 1, so it
+// also changes for a container that shares its kernel.
 func hostBoot() (string, error) {
 	id, err := os.ReadFile("/proc/sys/kernel/random/boot_id")
 	if err != nil {
@@ -58,7 +58,8 @@ func hostBoot() (string, error) {
 	return strings.TrimSpace(string(id)) + "-" + fields[starttime-3], nil
 }
 
-// exists is true of a file that cannot be looked at, too: who reads it learns why.
+// exists reports whether a file exists. It also returns true if Stat fails for another reason, so that the
+// code that reads the file reports the error.
 func exists(file string) bool {
 	_, err := os.Stat(file)
 	return !errors.Is(err, os.ErrNotExist)
@@ -71,16 +72,16 @@ func removeIfExists(file string) error {
 	return nil
 }
 
-// expectedVotes is the file that holds what cman_tool expected has said since the
-// host was booted: a restarted cmand must not reset it.
+// expectedVotes is the path of the file that stores the value set by cman_tool expected since the last boot.
+// A restart of cmand must not reset that value.
 type expectedVotes string
 
 func (f expectedVotes) read() int {
 	text, err := os.ReadFile(string(f))
 	if err != nil {
-		return 0 // nothing was said
+		return 0 // no value was set
 	}
-	n, _ := strconv.Atoi(strings.TrimSpace(string(text))) // 0: not written by cmand
+	n, _ := strconv.Atoi(strings.TrimSpace(string(text))) // invalid content counts as no value
 	return n
 }
 
@@ -91,18 +92,17 @@ func (f expectedVotes) write(n int) error {
 	return atomicfile.WriteFile(string(f), fmt.Appendln(nil, n), 0o644)
 }
 
-// channel is what cmand needs of package corosync beyond the daemon's needs.
+// channel extends the daemon's corosync interfaces with the methods that only this package uses.
 type channel interface {
 	daemon.Channel
 	daemon.Quorum
 	Reload(ctx context.Context, s corosync.RingConfig) error
-	// NeedsRestart says what of the settings cannot be followed without a restart.
+	// NeedsRestart describes the changes in s that cannot take effect without a restart.
 	NeedsRestart(ctx context.Context, s corosync.RingConfig) []string
 	Close(ctx context.Context) error
 }
 
-// run serves the socket and runs the daemon; at its end it leaves the ring
-// in order.
+// run serves the control socket and runs the daemon. When the daemon exits, run leaves the cluster cleanly.
 func (n *node) run(ctx context.Context) error {
 	serving, stop := context.WithCancel(ctx)
 	served := make(chan error, 1)
@@ -117,7 +117,7 @@ func (n *node) run(ctx context.Context) error {
 	}
 	left := errors.Is(err, daemon.ErrLeft)
 	if errors.Is(err, daemon.ErrOverdue) && !n.watchdog.idle() {
-		return fmt.Errorf("%w: the other nodes fence this node unless cmand is restarted", err) // as if told twice
+		return fmt.Errorf("%w: the other nodes fence this node unless cmand is restarted", err) // same outcome as after a second signal
 	}
 	n.leaveGuard(left)
 	n.log.Info("Disconnecting from CMAN")
@@ -130,8 +130,7 @@ func (n *node) run(ctx context.Context) error {
 	return err
 }
 
-// hung returns a channel that has something to say once the loop has not
-// answered for hungTime.
+// hung returns a channel that receives a value once the event loop has been unresponsive for hungTime.
 func (n *node) hung() <-chan time.Time {
 	ch := make(chan time.Time, 1)
 	go func() {
@@ -153,7 +152,7 @@ func (n *node) leaveGuard(inOrder bool) {
 	n.watchdog.leave(ctx, inOrder)
 }
 
-// disconnect leaves the ring and stops corosync.
+// disconnect leaves the corosync membership and stops corosync.
 func (n *node) disconnect() error {
 	ctx, cancel := context.WithTimeout(context.Background(), stopTime)
 	defer cancel()
@@ -163,7 +162,7 @@ func (n *node) disconnect() error {
 		n.arbiter.Configure(nil)
 		return err
 	}
-	// A cluster that has shrunk to one node still has its corosync. A later, larger cluster would
-	// take that over, with its old key and votes.
+	// corosync still runs if the cluster has shrunk to one node. Stop it, or a later, larger cluster would
+	// reuse it with its old key and votes.
 	return errors.Join(err, corosync.StopRunning(ctx, n.runDir))
 }

@@ -13,16 +13,17 @@ import (
 )
 
 const (
-	// highestNice is the level of corosync's "priority: max".
+	// highestNice is the nice value that corosync uses for "priority: max".
 	highestNice = -20
 	// realTimePriority is the SCHED_RR priority of a real-time corosync.
 	realTimePriority = 99
-	// priorityInterval is how often cmand raises the threads that it has created since.
+	// priorityInterval is how often cmand raises the priority of its new threads.
 	priorityInterval = 10 * time.Second
 )
 
-// keepPriority keeps cmand at corosync's level on a host where corosync could use every CPU.
-// Agents and services must not inherit that level. The kernel resets it for new threads too.
+// keepPriority keeps cmand at corosync's nice value on a host where corosync could use every CPU. Agents and
+// services must not inherit that value, so the kernel resets it on fork. It does so for new threads too,
+// which is why the call is repeated.
 func keepPriority(ctx context.Context, log *slog.Logger) {
 	if corosync.RealTime() {
 		return
@@ -38,8 +39,8 @@ func keepPriority(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// raiseWatchdogPriority lets self-fencing run however busy corosync is. A kernel with real-time
-// group scheduling refuses SCHED_RR in a service's cgroup.
+// raiseWatchdogPriority lets self-fencing run even when corosync is very busy. It falls back to a nice value,
+// because a kernel with real-time group scheduling refuses SCHED_RR in a service's cgroup.
 func raiseWatchdogPriority() error {
 	if proc.SetScheduler(unix.SchedAttr{Policy: unix.SCHED_RR, Priority: realTimePriority}) == nil {
 		return nil

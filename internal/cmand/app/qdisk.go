@@ -22,7 +22,7 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// diskCheckTimeout bounds the search for the quorum disk.
+// diskCheckTimeout is the timeout for finding the quorum disk.
 const diskCheckTimeout = 5 * time.Second
 
 func (b *beginning) quorumDisk() *qdiskd.Supervisor {
@@ -42,7 +42,8 @@ func (b *beginning) requireQuorumDisk() error {
 	return nil
 }
 
-// quorumDiskObjections refuses an update that names a new disk which this node cannot use.
+// quorumDiskObjections returns the reasons to refuse an update that names a new disk which this node cannot
+// use.
 func quorumDiskObjections(active, next *conf.QuorumDisk) []string {
 	if next == nil || active != nil && active.Label == next.Label && active.Device == next.Device {
 		return nil
@@ -73,7 +74,7 @@ func qdiskdCommand(p *paths, stdout, stderr io.Writer) *cli.Command {
 				return errors.New("qdiskd is not running; cmand starts it if cluster.conf has <quorumd>")
 			}
 			fmt.Fprintln(stdout, pid)
-			_ = os.WriteFile("/proc/self/comm", []byte("qdiskd-status"), 0) // pgrep cmand must not find it
+			_ = os.WriteFile("/proc/self/comm", []byte("qdiskd-status"), 0) // keeps pgrep cmand from matching this process
 			for c.Bool("wait") && awaitPID(daemon) != 0 {
 				time.Sleep(time.Second)
 			}
@@ -82,7 +83,8 @@ func qdiskdCommand(p *paths, stdout, stderr io.Writer) *cli.Command {
 	}
 }
 
-// awaitPID allows for a start that is in progress. It returns 0 if the daemon does not run.
+// awaitPID returns the daemon's PID, or 0 if it is not running. It waits up to two seconds in case the daemon
+// is starting.
 func awaitPID(daemon proc.Daemon) int {
 	for range 20 {
 		if pid, _ := daemon.PID(); pid != 0 {
@@ -137,7 +139,7 @@ func activateUnit(ctx context.Context) {
 	}
 }
 
-// resetNode leaves a moment for the reason to reach the log and the quorum disk.
+// resetNode reboots this node, after a short delay that lets the reason reach the log and the quorum disk.
 func resetNode(log *slog.Logger) {
 	time.AfterFunc(flushTime/4, func() { _ = os.Stderr.Sync() })
 	time.Sleep(flushTime)

@@ -18,14 +18,14 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// startDefinition returns the XML from which the cluster would start a VM on this node,
-// or the empty string if it has none. It only reads, because it runs beside the daemon.
+// startDefinition returns the XML from which the cluster would start a VM on this node, or "" if there is
+// none. It changes nothing, because it runs concurrently with the daemon.
 func startDefinition(p paths, svc conf.Service) (string, error) {
 	text, _, err := nextStart(p, svc)
 	return text, err
 }
 
-// readinessNode is this node as package readiness sees it.
+// readinessNode returns the readiness.Node that describes this node.
 func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
 	return readiness.Node{
 		Definition: func(svc conf.Service) (string, error) { return startDefinition(p, svc) },
@@ -59,7 +59,7 @@ func probeChild(p paths, name string, log *slog.Logger) *health.Child {
 	}, log)
 }
 
-// probeCommand is that child process.
+// probeCommand is the hidden command that the child process of probeChild runs.
 func probeCommand(p *paths, stdout io.Writer) *cli.Command {
 	return &cli.Command{
 		Name: "probe", Hidden: true, HideHelpCommand: true,

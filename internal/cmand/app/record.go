@@ -133,7 +133,7 @@ func nextStart(p paths, svc conf.Service) (text string, differences []string, er
 	if err != nil {
 		return "", nil, err
 	}
-	record, err := stored.ForFile(file, 0) // as after a failover
+	record, err := stored.ForFile(file, 0) // choose the record as a failover would
 	if err != nil || record.File.Other {
 		return text, nil, err
 	}

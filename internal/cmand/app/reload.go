@@ -14,9 +14,9 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// reloadCommand is `cmand reload`, which systemctl reload runs: the file on this
-// node's disk becomes the configuration of all nodes, as by ccs_tool update. One
-// that is in force already is no error, so that it can be said on every node.
+// reloadCommand is `cmand reload`, which systemctl reload runs. Like ccs_tool update, it activates this
+// node's cluster.conf on all nodes. A file that is already active is not an error, so the command can be run
+// on every node.
 func reloadCommand(p *paths, stdout io.Writer) *cli.Command {
 	return &cli.Command{
 		Name: "reload", Usage: "activate this node's cluster.conf on all nodes", HideHelpCommand: true,
@@ -55,7 +55,7 @@ func reload(ctx context.Context, p paths, stdout io.Writer) error {
 	if len(answer.Faults) > 0 || answer.Problem != "" {
 		return errors.New(strings.TrimSpace(strings.Join(append(problems, answer.Problem), "\n")))
 	}
-	for _, problem := range problems { // they catch up
+	for _, problem := range problems { // not fatal: the affected nodes catch up later
 		fmt.Fprintln(stdout, problem)
 	}
 	fmt.Fprintf(stdout, "Updated from version %d to %d\n", answer.From, answer.To)

@@ -20,7 +20,7 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// reportTimeout bounds the collection on another node.
+// reportTimeout is the timeout for collecting the files of another node.
 const reportTimeout = 5 * time.Minute
 
 func reportCommand(p *paths, stdout, stderr io.Writer) *cli.Command {
@@ -92,7 +92,7 @@ func collectReport(ctx context.Context, p paths, localOnly bool, progress io.Wri
 	if err != nil {
 		add("other nodes", nil, err)
 	}
-	add(local, collectHere(ctx, p), nil) // first, because a node checks its fence devices for one doctor at a time
+	add(local, collectHere(ctx, p), nil) // before the peers, because a node runs only one fence device check at a time
 	var wg sync.WaitGroup
 	for _, peer := range peers {
 		wg.Go(func() {
@@ -104,7 +104,7 @@ func collectReport(ctx context.Context, p paths, localOnly bool, progress io.Wri
 	return all
 }
 
-// reportNodes names this node and the others. After an error, local is still usable.
+// reportNodes returns the names of this node and of the other nodes. After an error, local is still usable.
 func reportNodes(ctx context.Context, p paths) (local string, peers []string, err error) {
 	if status, err := wire.New(p.socket).Status(ctx); err == nil && len(status.Members) > 0 {
 		for _, n := range status.Members {

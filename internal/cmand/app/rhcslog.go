@@ -21,7 +21,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// syslogSocket is where the syslog daemon reads.
+// syslogSocket is the socket on which the syslog daemon receives messages.
 const syslogSocket = "/dev/log"
 
 // rhcsLog copies cmand's log to syslog and to the log files of the RHCS daemons, as <logging>
@@ -30,7 +30,7 @@ type rhcsLog struct {
 	main, files, syslog *sink
 	dir                 string
 	conf                atomic.Pointer[conf.Config] // nil until cluster.conf has been read
-	failing             map[string]bool             // by file; used only by the goroutine of files
+	failing             map[string]bool             // log files whose last write failed; used only by the goroutine of the files sink
 }
 
 // rhcsOrigin marks a line as a message of an RHCS daemon.
@@ -81,8 +81,8 @@ func (l *rhcsLog) translate(text string, priority conf.Priority, at time.Time) l
 	return line{text: text, rhcs: &rhcsOrigin{name, at, priority, l.conf.Load().Log(name)}}
 }
 
-// appendToFile opens the file for each line, which suits every method of log rotation. A
-// failure is logged once and not retried, because the main log has the line.
+// appendToFile opens the file for each line, which works with every method of log rotation. A failure is
+// logged once and not retried, because the main log has the line.
 func (l *rhcsLog) appendToFile(m line) error {
 	path := cmp.Or(m.rhcs.settings.File, filepath.Join(l.dir, m.rhcs.daemon+".log"))
 	_ = os.MkdirAll(filepath.Dir(path), 0o755) // OpenFile reports a failure

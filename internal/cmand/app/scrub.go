@@ -8,15 +8,15 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// scrubber is a handler that hides the secrets of the configuration in force,
-// and of the one before it, in each message and in each of its arguments.
+// scrubber is a log handler that redacts the secrets of the active and the previous configuration from each
+// message and its attributes.
 type scrubber struct {
 	slog.Handler
 	known *secrets
 }
 
-// secrets are those of the last two configurations: what was begun under the
-// older one may still speak.
+// secrets holds the secrets of the last two configurations, because an operation that began under the older
+// one may still write to the log.
 type secrets struct {
 	mu          sync.Mutex
 	now, before *conf.Secrets

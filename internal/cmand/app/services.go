@@ -16,11 +16,11 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// servicesDir is where the journals of the services are that run here.
+// servicesDir returns the directory that holds the journals of the services running on this node.
 func servicesDir(p paths) string { return filepath.Join(p.runDir, "services") }
 
-// openServices returns what runs this node's services. Which of them run it knows
-// from the journals, which a boot removes.
+// openServices returns the resource.Host that runs this node's services. It learns which services are running
+// from their journals, which a reboot removes.
 func openServices(p paths, machines *hypervisor.Host, log *slog.Logger) (*resource.Host, error) {
 	journal, err := resource.OpenJournal(servicesDir(p))
 	if err != nil {
@@ -36,7 +36,7 @@ func openServices(p paths, machines *hypervisor.Host, log *slog.Logger) (*resour
 		}
 		return agents.Run(ctx, c)
 	}, journal)
-	var said atomic.Value // of the agents that hang: they are asked often
+	var said atomic.Value // last warning about hung agents; avoids repeating it on each of the frequent calls
 	h.Agents = func(ctx context.Context) (resource.Agents, error) {
 		known, hung, err := resource.Known(ctx, resource.Folder)
 		if text := strings.Join(hung, "; "); err == nil && said.Swap(text) != text && text != "" {
@@ -48,8 +48,8 @@ func openServices(p paths, machines *hypervisor.Host, log *slog.Logger) (*resour
 	return h, nil
 }
 
-// runMachine has the hypervisor do what the agent of a machine inside a service
-// would (rgmanager, "Virtual machines: actions").
+// runMachine uses the hypervisor to perform the action of the RHCS vm agent, for a VM inside a service
+// (rgmanager, "Virtual machines: actions").
 func runMachine(ctx context.Context, h *hypervisor.Host, c resource.Call) error {
 	svc, err := machineOf(c)
 	if err != nil {
@@ -67,7 +67,7 @@ func runMachine(ctx context.Context, h *hypervisor.Host, c resource.Call) error 
 		if c.Hard {
 			return h.Destroy(ctx, svc.Name)
 		}
-		if c.First { // a host without libvirtd is not to wait for it at each boot
+		if c.First { // fail fast, so that a host without libvirtd does not wait for it at each boot
 			if _, _, err := h.VM(ctx, svc.Name); err != nil {
 				return err
 			}
@@ -83,8 +83,8 @@ func runMachine(ctx context.Context, h *hypervisor.Host, c resource.Call) error 
 	return nil
 }
 
-// machineOf reads the machine that an agent's attributes mean, as cluster.conf has
-// it.
+// machineOf converts the attributes of an agent call into a VM, as if they were a <vm> element in
+// cluster.conf.
 func machineOf(c resource.Call) (conf.Service, error) {
 	doc := etree.NewDocument()
 	rm := doc.CreateElement("cluster").CreateElement("rm")
@@ -100,7 +100,7 @@ func machineOf(c resource.Call) (conf.Service, error) {
 	if err != nil {
 		return conf.Service{}, err
 	}
-	config, _ := read.Config() // its faults are those of a file without nodes
+	config, _ := read.Config() // ignore the faults: this document has no nodes
 	svc := config.Service("vm:" + strings.TrimPrefix(c.Resource, "vm:"))
 	if svc == nil {
 		return conf.Service{}, fmt.Errorf("%s has no name", c.Resource)

@@ -23,14 +23,13 @@ import (
 	"golang.org/x/text/transform"
 )
 
-// simulation is `cmand simulate`: what the cluster would do, played with the
-// decisions of the real one and nothing else of it.
+// simulation is one run of `cmand simulate`, which shows what the cluster would do. It uses the real decision
+// logic and simulates everything else.
 //
-// Commands come from a script or from standard input, where a terminal gets a
-// prompt. Standard output gets each command, the decisions that it led to with
-// their reasons, and what clustat would then print; standard error what is
-// wrong with a line. Exit status: 0; 1 when a line of a script cannot be
-// played or the configuration cannot be read, 64 for wrong usage.
+// Commands come from a script or from standard input; a terminal gets a prompt. Standard output shows each
+// command, the resulting decisions with their reasons, and the resulting clustat output. Errors in the input
+// go to standard error. The exit status is 0 on success, 1 if a line of a script cannot be executed or the
+// configuration cannot be read, and 64 for a usage error.
 type simulation struct {
 	config, script string
 	cold, sizes    bool
@@ -38,8 +37,8 @@ type simulation struct {
 	out, errs      io.Writer
 
 	play scenario.Script
-	live cluster.Status // of the running cluster, for --sizes
-	last cluster.Status // that was shown
+	live cluster.Status // status of the running cluster, for --sizes
+	last cluster.Status // status that was shown last
 }
 
 func simulateCommand(out, errs io.Writer) *cli.Command {
@@ -81,8 +80,8 @@ func (s *simulation) askSizes(c *cli.Context) (err error) {
 	return err
 }
 
-// run plays all commands. Without a configuration, and none was asked for, the
-// script has to begin with one.
+// run executes all commands. named means that --config was given. If it was not and the default file is
+// missing, the script must begin with a configuration.
 func (s *simulation) run(named bool) error {
 	name := s.script
 	if name != "" {
@@ -135,7 +134,7 @@ func (s *simulation) run(named bool) error {
 		c, answer, err := s.play.Feed(lines.Text())
 		switch {
 		case err != nil && prompt != "":
-			_, text, _ := strings.Cut(err.Error(), ": ") // the number of the line says nothing here
+			_, text, _ := strings.Cut(err.Error(), ": ") // strip the line number, which is useless at a prompt
 			fmt.Fprintln(s.errs, text)
 		case err != nil:
 			return s.at(name, err)
@@ -158,7 +157,7 @@ func (s *simulation) run(named bool) error {
 	return nil
 }
 
-// begin has all nodes join at once.
+// begin makes all nodes join at once.
 func (s *simulation) begin() error {
 	up := scenario.Command{Verb: "up"}
 	for _, n := range s.play.World.Manager().Conf().Nodes {
@@ -176,7 +175,7 @@ func (s *simulation) begin() error {
 	return nil
 }
 
-// show prints what a command led to, and how things stand if that has changed.
+// show prints the results of a command, and the cluster status if it has changed.
 func (s *simulation) show(answer string) {
 	m := s.play.World.Manager()
 	if m == nil {

@@ -23,25 +23,25 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// beginning is what a cmand that starts goes by: the configuration, and what was
-// left on this host.
+// beginning holds the inputs of cmand's startup: the configuration, and the state that earlier runs left on
+// this host.
 type beginning struct {
 	paths
 	log      *slog.Logger
 	logs     *rhcsLog
-	text     []byte // of cluster.conf
+	text     []byte // content of cluster.conf
 	conf     *conf.Config
 	me       *conf.Node
 	secrets  *secrets
 	back     backoff
 	expected expectedVotes
-	boot     string // of the host
+	boot     string // ID of the current boot; see hostBoot
 
 	storage       *storage.Supervisor
 	storageReport cluster.Storage
 }
 
-// start reads the configuration, joins the ring and listens on the socket.
+// start reads the configuration, joins the cluster and listens on the control socket.
 func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	b := &beginning{paths: p, log: logs.logger(), logs: logs, secrets: &secrets{},
 		back: backoff(filepath.Join(p.runDir, "backoff")), expected: expectedVotes(filepath.Join(p.runDir, "expected_votes"))}
@@ -63,7 +63,7 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	}
 	n := &node{listener: listener, runDir: b.runDir, qdisk: b.quorumDisk(), log: b.log}
 	b.log.Info("Resource Group Manager Starting", "node", b.me.Name, "nodeid", b.me.ID, "version", version)
-	if n.watchdog, err = openWatchdog(ctx, p, b.conf, b.log); err != nil { // before this node can have quorum, and lose it
+	if n.watchdog, err = openWatchdog(ctx, p, b.conf, b.log); err != nil { // must precede the join, after which this node can lose quorum
 		listener.Close()
 		return nil, err
 	}
@@ -86,7 +86,7 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	services, err := openServices(p, n.host, b.log)
 	if err != nil {
 		listener.Close()
-		return nil, errors.Join(err, n.disconnect()) // the watchdog keeps counting
+		return nil, errors.Join(err, n.disconnect()) // the watchdog stays armed
 	}
 	n.admins.Store(&b.conf.AdminGroup)
 	n.daemon = daemon.New(b.options(n, services), string(b.text))
@@ -97,7 +97,7 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	return n, nil
 }
 
-// read finds the configuration to start with, and this node in it.
+// read loads the configuration to start with, and finds this node in it.
 func (b *beginning) read(ctx context.Context) (err error) {
 	if b.text, err = configuration(b.paths, corosync.Running(b.runDir) || b.back.unchangedSince(b.config), b.log); err != nil {
 		return err
@@ -121,10 +121,10 @@ func (b *beginning) read(ctx context.Context) (err error) {
 	return err
 }
 
-// prepare makes the folders, and says who can read what he should not.
+// prepare creates cmand's directories, and warns about secrets that are not protected.
 func (b *beginning) prepare() error {
 	for _, dir := range []string{b.runDir, b.stateDir} {
-		if err := os.MkdirAll(dir, 0o755); err != nil { // nothing works without the sockets in one, and claim.json in the other
+		if err := os.MkdirAll(dir, 0o755); err != nil { // fatal: cmand needs them for its sockets and claim.json
 			return err
 		}
 	}
@@ -132,21 +132,21 @@ func (b *beginning) prepare() error {
 	if exposure := b.conf.Exposure(exists(key), exists(pendingKey(key))); exposure != "" {
 		b.log.Warn(exposure)
 	}
-	go func() { // in the background: a disk or a home folder that hangs must not delay the start
+	go func() { // in the background: a hung disk or home directory must not delay the start
 		mend(b.paths, b.log)
-		home, _ := os.UserHomeDir() // without one there are no keys
+		home, _ := os.UserHomeDir() // without a home directory there are no SSH keys to check
 		for _, exposed := range b.conf.Exposed(b.config, home) {
 			b.log.Warn(exposed)
 		}
 	}()
-	if err := atomicfile.Discard(b.config); err != nil { // of an update that never was agreed on; it does no harm, the next one replaces it
+	if err := atomicfile.Discard(b.config); err != nil { // left by an uncommitted update; the next one replaces it
 		b.log.Warn("cannot remove the staged file of an incomplete update", "err", err)
 	}
 	return nil
 }
 
-// join enters the ring; a cluster of one node needs none. Where this node is idle, a
-// corosync that hangs is ended.
+// join starts corosync and joins the cluster. A single-node cluster needs no corosync. A hung corosync is
+// killed if idle reports that nothing runs on this node.
 func (b *beginning) join(ctx context.Context, idle func() bool) (channel, error) {
 	if len(b.conf.Nodes) == 1 {
 		return corosync.NewSingleNode(b.me.ID), nil
@@ -162,20 +162,20 @@ func (b *beginning) join(ctx context.Context, idle func() bool) (channel, error)
 	}, b.log)
 }
 
-// options connect the daemon with the parts of n.
+// options returns the daemon options, which connect the daemon to the components of n.
 func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	p, me := b.paths, b.me
 	var key *ringKey
 	if ring, ok := n.channel.(*corosync.Corosync); ok {
 		key = newRingKey(ring, keyFile(p, b.conf))
 	}
-	running := func(c *conf.Config) corosync.RingConfig { // of the ring, as long as it runs
+	running := func(c *conf.Config) corosync.RingConfig { // settings for the corosync that is already running
 		set := ringConfig(p, c, me)
 		set.KeyFile = key.source(p, c)
 		return set
 	}
 	mark := filepath.Join(p.stateDir, fence.UnfencedFile)
-	unfenced, _ := os.ReadFile(mark) // none: not unfenced
+	unfenced, _ := os.ReadFile(mark) // a missing file means not unfenced
 	devices := &fence.Fencer{StateDir: p.stateDir, Local: me.ID}
 	if err := devices.UpgradeKeys(b.conf); err != nil {
 		b.log.Warn("cannot save the fence_scsi key scheme", "err", err)

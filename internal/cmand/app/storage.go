@@ -52,8 +52,8 @@ func (n *node) watchForShutdown(ctx context.Context) {
 	}
 }
 
-// awaitUnitJob lets a job of queueUnitJob finish. That job repeats the previous request, and
-// would otherwise undo the next one.
+// awaitUnitJob waits for a systemd job from queueUnitJob to finish. That job repeats the previous request,
+// and would otherwise undo the next one.
 func awaitUnitJob(ctx context.Context, service storage.Service) {
 	name := string(service) + ".service"
 	if cgroup, _ := os.ReadFile("/proc/self/cgroup"); !exists("/run/systemd/system") || strings.Contains(string(cgroup), "/"+name) {

@@ -18,7 +18,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// exitCode ends a command that has already printed its result.
+// exitCode is an error that only sets the exit status, for a command that has already printed its result.
 type exitCode int
 
 func (c exitCode) Error() string { return fmt.Sprintf("exit status %d", int(c)) }

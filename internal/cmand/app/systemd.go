@@ -20,29 +20,28 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// unit is cmand's, in contrib/systemd.
+// unit is the name of cmand's systemd unit; see contrib/systemd.
 const unit = "cmand.service"
 
 const (
-	// extendEvery is how often a start under way reports to systemd, and extendBy
-	// how long systemd then waits for the next word.
+	// extendEvery is how often cmand extends systemd's start timeout during startup. extendBy is the length
+	// of each extension.
 	extendEvery, extendBy = 10 * time.Second, time.Minute
-	// statusEvery is how often the state is sent to systemd where it has no
-	// watchdog.
+	// statusEvery is how often the status is sent to systemd if WatchdogSec is not set.
 	statusEvery = 5 * time.Second
-	// purposeTime bounds the question why cmand is to end.
+	// purposeTime is the timeout for asking systemd why cmand is being stopped.
 	purposeTime = 20 * time.Second
 )
 
-// notify tells systemd, if that has started cmand (sd_notify(3)). What does not
-// reach it is said again, or was the last word.
+// notify sends states to systemd, if systemd started cmand (sd_notify(3)). Errors are ignored, because each
+// message is either repeated later or the last one before exit.
 func notify(states ...string) { _, _ = sd.SdNotify(false, strings.Join(states, "\n")) }
 
-// status is the line that systemctl status shows.
+// status formats text as the status line that systemctl status shows.
 func status(text string) string { return "STATUS=" + strings.ReplaceAll(text, "\n", "; ") }
 
-// extendStart keeps systemd from taking a slow start for one that hangs, until
-// ctx ends: names, the ring and the others may take their time.
+// extendStart extends systemd's start timeout until ctx is done, so that a slow start is not treated as hung.
+// Name resolution, corosync and the other nodes can all delay the start.
 func extendStart(ctx context.Context) {
 	ticker := time.NewTicker(extendEvery)
 	defer ticker.Stop()
@@ -56,9 +55,9 @@ func extendStart(ctx context.Context) {
 	}
 }
 
-// report tells systemd that cmand has started, and then the node's state, as long
-// as the event loop answers: systemd ends and restarts a cmand that it does not
-// hear of (WatchdogSec). A loop that has ended has bounds of its own.
+// report notifies systemd that cmand is ready. It then sends the node's status and a keep-alive for as long
+// as the event loop responds. Without the keep-alives, systemd kills and restarts cmand (WatchdogSec). They
+// continue after the event loop has exited, because the shutdown has its own timeouts.
 func report(ctx context.Context, ask func(context.Context) (cluster.Status, error)) {
 	notify(sd.SdNotifyReady)
 	every := statusEvery
@@ -82,7 +81,7 @@ func report(ctx context.Context, ask func(context.Context) (cluster.Status, erro
 	}
 }
 
-// summary is in one line what this node does, or waits for.
+// summary describes in one line what this node is doing or waiting for.
 func summary(st cluster.Status) string {
 	var absent, fenced []string
 	here, problem := 0, ""
@@ -119,17 +118,17 @@ func summary(st cluster.Status) string {
 	return fmt.Sprintf("Quorate, services here: %d%s", here, away)
 }
 
-// purpose is what cmand is told to end for.
+// purpose is the reason why cmand is being stopped.
 type purpose int
 
 const (
-	toStop     purpose = iota // its services are to run elsewhere
-	toRestart                 // another cmand follows at once
+	toStop     purpose = iota // the services move to other nodes
+	toRestart                 // a new cmand starts immediately
 	toShutDown                // the host is shut down or rebooted
 )
 
-// askPurpose asks systemd why it ends this cmand. Where there is no systemd, or
-// no answer, it is to stop: then nothing is left behind.
+// askPurpose asks systemd why it is stopping cmand. Without systemd, or without an answer, it returns toStop,
+// which leaves nothing running.
 func askPurpose(ctx context.Context) (purpose, error) {
 	if os.Getenv("NOTIFY_SOCKET") == "" {
 		return toStop, nil
@@ -140,11 +139,11 @@ func askPurpose(ctx context.Context) (purpose, error) {
 	if strings.TrimSpace(state) == "stopping" {
 		return toShutDown, nil
 	}
-	if state == "" && err != nil { // its exit status says only whether all is well
+	if state == "" && err != nil { // a nonzero exit status alone only means that the system is not fully healthy
 		return toStop, err
 	}
 	jobs, err := systemctl(ctx, "list-jobs", "--no-legend")
-	for line := range strings.Lines(jobs) { // number, unit, type, state
+	for line := range strings.Lines(jobs) { // columns: job ID, unit, type, state
 		if f := strings.Fields(line); len(f) > 2 && f[1] == unit && f[2] == "restart" {
 			return toRestart, nil
 		}
@@ -162,15 +161,15 @@ func systemctl(ctx context.Context, args ...string) (string, error) {
 	return out.String(), err
 }
 
-// stateOfRelease ends what --version prints, as in "state 6" or "state 6-7":
-// releases work side by side where they have a number in common.
+// stateOfRelease is the end of the --version output and names the supported protocol versions, as in "state
+// 6" or "state 6-7". Two releases can run in one cluster if they have a version in common.
 var stateOfRelease = stateWord + replica.Spoken().String()
 
 const stateWord = "state "
 
-// mayFollow says why the next cmand could not take over from this one: it could
-// not start, or is of a release that does not work beside those of the other
-// nodes. Common is what all of these speak.
+// mayFollow returns an error if the next cmand could not take over from this one, because it could not start
+// or its release is incompatible with the other nodes. common holds the protocol versions that all nodes
+// support.
 func mayFollow(ctx context.Context, p paths, common replica.Versions, log *slog.Logger) error {
 	text, err := configuration(p, true, log)
 	if err != nil {
@@ -180,7 +179,7 @@ func mayFollow(ctx context.Context, p paths, common replica.Versions, log *slog.
 	if err != nil || len(c.Nodes) == 1 {
 		return err
 	}
-	installed, err := os.Executable() // whatever has that name now
+	installed, err := os.Executable() // an upgrade may have replaced the file at this path
 	if err != nil {
 		return err
 	}
@@ -194,8 +193,8 @@ func mayFollow(ctx context.Context, p paths, common replica.Versions, log *slog.
 	return nil
 }
 
-// versionOf is what a program prints with --version. One that is still being written is
-// waited for.
+// versionOf returns the output of program --version. It retries while the program file is still being
+// written.
 func versionOf(ctx context.Context, program string) (string, error) {
 	for {
 		out, err := exec.CommandContext(ctx, program, "--version").Output()

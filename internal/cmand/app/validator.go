@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// validator checks configurations against this node.
+// validator returns a function that checks configurations against this node.
 func validator(p paths, libvirt *hypervisor.Host) daemon.Validator {
 	h := confcheck.ThisHost(filepath.Dir(p.config))
 	h.Watchdog = cmp.Or(p.watchdog, h.Watchdog)

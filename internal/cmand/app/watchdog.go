@@ -20,20 +20,20 @@ import (
 )
 
 const (
-	// deviceTime is after how long without a sign the watchdog device resets
-	// this node, before its driver rounds.
+	// deviceTime is how long the watchdog device waits for a keep-alive before it resets this node. The
+	// driver may round the value.
 	deviceTime = 10 * time.Second
-	// watchdogTime bounds what the watchdog process is asked for.
+	// watchdogTime is the timeout for a request to the watchdog process.
 	watchdogTime = 20 * time.Second
 )
 
-// watchdogProcess is package watchdog as the daemon wants it: a process that ends this
-// node's machines when it is not fed.
+// watchdogProcess adapts package watchdog to the daemon's Watchdog interface. The watchdog process kills this
+// node's VMs when it is not fed.
 type watchdogProcess struct {
 	*watchdog.Client
 	*watchdog.Processes
 	device   string
-	services string // the folder of their journals
+	services string // directory of the service journals
 	log      *slog.Logger
 
 	disarmedFile string
@@ -41,16 +41,15 @@ type watchdogProcess struct {
 	config       watchdog.Config
 
 	mu       sync.Mutex
-	machines []string       // as sent to the process last
-	armed    watchdog.Armed // and what it answered
-	said     bool           // to the log
+	machines []string       // the VMs that were last sent to the process
+	armed    watchdog.Armed // the last response of the process
+	said     bool           // the settings have been logged
 }
 
 func watchdogSocket(p paths) string { return filepath.Join(p.runDir, "watchdog.sock") }
 
-// openWatchdog takes over the watchdog process that another cmand of this node
-// left, or starts one. A cluster of one node has no quorum to lose: it gets
-// none (nil), and one that was left is ended.
+// openWatchdog takes over the watchdog process of an earlier cmand on this node, or starts one. A single-node
+// cluster cannot lose quorum, so openWatchdog then stops any leftover process and returns nil.
 func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger) (*watchdogProcess, error) {
 	ctx, cancel := context.WithTimeout(ctx, watchdogTime)
 	defer cancel()
@@ -58,17 +57,17 @@ func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger
 	if len(c.Nodes) == 1 {
 		old, err := watchdog.Dial(ctx, o)
 		if err != nil {
-			return nil, nil // there is none
+			return nil, nil // no watchdog process is running
 		}
 		return nil, old.Disarm(ctx)
 	}
-	o.Path, o.Args = "/proc/self/exe", []string{"cmand", "watchdog", o.Socket} // the same release, even if it was replaced
+	o.Path, o.Args = "/proc/self/exe", []string{"cmand", "watchdog", o.Socket} // runs this release, even if the file was replaced
 	client, err := watchdog.Dial(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	g := &watchdogProcess{Client: client, Processes: &watchdog.Processes{}, device: p.watchdog, services: servicesDir(p), disarmedFile: disarmedFile(p), log: log}
-	if err = g.configure(ctx, c); err == nil && !g.armed.Services { // an earlier release's, which knows machines alone
+	if err = g.configure(ctx, c); err == nil && !g.armed.Services { // replace the process of an earlier release, which handles only VMs
 		if err = g.Disarm(ctx); err != nil {
 			return nil, err
 		}
@@ -84,8 +83,8 @@ func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger
 	return g, nil
 }
 
-// Running returns the pids of the machines that run; the error says that there may
-// be more, or which services may run.
+// Running returns the PIDs of the running VMs. An error means that the list may be incomplete, or names the
+// services that may still be running.
 func (g *watchdogProcess) Running(machines []string) ([]int, error) {
 	pids, err := g.Processes.Running(machines)
 	services, serr := watchdog.Services(g.services)
@@ -95,8 +94,8 @@ func (g *watchdogProcess) Running(machines []string) ([]int, error) {
 	return pids, errors.Join(err, serr)
 }
 
-// configure tells the process which VMs the cluster manages, and the log what is
-// behind it. A nil one has nothing to tell.
+// configure sends the list of managed VMs to the watchdog process, and logs the watchdog device if it has
+// changed. It does nothing if g is nil.
 func (g *watchdogProcess) configure(ctx context.Context, c *conf.Config) error {
 	if g == nil {
 		return nil
@@ -120,7 +119,8 @@ func (g *watchdogProcess) configure(ctx context.Context, c *conf.Config) error {
 	return nil
 }
 
-// armedTime is after how long unfed hardware resets this host; 0: there is none.
+// armedTime returns how long the hardware watchdog may go unfed before it resets this host, or 0 if there is
+// no hardware watchdog.
 func (g *watchdogProcess) armedTime() time.Duration {
 	if g == nil {
 		return 0
@@ -130,8 +130,8 @@ func (g *watchdogProcess) armedTime() time.Duration {
 	return g.armed.DeviceTimeout
 }
 
-// idle reports whether it is known that no managed VM runs here. Where
-// there is none the answer does not matter.
+// idle reports whether it is certain that no managed VM or service runs on this node. It returns true if g is
+// nil, because the answer does not matter without a watchdog process.
 func (g *watchdogProcess) idle() bool {
 	if g == nil {
 		return true
@@ -146,9 +146,8 @@ func (g *watchdogProcess) idle() bool {
 	return err == nil && len(pids) == 0
 }
 
-// leave ends the process when cmand has done what was to be done: it left in
-// order, or nothing runs here. Else the process keeps running and ends the VMs in
-// time.
+// leave stops the watchdog process if cmand left the cluster cleanly (inOrder) or nothing runs on this node.
+// Otherwise the process keeps running and kills the VMs when its timeout expires.
 func (g *watchdogProcess) leave(ctx context.Context, inOrder bool) {
 	if g == nil {
 		return
@@ -162,8 +161,8 @@ func (g *watchdogProcess) leave(ctx context.Context, inOrder bool) {
 	}
 }
 
-// watchdogCommand is the process: only cmand starts it. It has a name
-// of its own, so that pidof cmand finds the daemon alone.
+// watchdogCommand is the watchdog process, which only cmand starts. It sets its own process name, so that
+// pidof cmand finds only the daemon.
 func watchdogCommand(stderr io.Writer) *cli.Command {
 	return &cli.Command{
 		Name: "watchdog", Hidden: true, HideHelpCommand: true,

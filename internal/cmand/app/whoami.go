@@ -17,17 +17,17 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Times for names, and for the names of this host's addresses.
+// Timeouts and the retry interval of name resolution.
 const (
-	forwardTime = 2 * time.Second // for all nodes' names, which /etc/hosts has
-	reverseTime = time.Second     // for each address, all at a time
+	forwardTime = 2 * time.Second // for all node names together, which /etc/hosts should list
+	reverseTime = time.Second     // for the reverse lookups, which run concurrently
 	nameAgain   = 10 * time.Second
 )
 
-// self is this host, as far as it can be found in cluster.conf by that.
+// self holds the name and addresses by which this host is found in cluster.conf.
 type self struct {
 	hostname string
-	addrs    []netip.Addr // none that every host has
+	addrs    []netip.Addr // excludes loopback and link-local addresses
 	known    corosync.Addresses
 	forward  func(ctx context.Context, name string) ([]netip.Addr, error)
 	reverse  func(ctx context.Context, addr string) ([]string, error)
@@ -55,15 +55,16 @@ func thisHost(known corosync.Addresses) (self, error) {
 	return s, nil
 }
 
-// unresolvedError says that this host may be found when names resolve again.
+// unresolvedError means that this host may still be found in cluster.conf once name resolution works.
 type unresolvedError struct{ error }
 
-// whoAmI finds this host among the nodes: by its name, by its addresses and what
-// the nodes' names resolve to (not in the original), and, what may take long when
-// a resolver is silent, by the names of its addresses (cman, "Cluster id,
-// multicast address, ports, node ids and names"). A name that does not resolve
-// has the address that it had last. The error is an unresolvedError when a name
-// that does not resolve may be this host's, or is and has no address.
+// whoAmI finds this host among the nodes (cman, "Cluster id, multicast address, ports, node ids and names").
+// It first matches the host name and addresses. It then compares the host's addresses with the resolved node
+// names, which RHCS did not do. Reverse lookups come last, because they are slow if a resolver is
+// unreachable.
+//
+// For a name that does not resolve, whoAmI uses the last known address. It returns an unresolvedError if a
+// name without any address is, or might be, this host's.
 func (s self) whoAmI(ctx context.Context, c *conf.Config) (*conf.Node, error) {
 	var texts []string
 	for _, a := range s.addrs {
@@ -89,7 +90,7 @@ func (s self) whoAmI(ctx context.Context, c *conf.Config) (*conf.Node, error) {
 		return answer{n, addrs, err}
 	}, func(a answer) bool { return slices.ContainsFunc(a.addrs, here) })
 	var unknown []string
-	last := map[*conf.Node]netip.Addr{} // of those that do not resolve
+	last := map[*conf.Node]netip.Addr{} // last known addresses of the nodes whose names do not resolve
 	for _, n := range nodes {
 		at := slices.IndexFunc(answers, func(a answer) bool { return a.node == n && a.err == nil })
 		switch known, ok := s.known[n.Name]; {
@@ -110,7 +111,7 @@ func (s self) whoAmI(ctx context.Context, c *conf.Config) (*conf.Node, error) {
 	}
 	if me == nil {
 		me = c.LocalNode(s.hostname, slices.Concat(gather(ctx, reverseTime, texts, func(ctx context.Context, addr string) []string {
-			names, _ := s.reverse(ctx, addr) // it has none, or no server answers
+			names, _ := s.reverse(ctx, addr) // an error means no name, or no response from a server
 			for i := range names {
 				names[i] = strings.TrimSuffix(names[i], ".")
 			}
@@ -128,8 +129,8 @@ func (s self) whoAmI(ctx context.Context, c *conf.Config) (*conf.Node, error) {
 	return me, nil
 }
 
-// gather asks about all things at a time, until there is an answer that is enough
-// (nil: none is). A query without an answer in time is left out, and abandoned.
+// gather calls ask concurrently for each element of about and returns the answers. It returns early once
+// enough accepts an answer; enough may be nil. Queries that exceed the timeout are abandoned.
 func gather[Q, A any](ctx context.Context, within time.Duration, about []Q, ask func(context.Context, Q) A, enough func(A) bool) (answers []A) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -150,8 +151,8 @@ func gather[Q, A any](ctx context.Context, within time.Duration, about []Q, ask 
 	return answers
 }
 
-// findMyself waits until this host is found, or cannot be: names may resolve
-// later, and a start of cmand must not be retried for ever.
+// findMyself finds this host in the configuration. It keeps retrying while names do not resolve, because they
+// may resolve later and cmand should not be restarted endlessly. It returns any other error.
 func findMyself(ctx context.Context, p paths, c *conf.Config, log *slog.Logger) (*conf.Node, error) {
 	said := ""
 	for {
