@@ -1,5 +1,5 @@
-// Package backup has the formats and edits behind the set-up commands of ccs: the cluster backup,
-// and the removal of a node or a VM from cluster.conf. It contacts no node.
+// Package backup implements the file formats and edits for the setup commands of ccs: the cluster backup, and
+// the removal of a node or a VM from cluster.conf. It contacts no node.
 package backup
 
 import (
@@ -37,7 +37,7 @@ func RecordFile(service string) string {
 	return "records/" + url.PathEscape(service) + "/" + vmrecord.Current
 }
 
-// Backup is what a cluster needs to be rebuilt on blank nodes. It contains secrets.
+// Backup holds the data needed to rebuild a cluster on blank nodes. It contains secrets.
 type Backup struct {
 	Created time.Time
 	Config  []byte
@@ -175,7 +175,7 @@ func nextEntry(archive *tar.Reader) (name string, data []byte, err error) {
 	return h.Name, data, err
 }
 
-// isSparse reports an entry whose holes would not count against maxBackup.
+// isSparse reports whether an entry is a sparse file, whose holes would not count against maxBackup.
 func isSparse(h *tar.Header) bool {
 	for key := range h.PAXRecords {
 		if strings.HasPrefix(key, "GNU.sparse.") {
@@ -213,7 +213,7 @@ func (b Backup) RestoredIntent(clusterName string) ([]byte, error) {
 	return json.Marshal(fields)
 }
 
-// Load reads a cluster.conf from which cmand can start.
+// Load parses a cluster.conf. It returns an error if cmand could not start from it.
 func Load(text []byte) (*conf.Config, error) {
 	doc, err := conf.Parse(configFile, text)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// WithoutVM returns the next version of a cluster.conf, which lacks one VM.
+// WithoutVM removes a VM from a cluster.conf and increments config_version.
 func WithoutVM(text []byte, name string) ([]byte, error) {
 	return edit(text, func(root conf.Element, c *conf.Config) error {
 		if c.Service("vm:"+name) == nil {
@@ -28,8 +28,8 @@ func WithoutVM(text []byte, name string) ([]byte, error) {
 	})
 }
 
-// WithoutNode returns the next version of a cluster.conf, which lacks one node, its entries in
-// failover domains, and the fence devices that only it used. The quorum settings follow.
+// WithoutNode removes a node from a cluster.conf, along with its entries in failover domains and the fence
+// devices that only it used. It adjusts the quorum settings and increments config_version.
 func WithoutNode(text []byte, name string) ([]byte, error) {
 	return edit(text, func(root conf.Element, c *conf.Config) error {
 		switch {
@@ -39,7 +39,7 @@ func WithoutNode(text []byte, name string) ([]byte, error) {
 			return errors.New("it is the last node")
 		}
 		nodes, _ := root.First("clusternodes")
-		for _, n := range c.Nodes { // implicit IDs would shift
+		for _, n := range c.Nodes { // write out implicit node IDs, which would otherwise shift
 			if e, found := nodes.Find("clusternode", "name", n.Name); found && c.ImplicitIDs {
 				e.Set("nodeid", n.ID.String())
 			}
@@ -110,7 +110,8 @@ func adjustQuorum(root conf.Element, c *conf.Config, removed string) {
 		cman.Unset("two_node")
 		cman.Unset("expected_votes")
 	}
-	// The usual quorum disk has one vote less than the nodes. With more, its loss stops the cluster.
+	// A quorum disk usually has one vote less than all nodes together. With more votes, losing the disk stops
+	// the cluster.
 	if disk, found := root.First("quorumd"); found && c.QuorumDisk != nil {
 		votes := 0
 		for _, n := range remaining {
