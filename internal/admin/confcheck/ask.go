@@ -9,11 +9,11 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Ask returns cmand's findings about a text, sorted by position. Advice about the file is
-// included on request; the effects on services always are.
+// Ask returns cmand's findings about the text of a cluster.conf, sorted by position. They include the effects
+// on services and, if advice is set, advice about the file.
 //
-// If cmand is not running, denies the request or is of an older release, the text is
-// checked on h, with as much of the cluster's state as cmand gives.
+// If cmand is not running, denies the request or is an older release, Ask checks the text on h, using
+// whatever cluster state cmand provides.
 func (h *Host) Ask(ctx context.Context, cmand *wire.Client, file string, text []byte, advice bool) conf.Faults {
 	doc, err := conf.Parse(file, text)
 	if err != nil {
@@ -50,14 +50,14 @@ func timedOut(err error) bool {
 	return errors.Is(err, &wire.Refusal{Code: wire.Busy}) || errors.Is(err, context.DeadlineExceeded)
 }
 
-// proposal adds to doc what cmand lets this user see of the cluster.
+// proposal returns a Proposal for doc, with as much cluster state as cmand lets this user read.
 func proposal(ctx context.Context, cmand *wire.Client, doc *conf.Document) Proposal {
 	p := Proposal{Next: doc}
 	active, err := cmand.Config(ctx, 0)
 	if err != nil {
 		return p
 	}
-	p.Active, _ = conf.Parse("active", active.Text) // cmand has parsed it before
+	p.Active, _ = conf.Parse("active", active.Text) // cannot fail: cmand has already parsed it
 	if st, err := cmand.Status(ctx); err == nil {
 		p.Status = &st
 	}

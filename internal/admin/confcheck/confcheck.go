@@ -26,9 +26,8 @@ type Proposal struct {
 	Applying bool
 }
 
-// Check returns the findings about the file, and the effects of activating it: changes
-// that a running cluster cannot follow, and what happens to each service. A nil Host
-// skips the checks that need a cluster node.
+// Check returns the findings about the file, and the effects of activating it: changes that a running cluster
+// cannot apply, and what happens to each service. A nil Host skips the checks that need a cluster node.
 func (h *Host) Check(ctx context.Context, p Proposal) (findings, effects conf.Faults) {
 	config, findings := p.Next.Config()
 	findings = append(findings, p.Next.Advice()...)
@@ -52,7 +51,7 @@ func (h *Host) Check(ctx context.Context, p Proposal) (findings, effects conf.Fa
 	}
 	for _, faults := range []conf.Faults{findings, effects} {
 		for i := range faults {
-			for _, s := range secrets { // an agent may quote what it was given
+			for _, s := range secrets { // an agent's message may quote a password
 				faults[i].Message = s.Redact(faults[i].Message)
 			}
 		}

@@ -33,7 +33,7 @@ type Host struct {
 	Home      string // contains root's SSH keys; empty: not checked
 	Autostart string // libvirt's autostart directory
 	Resources string // directory of the resource agents
-	Root      string // below which the OCF agents are installed; empty: not checked
+	Root      string // root directory under which the OCF agents are installed; empty: not checked
 	Watchdog  string // watchdog device; empty: not checked
 }
 
@@ -50,16 +50,16 @@ func ThisHost(configDir string) *Host {
 	}
 }
 
-// rootsHome is where root's SSH keys are; empty for any other user.
+// rootsHome returns root's home directory, which holds its SSH keys. It returns "" if the caller is not root.
 func rootsHome() string {
 	if os.Geteuid() != 0 {
 		return ""
 	}
-	home, _ := os.UserHomeDir() // without one there are no keys
+	home, _ := os.UserHomeDir() // without a home directory there are no SSH keys to check
 	return home
 }
 
-// resolveTime bounds all look-ups of names together.
+// resolveTime is the total timeout for all name lookups.
 const resolveTime = 2 * time.Second
 
 // findings reports what c needs and the host lacks. now is the active configuration, or nil.
@@ -99,7 +99,7 @@ func (h *Host) findings(ctx context.Context, p Proposal, c, now *conf.Config) co
 	return faults
 }
 
-// libvirtTime bounds all questions to libvirt together.
+// libvirtTime is the total timeout for all libvirt queries.
 const libvirtTime = 2 * time.Second
 
 // undefined warns of added VMs that no node's libvirt knows, which usually means a mistyped name.
@@ -122,7 +122,7 @@ func (h *Host) undefined(ctx context.Context, p Proposal, c, now *conf.Config) (
 		}
 		found, err := h.Defined(ctx, s.Name)
 		if err != nil {
-			break // no answer does not mean undefined
+			break // a failed query does not mean that the VM is undefined
 		}
 		if !found {
 			faults = append(faults, p.Next.FaultAt(conf.Warning, "vm", "name", s.Name, fmt.Sprintf(message, s.FullName())))
@@ -149,8 +149,8 @@ func unmanagedDomains(st *cluster.Status) (names map[string]bool, complete bool)
 	return names, complete
 }
 
-// fencing is what the fence agents of this host have to say about their
-// devices. What is about a node stands at the node.
+// fencing checks the fence devices against the metadata of this host's fence agents. A finding about a node
+// is placed at its <clusternode> element.
 func (h *Host) fencing(ctx context.Context, p Proposal, c, now *conf.Config) conf.Faults {
 	metadata := func(agent string) (*fence.Metadata, error) {
 		inUse := now != nil && slices.ContainsFunc(now.FenceDevices, func(d conf.FenceDevice) bool { return d.Agent == agent })
@@ -182,8 +182,9 @@ func (h *Host) metadata(ctx context.Context, agent string, trusted bool) (*fence
 	return nil, errors.New("not asked")
 }
 
-// names looks up the nodes' names, all at once. A running ring takes in no name
-// that does not resolve; for those that it has it knows their addresses.
+// names resolves all node names concurrently and reports the problems. A new name that does not resolve
+// blocks the update, because a running cluster cannot add it. An existing name only causes a warning, because
+// the cluster already knows its address.
 func (h *Host) names(ctx context.Context, doc *conf.Document, c, now *conf.Config) conf.Faults {
 	ctx, cancel := context.WithTimeout(ctx, resolveTime)
 	defer cancel()
@@ -209,7 +210,7 @@ func (h *Host) names(ctx context.Context, doc *conf.Document, c, now *conf.Confi
 	me, _ := h.Name()
 	here := c.LocalNode(me, nil)
 	var faults conf.Faults
-	owners := map[string]string{} // of addresses
+	owners := map[string]string{} // node name by address
 	for _, l := range all {
 		shared := slices.IndexFunc(l.found, func(a string) bool { return owners[a] != "" && owners[a] != l.name })
 		wanted := conf.Warning
@@ -230,7 +231,7 @@ func (h *Host) names(ctx context.Context, doc *conf.Document, c, now *conf.Confi
 		case l.err != nil: // during an update every member tries again, with a longer timeout
 			say(conf.Warning, "%q could not be resolved within %v; add it to /etc/hosts on every node", l.name, resolveTime)
 		case loopback >= 0 && len(c.Nodes) > 1:
-			if len(l.found) > 1 { // corosync may be given one of the others
+			if len(l.found) > 1 { // corosync may get one of the other addresses
 				wanted = conf.Warning
 			}
 			say(wanted, "%q resolves to the loopback address %s: expected its address on the cluster network", l.name, l.found[loopback])
@@ -249,8 +250,8 @@ func (h *Host) names(ctx context.Context, doc *conf.Document, c, now *conf.Confi
 	return append(faults, taken(doc, c, now, owners)...)
 }
 
-// taken finds services that have a node's address: where they stop, they would cut it off.
-// owners has the node's name for each.
+// taken reports services that use a node's address. Stopping such a service would remove the address and
+// disconnect the node. owners maps each address to a node name.
 func taken(doc *conf.Document, c, now *conf.Config, owners map[string]string) (faults conf.Faults) {
 	seen := map[string]bool{}
 	for _, svc := range c.Services {
@@ -271,8 +272,7 @@ func taken(doc *conf.Document, c, now *conf.Config, owners map[string]string) (f
 	return faults
 }
 
-// local are the addresses of the host's interfaces; none when they cannot be
-// had.
+// local returns the addresses of the host's interfaces, or nil if they cannot be listed.
 func (h *Host) local() map[string]bool {
 	addrs, err := h.Addresses()
 	if err != nil {
