@@ -13,21 +13,21 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// digest stands for a text that is not to be sent.
+// digest returns a hash of text, for comparing content that must not be sent to other nodes.
 func digest(text []byte) string {
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])
 }
 
-// comparison is what is said of one subject when nodes differ. %[1]s is what it is
-// about, %[2]s which node has which.
+// comparison defines the finding for a subject on which the nodes differ. In its messages, %[1]s is the item
+// that is compared, and %[2]s lists the nodes with their values. An empty message disables that check.
 type comparison struct {
 	subject  string
 	severity string
 	command  string
-	differs  string // two nodes have other values; empty: they may
-	missing  string // some nodes have it, %[2]s, and others, %[3]s, have not; empty: they may
-	shared   string // several nodes, %[2]s, have it; empty: they may
+	differs  string // message if nodes have different values
+	missing  string // message if the nodes %[2]s have the item and the nodes %[3]s do not
+	shared   string // message if several nodes, %[2]s, have the item
 	hidden   bool   // values are not shown
 }
 
@@ -56,11 +56,11 @@ var comparisons = []comparison{
 		missing: "an iSCSI session with %[1]s exists on %[2]s but not on %[3]s"},
 }
 
-// askew is by how much a clock may differ from most, as for cmand's own warning.
+// askew is how far a node's clock may differ from the majority. cmand's own warning uses the same limit.
 const askew = 5 * time.Second
 
-// Compare tells what only several nodes together can tell, and what the picture
-// of a running cluster adds.
+// Compare returns the findings that come from comparing the nodes with each other, and from the status of the
+// running cluster.
 func Compare(all []cluster.Examination, st cluster.Status) []cluster.Finding {
 	var found []cluster.Finding
 	say := func(check, severity, command, text string) {
@@ -104,10 +104,10 @@ func Compare(all []cluster.Examination, st cluster.Status) []cluster.Finding {
 	return append(found, groups(all)...)
 }
 
-// fill puts what a finding is about into its command, if that has room for it.
+// fill substitutes the compared item for %[1]s in a command.
 func fill(command, about string) string { return strings.ReplaceAll(command, "%[1]s", about) }
 
-// spread lists the nodes by value, or only those that share one.
+// spread lists the nodes, grouped by value. If hidden is set, it omits the values.
 func spread(who map[string][]string, hidden bool) string {
 	var parts []string
 	for _, value := range slices.Sorted(maps.Keys(who)) {
@@ -121,7 +121,7 @@ func spread(who map[string][]string, hidden bool) string {
 	return strings.Join(parts, "; ")
 }
 
-// groups looks for volume groups that several nodes see without a lock manager.
+// groups reports volume groups that several nodes see without a lock manager.
 func groups(all []cluster.Examination) (found []cluster.Finding) {
 	seen, name := map[string][]string{}, map[string]string{}
 	for _, e := range all {

@@ -11,7 +11,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// severity is that of a fault of cluster.conf, as a finding has it.
+// severity converts the severity of a cluster.conf fault to that of a finding.
 func severity(s conf.Severity) string {
 	switch s {
 	case conf.Error, conf.Unpushable:
@@ -22,8 +22,7 @@ func severity(s conf.Severity) string {
 	return cluster.FoundAdvice
 }
 
-// configuration looks at the file that this node would start from, as ccs_tool
-// check does.
+// configuration checks the file that this node would start from, as ccs_tool check does.
 func configuration(_ context.Context, h *host, say *notes) error {
 	text, err := conf.ReadFile(h.path(h.File))
 	if err != nil {
@@ -53,7 +52,7 @@ func modes(_ context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// ringKey looks what keeps others out of the nodes' network.
+// ringKey checks the corosync authentication key, which keeps other hosts out of the cluster.
 func ringKey(_ context.Context, h *host, say *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil
@@ -75,8 +74,8 @@ func ringKey(_ context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// agents looks for fence agents, and programs of theirs, that are not here, and
-// attributes that they do not know.
+// agents reports missing fence agents, missing programs that they need, and attributes that they do not
+// support.
 func agents(_ context.Context, h *host, say *notes) error {
 	for _, f := range fence.Findings(h.Conf, h.Metadata) {
 		say.say(severity(f.Severity), cmp.Or(f.Command, "ccs_tool check"), f.Message)

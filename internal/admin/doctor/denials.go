@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// maxDenials is how many are reported of each VM or program.
+// maxDenials is the maximum number of denials reported per VM or program.
 const maxDenials = 3
 
 var (
@@ -65,9 +65,8 @@ func denials(ctx context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// victim names the managed VM or cluster program that a denial is about, if any. libvirt
-// calls a machine's profile after its UUID; SELinux's types do not tell machines
-// apart.
+// victim returns the managed VM or cluster program that a denial affects, or "". libvirt names a VM's
+// AppArmor profile after the VM's UUID. SELinux types do not distinguish VMs.
 func victim(said map[string]string, machines []vm) string {
 	for _, m := range machines {
 		if m.domain.UUID != "" && strings.HasSuffix(said["profile"], "libvirt-"+m.domain.UUID) {

@@ -1,14 +1,12 @@
-// Package doctor looks for what is wrong with a node, or will be when it is
-// needed: its network, its storage, what its machines ask for, its way to the
-// other nodes.
+// Package doctor finds current and latent problems of a node: in its network, its storage, the requirements
+// of its VMs, and its connections to the other nodes.
 //
-// A check is a function from a narrow view of the host to findings; each stands
-// in the file of its subject. Checks change no settings, run beside one another, and
-// have a time limit: one that hangs, or cannot look, is a finding of its own.
-// What only several nodes together can show is found by [Compare], from facts
-// that each of them notes.
+// A check is a function that produces findings from a narrow view of the host. Each check is in the file
+// named after its subject. Checks change no settings, run concurrently and have a timeout. A check that hangs
+// or fails is itself reported as a finding. Checks also record facts, which [Compare] uses to find
+// differences between nodes.
 //
-// Not here: asking the nodes (package daemon), and printing.
+// Package daemon queries the other nodes, and package app prints the findings.
 package doctor
 
 import (
@@ -29,40 +27,39 @@ import (
 )
 
 const (
-	// checkTime is what one check may take. It matters where something hangs alone,
-	// and a host that is busy is not to be called sick.
+	// checkTime is the timeout of one check. It only needs to catch hangs, and is long so that a busy host is
+	// not reported as faulty.
 	checkTime = time.Minute
-	// maxFindings and maxText bound what a node says: it travels through the ring.
+	// maxFindings and maxText limit the size of a node's report, because it is sent through corosync.
 	maxFindings = 200
 	maxText     = 600 // bytes
 )
 
-// Host is what checks may see of a node.
+// Host is the view of a node that the checks use.
 type Host struct {
-	Root string // of all files that are read; "/" but in tests
+	Root string // prefix of all paths that are read; "/" except in tests
 	Conf *conf.Config
-	Node *conf.Node // this one
-	File string     // cluster.conf, below Root like all paths
-	// Release is cmand's own.
+	Node *conf.Node // the local node
+	File string     // path of cluster.conf; relative to Root, like all paths
+	// Release is the version of cmand.
 	Release string
-	// Folders of cmand's own, and the file of the ring's key.
+	// cmand's directories, and the file of the corosync authentication key.
 	RunDir, StateDir, KeyFile string
-	Home                      string // root's, with its SSH keys
+	Home                      string // root's home directory, which holds its SSH keys
 	// SamplePeers is set if the other nodes are examined too; see peers.
 	SamplePeers bool
 
-	// Run returns what a command printed. The error is exec.ErrNotFound where it
-	// is not installed.
+	// Run runs a command and returns its output. It returns exec.ErrNotFound if the command is not installed.
 	Run func(ctx context.Context, argv ...string) (string, error)
-	// Lookup and Reverse ask for addresses and names as cmand does.
+	// Lookup and Reverse resolve names and addresses as cmand does.
 	Lookup  func(ctx context.Context, name string) ([]netip.Addr, error)
 	Reverse func(ctx context.Context, addr string) ([]string, error)
 	// Status asks the local cmand. It may be nil.
 	Status func(ctx context.Context) (cluster.Status, error)
 	// Login logs in to another node as a migration does.
 	Login func(ctx context.Context, node string) error
-	// Definition is libvirt's XML of a machine as it would be started; empty:
-	// libvirt is to know.
+	// Definition returns the libvirt XML from which a VM would be started. An empty result means that
+	// libvirt's own definition is used.
 	Definition func(svc conf.Service) (string, error)
 	// ActiveText is the last cluster.conf that was active on this node, if any.
 	ActiveText []byte
@@ -72,23 +69,23 @@ type Host struct {
 	DiskDifferences func(svc conf.Service) []string
 	// Readiness checks whether VMs can start on this node.
 	Readiness func(ctx context.Context, req readiness.Request) readiness.Report
-	// LockManager is what libvirt locks disks with, and Guests says where
-	// libvirt-guests is enabled; both look below the folder etc.
+	// LockManager returns the name of libvirt's disk lock manager. LibvirtGuests reports whether
+	// libvirt-guests is enabled, and where. Both read the files under the directory etc.
 	LockManager   func(etc string) (string, error)
 	LibvirtGuests func(etc string) (on bool, where string)
-	// Metadata asks a fence agent for its description.
+	// Metadata asks a fence agent for its metadata.
 	Metadata func(agent string) (*fence.Metadata, error)
-	// Space measures the file system of a folder.
+	// Space measures the file system that contains path.
 	Space func(path string) (Space, error)
 }
 
-// check is one subject.
+// check is a named check of one subject.
 type check struct {
 	name string
-	look func(ctx context.Context, h *host, say *notes) error // an error: it cannot look
+	look func(ctx context.Context, h *host, say *notes) error // an error means that the check could not complete
 }
 
-// checks are all, in the order in which findings are shown.
+// checks returns all checks, in the order in which their findings are shown.
 func checks() []check {
 	return []check{
 		{"quorum", quorum}, {"releases", releases}, {"cluster.conf", configuration}, {"modes", modes}, {"ring key", ringKey},
@@ -100,7 +97,7 @@ func checks() []check {
 	}
 }
 
-// host is a Host with what several checks ask for, asked once.
+// host is a Host with cached results of the queries that several checks share.
 type host struct {
 	Host
 	survey storage.Survey
@@ -108,7 +105,7 @@ type host struct {
 	links  func() (interfaces, error)
 }
 
-// Examine runs all checks. It ends in checkTime and little more.
+// Examine runs all checks. It returns shortly after checkTime at the latest.
 func Examine(ctx context.Context, h Host) cluster.Examination {
 	return examine(ctx, h, checks(), checkTime)
 }
@@ -132,10 +129,10 @@ func examine(ctx context.Context, given Host, all []check, limit time.Duration) 
 		var err error
 		select {
 		case err = <-ends[i]:
-		case <-ctx.Done(): // it may hang in the kernel, and is left behind
+		case <-ctx.Done(): // the check may hang in the kernel, so it is abandoned
 			select {
 			case err = <-ends[i]:
-			case <-time.After(limit / 20): // for those that heed ctx
+			case <-time.After(limit / 20): // grace period for checks that honor ctx
 				err = context.Cause(ctx)
 			}
 		}
@@ -148,7 +145,8 @@ func examine(ctx context.Context, given Host, all []check, limit time.Duration) 
 	return e
 }
 
-// shorten keeps the worst findings, and counts the others in a last one.
+// shorten limits the list to maxFindings. It keeps the most severe findings, and adds one that counts the
+// others.
 func shorten(all []cluster.Finding) []cluster.Finding {
 	if len(all) <= maxFindings {
 		return all
@@ -159,8 +157,8 @@ func shorten(all []cluster.Finding) []cluster.Finding {
 		Text: fmt.Sprintf("%d more findings are not shown; fix the others and run cmand doctor again", len(rest))})
 }
 
-// notes are what a check has found. The check may still run after its notes were
-// taken.
+// notes collects the findings and facts of one check. A check that has timed out may still add to them after
+// they have been read.
 type notes struct {
 	check string
 	host  Host
@@ -173,8 +171,8 @@ func newNotes(check string, h Host) *notes {
 	return &notes{check: check, host: h, facts: map[string]map[string]string{}}
 }
 
-// fault, warn and advise note a finding: the command that mends it, which may be
-// empty, and a sentence.
+// fault, warn and advise record an error, a warning and advice. command is the command that fixes the
+// problem, and may be empty.
 func (n *notes) fault(command, format string, args ...any) {
 	n.say(cluster.FoundError, command, fmt.Sprintf(format, args...))
 }
@@ -200,7 +198,7 @@ func (n *notes) add(check, severity, command, text string) {
 	}
 }
 
-// fact notes something to be compared with what other nodes say of the same.
+// fact records a value that Compare checks against the same item on the other nodes.
 func (n *notes) fact(subject, about, value string) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -210,7 +208,7 @@ func (n *notes) fact(subject, about, value string) {
 	n.facts[subject][about] = value
 }
 
-// into adds what has been found until now.
+// into adds the findings and facts recorded so far to e.
 func (n *notes) into(e *cluster.Examination) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

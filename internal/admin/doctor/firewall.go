@@ -11,9 +11,9 @@ import (
 	"strings"
 )
 
-// firewall looks for rules that certainly drop what corosync of another node
-// sends here, or what it sends there first: where all nodes let out answers alone,
-// none begins. A rule set that lets it pass under some condition is left alone.
+// firewall reports rules that are certain to drop incoming corosync traffic, or outgoing traffic that is not
+// a reply. If all nodes allow only replies, no node can send the first packet. Rules that might let the
+// traffic pass are not reported.
 func firewall(ctx context.Context, h *host, say *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil
@@ -39,11 +39,11 @@ func firewall(ctx context.Context, h *host, say *notes) error {
 	for link, own := range addressNames(*h.Node) {
 		here, err := h.locate(ctx, own)
 		if err != nil {
-			continue // said by names
+			continue // the names check reports this
 		}
 		d := all.with(here)
 		if d == nil {
-			continue // said by links
+			continue // the links check reports this
 		}
 		port := cmp.Or(h.Conf.Port, 5405)
 		if link > 0 {
@@ -70,8 +70,8 @@ func firewall(ctx context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// open is the command that lets corosync's packets from another node in (side saddr),
-// or those to it out (daddr), and keeps it so after a boot.
+// open returns the command that permanently allows corosync traffic from another node (side "saddr") or to it
+// (side "daddr").
 func (h *host) open(chain string, other netip.Addr, port int, side string) string {
 	switch {
 	case strings.Contains(chain, " firewalld "):
@@ -89,7 +89,7 @@ func (h *host) open(chain string, other netip.Addr, port int, side string) strin
 	return fmt.Sprintf("nft insert rule %s %s %s %s udp dport %d accept; editor /etc/nftables.conf # to make the rule persistent", chain, family, side, other, port)
 }
 
-// chain is a list of rules; one with a hook is where packets come in.
+// chain is an nftables chain. Packets enter the rule set at the chains that have a hook.
 type chain struct {
 	Family string `json:"family"`
 	Table  string `json:"table"`
@@ -101,10 +101,10 @@ type chain struct {
 
 func (c chain) String() string { return c.Family + " " + c.Table + " " + c.Name }
 
-// statement is one word of a rule: its name, and what it is given.
+// statement is one statement of a rule. It maps the statement's name to its argument.
 type statement map[string]json.RawMessage
 
-// ruleset are the chains of nftables, in order (libnftables-json(5)).
+// ruleset holds the nftables chains, in the order listed by nft (libnftables-json(5)).
 type ruleset []*chain
 
 func parseRules(text string) (ruleset, error) {
@@ -128,7 +128,7 @@ func parseRules(text string) (ruleset, error) {
 			rules = append(rules, o.Chain)
 		}
 	}
-	for _, o := range all.Objects { // a chain may stand behind the rules that name it
+	for _, o := range all.Objects { // second pass: a chain may be listed after its rules
 		if o.Rule == nil {
 			continue
 		}

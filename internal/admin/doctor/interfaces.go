@@ -10,11 +10,11 @@ import (
 	"fangnetz/internal/host/readiness"
 )
 
-// device is a network interface, as `ip -json -details address` tells of it.
+// device is a network interface, as reported by `ip -json -details address`.
 type device struct {
 	Name   string   `json:"ifname"`
-	Link   string   `json:"link"`   // of a VLAN: what it goes over
-	Master string   `json:"master"` // bridge or bond that it belongs to
+	Link   string   `json:"link"`   // parent interface of a VLAN
+	Master string   `json:"master"` // bridge or bond that the interface belongs to
 	MTU    int      `json:"mtu"`
 	Flags  []string `json:"flags"`
 	Info   struct {
@@ -26,7 +26,7 @@ type device struct {
 	} `json:"addr_info"`
 }
 
-// up reports whether it is on, and has a carrier.
+// up reports whether the interface is up and has a carrier.
 func (d device) up() bool {
 	return slices.Contains(d.Flags, "UP") && slices.Contains(d.Flags, "LOWER_UP")
 }
@@ -45,7 +45,7 @@ func readInterfaces(ctx context.Context, h Host) (interfaces, error) {
 	return all, nil
 }
 
-// named returns the device of that name, nil when there is none.
+// named returns the device with the given name, or nil.
 func (all interfaces) named(name string) *device {
 	for i := range all {
 		if all[i].Name == name {
@@ -55,7 +55,7 @@ func (all interfaces) named(name string) *device {
 	return nil
 }
 
-// with returns the device that has an address, nil when none has.
+// with returns the device that has address a, or nil.
 func (all interfaces) with(a netip.Addr) *device {
 	for i := range all {
 		for _, have := range all[i].Addresses {
@@ -67,7 +67,7 @@ func (all interfaces) with(a netip.Addr) *device {
 	return nil
 }
 
-// ports are what a bridge or a bond has.
+// ports returns the member interfaces of a bridge or bond.
 func (all interfaces) ports(master string) (ports []device) {
 	for _, d := range all {
 		if d.Master == master {
@@ -77,10 +77,10 @@ func (all interfaces) ports(master string) (ports []device) {
 	return ports
 }
 
-// below follows a device down to what is plugged in: under a bridge to its port,
-// under a VLAN to what it goes over.
+// below returns the lowest device under d, normally a physical interface or a bond. It follows a bridge to
+// its uplink port and a VLAN to its parent.
 func (all interfaces) below(d device) device {
-	for range all { // no further than there are devices
+	for range all { // bounded, in case of a cycle
 		var next *device
 		switch d.Info.Kind {
 		case "bridge":

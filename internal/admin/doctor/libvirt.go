@@ -12,8 +12,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// libvirt asks libvirtd for its release and QEMU's, and looks at the service that
-// would handle machines beside cmand.
+// libvirt records the versions of libvirtd and QEMU. It also warns if libvirt-guests is enabled, because that
+// service would start and stop VMs independently of cmand.
 func libvirt(ctx context.Context, h *host, say *notes) error {
 	if !slices.ContainsFunc(h.Conf.Services, func(s conf.Service) bool { return s.VM != nil }) {
 		return nil
@@ -27,7 +27,7 @@ func libvirt(ctx context.Context, h *host, say *notes) error {
 		return nil
 	}
 	if ctx.Err() != nil {
-		return err // it may be busy: when it has just been started it asks each QEMU what it can do
+		return err // libvirtd may just be busy: after a start it probes the capabilities of each QEMU binary
 	}
 	if err != nil {
 		say.fault(readiness.RestartLibvirt(h.Root), "libvirtd is not responding, so no VM can start on this node: %v", err)
@@ -46,7 +46,7 @@ func libvirt(ctx context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// autostart looks for machines that libvirt would start by itself.
+// autostart reports managed VMs that libvirt would start at boot.
 func autostart(_ context.Context, h *host, say *notes) error {
 	for _, svc := range h.Conf.Services {
 		if svc.VM != nil && h.exists("/etc/libvirt/qemu/autostart", filepath.Base(svc.Name)+".xml") {
@@ -56,8 +56,8 @@ func autostart(_ context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// locks looks what keeps two hosts from writing to one disk, should all else fail,
-// and which disks that does not cover.
+// locks checks libvirt's disk locking, the last protection against two hosts writing to one disk. It also
+// reports the disks that the locking does not cover.
 func locks(_ context.Context, h *host, say *notes) error {
 	machines := h.vms()
 	if len(h.Conf.Nodes) < 2 || len(machines) == 0 {

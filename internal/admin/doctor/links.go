@@ -7,14 +7,14 @@ import (
 	"slices"
 )
 
-// bondModes are those that Red Hat supports for the network of a cluster: 0, 1, 2
-// and 4. What the others do when a link fails depends on the switches.
+// bondModes are the bonding modes that Red Hat supports for a cluster network: 0, 1, 2 and 4. In the other
+// modes, the behavior after a link failure depends on the network switches.
 var bondModes = []string{"balance-rr", "active-backup", "balance-xor", "802.3ad"}
 
 const secondLink = "man cluster.conf # add an altname, or bond two interfaces with mode=active-backup miimon=100"
 
-// redundancy looks for a single point of failure of the cluster's network: it needs
-// a bond of two interfaces that are up, or a second link.
+// redundancy reports single points of failure in the cluster network. A node needs either a bond of two
+// interfaces that are up, or a second link.
 func redundancy(ctx context.Context, h *host, say *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil
@@ -27,7 +27,7 @@ func redundancy(ctx context.Context, h *host, say *notes) error {
 	for _, name := range addressNames(*h.Node) {
 		at, err := h.locate(ctx, name)
 		if err != nil {
-			continue // said by names
+			continue // the names check reports this
 		}
 		d := all.with(at)
 		switch {
@@ -53,7 +53,7 @@ func redundancy(ctx context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// bond looks at a bond that carries a link.
+// bond checks a bond that carries a cluster link.
 func (all interfaces) bond(say *notes, d device) {
 	var how struct {
 		Mode   string `json:"mode"`
@@ -82,7 +82,8 @@ func (all interfaces) bond(say *notes, d device) {
 	}
 }
 
-// snooping looks for a bridge that forgets which ports want corosync's multicast.
+// snooping reports a bridge that will stop forwarding corosync's multicast, because it has IGMP snooping but
+// no querier.
 func (h *host) snooping(say *notes, d device) {
 	var how struct {
 		Snooping int `json:"mcast_snooping"`

@@ -14,8 +14,8 @@ import (
 
 var clvm = regexp.MustCompile(`(?m)^\s*locking_type\s*=\s*3`)
 
-// volumeGroups checks what protects a volume group that several nodes use:
-// clvmd once, lvmlockd today (lvmlockd(8)).
+// volumeGroups checks the locking of volume groups that several nodes use. RHCS used clvmd; current LVM uses
+// lvmlockd (lvmlockd(8)).
 func volumeGroups(ctx context.Context, h *host, say *notes) error {
 	if clvm.MatchString(h.read("/etc/lvm/lvm.conf")) {
 		say.warn("lvmconf --enable-cluster", "lvm.conf selects clvmd (locking_type = 3), which LVM no longer supports; use lvmlockd")
@@ -26,7 +26,7 @@ func volumeGroups(ctx context.Context, h *host, say *notes) error {
 	}
 	all, err := lvm.Command(h.Run).PhysicalVolumes(ctx)
 	if errors.Is(err, exec.ErrNotFound) {
-		return nil // there are none, or none that this node can use
+		return nil // without LVM, this node cannot use any volume group
 	}
 	if err != nil {
 		return err
@@ -41,7 +41,7 @@ func volumeGroups(ctx context.Context, h *host, say *notes) error {
 				fix = "systemctl enable --now lvmlockd lvmlocks; vgchange --lock-start " + g.Group
 			}
 			say.fault(fix, "volume group %s is shared (%s), but lvmlockd is not running, so this node cannot activate its volumes", g.Group, g.LockType)
-		case !shared && g.SystemID == "": // which other nodes see it? Hosts made from one image have groups of one UUID on disks of their own
+		case !shared && g.SystemID == "": // identify the group by UUID and disk: cloned hosts have the same UUID on separate disks
 			if id := h.survey.DeviceID(ctx, g.Device); id != "" && !strings.Contains(id, "QEMU") {
 				say.fact("volume group", g.GroupUUID+" on "+id, g.Group)
 			}
@@ -50,8 +50,8 @@ func volumeGroups(ctx context.Context, h *host, say *notes) error {
 	return unusableGroups(ctx, h, say, all)
 }
 
-// unusableGroups reports shared groups that belong to another cluster, and devices of this
-// cluster's groups that LVM's devices file hides. visible are the devices that LVM uses.
+// unusableGroups reports shared groups that belong to another cluster, and devices of this cluster's groups
+// that LVM's devices file hides. visible lists the devices that LVM uses.
 func unusableGroups(ctx context.Context, h *host, say *notes, visible []lvm.PhysicalVolume) error {
 	hasDevicesFile := h.exists("/etc/lvm/devices/system.devices")
 	if !hasDevicesFile && !slices.ContainsFunc(visible, func(p lvm.PhysicalVolume) bool { return p.LockType == "dlm" }) {

@@ -7,7 +7,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Merge joins the findings that differ only in their node, and sorts the worst first.
+// Merge combines the findings that differ only in their node, and sorts the most severe first.
 func Merge(findings []cluster.Finding) (merged []cluster.Finding) {
 	nodes := map[cluster.Finding][]string{}
 	for _, f := range findings {

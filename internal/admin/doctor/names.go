@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	slowName = time.Second      // for a name that is not in /etc/hosts
-	slowAddr = 3 * time.Second  // for the name of an address that is not there
-	nameTime = 20 * time.Second // the most that is waited for either
+	slowName = time.Second      // warning threshold for resolving a name that is not in /etc/hosts
+	slowAddr = 3 * time.Second  // the same threshold for the reverse lookup of an address
+	nameTime = 20 * time.Second // total timeout of all lookups
 )
 
-// names looks up what cluster.conf calls the nodes, and the names of their
-// addresses: cmand, sshd and corosync wait for both.
+// names checks the forward and reverse lookups of the node names in cluster.conf. Slow lookups delay cmand,
+// sshd and corosync.
 func names(ctx context.Context, h *host, say *notes) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, nameTime, fmt.Errorf("timed out after %v", nameTime))
 	defer cancel()
@@ -35,10 +35,10 @@ func names(ctx context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// addressNames are those of a node's links, the first one first.
+// addressNames returns the host names of a node's links, in link order.
 func addressNames(n conf.Node) []string { return append([]string{n.Name}, n.AltNames...) }
 
-// name looks at one name.
+// name checks the forward and reverse lookup of one name.
 func (h *host) name(ctx context.Context, say *notes, name string) {
 	hosts := fmt.Sprintf("getent ahosts %s; editor /etc/hosts", name)
 	began := time.Now()
@@ -50,13 +50,13 @@ func (h *host) name(ctx context.Context, say *notes, name string) {
 	case err != nil:
 		say.fault(hosts, "cannot resolve %s to a usable address: %v; add the name to /etc/hosts on every node", name, err)
 		return
-	case took > slowName && !h.listed(name): // else the host is busy
+	case took > slowName && !h.listed(name): // for a name in /etc/hosts, the delay only means a busy host
 		say.warn(hosts, "name resolution took %v for %s; add the name to /etc/hosts on every node", took.Round(100*time.Millisecond), name)
 	}
 	say.fact("address", name, at.String())
 	began = time.Now()
-	wait.Call(ctx, func(ctx context.Context) ([]string, error) { // a resolver may not heed ctx
-		return h.Reverse(ctx, at.String()) // that there is none is an answer too
+	wait.Call(ctx, func(ctx context.Context) ([]string, error) { // a resolver may ignore ctx
+		return h.Reverse(ctx, at.String()) // only the duration matters, not the result
 	})
 	if took := time.Since(began); took > slowAddr && !h.listed(at.String()) {
 		say.warn(hosts, "reverse DNS lookup takes more than %v for %s (%s), which delays SSH logins and the start of cmand; add the address to /etc/hosts", slowAddr, at, name)
@@ -70,8 +70,8 @@ func (h *host) listed(word string) bool {
 
 var errLoopback = errors.New("the name has only a loopback address, which other nodes cannot reach")
 
-// locate returns the address that the ring uses for a name: IPv4 before IPv6, and
-// none that every host has.
+// locate returns the address that corosync uses for a name. It prefers IPv4 to IPv6 and ignores loopback
+// addresses.
 func (h *host) locate(ctx context.Context, name string) (netip.Addr, error) {
 	found, err := h.Lookup(ctx, name)
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"sync"
 )
 
-// headers are those of IP and ICMP, bytes.
+// headers returns the combined size of the IP and ICMP headers, in bytes.
 func headers(a netip.Addr) int {
 	if a.Is6() {
 		return 48
@@ -18,8 +18,8 @@ func headers(a netip.Addr) int {
 	return 28
 }
 
-// packets looks whether the largest packets of this node's interfaces reach the
-// others: where they get lost, small ones pass, and migrations hang.
+// packets checks whether MTU-sized packets from this node reach the other nodes. If only small packets get
+// through, migrations hang.
 func packets(ctx context.Context, h *host, say *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil
@@ -32,11 +32,11 @@ func packets(ctx context.Context, h *host, say *notes) error {
 	for link, name := range addressNames(*h.Node) {
 		at, err := h.locate(ctx, name)
 		if err != nil {
-			continue // said by names
+			continue // the names check reports this
 		}
 		d := all.with(at)
 		if d == nil {
-			continue // said by links
+			continue // the links check reports this
 		}
 		say.fact("mtu", fmt.Sprintf("link %d", link), strconv.Itoa(d.MTU))
 		if h.Conf.Totem.NetMTU > d.MTU {
@@ -52,12 +52,12 @@ func packets(ctx context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// ping sends another node the largest packets that may not be cut, and if they
-// get lost, small ones.
+// ping sends MTU-sized packets with the don't-fragment flag to another node. If they are lost, it tries small
+// packets.
 func (h *host) ping(ctx context.Context, say *notes, name string, mtu int) {
 	to, err := h.locate(ctx, name)
 	if err != nil {
-		return // said by names
+		return // the names check reports this
 	}
 	send := func(size int) error {
 		_, err := h.Run(ctx, "ping", "-n", "-q", "-c", "3", "-i", "0.3", "-w", "4", "-M", "do", "-s", strconv.Itoa(size-headers(to)), to.String())

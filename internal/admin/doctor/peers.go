@@ -10,8 +10,8 @@ import (
 // All pairs would be quadratic, and would exceed the ten simultaneous logins that sshd allows by default.
 const sampledPeers = 4
 
-// peers returns the nodes that this one logs in to and pings. A sample has those that follow it
-// in cluster.conf, cyclically, so that every node is contacted equally often.
+// peers returns the nodes that this node logs in to and pings. With SamplePeers, it returns only the next few
+// nodes in cluster.conf, wrapping around, so that every node is contacted equally often.
 func (h *Host) peers() []conf.Node {
 	nodes := h.Conf.Nodes
 	me := slices.IndexFunc(nodes, func(n conf.Node) bool { return n.Name == h.Node.Name })

@@ -2,7 +2,7 @@ package doctor
 
 import "fangnetz/internal/model/cluster"
 
-// quorumDevice reports what would keep the device from deciding the next failure.
+// quorumDevice reports problems that would keep the quorum device from breaking the tie in the next failure.
 func quorumDevice(st cluster.Status, say *notes) {
 	d := st.Device
 	if d == nil {

@@ -7,7 +7,8 @@ import (
 
 var quotedNumber = regexp.MustCompile(`version '([^']+)'`)
 
-// releases notes what nodes should have alike; libvirt tells its own and QEMU's.
+// releases records the versions of cmand and corosync, which should match on all nodes. The libvirt check
+// records those of libvirt and QEMU.
 func releases(ctx context.Context, h *host, say *notes) error {
 	say.fact("release", "cmand", h.Release)
 	if len(h.Conf.Nodes) < 2 {

@@ -11,18 +11,18 @@ import (
 	"fangnetz/internal/sys/mounts"
 )
 
-// units are what distributions call the servers of a type of resource.
+// units maps a resource type to the names that distributions use for the system service of its server.
 var units = map[string][]string{
 	"apache": {"apache2", "httpd"}, "mysql": {"mariadb", "mysql", "mysqld"}, "postgres-8": {"postgresql"},
 	"named": {"named", "bind9"}, "openldap": {"slapd"},
 }
 
-// resources looks whether this node does by itself at boot what a service does: a disk
-// that two nodes mount is destroyed. It also reports missing scripts and agents.
+// resources reports cluster resources that this node also mounts or starts by itself at boot. A file system
+// that two nodes mount is corrupted. It also reports missing scripts and agents.
 func resources(ctx context.Context, h *host, say *notes) error {
 	text, err := conf.ReadFile(h.path(h.File))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // another check says so
+		return nil // the cluster.conf check reports this
 	}
 	if err != nil {
 		return err
@@ -37,7 +37,7 @@ func resources(ctx context.Context, h *host, say *notes) error {
 	return missingSoftware(ctx, h, say, doc)
 }
 
-// atBoot looks at all that is below an element.
+// atBoot reports the resources below parent that are also in fstab or enabled at boot.
 func atBoot(h *host, say *notes, parent conf.Element, fstab mounts.Table) {
 	for _, e := range parent.Elements() {
 		attr := func(name string) string { v, _ := e.Attr(name); return v }

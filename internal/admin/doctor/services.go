@@ -13,10 +13,10 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// foreign are daemons that do what cmand does, and would be in its way.
+// foreign lists the system services that conflict with cmand.
 var foreign = []string{"corosync", "pacemaker"}
 
-// services looks what starts with this host.
+// services checks which system services start at boot.
 func services(_ context.Context, h *host, say *notes) error {
 	for _, name := range foreign {
 		if h.starts(name) {
@@ -29,8 +29,8 @@ func services(_ context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// starts reports whether a service starts with the host: a unit that some target
-// wants, or a link of the older init, and that is not masked, by a file without text.
+// starts reports whether a service starts at boot: a systemd target wants its unit, or it has a SysV init
+// link. It returns false for a masked unit, whose unit file reads as empty.
 func (h *Host) starts(name string) bool {
 	if unit := "/etc/systemd/system/" + name + ".service"; h.exists(unit) && h.read(unit) == "" {
 		return false
@@ -38,14 +38,13 @@ func (h *Host) starts(name string) bool {
 	return len(h.glob("/etc/systemd/system/*.wants/"+name+".service"))+len(h.glob("/etc/rc[2-5].d/S[0-9][0-9]"+name)) > 0
 }
 
-// runtimeWatchdog is the setting by which systemd takes the device
-// (systemd-system.conf(5)).
+// runtimeWatchdog matches the setting that makes systemd open the watchdog device (systemd-system.conf(5)).
 var runtimeWatchdog = regexp.MustCompile(`(?m)^\s*RuntimeWatchdogSec\s*=\s*(\S+)`)
 
-// watchdog looks for a device that resets this node when its kernel hangs.
+// watchdog checks that cmand can use a watchdog device, which resets this node if its kernel hangs.
 func watchdog(_ context.Context, h *host, say *notes) error {
 	if len(h.Conf.Nodes) < 2 {
-		return nil // it has no quorum to lose
+		return nil // a single node cannot lose quorum
 	}
 	if len(h.glob("/dev/watchdog*")) == 0 {
 		say.advise("modprobe softdog; echo softdog >/etc/modules-load.d/softdog.conf", "there is no watchdog device, so only a fence device can reset this node if its kernel hangs")
@@ -58,14 +57,14 @@ func watchdog(_ context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// powerKey is what logind does when the power button is pressed (logind.conf(5)).
+// powerKey matches logind's setting for the power button (logind.conf(5)).
 var powerKey = regexp.MustCompile(`(?m)^\s*HandlePowerKey\s*=\s*(\S+)`)
 
-// controllers are the agents, by the begin of their names, that ask the node's own
-// management controller. Some of those press the power button.
+// controllers lists the name prefixes of the fence agents that use the node's own BMC. Some of them simulate
+// a press of the power button.
 var controllers = []string{"fence_ipmilan", "fence_idrac", "fence_drac", "fence_ilo", "fence_imm", "fence_rsa", "fence_rsb", "fence_redfish", "fence_amt"}
 
-// usesController reports whether a fence method depends on the node's management controller.
+// usesController reports whether a fence method depends on the node's BMC.
 func (h *host) usesController(m conf.FenceMethod) bool {
 	return slices.ContainsFunc(h.Conf.FenceDevices, func(fd conf.FenceDevice) bool {
 		used := slices.ContainsFunc(m.Devices, func(d conf.Device) bool { return d.Name == fd.Name })
@@ -73,7 +72,7 @@ func (h *host) usesController(m conf.FenceMethod) bool {
 	})
 }
 
-// fenceMethods looks for a method that works when the node has no power.
+// fenceMethods checks that the node has a fence method that works after it has lost power.
 func fenceMethods(_ context.Context, h *host, say *notes) error {
 	independent := slices.ContainsFunc(h.Node.Fence, func(m conf.FenceMethod) bool { return len(m.Devices) > 0 && !h.usesController(m) })
 	if len(h.Conf.Nodes) > 1 && !independent && slices.ContainsFunc(h.Node.Fence, h.usesController) {
@@ -83,7 +82,7 @@ func fenceMethods(_ context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// powerButton looks whether this node would take a fencing for a wish to shut down.
+// powerButton checks whether this node would respond to fencing with a graceful shutdown.
 func powerButton(_ context.Context, h *host, say *notes) error {
 	if !h.exists("/run/systemd/system") {
 		return nil
@@ -102,19 +101,19 @@ func powerButton(_ context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// Less than this is little space: a share of the file system, and bytes.
+// A file system is low on space if its free space is below both of these limits.
 const (
-	littleShare = 20 // a twentieth
+	littleShare = 20 // divisor: one twentieth of the size
 	littleSpace = 256 << 20
 )
 
-// space looks whether there is room for what cmand, corosync and libvirt write.
+// space checks the free space and inodes in the directories that cmand, corosync and libvirt write to.
 func space(ctx context.Context, h *host, say *notes) error {
 	if p := readiness.Probe(ctx, readiness.Node{Root: h.survey.Root}, readiness.SystemDisk(filepath.Dir(h.File), h.StateDir, h.RunDir)); p != nil {
 		say.problem(*p, nil)
 	}
 	var errs error
-	seen := map[Space]bool{} // folders of one file system have the same
+	seen := map[Space]bool{} // directories on the same file system have equal values
 	for _, dir := range []string{filepath.Dir(h.File), h.StateDir, h.RunDir, "/var/log/cluster", "/var/lib/libvirt", "/var/log"} {
 		s, err := h.Space(h.path(dir))
 		if errors.Is(err, fs.ErrNotExist) {
@@ -135,7 +134,7 @@ func space(ctx context.Context, h *host, say *notes) error {
 	return errs
 }
 
-// lines are the settings of a file without comments.
+// lines returns the nonblank lines of a configuration file, without comments.
 func lines(text string) (all []string) {
 	for line := range strings.Lines(text) {
 		line, _, _ = strings.Cut(line, "#")

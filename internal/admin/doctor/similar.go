@@ -8,13 +8,14 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// minSeries is the number of similar findings from which only the first is shown in full.
+// minSeries is the minimum number of similar findings that are condensed into a Series.
 const minSeries = 4
 
-// Series is a finding together with those that say the same of other nodes, devices or VMs.
+// Series is a finding together with the similar findings about other nodes, devices or VMs.
 type Series struct {
 	cluster.Finding
-	// Others has the words in which each further finding differs, after its nodes if those differ too.
+	// Others has one entry per similar finding: the words that differ, followed by its nodes if those differ
+	// too.
 	Others []string
 }
 
@@ -59,8 +60,8 @@ func Condense(merged []cluster.Finding) (all []Series) {
 	return all
 }
 
-// differences returns the words of b that differ from those of a, without punctuation.
-// It reports false if the lengths differ, or more words than the limit.
+// differences returns the words of b that differ from those of a, without punctuation. It reports false if
+// the lengths differ or more than limit words differ.
 func differences(a, b []string, limit int) (words []string, ok bool) {
 	if len(a) != len(b) {
 		return nil, false

@@ -9,7 +9,8 @@ import (
 	"fangnetz/internal/host/readiness"
 )
 
-// loginTime is what a login may take: a node that hangs is reported by name.
+// loginTime is the timeout of an SSH login. It is shorter than checkTime, so that a hung node is reported by
+// name.
 const loginTime = 45 * time.Second
 
 // logins logs in to other nodes as a migration would.

@@ -10,8 +10,7 @@ import (
 	"strings"
 )
 
-// iscsi looks at the sessions of this node, and at those that should be there
-// (iscsiadm(8)).
+// iscsi reports iSCSI sessions that have failed, are missing, or would not survive a reboot (iscsiadm(8)).
 func iscsi(_ context.Context, h *host, say *notes) error {
 	logged := map[string]bool{}
 	for _, dir := range h.glob("/sys/class/iscsi_session/session*") {
@@ -46,17 +45,16 @@ func iscsi(_ context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// pathState is a path of a multipath map in what the kernel says of that: its device,
-// and A for active or F for failed.
+// pathState matches one path in the dmsetup status of a multipath map: its device number, and A for active or
+// F for failed.
 var pathState = regexp.MustCompile(` (\d+:\d+) ([AF])\b`)
 
-// multipath looks for paths to disks that have failed, and disks with several
-// paths that nothing joins.
+// multipath reports failed paths to disks, and disks with several paths that are in no multipath map.
 func multipath(ctx context.Context, h *host, say *notes) error {
-	loose := map[string][]string{} // disks that are in no map, by what they are called
+	loose := map[string][]string{} // disks that are in no map, by WWID
 	for _, dir := range h.glob("/sys/block/sd*") {
 		id := h.read(dir, "device/wwid")
-		if strings.HasPrefix(id, "naa.") && len(h.glob(dir+"/holders/*")) == 0 { // other names are not always a disk's own
+		if strings.HasPrefix(id, "naa.") && len(h.glob(dir+"/holders/*")) == 0 { // other kinds of ID are not always unique
 			loose[id] = append(loose[id], filepath.Base(dir))
 		}
 	}

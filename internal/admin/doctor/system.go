@@ -16,15 +16,14 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// maxOutput bounds what is kept of a command's output, bytes.
+// maxOutput is the maximum size of a command's output that is kept, in bytes.
 const maxOutput = 8 << 20
 
-// Command runs a program as [Host] wants it. At the end of ctx it is killed, with
-// what it has started.
+// Command implements the Run field of [Host]. When ctx is done, it kills the program and its children.
 func Command(ctx context.Context, argv ...string) (string, error) {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C")
-	cmd.WaitDelay = 10 * time.Second // it counts from the program's end, too
+	cmd.WaitDelay = 10 * time.Second // also applies after a normal exit
 	out, complaint := proc.Head(maxOutput), proc.Head(4<<10)
 	cmd.Stdout, cmd.Stderr = out, complaint
 	err := proc.Run(ctx, cmd)
@@ -41,10 +40,10 @@ func Command(ctx context.Context, argv ...string) (string, error) {
 	return out.String(), nil
 }
 
-// path is a path of the host.
+// path joins parts and prefixes them with Root.
 func (h *Host) path(parts ...string) string { return filepath.Join(h.Root, filepath.Join(parts...)) }
 
-// read returns the text of a file; empty when it is not there.
+// read returns the trimmed content of a file, or "" if it cannot be read.
 func (h *Host) read(parts ...string) string {
 	text, _ := os.ReadFile(h.path(parts...))
 	return strings.TrimSpace(string(text))
@@ -55,7 +54,7 @@ func (h *Host) exists(parts ...string) bool {
 	return err == nil
 }
 
-// glob lists paths of the host, without its root.
+// glob returns the paths that match pattern, without the Root prefix.
 func (h *Host) glob(pattern string) []string {
 	found, _ := filepath.Glob(h.path(pattern)) // the patterns are constant
 	for i := range found {
@@ -69,13 +68,13 @@ func (h *Host) runs(name string) bool {
 	return slices.ContainsFunc(h.glob("/proc/[0-9]*/comm"), func(file string) bool { return h.read(file) == name })
 }
 
-// Space is what a file system has left.
+// Space holds the size and free space of a file system.
 type Space struct {
 	Free, Size         uint64 // bytes
-	Inodes, FreeInodes uint64 // Inodes 0: it does not count them
+	Inodes, FreeInodes uint64 // Inodes is 0 if the file system does not count inodes
 }
 
-// Measure is [Host]'s Space.
+// Measure implements the Space field of [Host].
 func Measure(path string) (Space, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(path, &s); err != nil {

@@ -6,12 +6,12 @@ import (
 	"slices"
 )
 
-// packet is what corosync sends: UDP.
+// packet describes a UDP packet of corosync.
 type packet struct {
-	device   string // that it comes in by, or leaves by
+	device   string // the input or output interface
 	from, to netip.Addr
 	port     int
-	first    bool // this node sends it, and the other one has sent nothing yet
+	first    bool // an outgoing packet that is not a reply; otherwise an incoming packet
 }
 
 func (p packet) hook() string {
@@ -21,20 +21,20 @@ func (p packet) hook() string {
 	return "input"
 }
 
-// outcome is what may become of a packet: a set, for a rule may depend on what is
-// not known here.
+// outcome is the set of possible verdicts for a packet. It is a set because a rule may depend on information
+// that this package lacks.
 type outcome int
 
 const (
-	passes  outcome = 1 << iota // the rules have ended without a word
-	accepts                     //
-	drops                       //
+	passes  outcome = 1 << iota // no rule gave a verdict
+	accepts                     // a rule accepts the packet
+	drops                       // a rule drops or rejects the packet
 )
 
-// maxJumps is how deep the kernel follows chains.
+// maxJumps is the kernel's limit on nested chain jumps.
 const maxJumps = 16
 
-// drops returns a chain that certainly drops the packet; empty: none does.
+// drops returns the name of a chain that is certain to drop the packet, or "" if there is none.
 func (r ruleset) drops(p packet) string {
 	for _, c := range r {
 		if c.Hook != p.hook() || c.Family == "ip6" && !p.from.Is6() || c.Family == "ip" && !p.from.Is4() || !slices.Contains([]string{"ip", "ip6", "inet"}, c.Family) {
@@ -51,7 +51,7 @@ func (r ruleset) drops(p packet) string {
 	return ""
 }
 
-// through is what becomes of the packet in a chain.
+// through returns the possible outcomes for the packet in chain c.
 func (r ruleset) through(c *chain, p packet, depth int) outcome {
 	var end outcome
 	for _, rule := range c.rules {
@@ -76,7 +76,7 @@ func (r ruleset) through(c *chain, p packet, depth int) outcome {
 				case "jump", "goto":
 					out = r.jump(c, given, p, depth)
 					if word == "goto" && out&passes != 0 && fits != no {
-						out = passes | accepts // it does not come back: the policy, or another chain
+						out = passes | accepts // goto does not return: the policy or a calling chain decides
 					}
 				default: // limit, vmap, xt and others may do anything
 					fits, out = min(fits, maybe), out|accepts
@@ -109,7 +109,7 @@ func (r ruleset) jump(from *chain, given json.RawMessage, p packet, depth int) o
 	return passes | accepts | drops
 }
 
-// answer is whether a condition holds.
+// answer is the three-valued result of a condition.
 type answer int
 
 const (
@@ -118,13 +118,13 @@ const (
 	yes
 )
 
-// match looks at one condition of a rule.
+// match evaluates one condition of a rule.
 func (p packet) match(given json.RawMessage) answer {
 	var m struct {
 		Op   string `json:"op"`
 		Left struct {
 			Meta    struct{ Key string }
-			CT      struct{ Key string } // of connections that are known
+			CT      struct{ Key string } // connection tracking
 			Payload struct{ Protocol, Field string }
 		} `json:"left"`
 		Right any `json:"right"`
@@ -161,7 +161,7 @@ func (p packet) match(given json.RawMessage) answer {
 	return maybe
 }
 
-// equal compares a value with what nft writes for one or many.
+// equal compares a packet's value with an nft expression: a single value, a set, a range or a prefix.
 func equal(mine, right any) answer {
 	switch right := right.(type) {
 	case float64:

@@ -34,7 +34,7 @@ func readMachines(ctx context.Context, h Host) []vm {
 	return all
 }
 
-// disks notes which block devices the VMs write to, so that the nodes can compare them.
+// disks records the IDs of the block devices that the VMs write to, for comparison between nodes.
 func disks(ctx context.Context, h *host, say *notes) error {
 	for _, m := range h.vms() {
 		for _, d := range m.domain.Disks {
@@ -58,7 +58,7 @@ func vmReadiness(ctx context.Context, h *host, say *notes) error {
 	}
 	nfs(h, say, report.Uses)
 	var problems []readiness.Problem
-	services := map[readiness.Problem][]string{} // by problem, without what differs between VMs
+	services := map[readiness.Problem][]string{} // keyed by severity and text only, because other fields differ between VMs
 	for _, svc := range vms {
 		for _, p := range report.Problems[svc.FullName()] {
 			key := readiness.Problem{Severity: p.Severity, Text: p.Text}
@@ -88,7 +88,7 @@ func vmReadiness(ctx context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// effects give the severity of a problem's finding, and what the problem means for VMs.
+// effects maps the severity of a problem to the severity of its finding and to the consequence for VMs.
 var effects = map[cluster.Severity]struct{ severity, text string }{
 	cluster.Hung:                {cluster.FoundError, " cannot run on this node"},
 	cluster.Failing:             {cluster.FoundError, " cannot run on this node"},
@@ -96,13 +96,13 @@ var effects = map[cluster.Severity]struct{ severity, text string }{
 	cluster.StartBlocker:        {cluster.FoundError, " cannot start on this node"},
 	cluster.MigrationBlocker:    {cluster.FoundAdvice, " cannot be live-migrated"},
 	readiness.RelocationBlocker: {cluster.FoundAdvice, " cannot be relocated"},
-	cluster.Unchecked:           {cluster.FoundAdvice, ""}, // a warning could never be cleared
+	cluster.Unchecked:           {cluster.FoundAdvice, ""}, // only advice, because a warning could never be cleared
 }
 
-// maxNamed is the number of VMs that a finding names.
+// maxNamed is the maximum number of VMs that a finding names.
 const maxNamed = 5
 
-// problem notes the result of a check or probe, once for all services that it affects.
+// problem records the result of a check or probe as one finding for all services that it affects.
 func (n *notes) problem(p readiness.Problem, services []string) {
 	effect, subject := effects[p.Severity], strings.Join(services[:min(len(services), maxNamed)], ", ")
 	if more := len(services) - maxNamed; more > 0 {
