@@ -17,7 +17,7 @@ var capacityVerbs = []verb{
 	{name: "protection", help: "show the services that would not survive the failure of a node", answer: (*World).protection},
 }
 
-// sizes are what the nodes measure.
+// sizes holds the simulated sizes of the hosts and VMs, which the nodes report as measurements.
 type sizes struct {
 	hosts map[cluster.NodeID]*rgmanager.HostSize
 	vms   map[string]cluster.Size

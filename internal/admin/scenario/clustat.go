@@ -7,8 +7,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Clustat is a status as clustat prints it in 80 columns, without the date
-// (clustat, "Text output").
+// Clustat formats a status as clustat prints it in 80 columns, without the date (clustat, "Text output").
 func Clustat(st cluster.Status) string {
 	var b strings.Builder
 	quorum := "Inquorate"
@@ -54,7 +53,8 @@ func Clustat(st cluster.Status) string {
 	return b.String()
 }
 
-// ownerField is the Owner (Last) column: the last owner of what does not run.
+// ownerField returns the Owner (Last) column. For a service that is not running, it shows the last owner in
+// parentheses.
 func ownerField(st cluster.Status, s cluster.Service) string {
 	switch s.State {
 	case cluster.Stopped, cluster.Disabled, cluster.Recoverable, cluster.Failed:

@@ -14,22 +14,21 @@ import (
 // verb is one command of the language.
 type verb struct {
 	name, form, help string
-	text             string // the lines below it, if it takes any: what they are
+	text             string // the kind of inline text that may follow the command; empty if it takes none
 	run              func(w *World, v string, a *args) error
-	answer           func(w *World, a *args) string // a question: nothing happens
-	silent           bool                           // prepares something, and shows nothing
+	answer           func(w *World, a *args) string // set instead of run for a query, which changes nothing
+	silent           bool                           // a setup command, which prints nothing in manual mode
 }
 
-// verbs are all commands but help, in the manual's order.
+// verbs lists all commands except otherVerbs, in the order of the manual.
 var verbs = slices.Concat(
 	[]verb{
 		{name: "cluster", text: "cluster.conf", help: "load the cluster.conf that follows, with all nodes down, in manual mode", run: (*World).reset},
 	}, nodeVerbs, quorumVerbs, serviceVerbs, operationVerbs, requestVerbs, capacityVerbs, healthVerbs, questionVerbs)
 
-// Do plays one command and returns what it led to: an action a line, or the
-// answer of a question. Log lines, history and questions to nodes are left out
-// unless the command is preceded by `verbose`. text are the lines below the
-// command, for the few that take some.
+// Do executes one command and returns its output: one action per line, or the answer to a query. Log lines,
+// history entries and probes are omitted unless the command is prefixed with `verbose`. text is the inline
+// text below the command, for the few commands that take one.
 func (w *World) Do(c Command, text string) (string, error) {
 	w.actions, w.steps = nil, 0
 	all := c.Verb == "verbose" && len(c.Args) > 0
@@ -87,14 +86,15 @@ func (w *World) Do(c Command, text string) (string, error) {
 	return w.shown(all), nil
 }
 
-// TakesText says whether lines follow a command, up to one of dashes.
+// TakesText reports whether inline text follows the command. A line of dashes ends that text.
 func TakesText(c Command) bool {
 	return slices.ContainsFunc(verbs, func(v verb) bool {
 		return v.text != "" && v.name == c.Verb && len(c.Args) == 0
 	})
 }
 
-// shown is what the latest command led to.
+// shown formats the actions of the latest command. If all is set, it includes log lines, history entries and
+// probes.
 func (w *World) shown(all bool) string {
 	var b strings.Builder
 	for _, a := range w.actions {
@@ -113,8 +113,7 @@ func (w *World) shown(all bool) string {
 	return b.String()
 }
 
-// Line is an action with the nodes' names, except in texts that are made for
-// people.
+// Line formats an action with node names instead of IDs. Log messages and history reasons are left unchanged.
 func (w *World) Line(a rgmanager.Action) string {
 	switch a := a.(type) {
 	case rgmanager.Note:
@@ -131,7 +130,7 @@ func (w *World) Line(a rgmanager.Action) string {
 	return w.m.Named(a.String())
 }
 
-// help lists the commands of some names, or all of them.
+// help describes the named commands, or all commands if there are no names.
 func help(names ...string) (string, error) {
 	var b strings.Builder
 	for _, v := range slices.Concat(verbs, otherVerbs) {
@@ -148,7 +147,7 @@ func help(names ...string) (string, error) {
 	return b.String(), nil
 }
 
-// otherVerbs are commands about commands. The last is cmand simulate's.
+// otherVerbs lists the meta commands, for help. cmand simulate implements exit itself.
 var otherVerbs = []verb{
 	{name: "clusvcadm", form: "OPTION...", help: "run a clusvcadm command line, such as -M vm:web -m node2"},
 	{name: "verbose", form: "COMMAND", help: "also show log lines, history and probes"},
@@ -156,7 +155,7 @@ var otherVerbs = []verb{
 	{name: "exit", help: "exit the simulator (alias: quit)"},
 }
 
-// typed is a command line of clusvcadm as a scenario's command.
+// typed translates a clusvcadm command line into a scenario command.
 func typed(words []string) (Command, error) {
 	const form = "-e|-d|-s|-r|-M|-R|-Z|-U|-c SERVICE [-m NODE], -e SERVICE -F, -l, -u, -S, --maintenance on|off, --rebalance, --drain NODE or --undrain NODE"
 	var c Command
@@ -196,7 +195,7 @@ func typed(words []string) (Command, error) {
 	return c, nil
 }
 
-// usage is how the command is written.
+// usage returns the syntax of the command.
 func (v verb) usage() string { return strings.TrimSpace(v.preferredName() + " " + v.form) }
 
 func (w *World) reset(_ string, a *args) error {
@@ -209,7 +208,7 @@ func (w *World) reset(_ string, a *args) error {
 	return nil
 }
 
-// nodeVerbs are what happens to nodes.
+// nodeVerbs are the commands that simulate node events.
 var nodeVerbs = []verb{
 	{name: "up", form: "NODE...", help: "start or restart cmand on the nodes", run: func(w *World, _ string, a *args) error {
 		w.quorate = true
@@ -324,7 +323,7 @@ func (w *World) acknowledge(_ string, a *args) error {
 	}
 	for _, a := range twin.Step(ev) {
 		if r, ok := a.(rgmanager.Reply); ok && r.Result == cluster.Success {
-			w.powerOff(id) // the administrator tells the truth
+			w.powerOff(id) // assume that the administrator really powered the node off
 		}
 	}
 	w.step(ev)
@@ -338,7 +337,7 @@ func (w *World) fenceNode(_ string, a *args) error {
 		return fmt.Errorf("no other node is up")
 	}
 	w.requests++
-	if !w.reached.Has(id) && !w.lies(id) { // it is off already, or cannot be seen to go
+	if !w.reached.Has(id) && !w.lies(id) { // the node is already outside the membership, so no view change follows
 		w.powerOff(id)
 	}
 	w.step(rgmanager.Fenced{Victim: id, At: w.now,
@@ -351,7 +350,7 @@ func (w *World) fenceNode(_ string, a *args) error {
 	return nil
 }
 
-// asked is the node whose cmand takes a request.
+// asked returns the node whose cmand receives a request: id, or the first running node if id is 0.
 func (w *World) asked(id cluster.NodeID) (cluster.NodeID, error) {
 	switch {
 	case len(w.up) == 0:

@@ -7,7 +7,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// quorumVerbs concern the quorum device and the expected votes.
+// quorumVerbs are the commands for the quorum device and the expected votes.
 var quorumVerbs = []verb{
 	{name: "device-down", help: "make the quorum disk or arbiter fail", run: (*World).switchDevice},
 	{name: "device-up", help: "restore the quorum disk or arbiter", run: (*World).switchDevice},
@@ -38,7 +38,8 @@ func (w *World) expectVotes(_ string, a *args) error {
 	return nil
 }
 
-// votes reports whether the nodes in the ring have a quorum. A working device votes for them.
+// votes reports whether the nodes in the corosync membership have quorum. A working quorum device adds its
+// votes.
 func (w *World) votes() bool {
 	t := w.m.Conf().Tally(w.reached, w.reached, w.m.ExpectedByHand)
 	return len(w.reached) > 0 && (t.EnoughWithoutDevice() || t.Enough() && !w.deviceDown)
@@ -57,7 +58,8 @@ func (w *World) storeEpochs() {
 	}
 }
 
-// confirmStores reports what the roster and the stamp wait for.
+// confirmStores tells the manager that the members have stored their state, and reports the epoch on the
+// quorum disk if the manager is waiting for it.
 func (w *World) confirmStores() {
 	if w.confirming || !w.m.Quorate || w.m.Roster == "" {
 		return
@@ -75,7 +77,7 @@ func (w *World) confirmStores() {
 	}
 }
 
-// loadEpochs gives a cluster that forms the latest epoch of its members.
+// loadEpochs gives a cluster that is forming the latest epoch that its members have stored.
 func (w *World) loadEpochs() {
 	for _, id := range w.up {
 		if e := w.epochs[id]; !w.m.Quorate && e.Latest() > w.m.Latest() {
@@ -84,7 +86,7 @@ func (w *World) loadEpochs() {
 	}
 }
 
-// Status is the manager's status with the quorum device.
+// Status returns the manager's status, including the quorum device.
 func (w *World) Status() cluster.Status {
 	st := w.m.Status(0)
 	if d := w.m.Conf().Device(); d.Kind != "" {

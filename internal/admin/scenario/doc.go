@@ -1,8 +1,7 @@
-// Package scenario is the language in which tests and people tell a cluster
-// what happens to it, and read what it then does: `down node1`, `enable vm:web
-// on node2`, `fenced node1`, `status`. docs/simulate.md is its manual.
+// Package scenario implements the language in which tests and users describe cluster events and see the
+// cluster's response: `down node1`, `enable vm:web on node2`, `fenced node1`, `status`. Its manual is
+// docs/simulate.md.
 //
-// In a World only the decisions are real: one rgmanager.Manager for all nodes. What the
-// nodes run, and how operations and fencing end, is as the commands say. There is no
-// daemon and no network.
+// In a World, only the decision logic is real: one rgmanager.Manager serves all nodes. The commands determine
+// what the nodes run, and whether operations and fencing succeed. There is no daemon and no network.
 package scenario

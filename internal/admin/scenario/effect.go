@@ -12,13 +12,13 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// carryOut performs a node's action; one that is down does nothing.
+// carryOut performs an action on its node. A node that is down does nothing.
 func (w *World) carryOut(a rgmanager.Action) {
 	if !w.up.Has(a.Node()) {
 		return
 	}
 	word, _, _ := strings.Cut(a.String(), " ")
-	if name := service(a); name != "" { // its earlier operation is cancelled
+	if name := service(a); name != "" { // cancel the service's earlier operation on this node
 		w.stuckActions = slices.DeleteFunc(w.stuckActions, func(b rgmanager.Action) bool { return b.Node() == a.Node() && service(b) == name })
 	}
 	switch a := a.(type) {
@@ -46,7 +46,7 @@ func (w *World) carryOut(a rgmanager.Action) {
 	}
 }
 
-// service is what an action starts, stops or migrates; empty: it does not.
+// service returns the service that an action starts, stops, migrates or convalesces, or "" for other actions.
 func service(a rgmanager.Action) string {
 	switch a := a.(type) {
 	case rgmanager.Start:
@@ -61,7 +61,7 @@ func service(a rgmanager.Action) string {
 	return ""
 }
 
-// end carries out an action and feeds back its end.
+// end completes an action and passes its result to the manager.
 func (w *World) end(a rgmanager.Action) {
 	w.now += 10
 	h := w.hosts.Host(a.Node())
@@ -96,7 +96,7 @@ func (w *World) end(a rgmanager.Action) {
 		}
 		w.done(a.Op, a.On, err)
 	case rgmanager.Stop:
-		w.done(a.Op, a.On, cmp.Or(h.How("stop", a.Service).Do(nil), h.Stop(a.Service))) // it fails even where nothing runs
+		w.done(a.Op, a.On, cmp.Or(h.How("stop", a.Service).Do(nil), h.Stop(a.Service))) // can fail even if the service is not running
 	case rgmanager.Migrate:
 		var to *simhost.Host
 		if w.reached.Has(a.To) {
@@ -128,7 +128,7 @@ func says(err error) string {
 	return err.Error()
 }
 
-// probed is what a node says that it runs.
+// probed returns a node's response to a probe, which lists the services that it runs.
 func (w *World) probed(a rgmanager.Probe) rgmanager.Probed {
 	h := w.hosts.Host(a.On)
 	ev := rgmanager.Probed{Op: a.Op, Node: a.On, At: w.now, Running: h.Names(), Definitions: map[string]rgmanager.Definition{}}
@@ -144,7 +144,7 @@ func (w *World) probed(a rgmanager.Probe) rgmanager.Probed {
 	return ev
 }
 
-// found is whether a node runs the services that it is asked for.
+// found returns a node's response to a Find action: whether it runs each of the requested services.
 func (w *World) found(a rgmanager.Find) rgmanager.Found {
 	h, ev := w.hosts.Host(a.On), rgmanager.Found{Node: a.On, At: w.now}
 	for _, q := range a.Services {
@@ -154,7 +154,8 @@ func (w *World) found(a rgmanager.Find) rgmanager.Found {
 	return ev
 }
 
-// definition is what a node has of a machine, if the scenario says who has one.
+// definition returns a node's definition of a VM. It is empty unless the scenario has used the defined
+// command.
 func (w *World) definition(h *simhost.Host, name string) rgmanager.Definition {
 	if !w.defined {
 		return rgmanager.Definition{}
@@ -162,9 +163,9 @@ func (w *World) definition(h *simhost.Host, name string) rgmanager.Definition {
 	return rgmanager.Definition{XML: h.DefinitionOf(name)}
 }
 
-// fenced ends the fencing of a node: the agent fails, or reports success and
-// has cut its power, unless it lies. Where cmand alone was gone, the ring then
-// loses the node.
+// fenced completes the pending fence attempt against victim. A nonempty why is the agent's error. Otherwise
+// the agent reports success and, unless a false success was injected, fences the node. If the victim was
+// still in the corosync membership, a view change follows.
 func (w *World) fenced(victim cluster.NodeID, why string) error {
 	for _, a := range w.fences {
 		if a.Victim != victim {
@@ -183,10 +184,10 @@ func (w *World) fenced(victim cluster.NodeID, why string) error {
 		switch {
 		case why != "":
 		case !w.lies(victim) && a.Fabric:
-			w.evict(victim) // what runs there cannot write any more
+			w.evict(victim) // fabric fencing: the node's services cannot write to storage
 		case !w.lies(victim):
 			w.powerOff(victim)
-		case !was: // nothing shows that it is a lie
+		case !was: // the cluster cannot detect the false success
 			for _, r := range w.hosts.Host(victim).Runs {
 				r.ByHand = true
 			}
@@ -200,7 +201,8 @@ func (w *World) fenced(victim cluster.NodeID, why string) error {
 	return fmt.Errorf("no fence attempt is pending for %s", w.name(victim))
 }
 
-// device is the method that a fencing tries, and its first device; empty: there is none.
+// device returns the method that a fence attempt uses and its first device, or empty strings if there is no
+// device.
 func (w *World) device(f rgmanager.Fence) (method, device string) {
 	methods := w.m.Conf().NodeByID(f.Victim).Fence
 	if f.Method >= len(methods) || len(methods[f.Method].Devices) == 0 {
@@ -209,12 +211,12 @@ func (w *World) device(f rgmanager.Fence) (method, device string) {
 	return methods[f.Method].Name, methods[f.Method].Devices[0].Name
 }
 
-// lies reports whether the agents that fence a node report success and do nothing.
+// lies reports whether the fence agents for victim report success without fencing it.
 func (w *World) lies(victim cluster.NodeID) bool {
 	return w.hosts.Host(victim).How("fence", victim.String()) == simhost.Lies
 }
 
-// evict ends a node's corosync, its cmand with it, and that its machines.
+// evict kills a node's corosync, which also stops its cmand and its VMs.
 func (w *World) evict(id cluster.NodeID) {
 	if w.up.Has(id) {
 		w.memberLeft(id, cluster.NodeDown)
@@ -223,7 +225,7 @@ func (w *World) evict(id cluster.NodeID) {
 	w.reached = w.reached.Without(id)
 }
 
-// elapse ends the oldest wait that still matters.
+// elapse expires the oldest timer that is still pending.
 func (w *World) elapse() error {
 	w.timers = slices.DeleteFunc(w.timers, func(a rgmanager.Wait) bool { return !w.m.TimerPending(a.ID) })
 	if len(w.timers) == 0 {
@@ -236,14 +238,13 @@ func (w *World) elapse() error {
 	return nil
 }
 
-// lastTry reports whether a fencing is the last of its round, by the last
-// member.
+// lastTry reports whether a fence attempt is the last of its round: the last method, run by the last member.
 func (w *World) lastTry(f rgmanager.Fence) bool {
 	return f.Method+1 >= len(w.m.Conf().NodeByID(f.Victim).Fence) && !slices.ContainsFunc(w.up, func(id cluster.NodeID) bool { return id > f.On })
 }
 
-// settle lets fencing end and time pass until nothing is waited for, or only
-// another attempt at a fencing or a search that keeps failing.
+// settle completes fence attempts and expires timers until nothing is pending, apart from retries of fencing
+// or searches that keep failing.
 func (w *World) settle() {
 	failed, timersLeft := false, 10*len(w.m.Conf().Nodes)
 	for w.broken == nil && timersLeft > 0 {

@@ -14,8 +14,8 @@ var (
 		regexp.QuoteMeta(cluster.FrozenService.String()) + `|` + regexp.QuoteMeta(cluster.ExclusiveConflict.String()) + `)?.*?(?:: |$)`)
 	// ratingLine matches a line of `eligibility` up to the end of its score.
 	ratingLine = regexp.MustCompile(`^\S+ (?:illegal|good|better|best): `)
-	// continuation matches a further line of an explanation, which is indented
-	// or begins with the service that it is about.
+	// continuation matches a continuation line of an explanation, which is indented or begins with a service
+	// name.
 	continuation = regexp.MustCompile(`^( |\w+:\S+: )`)
 )
 

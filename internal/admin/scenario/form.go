@@ -10,29 +10,29 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A form is how a command is written: `SERVICE [on NODE] [by domain]`. Words
-// in capitals stand for something, with dots for one or more of it; what is in
-// brackets may be left out, and comes in any order after the rest.
+// args holds the arguments of a command, parsed according to its form.
 //
-// args are the words of a command, as its form has sorted them.
+// A form is the syntax of a command, such as `SERVICE [on NODE] [by domain]`. Uppercase words are
+// placeholders, and "..." means one or more values. Options in brackets may be omitted, and follow the other
+// arguments in any order.
 type args struct {
 	nodes    []cluster.NodeID
 	services []string
-	words    map[string]string         // by the form's word: STATE, OPERATION, FILE
-	number   map[string]int            // SECONDS, or by the option's first word
+	words    map[string]string         // by placeholder: STATE, OPERATION, FILE
+	number   map[string]int            // by placeholder, such as SECONDS, or by the option's first word
 	node     map[string]cluster.NodeID // by the option's first word: on, at
-	given    map[string]bool           // options without a value, whole
-	text     string                    // lines below the command
+	given    map[string]bool           // the options that were given, by their full text in the form
+	text     string                    // inline text below the command
 }
 
-// misfit says what does not fit a form.
+// misfit is the error for arguments that do not match the command's form.
 type misfit string
 
 func (m misfit) Error() string { return string(m) }
 
 var formField = regexp.MustCompile(`\[[^\]]*\]|\S+`)
 
-// parseArgs reads words according to form. The error names the word.
+// parseArgs parses words according to form. An error names the offending word.
 func (w *World) parseArgs(form string, words []string) (*args, error) {
 	a := &args{words: map[string]string{}, number: map[string]int{}, node: map[string]cluster.NodeID{}, given: map[string]bool{}}
 	var options []string
@@ -62,8 +62,7 @@ func (w *World) parseArgs(form string, words []string) (*args, error) {
 	return a, nil
 }
 
-// option reads the option that words begin with, and returns how many of them
-// it takes.
+// option parses the option at the start of words, and returns the number of words consumed.
 func (w *World) option(a *args, options, words []string) (int, error) {
 	unfit := error(misfit(fmt.Sprintf("%q is not expected here", words[0])))
 	for _, option := range options {
@@ -102,7 +101,7 @@ func (w *World) option(a *args, options, words []string) (int, error) {
 	return 0, unfit
 }
 
-// value reads one word that stands for something.
+// value parses word as the value of the placeholder kind, and stores it in a.
 func (w *World) value(a *args, kind, key, word string) error {
 	switch kind {
 	case "NODE":
@@ -152,7 +151,7 @@ func stateOf(word string) (cluster.State, bool) {
 	return 0, false
 }
 
-// service is the full name of a service; its type may be left out.
+// service returns the full name of a service. The type prefix may be omitted from word.
 func (w *World) service(word string) (string, error) {
 	if w.known[word] {
 		return word, nil

@@ -21,7 +21,7 @@ var healthVerbs = []verb{
 	{name: "incidents", help: "show the incidents, and the VMs without a failover target", answer: (*World).incidents},
 }
 
-// pauseCauses has libvirt's words for each cause.
+// pauseCauses maps each cause of a pause to the message that a real node reports.
 var pauseCauses = map[cluster.Fault]string{
 	cluster.FaultDead: "the QEMU process has ended, but libvirtd has not confirmed that",
 	cluster.FaultIO:   "paused, I/O error", cluster.FaultFull: "paused, I/O error: the storage is full", cluster.FaultWatchdog: "paused, watchdog",
@@ -41,7 +41,7 @@ func (w *World) setNeed(v string, a *args) error {
 	return nil
 }
 
-// reportHealth sends the problems of a node if the manager has others.
+// reportHealth sends a node's problems to the manager if they have changed.
 func (w *World) reportHealth(id cluster.NodeID) {
 	if h := w.hosts.Host(id).Health(); w.up.Has(id) && !w.m.Health(id).Equal(h) {
 		w.step(rgmanager.HealthChanged{Node: id, Health: h})
@@ -61,15 +61,15 @@ func (w *World) pause(_ string, a *args) error {
 	return nil
 }
 
-// resume lets a VM continue, unless resumes were told to fail.
+// resume resumes a paused VM, unless a failure was injected for resume.
 func (w *World) resume(a rgmanager.Resume) {
 	if r, _ := w.m.Record(a.Service); w.hosts.Host(a.On).How("resume", a.Service) == simhost.Works {
 		w.step(rgmanager.Impaired{Node: a.On, Service: a.Service, Op: r.Op})
 	}
 }
 
-// wait keeps a timer for elapse. Without the backoff command, no retry is made and each crash
-// counts as the first.
+// wait stores a timer for elapse. Unless the scenario has used the backoff command, no retry is made and each
+// crash counts as the first.
 func (w *World) wait(a rgmanager.Wait) {
 	switch {
 	case w.backoff || a.Backoff == rgmanager.NoBackoff:

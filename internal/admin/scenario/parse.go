@@ -10,12 +10,12 @@ import (
 
 // Command is one line of a scenario: `down node1  # its power supply breaks`.
 type Command struct {
-	Verb    string // empty: a blank line or a comment alone
+	Verb    string // empty for a blank or comment-only line
 	Args    []string
-	Comment string // what follows the first # that begins a word
+	Comment string // the text after the first # that begins a word
 }
 
-// maxLine bounds a line, bytes.
+// maxLine is the maximum length of a line, in bytes.
 const maxLine = 4096
 
 // A quoted word is "my db", 'my db' or service:"my db". Quotes elsewhere are ordinary characters.
@@ -24,9 +24,8 @@ var (
 	quotedWord   = regexp.MustCompile(`^(\w+:)?(?:"([^"]+)"|'([^']+)')`)
 )
 
-// Parse reads one line. Words are separated by blanks; a name with blanks is quoted.
-// What the verb and its arguments mean is not looked at. The error quotes what
-// no line may hold.
+// Parse splits one line into words. Words are separated by white space; a name that contains spaces must be
+// quoted. Parse does not check the meaning of the verb or its arguments. An error quotes the invalid input.
 func Parse(line string) (Command, error) {
 	var c Command
 	if len(line) > maxLine {
@@ -63,7 +62,7 @@ func Parse(line string) (Command, error) {
 	return c, nil
 }
 
-// String is the line that Parse reads back as c.
+// String returns a line that Parse reads back as c.
 func (c Command) String() string {
 	s := c.Verb
 	for _, arg := range c.Args {

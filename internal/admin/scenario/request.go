@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// serviceVerbs are what happens to services.
+// serviceVerbs are the commands that simulate service events.
 var serviceVerbs = []verb{
 	{name: "fail", form: "SERVICE", help: "fail the service's status check", run: (*World).fail},
 	{name: "crash", form: "SERVICE", help: "crash the service", run: (*World).fail},
@@ -37,7 +37,7 @@ var serviceVerbs = []verb{
 		help: "set the service's initial state", silent: true, run: (*World).assumeService},
 }
 
-// operationVerbs are how operations end from now on.
+// operationVerbs are the commands that set the outcome of later operations.
 var operationVerbs = []verb{
 	{name: "fails", form: "OPERATION SUBJECT [NODE]", help: "make the operation fail on one node or all nodes", silent: true, run: (*World).setOutcome},
 	{name: "lies", form: "OPERATION SUBJECT", help: "make a fence agent report success without fencing", silent: true, run: (*World).setOutcome},
@@ -59,7 +59,7 @@ var operationVerbs = []verb{
 	}},
 }
 
-// requestVerbs are what administrators ask for.
+// requestVerbs are the commands that simulate an administrator's requests.
 var requestVerbs = []verb{
 	{name: "enable", form: "SERVICE [NODE] [on NODE] [-m NODE] [at NODE] [by domain]", help: "clusvcadm -e; by domain corresponds to -F", run: (*World).request},
 	{name: "disable", form: "SERVICE [at NODE]", help: "clusvcadm -d", run: (*World).request},
@@ -104,16 +104,16 @@ func (w *World) request(v string, a *args) error {
 	return nil
 }
 
-// handBack is a request that was to be carried out by a node that does not own
-// the service. The original's nodes handed such a one to the owner, as cmand never
-// have to; between themselves they said so.
+// handBack simulates a request that is handled by a node other than the service's owner. An RHCS node
+// forwarded such a request to the owner, using the internal result Forward. cmand never needs to forward a
+// request, so handBack produces that reply itself.
 func (w *World) handBack(r rgmanager.Request) error {
 	twin := w.twin()
 	if w.broken != nil {
 		return w.broken
 	}
 	for _, a := range twin.Step(r) {
-		if _, refused := a.(rgmanager.Reply); refused { // before it came to that
+		if _, refused := a.(rgmanager.Reply); refused { // the request is refused before it would be forwarded
 			w.step(r)
 			return nil
 		}
@@ -143,7 +143,7 @@ func (w *World) update(_ string, a *args) error {
 	return nil
 }
 
-// fail lets a service's owner see that it ended.
+// fail makes a service's owner report that the service has failed or crashed.
 func (w *World) fail(v string, a *args) error {
 	name, why := a.services[0], "crashed"
 	if v == "fail" {
@@ -162,7 +162,7 @@ func (w *World) fail(v string, a *args) error {
 	return nil
 }
 
-// partial lets an owner give a resource up.
+// partial makes a service's owner report the failure of a non-critical resource.
 func (w *World) partial(_ string, a *args) error {
 	name := a.services[0]
 	r, ok := w.m.Record(name)
@@ -173,7 +173,8 @@ func (w *World) partial(_ string, a *args) error {
 	return nil
 }
 
-// sight lets a node see what runs there, and tell it if it is not expected.
+// sight makes a node check whether it runs a service, and report the result if the manager does not expect
+// it.
 func (w *World) sight(_ string, a *args) error {
 	name, id := a.services[0], a.nodes[0]
 	runs := w.hosts.Host(id).Runs[name] != nil
@@ -184,8 +185,8 @@ func (w *World) sight(_ string, a *args) error {
 	return nil
 }
 
-// setOutcome sets how an operation ends. The subject is a service, for fencing a
-// node, for a new configuration the word configuration.
+// setOutcome sets the outcome of an operation. The subject is normally a service. It is a node for fence and
+// unfence, and the word "configuration" for stage and activate.
 func (w *World) setOutcome(v string, a *args) error {
 	op, subject, how := a.words["OPERATION"], a.words["SUBJECT"], simhost.Works
 	var err error

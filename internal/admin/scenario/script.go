@@ -7,40 +7,40 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// dashes end the lines below a command. What follows, up to an empty line, is
-// what the command should print; between two pairs of dashes it may hold empty
-// lines.
+// dashes is the separator that ends a command and its inline text. The lines that follow, up to an empty
+// line, are the expected output. Expected output that contains empty lines is enclosed in two pairs of
+// separators.
 const dashes = "----"
 
-// Script plays a scenario, line by line.
+// Script executes a scenario, line by line.
 type Script struct {
 	World *World
 
 	line    int
-	begun   *Command // its text is being read
-	at      int      // the line of the latest command
+	begun   *Command // the command whose inline text is being read
+	at      int      // line number of the latest command
 	text    []string
 	reading part
-	want    []string // what the latest command should print
-	printed string   // what it did print
+	want    []string // expected output of the latest command
+	printed string   // actual output of the latest command
 	isHelp  bool     // the output is help text, which is not compared
-	untold  bool     // the dashes before ended its text: what it should print may not be said
+	untold  bool     // the last separator ended inline text, so the expected output is optional
 }
 
-// part says what the next line of a script belongs to.
+// part identifies the section of a script that the next line belongs to.
 type part int
 
 const (
 	commands  part = iota
-	text           // of a command, up to dashes
-	firstWant      // what should be printed, after the dashes
-	want           // up to an empty line
-	wideWant       // up to a pair of dashes
-	lastDash       // of that pair
+	text           // a command's inline text, up to the separator
+	firstWant      // the first line of expected output, after the separator
+	want           // expected output, up to an empty line
+	wideWant       // expected output, up to a pair of separators
+	lastDash       // the second separator of that pair
 )
 
-// Feed takes the next line. It returns the command that was played, if any,
-// and what it printed. Errors begin with the line's number.
+// Feed processes the next line. It returns the command that was executed, if any, and its output. Errors
+// begin with the line number.
 func (s *Script) Feed(line string) (played *Command, out string, err error) {
 	s.line++
 	line = strings.TrimRight(line, "\r\n")
@@ -123,7 +123,7 @@ func (s *Script) compare() error {
 // Idle reports whether the next line is a command.
 func (s *Script) Idle() bool { return s.reading == commands }
 
-// End says that there are no more lines.
+// End finishes the script after its last line, and checks any remaining expected output.
 func (s *Script) End() error {
 	switch s.reading {
 	case commands:

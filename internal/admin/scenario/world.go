@@ -12,24 +12,24 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// World is a manager and a fake of everything outside it:
-// nodes, what they run, and how operations end. It carries actions out at once,
-// except fencing and waiting. The zero World waits for the command `cluster`.
+// World is a real manager with a simulation of everything around it: the nodes, their services, and the
+// outcomes of operations. It performs actions immediately, except for fencing and timers. The zero World
+// needs the command `cluster` first.
 type World struct {
-	// Check compares each step with one of a replica that went through a
-	// snapshot: both must act alike. That is slow in large clusters.
+	// Check repeats each step on a replica that was restored from a snapshot, and requires identical results.
+	// That is slow in large clusters.
 	Check bool
-	// Auto counts the votes when nodes come and go, lets fencing succeed where there
-	// is a device, and time pass: after each command everything comes to rest.
+	// Auto recomputes quorum when nodes join or leave, lets fencing succeed if a device is configured, and
+	// expires timers. The cluster then reaches a stable state after each command.
 	Auto bool
-	// Read returns the file that `update FILE` names; nil: there are none.
+	// Read returns the file that `update FILE` names. If Read is nil, file access is disabled.
 	Read func(name string) ([]byte, error)
 
 	m       *rgmanager.Manager
-	config  string          // the text of cluster.conf in force
-	up      cluster.NodeIDs // cmand takes part
-	reached cluster.NodeIDs // in the ring
-	started cluster.NodeIDs // since the latest view
+	config  string          // text of the active cluster.conf
+	up      cluster.NodeIDs // nodes whose cmand is a member
+	reached cluster.NodeIDs // nodes in the corosync membership
+	started cluster.NodeIDs // nodes whose cmand has started since the latest view
 	ring    uint64
 	quorate bool
 	unclean bool
@@ -41,33 +41,32 @@ type World struct {
 	confirmed  map[cluster.NodeID]rgmanager.IntentStored
 	confirming bool
 	diskStamp  cluster.Stamp
-	epochs     map[cluster.NodeID]rgmanager.Epochs // as each node has stored them
+	epochs     map[cluster.NodeID]rgmanager.Epochs // the epochs that each node has stored
 
-	hosts        *simhost.World  // what runs by hand is what the cluster does not know yet
-	defined      bool            // the scenario says where machines are defined; else they are everywhere
-	known        map[string]bool // services that some configuration had
-	stuck        map[string]bool // "start": operations that do not end
+	hosts        *simhost.World  // Run.ByHand marks services that the cluster does not know about yet
+	defined      bool            // the scenario specifies where VMs are defined; otherwise all nodes define them
+	known        map[string]bool // the services of all configurations so far
+	stuck        map[string]bool // types of operation that hang, such as "start"
 	stuckActions []rgmanager.Action
 	sizes        sizes
 	fences       []rgmanager.Fence
 	timers       []rgmanager.Wait
 	now          rgmanager.Time
-	ticked       rgmanager.Time                    // when the state machine was last told the time
-	clockAhead   map[cluster.NodeID]rgmanager.Time // a node's clock
+	ticked       rgmanager.Time                    // time of the last clock reading sent to the manager
+	clockAhead   map[cluster.NodeID]rgmanager.Time // offset of each node's clock
 
-	actions  []rgmanager.Action // of the latest command
+	actions  []rgmanager.Action // actions of the latest command
 	requests int
 	depth    int   // nested calls of act
-	steps    int   // of the latest command
-	begun    bool  // something has happened
-	broken   error // an invariant that does not hold
+	steps    int   // number of events of the latest command
+	begun    bool  // an event has been processed
+	broken   error // the violated invariant, if any
 }
 
-// maxSteps bounds the events of one command; what takes more goes round in
-// circles.
+// maxSteps limits the number of events of one command. More events indicate an endless loop.
 const maxSteps = 100_000
 
-// New returns a cluster of which no node is up. The text is a cluster.conf.
+// New returns a cluster with all nodes down. config is the text of a cluster.conf.
 func New(config string) (*World, error) {
 	w := &World{config: config, now: 1_000_000, hosts: simhost.NewWorld(), sizes: newSizes(), known: map[string]bool{}, clockAhead: map[cluster.NodeID]rgmanager.Time{}, stuck: map[string]bool{}}
 	w.epochs, w.confirmed = map[cluster.NodeID]rgmanager.Epochs{}, map[cluster.NodeID]rgmanager.IntentStored{}
@@ -100,10 +99,10 @@ func (w *World) know() {
 	}
 }
 
-// Manager is for queries. The caller must not change its state.
+// Manager returns the manager, for queries. The caller must not change its state.
 func (w *World) Manager() *rgmanager.Manager { return w.m }
 
-// Actions are those that the latest command led to, in order.
+// Actions returns the actions that resulted from the latest command, oldest first.
 func (w *World) Actions() []rgmanager.Action { return w.actions }
 
 // step feeds one event to the manager and carries out its actions.
@@ -111,7 +110,7 @@ func (w *World) step(ev rgmanager.Event) {
 	w.begun = true
 	limit := max(maxSteps, 100*len(w.m.Services))
 	if w.Check {
-		limit /= 50 // each is costly
+		limit /= 50 // checked steps are slow
 	}
 	if w.steps++; w.broken == nil && w.steps > limit {
 		w.broken = fmt.Errorf("no stable state after %d events", limit)
@@ -145,13 +144,13 @@ func (w *World) step(ev rgmanager.Event) {
 	w.confirmStores()
 }
 
-// tick sends the members' clock readings, as often as real ones do.
+// tick sends the members' clock readings to the manager, as often as real members do.
 func (w *World) tick() {
 	step := int64(3000)
 	if w.now-w.ticked > 600_000 {
 		step = 20_000
 	}
-	w.ticked = max(w.ticked, w.now-20_000*step) // years need fewer ticks
+	w.ticked = max(w.ticked, w.now-20_000*step) // limits the number of ticks when years pass
 	for {
 		w.ticked = min(w.ticked+step, w.now)
 		for _, id := range w.up {
@@ -175,11 +174,11 @@ func (w *World) act(actions []rgmanager.Action) {
 	}
 }
 
-// verifies reports whether invariants are checked for the current event. That reads every
-// service, so without Check it is skipped for events that result from actions.
+// verifies reports whether invariants are checked for the current event. The check reads every service, so
+// unless w.Check is set, it is skipped for events that result from actions.
 func (w *World) verifies() bool { return w.Check || w.depth == 0 }
 
-// twin is a copy of the manager that went through a snapshot.
+// twin returns a copy of the manager, restored from a snapshot.
 func (w *World) twin() *rgmanager.Manager {
 	state, err := w.m.Snapshot()
 	if err == nil {
@@ -192,7 +191,7 @@ func (w *World) twin() *rgmanager.Manager {
 	return nil
 }
 
-// compare wants a replica from a snapshot to act and to end up alike.
+// compare verifies that twin produces the same actions and the same state for ev as the manager did.
 func (w *World) compare(ev rgmanager.Event, twin *rgmanager.Manager, actions []rgmanager.Action) {
 	if others := twin.Step(ev); !reflect.DeepEqual(actions, others) {
 		w.broken = fmt.Errorf("after %s a replica from a snapshot differs: %v, not %v", ev, others, actions)
@@ -205,7 +204,7 @@ func (w *World) compare(ev rgmanager.Event, twin *rgmanager.Manager, actions []r
 	}
 }
 
-// check wants a manager that has had a quorum to know of each node that runs a service.
+// check verifies that the manager knows of every node that runs a service, once the cluster has had quorum.
 func (w *World) check() {
 	for _, n := range w.m.Conf().Nodes {
 		for name, r := range w.hosts.Host(n.ID).Runs {
@@ -221,13 +220,13 @@ func (w *World) check() {
 	}
 }
 
-// view tells the manager which nodes are there now.
+// view sends the current membership to the manager, with a new ring ID.
 func (w *World) view() {
 	w.ring += 4
 	w.repeatView()
 }
 
-// repeatView is view within the same ring.
+// repeatView sends the current membership to the manager without changing the ring ID.
 func (w *World) repeatView() {
 	if w.Auto {
 		w.quorate = w.votes()
@@ -249,12 +248,12 @@ func (w *World) repeatView() {
 		w.step(rgmanager.DiskEpoch{Ring: ev.Ring, Epoch: w.diskStamp.Epoch, Missed: w.diskStamp.Missed})
 		w.repeatView()
 	}
-	if len(w.up) == 0 && w.broken == nil { // no replica is left
+	if len(w.up) == 0 && w.broken == nil { // no replica is left, so the replicated state is lost
 		w.m, w.broken = rgmanager.New(w.config)
 	}
 }
 
-// join brings nodes up, all in one view. Those that are up are restarted.
+// join starts cmand on the nodes, in a single view change. It restarts any cmand that is already running.
 func (w *World) join(ids ...cluster.NodeID) {
 	for _, id := range ids {
 		w.forget(id)
@@ -264,21 +263,21 @@ func (w *World) join(ids ...cluster.NodeID) {
 	w.view()
 }
 
-// memberLeft takes a node's cmand away.
+// memberLeft removes a node from the members and records the reason.
 func (w *World) memberLeft(id cluster.NodeID, why cluster.Reason) {
 	w.up = w.up.Without(id)
 	w.left = append(w.left, cluster.Departure{Node: id, Reason: why})
 	w.forget(id)
 }
 
-// forget ends what a node's cmand was doing.
+// forget discards the pending fence attempts, timers and held operations of a node's cmand.
 func (w *World) forget(id cluster.NodeID) {
 	w.fences = slices.DeleteFunc(w.fences, func(f rgmanager.Fence) bool { return f.On == id })
 	w.timers = slices.DeleteFunc(w.timers, func(a rgmanager.Wait) bool { return a.On == id })
 	w.stuckActions = slices.DeleteFunc(w.stuckActions, func(a rgmanager.Action) bool { return a.Node() == id })
 }
 
-// powerOff takes a node away with all that it runs.
+// powerOff stops everything on a node and removes it from the corosync membership.
 func (w *World) powerOff(id cluster.NodeID) {
 	h := w.hosts.Host(id)
 	h.PowerOff()
