@@ -7,14 +7,14 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Agents run a host's <service>s, as package daemon wants it. Each is one thing that
-// is there or not, or left half-way by an agent that failed (Anyway).
+// Agents simulates the resource agents of a host, for package daemon. Each <service> is a single unit that is
+// running, stopped, or left partly started by a failed agent (see Anyway).
 type Agents struct{ *Host }
 
-// Settle does nothing: nothing else starts services.
+// Settle does nothing, because nothing else starts services.
 func (a Agents) Settle(context.Context, string) error { return nil }
 
-// Running are those that are there, also half-way.
+// Running returns the services that are fully or partly started, excluding VMs.
 func (a Agents) Running() []string {
 	a.w.Lock()
 	defer a.w.Unlock()
@@ -27,20 +27,20 @@ func (a Agents) Running() []string {
 	return names
 }
 
-// Whole reports whether the agents of a service do not fail.
+// Whole reports whether both the start and the stop of a service are set to succeed.
 func (a Agents) Whole(name string) bool {
 	a.w.Lock()
 	defer a.w.Unlock()
 	return a.How("start", name) == Works && a.How("stop", name) == Works
 }
 
-// Start takes its time, and no definition.
+// Start starts a service after the simulated delay. It needs no definition.
 func (a Agents) Start(_ context.Context, _, name string) error {
 	a.w.pass()
 	return a.Host.Start(name, definition(name))
 }
 
-// Stop takes its time, unless it is hard.
+// Stop stops a service. It skips the simulated delay if hard is set.
 func (a Agents) Stop(_ context.Context, name string, hard bool) error {
 	if !hard {
 		a.w.pass()
@@ -48,12 +48,12 @@ func (a Agents) Stop(_ context.Context, name string, hard bool) error {
 	return a.Host.Stop(name)
 }
 
-// Check is the status check.
+// Check runs the status check of a service.
 func (a Agents) Check(_ context.Context, _, name string) (cluster.Health, error) {
 	return a.check(name, false)
 }
 
-// Convalesce makes a service well.
+// Convalesce restores a service's health.
 func (a Agents) Convalesce(_ context.Context, _, name string) error {
 	a.w.Lock()
 	defer a.w.Unlock()

@@ -1,9 +1,8 @@
-// Package simhost is what is outside of cmand, for scenarios, the simulation and
-// tests: the hosts of a cluster as they are, not as any node believes them to be.
-// Each has a hypervisor, agents that run services, and a switch that cuts it off;
-// each of these fails, hangs and lies as it is told to. They do what libvirt, the
-// agents and the switches have been seen to do.
+// Package simhost simulates the hosts of a cluster, for scenarios, the simulator and tests. It holds their
+// actual state, which can differ from what the nodes believe. Each host has a hypervisor, resource agents and
+// a fence device. A caller can make each of them fail, hang or report false success. They mimic the observed
+// behavior of libvirt, real agents and real fence devices.
 //
-// Nothing in here takes time or happens by chance: a caller says when something is
-// asked, and what becomes of it.
+// The package uses neither real time nor randomness. The caller decides when each operation happens and what
+// its outcome is.
 package simhost

@@ -9,23 +9,23 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// World is the hosts of a cluster. What starts, stops, moves or checks something locks
-// it; the rest is for callers that have locked it, or are alone.
+// World holds the hosts of a cluster. Methods that start, stop, migrate or check a service lock it. For the
+// other methods, the caller must hold the lock or be the only goroutine.
 type World struct {
 	sync.Mutex
 
-	// Begins is called before something begins to run on a host, perhaps for a
-	// second time, and Ends when it ends by itself or is stopped.
+	// Begins is called before a service starts running on a host, even if it already runs elsewhere. Ends is
+	// called when a service exits or is stopped.
 	Begins func(h *Host, name string, r *Run)
 	Ends   func(h *Host, name string)
-	// Reaches reports whether a migration gets from one host to another.
+	// Reaches reports whether one host can migrate a VM to another.
 	Reaches func(from, to *Host) bool
-	// Takes lets the time pass that a start, a stop and half a migration take; nil: none.
+	// Takes simulates the duration of a start, a stop or half a migration. If it is nil, they take no time.
 	Takes func()
-	// Now is the time in MutedUntil and Since.
+	// Now returns the current time, on the scale of Host.MutedUntil and Run.Since.
 	Now func() int64
 
-	Starts map[string]int // of each service, migrations left out
+	Starts map[string]int // number of starts by service, excluding migrations
 
 	tpmWrites int
 
@@ -33,31 +33,31 @@ type World struct {
 	told  map[operation]Outcome
 }
 
-// Host is one of them. Services go by their full names: vm:web, service:db.
+// Host is one simulated host. It identifies services by their full names, such as vm:web and service:db.
 type Host struct {
 	ID       cluster.NodeID
-	Runs     map[string]*Run // what runs here
-	Incoming map[string]int  // migrations to here that may yet come to nothing
-	Defined  map[string]bool // what can be started here without a definition
+	Runs     map[string]*Run // the services running on this host
+	Incoming map[string]int  // incoming migrations that have not completed
+	Defined  map[string]bool // services that can start here without being given a definition
 	TPM      map[string]int  // the content of each VM's TPM on this host (WriteTPM)
 
-	MutedUntil int64 // until then libvirtd does not answer
-	Boots      int   // tells its lives apart: whoever boots it counts
+	MutedUntil int64 // libvirtd does not respond until this time
+	Boots      int   // boot counter; the caller that boots the host increments it
 
-	broken map[string][]string // by need, the VMs that lack it
+	broken map[string][]string // for each need, the VMs for which it is broken
 	w      *World
 	watch  func(cluster.VMEvent)
 }
 
-// Run is one life of a service: a QEMU, or what agents have started.
+// Run is one running instance of a service: a QEMU process, or the resources that agents have started.
 type Run struct {
-	Since       int64 // on this host
-	ByHand      bool  // an administrator has started it behind the cluster's back
+	Since       int64 // time at which it began to run on this host
+	ByHand      bool  // started manually, without the cluster's knowledge
 	Health      cluster.Health
-	Plain, Deep int // status checks that it had
+	Plain, Deep int // numbers of plain and deep status checks so far
 }
 
-// NewWorld returns one without hosts, where all reach each other and the time is 0.
+// NewWorld returns a World without hosts. By default, all hosts can reach each other and the time is 0.
 func NewWorld() *World {
 	return &World{
 		Begins: func(*Host, string, *Run) {}, Ends: func(*Host, string) {},
@@ -66,7 +66,7 @@ func NewWorld() *World {
 	}
 }
 
-// Host returns a node's host, which is called node1 for 1.
+// Host returns a node's host, and creates it if necessary. The host with ID 1 is named node1.
 func (w *World) Host(id cluster.NodeID) *Host {
 	h := w.hosts[id]
 	if h == nil {
@@ -94,7 +94,7 @@ func (w *World) pass() {
 	}
 }
 
-// On returns where a service runs.
+// On returns the nodes on which a service runs.
 func (w *World) On(name string) cluster.NodeIDs {
 	var ids cluster.NodeIDs
 	for id, h := range w.hosts {
@@ -105,10 +105,10 @@ func (w *World) On(name string) cluster.NodeIDs {
 	return ids
 }
 
-// Names are those of what runs here, sorted.
+// Names returns the sorted names of the services running on this host.
 func (h *Host) Names() []string { return slices.Sorted(maps.Keys(h.Runs)) }
 
-// Begin has a service run here from now on, in the state that r gives.
+// Begin marks a service as running on this host, with the state r.
 func (h *Host) Begin(name string, r Run) {
 	if r.Since = h.w.Now(); r.Health == (cluster.Health{}) {
 		r.Health.OK = true
@@ -117,7 +117,7 @@ func (h *Host) Begin(name string, r Run) {
 	h.Defined[name], h.Runs[name] = true, &r
 }
 
-// End ends a service that runs here, and returns what libvirt then says of it.
+// End stops a service on this host, and returns the state that libvirt would then report.
 func (h *Host) End(name, reason string) cluster.VM {
 	h.w.Ends(h, name)
 	delete(h.Runs, name)
@@ -126,7 +126,7 @@ func (h *Host) End(name, reason string) cluster.VM {
 	return m
 }
 
-// PowerOff ends all that runs here.
+// PowerOff stops everything on this host.
 func (h *Host) PowerOff() {
 	clear(h.Runs)
 	clear(h.Incoming)

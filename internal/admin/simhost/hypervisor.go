@@ -12,21 +12,21 @@ import (
 	"fangnetz/internal/model/vmrecord"
 )
 
-// Hypervisor is a host's libvirt, as package daemon wants it.
+// Hypervisor simulates a host's libvirt, for package daemon.
 type Hypervisor struct{ *Host }
 
-// ErrMuted is what becomes of a question to a libvirtd that does not answer.
+// ErrMuted is the error of a request to an unresponsive libvirtd.
 var ErrMuted = errors.New("libvirtd is not responding")
 
 const machine = "vm:"
 
-// Muted reports whether the host's libvirtd does not answer.
+// Muted reports whether the host's libvirtd is unresponsive.
 func (h *Host) Muted() bool { return h.MutedUntil > h.w.Now() }
 
-// silent reports the same of what has to do with name: services need no libvirt.
+// silent reports whether name is a VM and libvirtd is unresponsive. Other services do not need libvirt.
 func (h *Host) silent(name string) bool { return h.Muted() && strings.HasPrefix(name, machine) }
 
-// Machine is a VM, by its full name, as virsh shows it.
+// Machine returns the state of a VM as virsh would show it. name is the full service name.
 func (h *Host) Machine(name string) cluster.VM {
 	m := cluster.VM{Name: strings.TrimPrefix(name, machine), State: "shut off", Reason: "unknown", Revision: uint64(h.TPM[name]) + 1}
 	m.Defined = h.Defined[name]
@@ -47,12 +47,12 @@ func (h *Host) DefinitionOf(name string) string {
 	return definition(name)
 }
 
-// definition is a machine's, on all hosts.
+// definition returns the XML of a VM, which is the same on all hosts.
 func definition(name string) string {
 	return "<domain>" + strings.TrimPrefix(name, machine) + "</domain>"
 }
 
-// List returns what is defined or runs here.
+// List returns the VMs that are defined or running on this host.
 func (h Hypervisor) List(context.Context) ([]cluster.VM, error) {
 	h.w.Lock()
 	defer h.w.Unlock()
@@ -72,7 +72,7 @@ func (h Hypervisor) List(context.Context) ([]cluster.VM, error) {
 	return list, nil
 }
 
-// VM returns one machine.
+// VM returns the state of one VM, and whether it exists on this host.
 func (h Hypervisor) VM(_ context.Context, name string) (cluster.VM, bool, error) {
 	h.w.Lock()
 	defer h.w.Unlock()
@@ -83,27 +83,27 @@ func (h Hypervisor) VM(_ context.Context, name string) (cluster.VM, bool, error)
 	return m, m.Defined || m.Running, nil
 }
 
-// Check is the status check.
+// Check runs the status check of a VM.
 func (h Hypervisor) Check(_ context.Context, svc conf.Service, deep bool) (cluster.Health, error) {
 	return h.check(svc.FullName(), deep)
 }
 
-// StartFrom takes its time.
+// StartFrom starts a VM from a record, after the simulated delay.
 func (h Hypervisor) StartFrom(_ context.Context, svc conf.Service, record vmrecord.Record) error {
 	h.w.pass()
 	return h.Host.Start(svc.FullName(), record.Definition)
 }
 
-// Stop ends a machine, which takes its time.
+// Stop shuts a VM down, after the simulated delay.
 func (h Hypervisor) Stop(_ context.Context, svc conf.Service) error {
 	h.w.pass()
 	return h.Host.Stop(svc.FullName())
 }
 
-// Destroy ends a machine at once.
+// Destroy stops a VM immediately.
 func (h Hypervisor) Destroy(_ context.Context, name string) error { return h.Host.Stop(machine + name) }
 
-// Resume ends a pause that an I/O error has caused.
+// Resume resumes a VM that was paused by an I/O error or by full storage.
 func (h Hypervisor) Resume(_ context.Context, name string) error {
 	h.w.Lock()
 	defer h.w.Unlock()
@@ -116,7 +116,8 @@ func (h Hypervisor) Resume(_ context.Context, name string) error {
 	return nil
 }
 
-// Migrate reports half-way where it takes its time, and may be given up until the end.
+// Migrate migrates a VM to node. If World.Takes is set, it reports progress halfway, and ctx can abort it
+// until the handover.
 func (h Hypervisor) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (here bool, err error) {
 	if h.w.Takes != nil {
 		h.w.pass()
@@ -137,8 +138,7 @@ func (h *Host) stalls(verb, name string) bool {
 	return h.How(verb, name) == Stalls
 }
 
-// Migrate hands a machine over in one instant, and reports whether it is known to have
-// stayed.
+// Migrate moves a VM to another host instantly. here reports whether the VM is known to have stayed on h.
 func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
 	h.w.Lock()
 	defer h.w.Unlock()
@@ -163,7 +163,7 @@ func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
 	return how == Cleanly, err
 }
 
-// Watch hears of what Crash ends.
+// Watch calls f for each VM that World.Crash stops on this host. It blocks until ctx is done.
 func (h Hypervisor) Watch(ctx context.Context, f func(cluster.VMEvent)) error {
 	h.w.Lock()
 	h.watch = f
@@ -172,7 +172,7 @@ func (h Hypervisor) Watch(ctx context.Context, f func(cluster.VMEvent)) error {
 	return ctx.Err()
 }
 
-// Crash ends a machine by itself, wherever it runs.
+// Crash makes a VM crash on every host that runs it.
 func (w *World) Crash(name string) {
 	w.Lock()
 	var tell []func()
@@ -207,7 +207,7 @@ func (h *Host) check(name string, deep bool) (cluster.Health, error) {
 	return cluster.Health{Detail: m.State + ", " + m.Reason}, nil
 }
 
-// Start needs a definition, here or with it.
+// Start starts a service. Either the host must have a definition of it, or the argument with must supply one.
 func (h *Host) Start(name, with string) error {
 	h.w.Lock()
 	defer h.w.Unlock()
@@ -230,7 +230,7 @@ func (h *Host) Start(name, with string) error {
 	})
 }
 
-// Stop ends what runs here.
+// Stop stops a service on this host.
 func (h *Host) Stop(name string) error {
 	h.w.Lock()
 	defer h.w.Unlock()

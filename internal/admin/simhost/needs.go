@@ -9,7 +9,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// needs are the ways in which a host can fail a VM.
+// needs maps the name of each need, a host resource that VMs depend on, to the problem reported when it is
+// broken.
 var needs = map[string]cluster.Problem{
 	"disk":    {Need: cluster.Need{Kind: "file", Name: "disk"}, Severity: cluster.Blocker, Text: "the disk does not exist"},
 	"sharing": {Need: cluster.Need{Kind: "file", Name: "local"}, Severity: cluster.Unshared, Text: "the disk is on a local file system"},
@@ -22,7 +23,7 @@ var needs = map[string]cluster.Problem{
 // NeedNames lists the needs that SetNeed accepts.
 func NeedNames() []string { return slices.Sorted(maps.Keys(needs)) }
 
-// SetNeed breaks or repairs a need of some VMs on this host. Other services are ignored.
+// SetNeed breaks or repairs a need of the given VMs on this host. It ignores services that are not VMs.
 func (h *Host) SetNeed(need string, broken bool, services ...string) {
 	for _, name := range services {
 		h.broken[need] = slices.DeleteFunc(h.broken[need], func(o string) bool { return o == name })
@@ -32,12 +33,12 @@ func (h *Host) SetNeed(need string, broken bool, services ...string) {
 	}
 }
 
-// Broken reports whether one of some needs of a VM is broken on this host.
+// Broken reports whether any of the given needs is broken for a VM on this host.
 func (h *Host) Broken(service string, needs ...string) bool {
 	return slices.ContainsFunc(needs, func(need string) bool { return slices.Contains(h.broken[need], service) })
 }
 
-// Health is what probes find on this host now.
+// Health returns the problems that probes would find on this host.
 func (h *Host) Health() (report cluster.NodeHealth) {
 	if len(h.broken) == 0 {
 		return report
@@ -51,7 +52,7 @@ func (h *Host) Health() (report cluster.NodeHealth) {
 	return report
 }
 
-// unmet returns the error of an operation that requires some needs; nil if they are met.
+// unmet returns an error if one of the required needs is broken for the service.
 func (h *Host) unmet(service string, required ...string) error {
 	for _, need := range required {
 		if h.Broken(service, need) {
@@ -61,7 +62,7 @@ func (h *Host) unmet(service string, required ...string) error {
 	return nil
 }
 
-// Refusal returns why this host does not accept the migration of a VM; nil if it does.
+// Refusal returns the reason why this host rejects the migration of a VM, or nil if it accepts it.
 func (h *Host) Refusal(service string) error {
 	return h.unmet(service, "disk", "io", "iso", "storage", "uplink")
 }

@@ -7,24 +7,24 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Outcome is how an operation ends.
+// Outcome is the simulated result of an operation.
 type Outcome string
 
-// Everything works unless it is told otherwise.
+// The outcomes of an operation. The default is Works.
 const (
 	Works   Outcome = ""
-	Cleanly Outcome = "cleanly" // it does nothing, and says so
-	Anyway  Outcome = "anyway"  // it does its work, and says that it failed
-	Lost    Outcome = "lost"    // a migration: it does nothing, and does not know that
-	Lies    Outcome = "lies"    // it does nothing, and reports success
-	Stalls  Outcome = "stalls"  // a migration: it stays half-way until it is aborted
+	Cleanly Outcome = "cleanly" // has no effect and reports failure
+	Anyway  Outcome = "anyway"  // takes effect but reports failure
+	Lost    Outcome = "lost"    // a migration has no effect and cannot tell where the VM is
+	Lies    Outcome = "lies"    // has no effect but reports success
+	Stalls  Outcome = "stalls"  // a migration hangs halfway until it is aborted
 )
 
-// ErrTold is what an operation says that was told to fail.
+// ErrTold is the error of an operation with an injected failure.
 var ErrTold = errors.New("injected failure")
 
-// Do does the work of an operation that ends like that, or not, and returns what it
-// says. Without work it only says it.
+// Do calls work if the outcome makes the operation take effect, and returns the error that the operation
+// reports. work may be nil.
 func (o Outcome) Do(work func()) error {
 	if work != nil && (o == Works || o == Anyway) {
 		work()
@@ -35,28 +35,28 @@ func (o Outcome) Do(work func()) error {
 	return ErrTold
 }
 
-// operation is a verb, what it is done with, and the host that does it; 0: any.
+// operation identifies an operation by its verb, its subject and its host. Host 0 means any host.
 type operation struct {
 	verb, name string
 	on         cluster.NodeID
 }
 
-// Tell has an operation end like that from now on, at one host or, with 0, at all
-// for which nothing else was said.
+// Tell sets the outcome of later operations on one host. If on is 0, it applies to all hosts that have no
+// injected failure of their own.
 func (w *World) Tell(verb, name string, on cluster.NodeID, how Outcome) {
 	w.Lock()
 	defer w.Unlock()
 	w.told[operation{verb, name, on}] = how
 }
 
-// Forgive has everything work again.
+// Forgive removes all injected failures.
 func (w *World) Forgive() {
 	w.Lock()
 	defer w.Unlock()
 	clear(w.told)
 }
 
-// How is how an operation of this host ends now.
+// How returns the current outcome of an operation on this host.
 func (h *Host) How(verb, name string) Outcome {
 	return cmp.Or(h.w.told[operation{verb, name, h.ID}], h.w.told[operation{verb, name, 0}])
 }

@@ -11,7 +11,7 @@ import (
 	"fangnetz/internal/model/vmrecord"
 )
 
-// WriteTPM has a running guest change its TPM. The content is a number that no earlier write had.
+// WriteTPM simulates a running guest's write to its TPM. Each write stores a new, unique number.
 func (h *Host) WriteTPM(name string) {
 	h.w.tpmWrites++
 	h.TPM[name] = h.w.tpmWrites
@@ -77,7 +77,7 @@ func (h Hypervisor) onState(verb, name string, work func()) error {
 // RecordFiles implements vmrecord.Files in memory. It is not safe for concurrent use.
 type RecordFiles struct {
 	Data map[string]map[string][]byte // by service and file name
-	Full func() bool                  // writes fail
+	Full func() bool                  // reports whether writes should fail
 }
 
 func (f RecordFiles) Services() ([]string, error)      { return slices.Sorted(maps.Keys(f.Data)), nil }
