@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	maxFileSize    = 4 << 20 // of a longer log, the end is kept
+	maxFileSize    = 4 << 20 // only the end of a longer log is kept
 	commandTimeout = 30 * time.Second
 	doctorTimeout  = 4 * time.Minute
 )
