@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// connect returns the descriptor of a connection to the socket at path that was
-// made by this user: SO_PEERCRED and SO_PEERGROUPS say so for as long as it lasts.
+// connect connects to the socket at path as this user, and returns the descriptor. SO_PEERCRED and
+// SO_PEERGROUPS report that user for the lifetime of the connection.
 func (who *identity) connect(path string) (int, error) {
 	type end struct {
 		fd  int
@@ -19,8 +19,8 @@ func (who *identity) connect(path string) (int, error) {
 	}
 	ended := make(chan end, 1)
 	go func() {
-		// The thread takes on the user and ends with the goroutine, because it is
-		// never unlocked: no other goroutine runs on it.
+		// dial changes this thread's credentials. The thread is never unlocked, so no other goroutine runs on
+		// it and it exits with this goroutine.
 		runtime.LockOSThread()
 		fd, err := who.dial(path)
 		ended <- end{fd, err}
@@ -29,12 +29,12 @@ func (who *identity) connect(path string) (int, error) {
 	return e.fd, e.err
 }
 
-// unchanged is an id that setresuid(2) leaves as it is.
+// unchanged is the ID that makes setresuid(2) keep the current value.
 const unchanged = ^uintptr(0)
 
-// dial changes the effective ids of this thread alone, which the C library's and
-// Go's functions would do for the whole process. The real ones stay root's, so
-// that the user can send the process no signal.
+// dial connects to path with the user's effective IDs. It uses raw system calls to change only this thread,
+// because the wrappers in Go and the C library change the whole process. The real IDs remain root's, so that
+// the user cannot send signals to the process.
 func (who *identity) dial(path string) (int, error) {
 	var groups unsafe.Pointer
 	if len(who.groups) > 0 {
@@ -67,5 +67,5 @@ func (who *identity) dial(path string) (int, error) {
 	return fd, nil
 }
 
-// dialTime bounds the way to cmand.
+// dialTime is the timeout for connecting to cmand.
 const dialTime = 2 * time.Second

@@ -1,10 +1,10 @@
-// Package login is the one part of luci that runs as root, apart from the web
-// server: it has PAM look at names and passwords, and then connects to cmand as
-// the user who logged in. The kernel tells cmand who that is, as it does for the
-// commands; so luci has no rights of its own, and cmand need not trust it.
+// Package login is the only part of luci that runs as root, in a process separate from the web server. It
+// checks user names and passwords with PAM, and then connects to cmand as the user who logged in. The kernel
+// reports that user to cmand, as it does for the commands. luci therefore has no privileges of its own, and
+// cmand need not trust it.
 //
-// A connection to its socket is a login: it lasts until it is closed, and for
-// [Lifetime] at most.
+// Each connection to its socket is one login. The login lasts until the connection is closed, but no longer
+// than [Lifetime].
 package login
 
 import (
@@ -22,15 +22,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Lifetime is how long a login lasts at most.
+// Lifetime is the maximum duration of a login.
 const Lifetime = 12 * time.Hour
 
 const (
 	maxMessage = 8 << 10 // bytes
-	// patience bounds what the web server has to send after it has connected.
+	// patience is the timeout for the web server's first message after it has connected.
 	patience = 10 * time.Second
-	// maxChecks is how many passwords are looked at at a time; PAM may wait for a
-	// directory server that does not answer.
+	// maxChecks limits the number of concurrent password checks, because PAM may block on an unresponsive
+	// directory server.
 	maxChecks = 16
 )
 
@@ -38,26 +38,26 @@ const (
 type attempt struct {
 	User     string `json:"user"`
 	Password string `json:"password"`
-	Address  string `json:"address"` // of the browser, for PAM's log
+	Address  string `json:"address"` // the browser's address, for PAM's log
 }
 
-// answer is the reply to each message; that to a request for a connection to
-// cmand carries its descriptor.
+// answer is the reply to each message. The reply to a request for a cmand connection also carries the
+// descriptor.
 type answer struct {
-	User  string `json:"user,omitempty"` // as PAM calls the user
+	User  string `json:"user,omitempty"` // the user name according to PAM
 	Error string `json:"error,omitempty"`
 }
 
 // Server answers luci's web server.
 type Server struct {
-	Service string // PAM's, a file in /etc/pam.d
+	Service string // PAM service: the name of a file in /etc/pam.d
 	ConfDir string // instead of /etc/pam.d; for tests
 	Cmand   string // path of cmand's socket
-	Client  uint32 // the user who may ask beside root
+	Client  uint32 // UID that may send requests, in addition to root
 	Log     *slog.Logger
 }
 
-// Serve answers on l, a socket of type SOCK_SEQPACKET, until it is closed.
+// Serve handles connections on l, a socket of type SOCK_SEQPACKET, until l is closed.
 func (s *Server) Serve(l *net.UnixListener) error {
 	checks := make(chan struct{}, maxChecks)
 	for {
@@ -65,7 +65,7 @@ func (s *Server) Serve(l *net.UnixListener) error {
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return nil
-		case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE): // users who are logged in stay so
+		case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE): // keep running, so that existing logins survive
 			s.Log.Warn("cannot accept a login connection", "err", err)
 			time.Sleep(time.Second)
 			continue
@@ -95,7 +95,7 @@ func (s *Server) mayAsk(c *net.UnixConn) bool {
 	return cred.Uid == 0 || cred.Uid == s.Client
 }
 
-// session is one login, from the password to the end of c.
+// session handles one login, from the password check until c is closed.
 func (s *Server) session(c *net.UnixConn, checks chan struct{}) {
 	c.SetDeadline(time.Now().Add(patience))
 	buf := make([]byte, maxMessage)
@@ -149,9 +149,9 @@ func send(c *net.UnixConn, a answer, rights []byte) error {
 	return err
 }
 
-// check has PAM look at the password, and at whether the account may be used.
+// check uses PAM to verify the password and that the account may be used.
 func (s *Server) check(a attempt) (*identity, error) {
-	if a.User == "" || strings.ContainsRune(a.User+a.Password, 0) { // C would not see what follows
+	if a.User == "" || strings.ContainsRune(a.User+a.Password, 0) { // C would truncate the string at a NUL
 		return nil, errors.New("empty or invalid user name")
 	}
 	respond := func(style pam.Style, _ string) (string, error) {
@@ -183,19 +183,19 @@ func (s *Server) check(a attempt) (*identity, error) {
 	if err := t.AcctMgmt(pam.DisallowNullAuthtok | pam.Silent); err != nil {
 		return nil, err
 	}
-	name, err := t.GetItem(pam.User) // a module may have changed it
+	name, err := t.GetItem(pam.User) // a PAM module may have changed the name
 	if err != nil {
 		return nil, err
 	}
 	return identify(name)
 }
 
-// identity is what the kernel has to know of a user.
+// identity holds a user's name and kernel credentials.
 type identity struct {
 	name   string
 	uid    int
 	gid    int
-	groups []uint32 // all of them
+	groups []uint32 // primary and supplementary groups
 }
 
 func identify(name string) (*identity, error) {

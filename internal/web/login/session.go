@@ -14,19 +14,19 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ErrRefused says that the name or the password was wrong, or the account closed.
+// ErrRefused means that the user name or password is wrong, or that the account is disabled.
 var ErrRefused = errors.New("incorrect user name or password")
 
-// Session is a user who is logged in. Close ends it.
+// Session is the login of one user. Close ends it.
 type Session struct {
 	User string
 	conn *net.UnixConn
 	mu   sync.Mutex // one request at a time
-	due  int        // answers to come: to the last request, and to those that were given up
+	due  int        // number of outstanding answers, including those to requests that timed out
 }
 
-// Open asks the server at path to log a user in who sits at address. The error is
-// [ErrRefused] if PAM does not let the user in.
+// Open asks the server at path to log a user in. address is the browser's address. Open returns [ErrRefused]
+// if PAM rejects the user.
 func Open(ctx context.Context, path, user, password, address string) (*Session, error) {
 	c, err := new(net.Dialer).DialContext(ctx, "unixpacket", path)
 	if err != nil {
@@ -79,8 +79,8 @@ func (s *Session) Dial(context.Context) (net.Conn, error) {
 	return net.FileConn(f)
 }
 
-// ask sends a message and reads its answer, past those to earlier ones that came too late;
-// fd is -1 when that carries none.
+// ask sends a message and reads its answer, skipping late answers to earlier messages. fd is -1 if the answer
+// carries no descriptor.
 func (s *Session) ask(text []byte) (a answer, fd int, err error) {
 	if _, err = s.conn.Write(text); err != nil {
 		return a, -1, unanswered(err)
@@ -117,7 +117,7 @@ func (s *Session) read() (a answer, fd int, err error) {
 	return a, fd, json.Unmarshal(buf[:n], &a)
 }
 
-// unanswered is the error of a request that got no answer.
+// unanswered wraps the error of a request that got no answer in a message for the user.
 func unanswered(err error) error {
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return fmt.Errorf("luci-login is not responding; try again: %w", err)
