@@ -13,7 +13,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// offered is what can be done with a service in its state.
+// offered returns the actions that apply to a service in its current state.
 func offered(s cluster.Service) []cluster.VerbInfo {
 	verbs := []cluster.Verb{cluster.Enable, cluster.Disable}
 	switch {
@@ -39,17 +39,17 @@ func offered(s cluster.Service) []cluster.VerbInfo {
 	return all
 }
 
-// action is what a form asks for: the action and the names in it.
+// action is a cluster action requested by a form, with the texts that describe it.
 type action struct {
 	wire.Action
-	What  string // as people say it: drain node1
-	Means string // what that is
+	What  string // short description, such as "drain node1"
+	Means string // help text of the verb
 	Node  string
-	Next  string // the page to go to
+	Next  string // URL to redirect to afterwards
 	List  bool   // the form came from the VMs page
 }
 
-// formAction reads a form, for one of the services that it names.
+// formAction builds the action that the form requests for service, which is one of the services it names.
 func (q *request) formAction(p picture, service string) (action, error) {
 	verb, node := cluster.Verb(q.FormValue("verb")), q.FormValue("node")
 	o := verb.Info()
@@ -82,7 +82,7 @@ func (q *request) formAction(p picture, service string) (action, error) {
 		w.Service, w.Next = service, link("/service", "name", service)
 		w.What += " " + service
 		if w.List = q.FormValue("list") != ""; w.List {
-			w.Next, w.ByDomain = "/vms", verb == cluster.Enable && node == "" // otherwise all would start on luci's node
+			w.Next, w.ByDomain = "/vms", verb == cluster.Enable && node == "" // otherwise all VMs would start on luci's node
 		}
 	}
 	if o.Scope == cluster.NodeScope || o.Target && node != "" {
@@ -125,10 +125,10 @@ func (p picture) migrationTarget(s cluster.Service, candidates []cluster.Candida
 	}).Node
 }
 
-// Title is What as a title.
+// Title returns What with its first letter in uppercase.
 func (w action) Title() string { return strings.ToUpper(w.What[:1]) + w.What[1:] }
 
-// previewTime includes the readiness check on all nodes.
+// previewTime is the timeout of a dry run, which includes the readiness check on all nodes.
 const previewTime = replyTime - patience
 
 // preview is an action with the answer of its dry run.
@@ -142,8 +142,8 @@ func (p preview) Possible() bool {
 	return p.Result == cluster.Success || p.Result == cluster.AlreadyRunning
 }
 
-// try shows what an action would lead to, and for each node why, before the button
-// that has it done. It changes nothing.
+// try shows the confirmation page of an action: its expected result, with the reasons for each node. It
+// changes nothing.
 func (q *request) try() error {
 	p, _ := q.site.feed.now(q.Context())
 	service := q.FormValue("service")
@@ -168,7 +168,7 @@ func (q *request) try() error {
 	return q.show("try", w.Title(), false, p, preview{w, answer})
 }
 
-// act has it done.
+// act performs the action that the form requests, as a task.
 func (q *request) act() error {
 	p, _ := q.site.feed.now(q.Context())
 	if len(q.Form["service"]) > 1 {
@@ -196,7 +196,7 @@ func (w action) run(ctx context.Context, c *wire.Client, p picture) (outcome, er
 	return end, nil
 }
 
-// abort has a migration given up.
+// abort cancels a running migration.
 func (q *request) abort() error {
 	p, _ := q.site.feed.now(q.Context())
 	s, err := p.find(q.PostFormValue("service"))
@@ -208,7 +208,7 @@ func (q *request) abort() error {
 	})
 }
 
-// rehearse has all fence devices asked for their state.
+// rehearse tests all fence devices by querying their status.
 func (q *request) rehearse() error {
 	return q.begin("test all fence devices", "/fencing", func(ctx context.Context, c *wire.Client) (outcome, error) {
 		answer, err := c.Rehearse(ctx, wire.Rehearsal{All: true})
@@ -233,7 +233,7 @@ func (q *request) rehearse() error {
 	})
 }
 
-// acknowledge takes the user's word that a node is off. Its name has to be typed.
+// acknowledge records the user's confirmation that a node is powered off. The user must type the node's name.
 func (q *request) acknowledge() error {
 	p, _ := q.site.feed.now(q.Context())
 	node := q.PostFormValue("node")
@@ -252,7 +252,7 @@ func (q *request) acknowledge() error {
 	})
 }
 
-// fence has a node's power cut by its fence devices, with all that runs there.
+// fence powers a node off through its fence devices, which kills everything running on it.
 func (q *request) fence() error {
 	p, _ := q.site.feed.now(q.Context())
 	m, err := p.member(q.PostFormValue("node"))
@@ -281,7 +281,8 @@ func (q *request) fence() error {
 	})
 }
 
-// typed wants the name of a node or the cluster to have been typed, for what cannot be taken back.
+// typed returns an error unless the user has typed name to confirm an irreversible action. name is that of a
+// node or of the cluster.
 func (q *request) typed(name string) error {
 	if typed := strings.TrimSpace(q.PostFormValue("typed")); typed != name {
 		return problem{http.StatusBadRequest, fmt.Sprintf("Nothing was changed because you typed %q. To confirm, type the name %s.", typed, name)}
@@ -289,8 +290,7 @@ func (q *request) typed(name string) error {
 	return nil
 }
 
-// leave takes the node out of the cluster that luci runs on: its cmand can be told
-// so, and no other.
+// leave makes the node on which luci runs leave the cluster. Only the local cmand can be asked to leave.
 func (q *request) leave() error {
 	p, _ := q.site.feed.now(q.Context())
 	m, err := p.member(q.PostFormValue("node"))

@@ -10,18 +10,18 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// banner is one thing that is wrong, or that an administrator has set and may forget.
+// banner is a message about a problem, or about a setting that an administrator may forget to undo.
 type banner struct {
-	Bad  bool // else it is a notice
+	Bad  bool // a problem, as opposed to a notice
 	Text string
-	Link string // where more is said; empty: nowhere
-	More string // what the link is called
+	Link string // URL of the page with details; may be empty
+	More string // text of the link
 }
 
-// stale is how old a picture may be before it is said.
+// stale is the age of the cluster status at which a banner says that cmand is not responding.
 const stale = 3 * pulse
 
-// attempts says how many have failed.
+// attempts returns a sentence that says n attempts have failed.
 func attempts(n int) string {
 	if n == 1 {
 		return "One attempt has failed"
@@ -29,7 +29,7 @@ func attempts(n int) string {
 	return fmt.Sprintf("%d attempts have failed", n)
 }
 
-// banners lists what is wrong, the worst first.
+// banners returns the banners for a cluster status: problems first, then notices.
 func banners(p picture, now time.Time) []banner {
 	var bad, notices []banner
 	add := func(to, text string, args ...any) {
@@ -75,7 +75,7 @@ func banners(p picture, now time.Time) []banner {
 		switch f := s.Failure; {
 		case s.State == cluster.Failed:
 			add(to, "%s failed to stop and may still be running on %s. Stop it manually, then disable it.", s.Name, p.NodeName(s.LastOwner))
-		case p.waitsFor(s) != "": // the banner of its node covers it
+		case p.waitsFor(s) != "": // the fencing banner of its node covers it
 		case s.Incident != nil:
 			add(to, "%s.", s.Incident.Describe(s.Name))
 		case f != nil && s.State == cluster.Started:
@@ -89,7 +89,7 @@ func banners(p picture, now time.Time) []banner {
 		to := link("/node", "name", m.Name)
 		switch {
 		case m.QuorumDevice:
-		case st.AwaitsFencing(m.ID): // said already
+		case st.AwaitsFencing(m.ID): // the fencing banner above covers it
 		case !m.Online && m.Configured:
 			add(to, "%s is offline.", m.Name)
 		case m.Problem != "":
@@ -111,7 +111,7 @@ func banners(p picture, now time.Time) []banner {
 	return append(bad, notices...)
 }
 
-// redundancyBanners warns of what stops no service yet.
+// redundancyBanners warns of problems that do not stop any service yet.
 func redundancyBanners(p picture) (all []banner) {
 	note := func(to, text string, args ...any) {
 		all = append(all, banner{false, fmt.Sprintf(text, args...), to, "Details"})

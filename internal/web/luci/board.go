@@ -13,39 +13,39 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A larger cluster is shown as a list: no screen holds the board.
+// Above these limits the board does not fit on a screen, so the cluster is shown as a list.
 const (
 	maxColumns = 16
 	maxLines   = 200
 )
 
-// board is who runs what, where else it may run, and why not: services down, nodes
-// across.
+// board is the matrix on the status page, with a row for each service and a column for each node. It shows
+// where each service runs, where else it may run, and why other nodes are not eligible.
 type board struct {
 	picture
 	Columns []column
 	Filter  string
 	Lines   []line
-	Cells   bool          // else the nodes are too many, or the services
-	Left    bool          // a service was somewhere, and is not yet elsewhere
-	Coming  bool          // one is on its way
-	List    template.HTML // the lines, drawn already
+	Cells   bool          // the matrix is shown; false if there are too many nodes or services
+	Left    bool          // some service has left a node and is not yet running elsewhere
+	Coming  bool          // some service is migrating
+	List    template.HTML // Lines, already rendered
 }
 
-// column is a node.
+// column is a node on the board.
 type column struct {
 	cluster.Member
-	Short   string // its name without what all have in common
-	Class   string // for its colour
-	Word    string // how it is
-	Running int    // services
-	Fenced  bool   // or will be
+	Short   string // the name without the domain that all nodes share
+	Class   string // CSS class
+	Word    string // the state in one word
+	Running int    // number of services that the node owns
+	Fenced  bool   // the node is waiting to be fenced
 }
 
-// list is a long list as it was drawn last, for all pages that show the same picture.
+// list caches the rendered service list of a large cluster, for all pages that show the same picture.
 type list struct {
 	mu    sync.Mutex
-	heard time.Time // what it was drawn from
+	heard time.Time // time of the picture that html was rendered from
 	html  template.HTML
 }
 
@@ -62,17 +62,17 @@ func (l *list) draw(b board) (template.HTML, error) {
 	return l.html, nil
 }
 
-// line is a service. Neither is embedded: a template takes twice as long to find what
-// is.
+// line is a service on the board. Row is not embedded, because templates take twice as long to look up
+// embedded fields.
 type line struct {
 	Row   row
-	Short string // the node's name
+	Short string // short name of the service's node
 	Cells []cell
 }
 
-// cell says what a node is to a service.
+// cell describes the role of one node for one service.
 type cell struct {
-	Class string // runs, target, first, next, never
+	Class string // CSS class: runs, target, first, next or never
 	Words string
 }
 
@@ -83,7 +83,8 @@ func hasWords(words []string, fields ...any) bool {
 	})
 }
 
-// board draws the services that match a filter. It calls suits only if they fit on a screen.
+// board builds the board for the services that match a filter. It calls suits only if the matrix fits on a
+// screen.
 func (p picture) board(filter string, suits func() map[string][]cluster.Candidate) board {
 	b := board{picture: p, Columns: p.columns(), Filter: filter}
 	words := strings.Fields(strings.ToLower(filter))
@@ -111,7 +112,7 @@ func (p picture) board(filter string, suits func() map[string][]cluster.Candidat
 	return b
 }
 
-// columns are the nodes; a quorum device runs nothing.
+// columns returns a column for each node. It omits the quorum device, which runs no services.
 func (p picture) columns() []column {
 	running := map[cluster.NodeID]int{}
 	for _, s := range p.Status.Services {
@@ -143,7 +144,8 @@ func (p picture) columns() []column {
 	return all
 }
 
-// commonEnd is the domain that all names end with, with its dot; empty: they have none.
+// commonEnd returns the domain suffix that all names share, including its leading dot, or "" if there is
+// none.
 func commonEnd(names []string) string {
 	if len(names) == 0 {
 		return ""
@@ -182,10 +184,10 @@ func (r row) cell(m cluster.Member, suits []cluster.Candidate) cell {
 	return cell{v.Class, v.Words}
 }
 
-// verdict is what speaks for or against a node, in words.
+// verdict describes whether a node is eligible for a service, and why.
 type verdict struct {
 	cluster.Candidate
-	Class string // first, next, never
+	Class string // CSS class: first, next or never
 	Words string
 }
 
@@ -194,25 +196,26 @@ func verdictOf(c cluster.Candidate) verdict {
 	switch {
 	case c.Score == "best" && c.Reason == "":
 		v.Class, v.Words = "first", "eligible"
-	case c.Score == "illegal" || c.Score == "best": // best, but something keeps it away now
+	case c.Score == "illegal" || c.Score == "best": // "best" with a reason means that the node is currently excluded
 		v.Class, v.Words = "never", "not eligible: "+c.Reason
 	}
 	return v
 }
 
-// suits keeps where services may run, for all pages.
+// suits caches the rated candidate nodes of each service, for all pages.
 type suits struct {
 	mu    sync.Mutex
 	all   map[string][]cluster.Candidate
-	of    uint64 // the change that they were asked after
+	of    uint64 // value of feed.changes when all was fetched
 	after time.Time
 }
 
-// share is how little of cmand's time goes into that: a 20th.
+// share limits a repeated query to about 1/share of cmand's time: the pause after it is share times its
+// duration.
 const share = 20
 
-// suits are where services may run, as cmand said after the latest change, or a while
-// before when that costs much.
+// suits returns the rated candidate nodes of each service. It refreshes the cache after each change, but may
+// return older ratings if the query is expensive.
 func (f *feed) suits(ctx context.Context) map[string][]cluster.Candidate {
 	f.mu.Lock()
 	now, silent := f.changes, f.err != nil
@@ -234,7 +237,7 @@ func (f *feed) suits(ctx context.Context) map[string][]cluster.Candidate {
 	return c.all
 }
 
-// left is how long a migration will take at its present rate; empty: it is not known.
+// left returns the remaining time of a migration at its current rate, or "" if it is unknown.
 func left(m *wire.Migration) string {
 	if d, ok := m.TimeLeft(); ok && m.Remaining > 0 {
 		return d.String()
@@ -242,7 +245,7 @@ func left(m *wire.Migration) string {
 	return ""
 }
 
-// Summary says in a line how all stands.
+// Summary returns one sentence that counts the online nodes and the running services.
 func (b board) Summary() string {
 	online, running := 0, 0
 	for _, c := range b.Columns {

@@ -22,8 +22,8 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// certificate reads the key and the certificate in file, and makes them when there
-// are none, for this host's names and addresses.
+// certificate reads the TLS key and certificate from file. If the file does not exist, it creates a
+// self-signed certificate for this host's names and addresses.
 func certificate(file string) (cert tls.Certificate, made bool, err error) {
 	cert, err = tls.LoadX509KeyPair(file, file)
 	if !errors.Is(err, fs.ErrNotExist) {
@@ -63,7 +63,7 @@ func certificate(file string) (cert tls.Certificate, made bool, err error) {
 	return cert, true, err
 }
 
-// identities are what this host can be called.
+// identities returns the names and addresses of this host.
 func identities() (names []string, addresses []net.IP) {
 	if name, err := os.Hostname(); err == nil {
 		names = append(names, name)
@@ -72,7 +72,7 @@ func identities() (names []string, addresses []net.IP) {
 		}
 	}
 	names = append(names, "localhost")
-	all, _ := net.InterfaceAddrs() // without them the names are left
+	all, _ := net.InterfaceAddrs() // after an error, only the names are used
 	for _, a := range all {
 		if n, ok := a.(*net.IPNet); ok && !n.IP.IsLinkLocalUnicast() {
 			addresses = append(addresses, n.IP)
@@ -81,7 +81,7 @@ func identities() (names []string, addresses []net.IP) {
 	return names, addresses
 }
 
-// fingerprint is a certificate's SHA-256, as browsers show it.
+// fingerprint returns a certificate's SHA-256 hash, formatted as browsers show it.
 func fingerprint(cert tls.Certificate) string {
 	sum := sha256.Sum256(cert.Certificate[0])
 	return strings.ReplaceAll(fmt.Sprintf("% X", sum[:]), " ", ":")

@@ -14,20 +14,20 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// section is a part of the configuration, with what can be added to it.
+// section is a part of the configuration page, with the element types that can be added to it.
 type section struct {
 	Title, Place string
 	Add          []string
 	Branches     []branch
 }
 
-// pushed is a version that was in force.
+// pushed is a configuration version that is or was active.
 type pushed struct {
 	wire.ConfigEntry
-	By string // who pushed it, if the history says so
+	By string // the user who activated it, if the history records that
 }
 
-// configuration shows the draft by its parts, and the versions that were in force.
+// configuration shows the draft, section by section, and the configuration history.
 func (q *request) configuration() error {
 	d, root, err := q.drafted()
 	if err != nil {
@@ -77,7 +77,7 @@ func (q *request) configuration() error {
 	}
 	ctx, cancel := context.WithTimeout(q.Context(), patience)
 	defer cancel()
-	versions, _ := q.site.feed.cmand.ConfigHistory(ctx) // without it there is nothing to go back to
+	versions, _ := q.site.feed.cmand.ConfigHistory(ctx) // after an error, no rollback is offered
 	past, _ := q.past("")
 	for _, v := range slices.Backward(versions) {
 		page.Past = append(page.Past, pushed{v, author(past, v.Version)})
@@ -85,15 +85,15 @@ func (q *request) configuration() error {
 	return q.show("configuration", "Configuration", false, p, page)
 }
 
-// texts is the page with the text.
+// texts is the data of the XML editor page.
 type texts struct {
-	Text   string // masked
-	Seen   string // which draft it was made from
+	Text   string // with passwords masked
+	Seen   string // digest of the draft that the page was rendered from
 	Faults conf.Faults
 	Said   string
 }
 
-// text shows the draft as a text that can be edited.
+// text shows the draft in the XML editor.
 func (q *request) text() error {
 	d, err := q.draft()
 	if err != nil {
@@ -116,7 +116,8 @@ func digest(text []byte) []byte {
 	return sum[:8]
 }
 
-// write takes the text. What was changed elsewhere since it was shown stays.
+// write saves the text from the XML editor in the draft. It merges changes that were made to the draft after
+// the editor was opened.
 func (q *request) write() error {
 	d, err := q.draft()
 	if err != nil {
@@ -153,7 +154,7 @@ func (q *request) write() error {
 	return nil
 }
 
-// review shows what the draft changes, and what is wrong with it, before it is pushed.
+// review shows the draft's changes, errors and warnings before it is pushed.
 func (q *request) review() error {
 	_, r, err := q.reviewed()
 	if err != nil {
@@ -167,7 +168,7 @@ func (q *request) showReview(r review) error {
 	return q.show("review", fmt.Sprintf("Review configuration version %d", r.Next), false, p, r)
 }
 
-// back makes an older version the draft.
+// back starts a rollback: it makes an older version the draft.
 func (q *request) back() error {
 	n, err := strconv.Atoi(q.PostFormValue("version"))
 	if err != nil || n < 1 {

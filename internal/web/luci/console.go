@@ -9,10 +9,10 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// console has the commands that lead to a running VM.
+// console holds the commands that open the console of a running VM.
 type console struct{ Serial, Viewer string }
 
-// Console is nil unless the row is a VM with an owner.
+// Console returns the console commands, or nil unless the row is a VM with an owner.
 func (r row) Console() *console {
 	name, isVM := strings.CutPrefix(r.Name, "vm:")
 	if !isVM || !r.Runs {
@@ -42,6 +42,6 @@ func (q *request) screenshot() error {
 		return problem{http.StatusBadGateway, "The screenshot is not an image."}
 	}
 	q.w.Header().Set("Content-Type", format)
-	q.w.Write(image) // fails only when the browser is gone
+	q.w.Write(image) // fails only if the browser has disconnected
 	return nil
 }

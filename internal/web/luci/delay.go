@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// delays are what failed logins cost: from the third on each doubles the time until
-// the next one is looked at, up to maxDelay. They are counted by address, and by
-// address and user; never by user alone, so that strangers cannot lock a user out.
+// delays throttles logins after failures. From the third failure on, each one doubles the delay before the
+// next attempt is checked, up to maxDelay. Failures are counted per address, and per address and user. They
+// are never counted per user only, so that strangers cannot lock a user out.
 type delays struct {
 	mu     sync.Mutex
 	failed map[string]*failures
@@ -21,12 +21,12 @@ type failures struct {
 
 const (
 	maxDelay = 5 * time.Minute
-	// forget is how long after the last failure an address is new again.
+	// forget is how long after the last failure a counter is reset.
 	forget       = time.Hour
 	maxAddresses = 100_000
 )
 
-// delay is what n failures cost.
+// delay returns the delay after n failures.
 func delay(n int) time.Duration {
 	if n < 3 {
 		return 0
@@ -34,14 +34,15 @@ func delay(n int) time.Duration {
 	return min(maxDelay, time.Second<<min(n-3, 20))
 }
 
-// keys are what a login counts for; an address may fail for more users than one.
+// keys returns the counters that a login affects, each with the number of extra failures that it tolerates.
+// The counter for the address tolerates more, because several users may share the address.
 func keys(address, user string) map[string]int {
 	from := networkOf(address)
 	return map[string]int{from: 10, from + " " + user: 0}
 }
 
-// begin returns how long a login must wait still. One that may be looked at, 0, counts
-// as failed until succeed takes that back, so that many at once are no way around.
+// begin returns how much longer a login must wait, or 0 if it may be checked. In that case the login counts
+// as failed until succeed is called, so that concurrent attempts cannot bypass the delay.
 func (d *delays) begin(address, user string) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -9,13 +9,13 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// examination is what all nodes found out about themselves, the worst first.
+// examination holds the doctor's findings for all nodes, most severe first.
 type examination struct {
-	At    time.Time // zero: there was none
+	At    time.Time // zero if the doctor has not run
 	Found []cluster.Finding
 }
 
-// doctor shows what the latest examination of this session has found.
+// doctor shows the findings of this session's latest examination.
 func (q *request) doctor() error {
 	p, _ := q.site.feed.now(q.Context())
 	q.session.mu.Lock()
@@ -24,7 +24,7 @@ func (q *request) doctor() error {
 	return q.show("doctor", "Doctor", false, p, found)
 }
 
-// examine has all nodes look for what is wrong with them, as cmand doctor does.
+// examine runs the doctor's checks on all nodes, as cmand doctor does.
 func (q *request) examine() error {
 	p, _ := q.site.feed.now(q.Context())
 	one := q.session

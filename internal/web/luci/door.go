@@ -6,20 +6,20 @@ import (
 	"sync"
 )
 
-// Connections that may be open at a time: each takes some 100 KB before a login.
+// Limits on open connections. Each one uses about 100 KB, even before a login.
 const (
 	maxConnections = 2000
-	maxFromNetwork = maxStreams + 100 // a proxy brings all pages from one address
+	maxFromNetwork = maxStreams + 100 // behind a proxy, all requests come from one address
 )
 
-// door is a listener that closes connections beyond a number at once, in all and from
-// one network.
+// door is a listener that limits the open connections, in total and per network. It closes excess connections
+// immediately.
 type door struct {
 	net.Listener
 	all, each int
 
 	mu   sync.Mutex
-	open map[string]int // by network; those that have any
+	open map[string]int // open connections by network; no entry if there are none
 	sum  int
 }
 
@@ -61,7 +61,7 @@ func (d *door) leave(from string) {
 	}
 }
 
-// visitor is a connection that counts until it is closed.
+// visitor is a connection that counts against the door's limits until it is closed.
 type visitor struct {
 	net.Conn
 	leave func()
@@ -72,8 +72,8 @@ func (v *visitor) Close() error {
 	return v.Conn.Close()
 }
 
-// networkOf is what one browser or attacker has of addresses: one of IPv4, 2^64 of IPv6.
-// The address may have a port.
+// networkOf returns the range of addresses that a single client is assumed to control: one IPv4 address, or
+// an IPv6 /64. address may include a port.
 func networkOf(address string) string {
 	ip, err := netip.ParseAddr(address)
 	if to, perr := netip.ParseAddrPort(address); perr == nil {
@@ -83,6 +83,6 @@ func networkOf(address string) string {
 	if err != nil || ip.Is4() {
 		return ip.String()
 	}
-	network, _ := ip.Prefix(64) // no address of IPv6 is shorter
+	network, _ := ip.Prefix(64) // cannot fail for an IPv6 address
 	return network.String()
 }

@@ -16,19 +16,19 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// draft is what an administrator has changed and not pushed yet. It is the session's.
+// draft holds the configuration changes that an administrator has not pushed yet. Each session has its own.
 type draft struct {
-	base   int      // the version in force that it stands on
-	before []byte   // the text of that
-	text   []byte   // the same with the changes
-	said   []string // what became of them when another version came into force
+	base   int      // the active version that the draft is based on
+	before []byte   // text of the base version
+	text   []byte   // text with the changes
+	said   []string // notices for the user, such as merge conflicts with a newer version
 }
 
 // changed reports whether there is something to push.
 func (d draft) changed() bool { return !bytes.Equal(d.before, d.text) }
 
-// inForce is the configuration, or an older one, which the user must have the right to
-// see.
+// inForce returns a version of the configuration; 0 means the active one. The user must have permission to
+// read it.
 func (q *request) inForce(version int) (wire.ConfigText, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), 2*patience)
 	defer cancel()
@@ -42,8 +42,8 @@ func (q *request) inForce(version int) (wire.ConfigText, error) {
 	return text, nil
 }
 
-// draft is the session's; without changes it is the configuration in force. When another
-// version has come into force, the changes are made in that.
+// draft returns the session's draft, or the active configuration if there are no changes. If another version
+// has become active, it merges the changes into that version.
 func (q *request) draft() (draft, error) {
 	now, err := q.inForce(0)
 	if err != nil {
@@ -70,7 +70,7 @@ func (q *request) draft() (draft, error) {
 	return d, nil
 }
 
-// merge makes the changes from base to mine in theirs.
+// merge applies the changes between base and mine to theirs.
 func merge(base, mine, theirs []byte) (merged []byte, conflicts []string, err error) {
 	var three [3]*conf.Editor
 	for i, text := range [][]byte{base, mine, theirs} {
@@ -89,28 +89,28 @@ func (q *request) keep(d draft) {
 	q.session.draft = d
 }
 
-// review is what there is to say about a draft before it is pushed.
+// review is the summary of a draft that is shown before it is pushed.
 type review struct {
 	Base, Next int
 	Changes    []consequence
-	Errors     conf.Faults // that are in the way
+	Errors     conf.Faults // faults that block the push
 	Warnings   conf.Faults
 	Said       []string
-	Seen       string // tells whether what is pushed is what was shown
-	text       []byte // as it is pushed
+	Seen       string // identifies the reviewed draft, so that push can detect a later change
+	text       []byte // the text to push, with its new version number
 }
 
-// consequence is a change and what it does to a service.
+// consequence is a configuration change and its effect on a service.
 type consequence struct {
 	conf.Change
 	Does string
-	Harm bool // a service is stopped, or restarted
+	Harm bool // the change stops or restarts a service
 }
 
 // Changed reports whether there is something to push.
 func (r review) Changed() bool { return len(r.Changes) > 0 }
 
-// Pushable reports whether cmand may take it.
+// Pushable reports whether the draft has changes and no errors.
 func (r review) Pushable() bool { return len(r.Errors) == 0 && r.Changed() }
 
 // review lists a draft's changes and the errors that are cheap to find, for the banner on
@@ -149,7 +149,7 @@ func (p picture) review(d draft, types resource.Agents) (review, error) {
 	return r, nil
 }
 
-// reviewed is the draft, what it changes, and what is wrong with it.
+// reviewed returns the draft and its fully validated review.
 func (q *request) reviewed() (d draft, r review, err error) {
 	p, _ := q.site.feed.now(q.Context())
 	if d, err = q.draft(); err == nil {
@@ -168,7 +168,7 @@ func (q *request) reviewed() (d draft, r review, err error) {
 	return d, r, nil
 }
 
-// push makes what was reviewed the configuration of all nodes, or of none.
+// push activates the reviewed draft, either on all nodes or on none.
 func (q *request) push() error {
 	d, r, err := q.reviewed()
 	if err != nil {
@@ -211,7 +211,7 @@ func (q *request) discard() error {
 	return nil
 }
 
-// author is who activated a version, as the history has it; empty: it does not say.
+// author returns the user who activated a version, or "" if the history does not record it.
 func author(past []cluster.Entry, version int) string {
 	for _, e := range slices.Backward(past) {
 		var from, to int

@@ -12,17 +12,18 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// branch is an element with all below it, for a page.
+// branch is a cluster.conf element with its descendants, prepared for display.
 type branch struct {
 	Tag, Name string
-	Place     string // see find
-	Says      string // its attributes that are no secret
-	Plain     bool   // it has no attributes, and is there for its children
+	Place     string // path of the element; see place
+	Says      string // summary of its attributes, without secrets
+	Plain     bool   // the element has no attributes and only groups its children
 	Children  []branch
 }
 
-// place is where a child stands below its parent's place: rm/service=files/fs=data, with
-// a number behind a comma when there are more of that kind and name.
+// place returns the path of element e, given its parent and the parent's path, above. An example is
+// rm/service=files/fs=data. If siblings have the same tag and name, the later ones get a comma and their
+// position appended.
 func place(parent conf.Element, above string, e conf.Element) string {
 	step, n := e.Name(), 0
 	id := identity(e)
@@ -43,13 +44,13 @@ func place(parent conf.Element, above string, e conf.Element) string {
 	return strings.TrimPrefix(above+"/"+step, "/")
 }
 
-// word is what people call an element.
+// word returns the display name of an element type.
 func word(tag string) string {
 	return cmp.Or(map[string]string{"clusternode": "node", "failoverdomainnode": "node", "failoverdomain": "failover domain", "fencedevice": "fence device",
 		"method": "fence method", "vm": "VM", "altname": "redundant link", "ip": "IP address", "fs": "file system"}[tag], tag)
 }
 
-// find goes from the root to a place.
+// find returns the element at a path; see place.
 func find(root conf.Element, place string) (conf.Element, error) {
 	e := root
 	for step := range strings.SplitSeq(place, "/") {
@@ -69,8 +70,8 @@ func find(root conf.Element, place string) (conf.Element, error) {
 	return e, nil
 }
 
-// branches are the children of an element; of those in whose place their own children
-// are shown there is only one: fence.
+// branches returns the children of the element e, whose path is at. A <fence> child is replaced by its own
+// children.
 func branches(e conf.Element, at string, secrets *conf.Secrets) (all []branch) {
 	for _, c := range e.Elements() {
 		b := branch{Tag: c.Name(), Name: identity(c), Place: place(e, at, c), Plain: len(c.Attrs()) == 0}
@@ -91,7 +92,7 @@ func branches(e conf.Element, at string, secrets *conf.Secrets) (all []branch) {
 	return all
 }
 
-// edit has a change made to the draft, which is then kept.
+// edit applies change to the draft and saves the result in the session.
 func (q *request) edit(change func(root conf.Element) error) error {
 	d, err := q.draft()
 	if err != nil {
@@ -109,7 +110,7 @@ func (q *request) edit(change func(root conf.Element) error) error {
 	return nil
 }
 
-// drafted is the root of the draft, to be read.
+// drafted returns the draft and its root element, for reading only.
 func (q *request) drafted() (draft, conf.Element, error) {
 	d, err := q.draft()
 	if err != nil {
@@ -122,22 +123,22 @@ func (q *request) drafted() (draft, conf.Element, error) {
 	return d, e.Root(), nil
 }
 
-// form is the page of an element.
+// form is the data of an element's edit page.
 type form struct {
-	At, New, In string // the place; what is added there, and the element between
+	At, New, In string // the element's path; the tag of a child to add; the wrapper element of that child
 	Tag, Name   string
 	Meaning     string
-	Choose      bool // it is asked first which agent or device it is about
+	Choose      bool // the user must first choose the fence agent or device
 	Fields      []field
 	Rare        []field
 	Children    []branch
 	Additions   []addition
 	Unmanaged   []unmanagedGuest // offered for a new VM
-	Above       string           // place
+	Above       string           // path of the parent element
 	Draft       review
 }
 
-// element shows the form of an element that is there, or is to be added.
+// element shows the form for editing an existing element or adding a new one.
 func (q *request) element() error {
 	d, root, err := q.drafted()
 	if err != nil {
@@ -160,7 +161,7 @@ func (q *request) element() error {
 		f.Tag, _, _ = strings.Cut(steps[len(steps)-1], "=")
 		f.Tag = strings.Split(f.Tag, ",")[0]
 		f.Above = strings.Join(steps[:len(steps)-1], "/")
-		if err == nil { // a section such as totem need not be there yet
+		if err == nil { // a section such as totem may not exist yet
 			f.Name, attrs, f.Children = identity(e), e.Attrs(), branches(e, f.At, secrets)
 		}
 		if f.At == "" {
@@ -200,8 +201,8 @@ func (q *request) element() error {
 	return q.show("element", title, false, p, f)
 }
 
-// proposed are the attributes of a new element: what the address has, and a node's next
-// free number.
+// proposed returns the initial attributes of a new element: the name and agent from the URL, and the next
+// free ID for a node.
 func proposed(root conf.Element, tag string, given url.Values) (attrs []conf.Attr) {
 	for _, key := range []string{"name", "agent"} {
 		if v := given.Get(key); v != "" {
@@ -221,8 +222,8 @@ func proposed(root conf.Element, tag string, given url.Values) (attrs []conf.Att
 	return attrs
 }
 
-// save takes the form of an element. Only what was changed in it is changed: a field says
-// what it showed.
+// save applies a submitted element form to the draft. Each field also submits its original value, so only the
+// fields that the user edited are changed.
 func (q *request) save() error {
 	at, tag, in := q.PostFormValue("at"), q.PostFormValue("new"), q.PostFormValue("in")
 	next := ""
@@ -254,7 +255,7 @@ func (q *request) save() error {
 	if next == "" {
 		next = q.PostFormValue("above")
 	}
-	if next == "" || len(q.site.agents.additions(q.Context(), tag)) == 0 { // nothing to go on with
+	if next == "" || len(q.site.agents.additions(q.Context(), tag)) == 0 { // no new element that could take children
 		q.redirect("/configuration")
 		return nil
 	}
@@ -262,7 +263,7 @@ func (q *request) save() error {
 	return nil
 }
 
-// reach finds a place, and makes the sections on the way that have no name.
+// reach returns the element at a path, like find, but creates missing unnamed elements along the path.
 func reach(root conf.Element, place string) (conf.Element, error) {
 	e := root
 	for step := range strings.SplitSeq(place, "/") {
@@ -279,8 +280,8 @@ func reach(root conf.Element, place string) (conf.Element, error) {
 	return e, nil
 }
 
-// fill gives an element what was changed in its form: an empty field takes the attribute
-// away, and an empty password stays as it was.
+// fill applies the edited form fields to an element. A cleared field removes the attribute, but an empty
+// password field leaves the password unchanged.
 func (q *request) fill(e conf.Element) error {
 	set := func(key, value string) error {
 		if !conf.ValidName(key) || !conf.ValidValue(value) {
@@ -311,7 +312,7 @@ func (q *request) fill(e conf.Element) error {
 	return nil
 }
 
-// remove takes an element out of the draft.
+// remove deletes an element from the draft.
 func (q *request) remove() error {
 	at := q.PostFormValue("at")
 	err := q.edit(func(root conf.Element) error {

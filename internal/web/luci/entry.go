@@ -17,7 +17,7 @@ func keepsPlacement(e cluster.Entry) bool {
 	return slices.Contains([]string{"freeze", "unfreeze", "degraded", "convalesce"}, e.What)
 }
 
-// why explains a service's placement from its history; empty: the history has no entry.
+// why explains a service's placement from its history. It returns "" if the history has no entry.
 func (p picture) why(past []cluster.Entry) string {
 	if len(past) == 0 {
 		return ""
@@ -40,8 +40,8 @@ func (p picture) why(past []cluster.Entry) string {
 	return words
 }
 
-// foundRunning reports whether a start adopted a running service. The rating of the nodes in
-// its reason then had no effect.
+// foundRunning reports whether a start adopted a service that was already running. The node ratings in the
+// entry's reason then had no effect.
 func (p picture) foundRunning(e cluster.Entry) bool {
 	isStart := e.What == "start" || e.What == string(cluster.Enable)
 	return isStart && e.Result == cluster.Success && strings.HasSuffix("; "+e.Reason, "; found on "+p.NodeName(e.To))

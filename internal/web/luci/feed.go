@@ -11,27 +11,27 @@ import (
 )
 
 const (
-	// patience is how long a page waits for cmand; it is shown all the same.
+	// patience is how long a page waits for cmand before it is rendered without the answer.
 	patience = time.Second
-	// pulse is how often cmand is asked whether it still answers.
+	// pulse is how often luci checks that cmand still responds.
 	pulse = 5 * time.Second
 )
 
-// feed keeps the latest status, by one stream of events for all pages.
+// feed holds the latest cluster status for all pages. A single event stream from cmand updates it.
 type feed struct {
-	cmand *wire.Client // as luci's own user, who may look
+	cmand *wire.Client // connects as luci's own user, which has read-only access
 
 	mu      sync.Mutex
 	latest  wire.Event
-	heard   time.Time     // when cmand answered last; zero: never
-	err     error         // why it does not answer now
+	heard   time.Time     // time of cmand's last response; zero if there was none
+	err     error         // why cmand is currently unreachable, or nil
 	changed chan struct{} // closed at the next change
-	changes uint64        // how many there were
+	changes uint64        // number of changes so far
 	// protection is nil while cmand gives no report.
 	protection *cluster.Protection
 	usage      measurement
 
-	usageWanted chan struct{} // holds one while a page waits for new figures
+	usageWanted chan struct{} // signaled when a page wants a new measurement
 	candidates  suits
 	drawn       list
 }
@@ -40,7 +40,7 @@ func newFeed(c *wire.Client) *feed {
 	return &feed{cmand: c, changed: make(chan struct{}), usageWanted: make(chan struct{}, 1)}
 }
 
-// run follows cmand until ctx ends.
+// run keeps the feed up to date until ctx is done.
 func (f *feed) run(ctx context.Context) {
 	var wg sync.WaitGroup
 	wg.Go(func() {
@@ -63,8 +63,7 @@ func (f *feed) run(ctx context.Context) {
 	wg.Wait()
 }
 
-// check asks for the status, because a cmand that hangs keeps its streams open. The
-// age of what it knows comes with it.
+// check polls the status, because a hung cmand keeps its streams open. The response also updates Status.Age.
 func (f *feed) check(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*patience)
 	defer cancel()
@@ -87,26 +86,26 @@ func (f *feed) set(change func()) {
 	f.tell()
 }
 
-// tell wakes all that wait for a change; f.mu is held.
+// tell wakes all goroutines that wait for a change. The caller must hold f.mu.
 func (f *feed) tell() {
 	f.changes++
 	close(f.changed)
 	f.changed = make(chan struct{})
 }
 
-// picture is what a page shows.
+// picture is a snapshot of the cluster state, from which a page is rendered.
 type picture struct {
 	wire.Event
 	heard time.Time
 	err   error
-	Seen  uint64 // how many changes it has
+	Seen  uint64 // value of feed.changes at the time of the snapshot
 
 	Protection *cluster.Protection
 	usage      measurement // see withUsage
 }
 
-// now is the latest picture, for which it waits a moment when there is none, and
-// what is closed when there is a newer one.
+// now returns the latest picture, and a channel that is closed when there is a newer one. If there is no
+// picture yet, it waits briefly for one.
 func (f *feed) now(ctx context.Context) (picture, <-chan struct{}) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

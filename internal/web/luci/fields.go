@@ -13,23 +13,23 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// field is an attribute in a form. All of them come from what ccs_tool check goes by:
-// the rules of cluster.conf, and what agents say of themselves.
+// field is an attribute in an element's form. Fields come from the same sources that ccs_tool check uses: the
+// rules of cluster.conf and the agents' metadata.
 type field struct {
 	Name, Value string
 	Meaning     string
 	Default     string
 	Unit        string
-	Choices     []string // the only values
-	Known       []string // values that are likely
-	Secret      bool     // its value is not shown
-	Set         bool     // it has one
-	Main        bool     // else it stands among the rarer ones
+	Choices     []string // the only valid values
+	Known       []string // suggested values
+	Secret      bool     // the value is not shown
+	Set         bool     // the attribute is present
+	Main        bool     // shown among the main fields, not the rarely used ones
 	Required    bool
-	New         bool // the element is: its value is to be taken as a change
+	New         bool // the element is new, so even a prefilled value counts as a change
 }
 
-// agents knows what the agents on this host say of themselves.
+// agents provides the metadata of this host's fence and resource agents.
 type agents struct {
 	fence fence.Fencer
 
@@ -38,26 +38,27 @@ type agents struct {
 	asked time.Time
 }
 
-// resources are the types that are installed here, and for all others what RHEL had.
+// resources returns the resource types that are installed on this host, plus RHEL's definitions of the other
+// types. It caches the result for five minutes.
 func (a *agents) resources(ctx context.Context) resource.Agents {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if time.Since(a.asked) < 5*time.Minute {
 		return a.types
 	}
-	// The answer is for all: whoever asked may have gone by then.
+	// The result is shared, so canceling the current request must not abort the query.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*patience)
 	defer cancel()
-	a.types, _, _ = resource.Known(ctx, resource.Folder) // without those of this host, if they cannot be read
+	a.types, _, _ = resource.Known(ctx, resource.Folder) // after an error, this host's agents are left out
 	a.asked = time.Now()
 	return a.types
 }
 
-// common are attributes that most fence devices need; the others are rare.
+// common lists the attributes that most fence devices need. The form shows the others as rarely used.
 const common = " name agent ip ipaddr username login password passwd plug port lanplus "
 
-// fields are the attributes that an element has and may have. root is the whole
-// configuration: names that stand there are offered.
+// fields returns the attributes that an element has or may have. root is the whole configuration, whose names
+// are offered as choices.
 func (a *agents) fields(ctx context.Context, root conf.Element, tag string, attrs []conf.Attr) []field {
 	all := ruled(root, tag)
 	value := func(key string) string {
@@ -102,7 +103,7 @@ func (a *agents) fields(ctx context.Context, root conf.Element, tag string, attr
 	})
 }
 
-// ruled are the attributes that cluster.conf's rules have.
+// ruled returns the fields that the rules of cluster.conf define for an element.
 func ruled(root conf.Element, tag string) (all []field) {
 	i := slices.IndexFunc(conf.Rules(), func(r conf.Rule) bool { return r.Element == tag })
 	if i < 0 {
@@ -141,7 +142,7 @@ func ruled(root conf.Element, tag string) (all []field) {
 	return all
 }
 
-// names are those of the elements of a kind below a place.
+// names returns the identities of the elements with the given tag under the path place.
 func names(root conf.Element, place, tag string) (all []string) {
 	for step := range strings.SplitSeq(place, "/") {
 		next, ok := root.First(step)
@@ -156,7 +157,7 @@ func names(root conf.Element, place, tag string) (all []string) {
 	return all
 }
 
-// identity is what tells an element from others of its kind.
+// identity returns the name, ref or address that distinguishes an element from others with the same tag.
 func identity(e conf.Element) string {
 	for _, key := range []string{"name", "ref", "address"} {
 		if v, ok := e.Attr(key); ok {
@@ -166,12 +167,12 @@ func identity(e conf.Element) string {
 	return ""
 }
 
-// ofFenceAgent are the attributes that an agent takes. An old name is shown where it is
-// used, and then not the new one.
+// ofFenceAgent returns the fields for a fence agent's parameters. A deprecated parameter is shown only if it
+// is in use, and then hides its replacement.
 func (a *agents) ofFenceAgent(ctx context.Context, agent string, value func(string) string) (all []field) {
 	meta, err := a.fence.Metadata(ctx, agent)
 	if err != nil {
-		return nil // it is not installed here, or says nothing: attributes can be typed
+		return nil // the agent is missing or has no metadata; the user can still type attributes
 	}
 	old := map[string]bool{}
 	for _, p := range meta.Parameters {
@@ -190,7 +191,7 @@ func (a *agents) ofFenceAgent(ctx context.Context, agent string, value func(stri
 	return all
 }
 
-// ofResource are the attributes of a resource; ref takes them all from a shared one.
+// ofResource returns the fields of a resource type. The ref field refers to a shared resource instead.
 func ofResource(root conf.Element, t *resource.Type) []field {
 	all := []field{{Name: "ref", Meaning: "Name of a shared resource to use instead of the other attributes.", Choices: names(root, "rm/resources", t.Name), Main: true}}
 	for _, p := range t.Parameters {
@@ -203,14 +204,14 @@ func ofResource(root conf.Element, t *resource.Type) []field {
 	return all
 }
 
-// addition is an element that may be put into another.
+// addition is a type of child that may be added to an element.
 type addition struct {
 	Tag     string
-	In      string // the element between them, which is made when it is missing
+	In      string // wrapper element between parent and child; created if it is missing
 	Meaning string
 }
 
-// additions are what may stand in an element.
+// additions returns the types of child that may be added to an element.
 func (a *agents) additions(ctx context.Context, tag string) (all []addition) {
 	rules := conf.Rules()
 	find := func(tag string) *conf.Rule {

@@ -23,7 +23,8 @@ type guestLine struct {
 	Verbs        []cluster.Verb
 }
 
-// listVerbs are the actions for several VMs. The rows offer them too, except Freeze.
+// listVerbs are the actions that can be applied to a selection of VMs. Each row also offers them, except
+// Freeze.
 var listVerbs = []cluster.Verb{cluster.Migrate, cluster.Restart, cluster.Enable, cluster.Disable, cluster.Freeze, cluster.Unfreeze}
 
 // domainsOf returns libvirt's names of the VMs in a service.
@@ -50,7 +51,7 @@ func (q *request) guests() error {
 	}{lines, len(all), filter, q.FormValue("select") != "", p.columns(), listVerbs})
 }
 
-// guestLines are sorted by name.
+// guestLines returns the rows of the VMs page, sorted by name.
 func (p picture) guestLines() (lines []guestLine) {
 	columns := p.columns()
 	short := map[string]string{}
@@ -91,7 +92,8 @@ func (p picture) guestLines() (lines []guestLine) {
 	return lines
 }
 
-// managedDomains matters after an update, until the nodes have measured again.
+// managedDomains returns the libvirt domains of all services. After an update, nodes report a newly managed
+// domain as unmanaged until their next measurement, so callers filter by this list.
 func (p picture) managedDomains() (domains []string) {
 	for _, s := range p.Status.Services {
 		domains = append(domains, domainsOf(s)...)
@@ -99,7 +101,7 @@ func (p picture) managedDomains() (domains []string) {
 	return domains
 }
 
-// protect adds unmanaged guests to the draft and leads to its review. A guest that is shut off stays off.
+// protect adds unmanaged guests to the draft and redirects to its review. A guest that is shut off stays off.
 func (q *request) protect() error {
 	p, _ := q.site.feed.now(q.Context())
 	unmanaged := p.unmanaged(p.managedDomains())

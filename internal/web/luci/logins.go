@@ -18,8 +18,8 @@ import (
 	"github.com/coreos/go-systemd/v22/activation"
 )
 
-// ServeLogins is the part with root's rights. systemd makes its socket, or it is made
-// here.
+// ServeLogins runs luci-login, the part of luci that runs as root. It uses the socket that systemd passes in,
+// or else creates one at path.
 func ServeLogins(ctx context.Context, path string, log *slog.Logger) error {
 	web, err := user.Lookup("luci")
 	if err != nil {
@@ -51,7 +51,7 @@ func loginListener(path string, uid int) (*net.UnixListener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err
 	}
-	os.Remove(path) // of an earlier one; if it cannot be removed, the next line says why
+	os.Remove(path) // a stale socket; if it cannot be removed, ListenUnix reports the error
 	l, err := net.ListenUnix("unixpacket", &net.UnixAddr{Name: path, Net: "unixpacket"})
 	if err != nil {
 		return nil, err

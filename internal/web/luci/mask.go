@@ -14,11 +14,11 @@ var (
 	placeholder = regexp.MustCompile(`["']?\*\*\*([0-9]+)\*\*\*["']?`)
 )
 
-// masker hides passwords from who edits a configuration: ***N*** stands for the Nth
-// attribute value that is one, or that has one in it. What a number stands for never
-// changes within a session, whatever comes into force meanwhile.
+// masker hides passwords from the user who edits a configuration. The placeholder ***N*** replaces the Nth
+// attribute value that is or contains a password. A number keeps its value for the whole session, even if
+// another configuration is activated.
 type masker struct {
-	values []string // quoted, each once
+	values []string // distinct values, including their quotes
 }
 
 // mask hides the secrets of a configuration.
@@ -52,7 +52,7 @@ func (m *masker) unmask(text string) (string, error) {
 	return text, wrong
 }
 
-// secretsOf are those of a configuration; nil: it cannot be read.
+// secretsOf returns the secrets of a configuration, or nil if it cannot be parsed.
 func secretsOf(text string) *conf.Secrets {
 	doc, err := conf.Parse("", []byte(text))
 	if err != nil {
@@ -62,8 +62,8 @@ func secretsOf(text string) *conf.Secrets {
 	return config.Secrets
 }
 
-// isSecret reports whether an attribute of an element is a secret, or has one in it. The
-// token and the keyfile of the cluster's own elements are none.
+// isSecret reports whether an attribute of an element is or contains a secret. Attributes of <cman>, <totem>
+// and <quorumd>, such as token and keyfile, are not secret merely because of their names.
 func isSecret(secrets *conf.Secrets, tag, key, value string) bool {
 	own := tag == "cman" || tag == "totem" || tag == "quorumd"
 	return conf.IsSecret(key) && !own || secrets.Redact(value) != value

@@ -21,13 +21,13 @@ import (
 //go:embed pages
 var pageFiles embed.FS
 
-// pages are the templates; each page defines its own.
+// pages holds the templates of all pages.
 var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	"link": link, "left": left, "word": word, "clock": clock, "ago": func(seconds int64) string { return clock(time.Unix(seconds, 0)) }, "mib": mib, "attempts": attempts, "count": count, "cause": cluster.FenceCause,
 	"help": func(v cluster.Verb) string { return v.Info().Help },
 }).ParseFS(pageFiles, "pages/*.html"))
 
-// request is one of a user who is logged in.
+// request is an HTTP request of a logged-in user.
 type request struct {
 	*http.Request
 	site    *site
@@ -35,24 +35,24 @@ type request struct {
 	w       http.ResponseWriter
 }
 
-// view is what the frame around each page shows.
+// view is the data of the layout that surrounds each page.
 type view struct {
 	picture
 	Title   string
 	User    string
-	Token   string // for forms
-	Live    bool   // it is loaded again when something has changed
-	Busy    bool   // something that the user asked for is under way
+	Token   string // CSRF token for forms
+	Live    bool   // the page reloads itself when the cluster state changes
+	Busy    bool   // one of the user's tasks is in progress
 	Menu    []entry
 	Operate bool // the user may operate services
-	Admin   bool // and configure
+	Admin   bool // the user may configure the cluster
 	Banners []banner
-	Tasks   []task // the latest first
-	Recent  *task  // to be shown on any page
+	Tasks   []task // newest first
+	Recent  *task  // the latest task, if it is in progress or has just ended
 	Page    any
 }
 
-// Drafted is what the template of a draft takes.
+// Drafted returns the data for the draft template.
 func (v view) Drafted(r review) any {
 	return struct {
 		Token string
@@ -60,14 +60,15 @@ func (v view) Drafted(r review) any {
 	}{v.Token, r}
 }
 
-// entry is one of the menu.
+// entry is a menu item.
 type entry struct {
 	Path, Name string
 	Here       bool
-	Wrong      int // how much is
+	Wrong      int // number of problems to show next to the item
 }
 
-// menu is what the user may see; the pages below an entry are named after it.
+// menu returns the menu items that the user may see. An item is marked as current if its path is here or a
+// parent of here.
 func menu(here string, right wire.Right, wrong []banner) []entry {
 	all := []entry{{Path: "/", Name: "Status"}, {Path: "/vms", Name: "VMs"}, {Path: "/history", Name: "History"}, {Path: "/fencing", Name: "Fencing"}}
 	if right >= wire.Operate {
@@ -87,7 +88,8 @@ func menu(here string, right wire.Right, wrong []banner) []entry {
 	return all
 }
 
-// show renders a page. What is in it stands in page; the name is its template's.
+// show renders the template name inside the common layout. page is the data that is specific to that
+// template.
 func (q *request) show(name, title string, live bool, p picture, page any) error {
 	right := q.session.may(q.Context(), q.site.now())
 	v := view{picture: p, Title: title, User: q.session.user, Token: q.session.token, Live: live, Page: page,
@@ -99,27 +101,27 @@ func (q *request) show(name, title string, live bool, p picture, page any) error
 	}
 	q.session.mu.Unlock()
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
-	if name != "status" { // which has them all
+	if name != "status" { // only the status page shows the banners that have a link
 		v.Banners = slices.DeleteFunc(v.Banners, func(b banner) bool { return b.Link != "" })
 	}
 	if len(v.Tasks) > 0 && name != "tasks" && (v.Tasks[0].Ended.IsZero() || q.site.now().Sub(v.Tasks[0].Ended) < shown) {
 		v.Recent = &v.Tasks[0]
 	}
 	v.Busy = slices.ContainsFunc(v.Tasks, func(t task) bool { return t.Ended.IsZero() })
-	v.Live = (live || v.Busy) && q.Method == http.MethodGet // an update would lose the form of a POST
+	v.Live = (live || v.Busy) && q.Method == http.MethodGet // a reload would lose the form data of a POST
 	return render(q.w, name, v)
 }
 
-// shown is how long the end of a task stands on each page.
+// shown is how long every page shows the result of a finished task.
 const shown = 2 * time.Minute
 
-// render writes a page as a whole, or an error and nothing of it.
+// render writes a complete page. If the template fails, it writes nothing and returns the error.
 func render(w io.Writer, name string, data any) error {
 	var b bytes.Buffer
 	if err := pages.ExecuteTemplate(&b, name, data); err != nil {
 		return err
 	}
-	w.Write(b.Bytes()) // fails only when the browser is gone
+	w.Write(b.Bytes()) // fails only if the browser has disconnected
 	return nil
 }
 
@@ -135,7 +137,7 @@ func (q *request) fail(status int, words string) {
 
 func (q *request) redirect(to string) { http.Redirect(q.w, q.Request, to, http.StatusSeeOther) }
 
-// problem is an error that the browser gets with a status.
+// problem is an error message for the user, with an HTTP status.
 type problem struct {
 	status int
 	words  string
@@ -143,7 +145,7 @@ type problem struct {
 
 func (p problem) Error() string { return p.words }
 
-// statusOf is the HTTP status of an error.
+// statusOf returns the HTTP status for an error.
 func statusOf(err error) int {
 	if p, ok := errors.AsType[problem](err); ok {
 		return p.status
@@ -159,10 +161,10 @@ func statusOf(err error) int {
 	return http.StatusBadGateway
 }
 
-// same compares two secrets in constant time; an empty one is like none.
+// same compares two secrets in constant time. An empty secret never matches.
 func same(a, b string) bool { return a != "" && subtle.ConstantTimeCompare([]byte(a), []byte(b)) == 1 }
 
-// link is a path with a query, whose names and values are free text.
+// link returns path with a query built from name-value pairs. It escapes them and omits empty values.
 func link(path string, pairs ...string) string {
 	query := url.Values{}
 	for i := 0; i+1 < len(pairs); i += 2 {
@@ -173,7 +175,7 @@ func link(path string, pairs ...string) string {
 	return path + "?" + query.Encode()
 }
 
-// clock is a time of this host, with its date unless that is today's.
+// clock formats a time in this host's time zone. It omits the date if that is today.
 func clock(t time.Time) string {
 	if t.Unix() <= 0 {
 		return "–"
@@ -202,7 +204,7 @@ func mib(bytes any) string {
 	return "?"
 }
 
-// NodeName is what the node with an id is called.
+// NodeName returns the name of a node, or "none" for ID 0.
 func (p picture) NodeName(id cluster.NodeID) string {
 	if id == 0 {
 		return "none"
@@ -235,7 +237,7 @@ func (p picture) find(name string) (cluster.Service, error) {
 	return cluster.Service{}, problem{http.StatusNotFound, fmt.Sprintf("Service %q does not exist.", name)}
 }
 
-// migration is a service's that is under way; nil: there is none.
+// migration returns the running migration of a service, or nil.
 func (p picture) migration(service string) *wire.Migration {
 	for _, m := range p.Migrations {
 		if m.Service == service {

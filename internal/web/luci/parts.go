@@ -13,7 +13,7 @@ import (
 type parts struct {
 	Disks     []cluster.VMDisk
 	Resources []resourceRow
-	Problem   string // why they are unknown
+	Problem   string // why the disks or resources could not be listed
 }
 
 // resourceRow is a resource with its children.
@@ -61,7 +61,8 @@ func (q *request) resources(ctx context.Context, r row) ([]resourceRow, error) {
 	return resourceRows(service, r.State.String(), r.Class, failed), nil
 }
 
-// resourceRows gives the children of an element its state, unless they have failed.
+// resourceRows returns a row for each child of an element. Each row gets the given state, unless its resource
+// has failed.
 func resourceRows(parent conf.Element, state, class string, failed []string) (rows []resourceRow) {
 	for _, e := range parent.Elements() {
 		if e.Name() == "action" {

@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// followProtection keeps the protection report current until ctx ends, so that no page waits for it.
+// followProtection keeps the protection report current until ctx is done, so that no page waits for it.
 func (f *feed) followProtection(ctx context.Context) {
 	for ctx.Err() == nil {
 		_, changed := f.now(ctx)

@@ -23,7 +23,7 @@ import (
 // Options are the command-line options of the web server.
 type Options struct{ Listen, Certificate, LoginSocket, Metrics string }
 
-// Serve shows the pages until ctx ends.
+// Serve runs the web server until ctx is done.
 func Serve(ctx context.Context, o Options, log *slog.Logger) error {
 	cert, made, err := certificate(o.Certificate)
 	if err != nil {
@@ -45,7 +45,7 @@ func Serve(ctx context.Context, o Options, log *slog.Logger) error {
 	hs := &http.Server{
 		Handler: s.handler(), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
 		TLSConfig: &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{cert}},
-		ErrorLog:  slog.NewLogLogger(log.Handler(), slog.LevelDebug), // each browser that breaks off
+		ErrorLog:  slog.NewLogLogger(log.Handler(), slog.LevelDebug), // debug level, because every aborted connection is logged
 	}
 	s.tasks.Go(func() { f.run(ctx) })
 	failed := make(chan error, 2)

@@ -21,13 +21,13 @@ import (
 //go:embed assets
 var assets embed.FS
 
-// Largest bodies, in bytes, and what else a browser may take up.
+// Limits on requests. Sizes are in bytes.
 const (
 	maxForm    = 64 << 10
 	maxConfig  = 16 << 20
-	maxName    = 256 // of a user; failed ones are remembered
+	maxName    = 256 // length of a user name; the names of failed logins are kept in memory
 	maxStreams = 500
-	maxHis     = 10 // streams of a session
+	maxHis     = 10 // event streams per session
 	replyTime  = 30 * time.Second
 )
 
@@ -40,12 +40,12 @@ type site struct {
 	agents   agents
 	log      *slog.Logger
 	now      func() time.Time
-	bodyTime time.Duration // that a request may take to arrive
+	bodyTime time.Duration // timeout for reading a request
 
-	playing chan struct{} // one simulation at a time: each takes a core
+	playing chan struct{} // allows one simulation at a time, because each uses a full core
 	streams atomic.Int32
 	tasks   sync.WaitGroup
-	ending  context.Context // of the process: tasks outlive their requests
+	ending  context.Context // context of the process, for tasks that outlive their requests
 }
 
 func newSite(ctx context.Context, f *feed, log *slog.Logger, open func(context.Context, string, string, string) (string, account, error)) *site {
@@ -54,8 +54,8 @@ func newSite(ctx context.Context, f *feed, log *slog.Logger, open func(context.C
 		delays:   delays{failed: map[string]*failures{}, now: time.Now}}
 }
 
-// handler serves all pages. Nothing is changed by GET; a POST takes the session's
-// token and must not come from another site.
+// handler serves all pages. A GET changes nothing. A POST needs the session's CSRF token and must not come
+// from another site.
 func (s *site) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.Handle("GET /assets/{file}", http.FileServerFS(assets))
@@ -106,7 +106,7 @@ func (s *site) handler() http.Handler {
 	return s.guard(http.NewCrossOriginProtection().Handler(mux))
 }
 
-// guard sets the headers of all answers, and bounds what a request may take.
+// guard sets the security headers of all responses, and limits the size and duration of each request.
 func (s *site) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -130,7 +130,7 @@ func (s *site) guard(next http.Handler) http.Handler {
 	})
 }
 
-// page serves who is logged in; others are sent to the login first.
+// page wraps a handler that requires a login. It redirects other users to the login page.
 func (s *site) page(show func(*request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		found := s.sessions.of(r, r.Header.Get("Luci-Refresh") == "" && r.Header.Get("Sec-Fetch-Dest") != "image")
@@ -160,7 +160,7 @@ func (s *site) page(show func(*request) error) http.HandlerFunc {
 	}
 }
 
-// askLogin shows the form, without a session: a new one begins with each login.
+// askLogin shows the login form. It creates no session; each successful login starts a new one.
 func (s *site) askLogin(w http.ResponseWriter, r *http.Request) {
 	s.showLogin(w, http.StatusOK, r.FormValue("to"), "")
 }
@@ -168,11 +168,11 @@ func (s *site) askLogin(w http.ResponseWriter, r *http.Request) {
 func (s *site) showLogin(w http.ResponseWriter, status int, to, problem string) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	host, _ := os.Hostname() // the certificate has it, too
+	host, _ := os.Hostname() // not a secret: the certificate contains it too
 	render(w, "login", struct{ Host, To, Problem string }{host, to, problem})
 }
 
-// login takes a name and a password.
+// login checks the submitted user name and password, and starts a session.
 func (s *site) login(w http.ResponseWriter, r *http.Request) {
 	if err := r.ParseForm(); err != nil || len(r.PostFormValue("user")) > maxName {
 		s.showLogin(w, http.StatusBadRequest, "", "The form cannot be read.")
@@ -214,7 +214,8 @@ func (s *site) login(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, local(to), http.StatusSeeOther)
 }
 
-// local is a path of this site, whatever a link to the login asked for.
+// local returns the redirect target if it is a path on this site, and "/" otherwise. That prevents an open
+// redirect after the login.
 func local(to string) string {
 	u, err := url.Parse(to)
 	if err != nil || len(to) < 2 || to[0] != '/' || to[1] == '/' || to[1] == '\\' || u.Host != "" || u.Scheme != "" {
@@ -223,7 +224,7 @@ func local(to string) string {
 	return u.RequestURI()
 }
 
-// logout ends the session, here and at the helper.
+// logout ends the session, both in the web server and in luci-login.
 func (q *request) logout() error {
 	q.site.sessions.end(q.Request)
 	http.SetCookie(q.w, &http.Cookie{Name: cookieName, Path: "/", MaxAge: -1, Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
@@ -231,8 +232,7 @@ func (q *request) logout() error {
 	return nil
 }
 
-// events tells a page that something has changed, as server-sent events; the page
-// then asks for itself again.
+// events sends a server-sent event whenever the cluster state changes. The page then reloads itself.
 func (s *site) events(w http.ResponseWriter, r *http.Request) {
 	found := s.sessions.of(r, false)
 	if found == nil {
@@ -248,10 +248,10 @@ func (s *site) events(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	rc := http.NewResponseController(w)
 	rc.SetReadDeadline(time.Time{})
-	seen := r.FormValue("seen") // when the page was made
+	seen := r.FormValue("seen") // the change count at which the page was rendered
 	for s.sessions.of(r, false) == found {
 		p, changed := s.feed.now(r.Context())
-		said := ": \n\n" // an empty comment shows both ends that the other is there
+		said := ": \n\n" // an empty comment serves as a keep-alive
 		if now := fmt.Sprint(p.Seen); now != seen {
 			seen, said = now, "data: changed\n\n"
 		}
@@ -261,7 +261,7 @@ func (s *site) events(w http.ResponseWriter, r *http.Request) {
 		if _, err := fmt.Fprint(w, said); err != nil || rc.Flush() != nil {
 			return
 		}
-		wait.Sleep(r.Context(), time.Second) // changes that follow each other are drawn together
+		wait.Sleep(r.Context(), time.Second) // combines rapid changes into one reload
 		select {
 		case <-changed:
 		case <-time.After(20 * time.Second):
@@ -273,7 +273,7 @@ func (s *site) events(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// enter counts a stream of a session, until leave.
+// enter counts an event stream of a session until leave is called. It reports false if a limit is reached.
 func (s *site) enter(one *session) (leave func(), ok bool) {
 	one.mu.Lock()
 	defer one.mu.Unlock()

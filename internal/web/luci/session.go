@@ -16,47 +16,47 @@ import (
 const (
 	idleTime    = 30 * time.Minute
 	maxSessions = 1000
-	maxForUser  = 20 // sessions
+	maxForUser  = 20 // sessions per user
 )
 
-// cookieName has the prefix that browsers keep from other hosts and from plain HTTP.
+// cookieName has the __Host- prefix, so browsers do not share the cookie with other hosts or over plain HTTP.
 const cookieName = "__Host-luci"
 
-// account is a user who is logged in.
+// account is the connection to luci-login of a logged-in user.
 type account interface {
-	Dial(ctx context.Context) (net.Conn, error) // to cmand, as the user
+	Dial(ctx context.Context) (net.Conn, error) // connects to cmand as the user
 	Close() error
 }
 
-// session is what is known of one browser. Its id is in the cookie alone.
+// session is the state of one logged-in browser. Its ID is sent only in the cookie.
 type session struct {
 	user    string
-	address string // where the login came from
-	token   string // in every form
+	address string // client address at login
+	token   string // CSRF token, included in every form
 	account account
-	cmand   *wire.Client // as the user
+	cmand   *wire.Client // connects as the user
 	began   time.Time
 
 	mu       sync.Mutex
 	used     time.Time
 	streams  int
 	right    wire.Right
-	asked    time.Time // when the right was
-	tasks    []*task   // the latest last
+	asked    time.Time // when right was last fetched
+	tasks    []*task   // oldest first
 	examined examination
 	draft    draft
-	shown    []byte // the text that the page with the text was made from
+	shown    []byte // the draft text that the XML editor last showed
 	masker   masker
 }
 
-// sessions are by id. They are lost when luci ends.
+// sessions holds all sessions by ID. They are lost when luci exits.
 type sessions struct {
 	mu  sync.Mutex
 	all map[string]*session
 	now func() time.Time
 }
 
-// add begins a session and returns its id, which no session had before.
+// add starts a session and returns its new random ID. It reports false if there are too many sessions.
 func (s *sessions) add(user, address string, a account) (string, bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -74,7 +74,7 @@ func (s *sessions) add(user, address string, a account) (string, bool) {
 			oldest = id
 		}
 	}
-	if his >= maxForUser { // a script that never logs out locks nobody out
+	if his >= maxForUser { // evict the least recently used, so that a script that never logs out locks nobody out
 		s.all[oldest].account.Close()
 		delete(s.all, oldest)
 	}
@@ -84,8 +84,8 @@ func (s *sessions) add(user, address string, a account) (string, bool) {
 	return id, true
 }
 
-// of is the session of a request; nil: it has none. What a page does by itself
-// does not keep a session alive.
+// of returns the session of a request, or nil. byHand means that the user caused the request. Automatic
+// requests do not keep a session alive.
 func (s *sessions) of(r *http.Request, byHand bool) *session {
 	c, err := r.Cookie(cookieName)
 	if err != nil {
@@ -115,7 +115,7 @@ func (s *sessions) end(r *http.Request) {
 	}
 }
 
-// expire ends the sessions whose time is over; s.mu is held.
+// expire ends the sessions that are idle or too old. The caller must hold s.mu.
 func (s *sessions) expire() {
 	now := s.now()
 	for id, one := range s.all {
@@ -126,8 +126,8 @@ func (s *sessions) expire() {
 	}
 }
 
-// may is what the user may do, to offer nothing else: cmand itself decides. Without an
-// answer it is the last one.
+// may returns the user's access level, so that pages offer only permitted actions. cmand itself enforces it.
+// If cmand does not respond, may returns the last known level.
 func (s *session) may(ctx context.Context, now time.Time) wire.Right {
 	s.mu.Lock()
 	right, fresh := s.right, now.Sub(s.asked) < time.Minute

@@ -34,7 +34,7 @@ func (q *request) formBatch(p picture) (b batch, err error) {
 	return b, nil
 }
 
-// what is the action for n of the VMs: migrate 3 VMs to node2.
+// what describes the batch as one action on n VMs, such as "migrate 3 VMs to node2".
 func (b batch) what(n int) action {
 	w := b[0]
 	if w.What = string(w.Verb) + " " + count(n, "VM"); w.Node != "" {
@@ -62,7 +62,7 @@ func (q *request) trySeveral(p picture) error {
 	page := struct {
 		action
 		Previews []preview
-		Confirm  string // the button; empty: nothing is possible
+		Confirm  string // label of the button; empty if no action is possible
 	}{action: b.what(len(b))}
 	possible := 0
 	for i, answer := range answers {
@@ -74,7 +74,7 @@ func (q *request) trySeveral(p picture) error {
 	return q.show("try several", page.Title(), false, p, page)
 }
 
-// actOnSeveral ends at the first failure, because its cause may harm the other VMs too.
+// actOnSeveral performs a batch. It stops at the first failure, because the cause may harm the other VMs too.
 func (q *request) actOnSeveral(p picture) error {
 	b, err := q.formBatch(p)
 	if err != nil {

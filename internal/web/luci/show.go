@@ -16,14 +16,14 @@ import (
 // row is a service in a table.
 type row struct {
 	cluster.Service
-	Node      string // that it runs on, or ran on last
-	Runs      bool   // there now
-	Class     string // for its colour: good, busy, off, bad
+	Node      string // the owner, or else the last owner
+	Runs      bool   // Node is the current owner
+	Class     string // CSS class: good, busy, off or bad
 	Migration *wire.Migration
-	Waits     string // for this node to be fenced
+	Waits     string // the node that must be fenced before the service can start, if any
 }
 
-// rows are the services that want accepts.
+// rows returns a row for each service that want accepts.
 func (p picture) rows(want func(cluster.Service) bool) []row {
 	var all []row
 	for _, s := range p.Status.Services {
@@ -51,7 +51,7 @@ func (p picture) rows(want func(cluster.Service) bool) []row {
 	return all
 }
 
-// status is the first page: who runs what, and what is wrong.
+// status shows the start page: where the services run, and any problems.
 func (q *request) status() error {
 	p, _ := q.site.feed.now(q.Context())
 	b := p.board(q.FormValue("filter"), func() map[string][]cluster.Candidate { return q.site.feed.suits(q.Context()) })
@@ -64,7 +64,7 @@ func (q *request) status() error {
 	return q.show("status", "Status", true, p, b)
 }
 
-// service shows one service, why it is where it is, and what can be done with it.
+// service shows one service, the reason for its placement, and the available actions.
 func (q *request) service() error {
 	p := q.site.feed.withUsage(q.Context())
 	s, err := p.find(q.FormValue("name"))
@@ -81,22 +81,21 @@ func (q *request) service() error {
 		Verdicts []verdict
 		Past     []cluster.Entry
 		Line     timeLine
-		Silent   bool     // the history is not to be had
-		Why      string   // it is as it is
-		Advice   []string // when it needs a person
-		Place    string   // in the configuration
+		Silent   bool     // the history is unavailable
+		Why      string   // reason for the current placement
+		Advice   []string // what an administrator must do, if anything
+		Place    string   // path in the configuration
 	}{r, q.parts(r), offered(s), view{}.Verdicts(q.site.feed.suits(q.Context())[s.Name]),
 		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, p.why(own), p.advice(s), serviceAt(s.Name)})
 }
 
-// serviceAt is a service's place in the configuration.
+// serviceAt returns the path of a service's element in the configuration; see place.
 func serviceAt(full string) string {
 	tag, name, _ := strings.Cut(full, ":")
 	return "rm/" + tag + "=" + url.PathEscape(name)
 }
 
-// waitsFor is the node that has to be fenced before a service starts elsewhere; empty:
-// none.
+// waitsFor returns the node that must be fenced before a service can start elsewhere, or "".
 func (p picture) waitsFor(s cluster.Service) string {
 	if s.Owner != 0 || s.State == cluster.Disabled || !p.Status.AwaitsFencing(s.LastOwner) {
 		return ""
@@ -104,7 +103,7 @@ func (p picture) waitsFor(s cluster.Service) string {
 	return p.NodeName(s.LastOwner)
 }
 
-// advice is what a person has to do about a service that cmand cannot help.
+// advice tells an administrator what to do about a service that cmand cannot recover.
 func (p picture) advice(s cluster.Service) []string {
 	if len(s.DuplicateOn) > 1 {
 		return []string{"The service is active on multiple nodes that write to the same disk (split brain). Stop all but one instance immediately (virsh destroy for a VM), then check its file systems."}
@@ -130,7 +129,7 @@ func (p picture) advice(s cluster.Service) []string {
 	return nil
 }
 
-// node shows one node: what runs there, and draining it.
+// node shows one node, its services, and actions such as drain.
 func (q *request) node() error {
 	p := q.site.feed.withUsage(q.Context())
 	m, err := p.member(q.FormValue("name"))
@@ -155,35 +154,35 @@ func (q *request) node() error {
 	return q.show("node", m.Name, true, p, struct {
 		column
 		Voter    cluster.Voter
-		Silent   bool // the votes are not to be had
+		Silent   bool // the votes are unavailable
 		Services []row
-		Waiting  []row // until it is fenced
+		Waiting  []row // services that wait for this node to be fenced
 		Past     []cluster.Entry
-		IfGone   string // where it is played that it is not as it is
-		Place    string // in the configuration
+		IfGone   string // URL that simulates this node going down, or coming up if it is offline
+		Place    string // path in the configuration
 	}{columns[slices.IndexFunc(columns, func(c column) bool { return c.ID == m.ID })], voter, err != nil, p.rows(func(s cluster.Service) bool { return s.Owner == m.ID }),
 		p.rows(func(s cluster.Service) bool { return s.LastOwner == m.ID && p.waitsFor(s) != "" }),
 		latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.From != m.ID && e.To != m.ID }), 10), "/whatif?" + gone.Encode(), "clusternodes/clusternode=" + url.PathEscape(m.Name)})
 }
 
-// past is what was done with a service, or with all, the oldest first.
+// past returns the history of a service, oldest first. An empty service means the whole history.
 func (q *request) past(service string) ([]cluster.Entry, error) {
 	ctx, cancel := context.WithTimeout(q.Context(), patience)
 	defer cancel()
 	return q.site.feed.cmand.History(ctx, service)
 }
 
-// latest are the last n entries, the latest first.
+// latest returns the last n entries, newest first.
 func latest(past []cluster.Entry, n int) []cluster.Entry {
 	past = slices.Clone(past[max(0, len(past)-n):])
 	slices.Reverse(past)
 	return past
 }
 
-// historyLength is how many entries the history shows.
+// historyLength is the maximum number of entries on the history page.
 const historyLength = 500
 
-// history shows who did what, of a service or a node or all.
+// history shows the history of one service, one node or the whole cluster.
 func (q *request) history() error {
 	p, _ := q.site.feed.now(q.Context())
 	service, node := q.FormValue("service"), q.FormValue("node")
@@ -206,18 +205,18 @@ func (q *request) history() error {
 	return q.show("history", "History", false, p, struct {
 		Service, Node string
 		Past          []cluster.Entry
-		Full          bool // there may be more
+		Full          bool // the limit was reached, so there may be more entries
 		Line          timeLine
 	}{service, node, entries, len(entries) == historyLength, p.timeLine(past, service, q.site.now())})
 }
 
-// tasks shows what the user had done in this session.
+// tasks shows the tasks that the user has started in this session.
 func (q *request) tasks() error {
 	p, _ := q.site.feed.now(q.Context())
 	return q.show("tasks", "Tasks", true, p, nil)
 }
 
-// fencing shows who waits to be fenced, and what was tried.
+// fencing shows the nodes that wait to be fenced, and the past fence attempts.
 func (q *request) fencing() error {
 	p, _ := q.site.feed.now(q.Context())
 	past, err := q.past("")
@@ -227,23 +226,23 @@ func (q *request) fencing() error {
 	}{latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.What != "fence" }), 50), err != nil})
 }
 
-// At is when an attempt to fence ended.
+// At formats a Unix time in milliseconds, such as the end of a fence attempt.
 func (p picture) At(ms int64) string { return clock(time.UnixMilli(ms)) }
 
-// Took is how long an entry of the history took.
+// Took formats the duration of a history entry.
 func (p picture) Took(e cluster.Entry) string {
 	return (time.Duration(max(0, e.Ended-e.Began)) * time.Millisecond).Round(100 * time.Millisecond).String()
 }
 
-// Heard is when cmand answered last.
+// Heard returns the time of cmand's last response.
 func (p picture) Heard() time.Time { return p.heard }
 
-// Way is from where to where an entry of the history went.
+// Way describes the nodes of a history entry, such as "from node1 to node2".
 func (p picture) Way(e cluster.Entry) string {
 	switch {
 	case e.What == "fence" && e.From != 0:
 		return p.target(e) + ", from " + p.NodeName(e.From)
-	case e.Service == "" && e.To != 0: // of a node
+	case e.Service == "" && e.To != 0: // the entry is about a node
 		return p.target(e)
 	case e.From != 0 && e.To != 0 && e.From != e.To:
 		return "from " + p.NodeName(e.From) + " to " + p.NodeName(e.To)
@@ -253,7 +252,7 @@ func (p picture) Way(e cluster.Entry) string {
 	return ""
 }
 
-// Verdicts says of each candidate what speaks for or against it.
+// Verdicts returns the verdict for each candidate node.
 func (v view) Verdicts(all []cluster.Candidate) (said []verdict) {
 	for _, c := range all {
 		said = append(said, verdictOf(c))
@@ -261,11 +260,11 @@ func (v view) Verdicts(all []cluster.Candidate) (said []verdict) {
 	return said
 }
 
-// table is what the template of the history takes.
+// table is the data for the history table template.
 type table struct {
 	picture
 	Past []cluster.Entry
 }
 
-// Entries is a table of the history.
+// Entries returns the data for a table of history entries.
 func (v view) Entries(past []cluster.Entry) table { return table{v.picture, past} }

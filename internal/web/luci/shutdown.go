@@ -15,7 +15,7 @@ import (
 
 const shutdownTask = "shut down the cluster"
 
-// shutdownGuide leads through a stop of all nodes.
+// shutdownGuide shows the page that guides the user through a shutdown of the whole cluster.
 func (q *request) shutdownGuide() error {
 	p, _ := q.site.feed.now(q.Context())
 	q.session.mu.Lock()
@@ -29,7 +29,7 @@ func (q *request) shutdownGuide() error {
 	down := p.err != nil
 	stopping := underWay || p.Status.Manager.Stopping && !down
 	st := p.Status
-	if ended && down { // the last status can precede the last stop
+	if ended && down { // the last status may be older than the last service stop
 		st.Manager.Stopping = true
 		st.Services = slices.DeleteFunc(slices.Clone(st.Services), func(s cluster.Service) bool { return s.Flags&cluster.Frozen == 0 })
 	}
@@ -45,7 +45,7 @@ func (q *request) shutdownGuide() error {
 		p.rows(func(s cluster.Service) bool { return s.Owner != 0 }), p.rows(func(s cluster.Service) bool { return s.State == cluster.Failed })})
 }
 
-// shutdownObstacle says why one request cannot stop all nodes; empty if it can.
+// shutdownObstacle returns the reason why a single request cannot stop all nodes, or "" if it can.
 func (p picture) shutdownObstacle() string {
 	const instead = " Run ccs --stopall --nodisable on a node instead."
 	switch {
@@ -57,7 +57,7 @@ func (p picture) shutdownObstacle() string {
 	return ""
 }
 
-// shutdown does what cman_tool leave all force -w does.
+// shutdown stops the whole cluster, like cman_tool leave all force -w.
 func (q *request) shutdown() error {
 	p, _ := q.site.feed.now(q.Context())
 	if obstacle := p.shutdownObstacle(); obstacle != "" {

@@ -10,31 +10,31 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// task is something that cmand does for a user, while the pages go on being shown.
+// task is an operation that cmand performs for a user in the background.
 type task struct {
 	What    string
 	Began   time.Time
-	Ended   time.Time // zero: it is under way
+	Ended   time.Time // zero while the task is in progress
 	Failed  bool
-	Outcome string   // in words
-	Lines   []string // what else there is to say
+	Outcome string   // summary of the result
+	Lines   []string // further details
 }
 
 const (
-	keptTasks = 20 // of a session
-	maxUnder  = 10 // under way, of a session
-	// quick is how long a page waits for the end of what it asked for.
+	keptTasks = 20 // per session
+	maxUnder  = 10 // tasks in progress per session
+	// quick is how long a request waits for its task to finish before it redirects.
 	quick = 700 * time.Millisecond
 )
 
-// outcome is the end of a task.
+// outcome is the result of a task.
 type outcome struct {
 	failed bool
 	words  string
 	lines  []string
 }
 
-// begin has cmand do something as the user, and sends the browser to a page.
+// begin starts a task that calls do with the user's cmand client, and redirects the browser to next.
 func (q *request) begin(what, next string, do func(context.Context, *wire.Client) (outcome, error)) error {
 	t := &task{What: what, Began: q.site.now()}
 	one := q.session
@@ -68,7 +68,7 @@ func (q *request) begin(what, next string, do func(context.Context, *wire.Client
 		one.mu.Lock()
 		t.Ended, t.Failed, t.Outcome, t.Lines = q.site.now(), end.failed, end.words, end.lines
 		one.mu.Unlock()
-		q.site.feed.set(func() {}) // the pages show it
+		q.site.feed.set(func() {}) // makes the open pages reload
 	})
 	select {
 	case <-ended:
@@ -78,7 +78,7 @@ func (q *request) begin(what, next string, do func(context.Context, *wire.Client
 	return nil
 }
 
-// explain says why cmand did not do something.
+// explain returns a message for the user about a failed request to cmand.
 func explain(err error) string {
 	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
 		return refusal.Message

@@ -9,22 +9,23 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// stay is a time that a service was on a node.
+// stay is a period during which a service ran on a node.
 type stay struct {
 	Service  string
 	Node     cluster.NodeID
 	From, To int64 // milliseconds since the epoch
 }
 
-// mishap is something that went wrong with a service.
+// mishap is a failed operation on a service.
 type mishap struct {
 	Service string
 	At      int64
 	Words   string
 }
 
-// stays reads from the history, the oldest entry first, where services were from a time
-// on. What the history does not reach back to is known from where they came from.
+// stays derives from the history, oldest entry first, where each service ran between from and now. It also
+// returns the failed operations. Before its first entry, a service is assumed to have run on that entry's
+// source node.
 func (p picture) stays(past []cluster.Entry, from, now int64) (all []stay, wrong []mishap) {
 	open := map[string]*stay{}
 	leave := func(service string, at int64) {
@@ -59,7 +60,7 @@ func (p picture) stays(past []cluster.Entry, from, now int64) (all []stay, wrong
 		}
 		gone := e.Began
 		if strings.HasPrefix(e.Service, "vm:") && slices.Contains([]string{"migrate", "drain", "undrain", "failback"}, e.What) {
-			gone = e.Ended // it ran all the time
+			gone = e.Ended // a VM keeps running during a live migration
 		}
 		leave(e.Service, gone)
 		if e.To != 0 {
@@ -84,11 +85,11 @@ func (p picture) stays(past []cluster.Entry, from, now int64) (all []stay, wrong
 	return all, wrong
 }
 
-// timeLine is what the template draws: rows of bars, with places in percent.
+// timeLine is the data for the timeline template: rows of bars, with positions in percent.
 type timeLine struct {
 	From, Middle string
 	Rows         []track
-	Key          []span // the colours of the nodes, where a row has several
+	Key          []span // legend of the node colors, if a row can show several nodes
 }
 
 type track struct {
@@ -99,14 +100,14 @@ type track struct {
 
 type span struct {
 	X, Width     string
-	Colour       int // of the node
+	Colour       int // index of the node's color
 	Label, Words string
 }
 
-// windows are how much a time line may show.
+// windows lists the periods that a timeline can cover.
 var windows = []time.Duration{time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour, 6 * time.Hour, 24 * time.Hour, 7 * 24 * time.Hour, 30 * 24 * time.Hour, 365 * 24 * time.Hour}
 
-// window is the shortest that has the latest three entries.
+// window returns the shortest period that covers the latest three entries.
 func window(past []cluster.Entry, now int64) time.Duration {
 	since := now
 	if len(past) > 0 {
@@ -120,10 +121,11 @@ func window(past []cluster.Entry, now int64) time.Duration {
 	return windows[len(windows)-1]
 }
 
-// maxTracks is how many services a time line has.
+// maxTracks is the maximum number of services in a timeline.
 const maxTracks = 30
 
-// timeLine draws where services were. One service has a row for each of its nodes.
+// timeLine builds the timeline of where services ran, with a row for each service. If service is not empty,
+// it shows only that service, with a row for each node.
 func (p picture) timeLine(past []cluster.Entry, service string, now time.Time) timeLine {
 	own := slices.DeleteFunc(slices.Clone(past), func(e cluster.Entry) bool { return e.Service == "" || service != "" && e.Service != service })
 	if len(own) == 0 {

@@ -21,8 +21,8 @@ type measurement struct {
 	err   error
 }
 
-// withUsage is now for a page that shows the load. No page waits for a measurement: its result
-// updates the open pages, which thereby ask for the next one.
+// withUsage is like feed.now, but adds the load and requests a new measurement. No page waits for that
+// measurement. Its result reloads the open pages, which then request the next one.
 func (f *feed) withUsage(ctx context.Context) picture {
 	wait.Wake(f.usageWanted)
 	p, _ := f.now(ctx)
@@ -34,7 +34,7 @@ func (f *feed) withUsage(ctx context.Context) picture {
 	return p
 }
 
-// followUsage measures for as long as pages ask for it.
+// followUsage measures the load periodically, for as long as pages request it.
 func (f *feed) followUsage(ctx context.Context) {
 	for {
 		select {
@@ -52,7 +52,8 @@ func (f *feed) followUsage(ctx context.Context) {
 	}
 }
 
-// use is a load beside its size, in words. Without a load it is the size alone.
+// use holds the formatted CPU and memory load, relative to the size. Without a measurement it shows only the
+// size.
 type use struct {
 	CPU, Memory string
 	Measured    bool
@@ -72,7 +73,7 @@ func useOf(load cluster.Load, measured bool, size cluster.Size, cpu string) use 
 	return u
 }
 
-// guestUse adds up domains that run on a node.
+// guestUse returns the total load of the given domains on a node.
 func (p picture) guestUse(node cluster.NodeID, size cluster.Size, domains ...string) use {
 	var sum cluster.Load
 	measured := false
@@ -84,7 +85,7 @@ func (p picture) guestUse(node cluster.NodeID, size cluster.Size, domains ...str
 	return useOf(sum, measured, size, "vCPU")
 }
 
-// UseOf is the load of the VMs in a service.
+// UseOf returns the load of the VMs in a service.
 func (p picture) UseOf(s cluster.Service) use { return p.guestUse(s.Owner, s.Size, domainsOf(s)...) }
 
 // NodeUse describes the load of a node, or why it is unknown.

@@ -13,14 +13,14 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// fate is what becomes of a service.
+// fate is the state of a service before and after a simulation.
 type fate struct{ Name, Now, Then string }
 
-// Moved reports whether it is not as before.
+// Moved reports whether the service's state or node has changed.
 func (f fate) Moved() bool { return f.Now != f.Then }
 
-// whatIf plays what the cluster would do if other nodes were up than are: with the
-// decisions of the real one, in this process.
+// whatIf simulates what the cluster would do if a different set of nodes were up. It runs the real decision
+// logic in this process.
 func (q *request) whatIf() error {
 	if q.session.may(q.Context(), q.site.now()) < wire.Operate {
 		return problem{http.StatusForbidden, "You have read-only access. To run simulations, join the group cluster and log in again."}
@@ -32,9 +32,9 @@ func (q *request) whatIf() error {
 		return err
 	}
 	p, _ := q.site.feed.now(q.Context())
-	asked := q.FormValue("asked") != "" // which reads the form, too
+	asked := q.FormValue("asked") != "" // also parses the form, for q.Form below
 	page := struct {
-		Up     []string // that are marked
+		Up     []string // the nodes that are selected as up
 		Asked  bool
 		Steps  []string
 		Fates  []fate
@@ -63,7 +63,7 @@ func (q *request) whatIf() error {
 	then.Status = st
 	for _, s := range p.Status.Services {
 		after, err := then.find(s.Name)
-		if err != nil { // not in the configuration any more
+		if err != nil { // not in the simulated configuration
 			continue
 		}
 		page.Fates = append(page.Fates, fate{s.Name, p.where(s), then.where(after)})
@@ -71,7 +71,7 @@ func (q *request) whatIf() error {
 	return q.show("whatif", "What if", false, p, page)
 }
 
-// where says how a service is, and on which node.
+// where describes a service's state and owner.
 func (p picture) where(s cluster.Service) string {
 	if s.Owner == 0 {
 		return s.State.String()
@@ -79,7 +79,7 @@ func (p picture) where(s cluster.Service) string {
 	return s.State.String() + " on " + p.NodeName(s.Owner)
 }
 
-// told is an entry of the history in a line, as the history has it in several.
+// told formats a history entry as a single line.
 func (p picture) told(e cluster.Entry) string {
 	line := strings.Join(strings.Fields(e.What+" "+e.Service+" "+p.Way(e)), " ")
 	if e.Result != cluster.Success {
@@ -91,7 +91,8 @@ func (p picture) told(e cluster.Entry) string {
 	return line
 }
 
-// standingOrders returns the commands that repeat the lock and the drains of a status.
+// standingOrders returns the scenario commands that recreate the cluster lock and the drained nodes of a
+// status.
 func standingOrders(st cluster.Status) (orders []scenario.Command) {
 	if st.Manager.Locked {
 		orders = append(orders, scenario.Command{Verb: string(cluster.Lock)})
@@ -104,8 +105,8 @@ func standingOrders(st cluster.Status) (orders []scenario.Command) {
 	return orders
 }
 
-// play begins with the cluster as it is, and has nodes come and go until those of up are
-// there. It returns what was done, with the reasons, and how things then stand.
+// play simulates the cluster, starting from the status now. It starts and stops nodes until exactly those in
+// up are online. It returns the resulting status, and the steps taken with their reasons.
 func play(config string, now cluster.Status, up []string) (cluster.Status, []string, error) {
 	w, err := scenario.New(config)
 	if err != nil {
@@ -149,7 +150,7 @@ func play(config string, now cluster.Status, up []string) (cluster.Status, []str
 		if s.Flags&cluster.Frozen != 0 {
 			record = append(record, "frozen")
 		}
-		// Without the time it would not have run before, and autostart would count.
+		// Without "changed", the service would count as never started, and autostart would apply.
 		record = append(record, "restarts", fmt.Sprint(s.Restarts), "changed", fmt.Sprint(s.LastTransition))
 		do("service", record...)
 	}
