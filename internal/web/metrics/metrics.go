@@ -20,16 +20,16 @@ import (
 	"github.com/prometheus/common/expfmt"
 )
 
-// scrapeTime bounds all questions of one scrape.
+// scrapeTime is the total timeout for the queries of one scrape.
 const scrapeTime = 5 * time.Second
 
-// exporter tells Prometheus of the cluster, as this node's cmand sees it. The names
-// that begin with ha_cluster are ha_cluster_exporter's, for which there are dashboards
-// (monitoring, "ha_cluster_exporter"). Location constraints are missing: who
-// reads cluster.conf sees its passwords.
+// exporter is a Prometheus collector for the cluster state, as this node's cmand sees it. The names that
+// begin with ha_cluster match those of ha_cluster_exporter, so that its dashboards work
+// (monitoring, "ha_cluster_exporter"). Location constraints are not exported, because that would need read
+// access to cluster.conf, which contains passwords.
 type exporter struct{ cmand *wire.Client }
 
-// metric is one name with its labels.
+// metric describes one metric: its name, labels and type.
 type metric struct {
 	*prometheus.Desc
 	kind prometheus.ValueType
@@ -94,11 +94,10 @@ var (
 	historyLag  = gauge("fangnetz_history_lag_seconds", "Age of the oldest history entry not yet written to disk.")
 )
 
-// Describe says nothing, because what there is depends on the cluster.
+// Describe sends no descriptors, because the set of metrics depends on the cluster.
 func (e *exporter) Describe(chan<- *prometheus.Desc) {}
 
-// Collect asks cmand. What it does not answer is missing, and ha_cluster_scrape_success
-// says so.
+// Collect queries cmand. If a query fails, its metrics are omitted and ha_cluster_scrape_success is 0.
 func (e *exporter) Collect(ch chan<- prometheus.Metric) {
 	tell := func(m metric, value float64, labels ...string) {
 		ch <- prometheus.MustNewConstMetric(m.Desc, m.kind, value, labels...)
@@ -113,7 +112,7 @@ func (e *exporter) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// teller takes one value.
+// teller emits one sample.
 type teller func(m metric, value float64, labels ...string)
 
 func truth(b bool) float64 {
@@ -123,7 +122,7 @@ func truth(b bool) float64 {
 	return 0
 }
 
-// ring is what corosync knows.
+// ring exports the quorum and link state of corosync.
 func (e *exporter) ring(ctx context.Context, tell teller) error {
 	votes, err := e.cmand.Membership(ctx)
 	if err != nil {
@@ -143,9 +142,10 @@ func (e *exporter) ring(ctx context.Context, tell teller) error {
 	return nil
 }
 
-// linkHealth tells of this node's links, unless the ring does not say who is heard on them.
+// linkHealth exports the state of this node's links. It exports no links if corosync does not report which
+// nodes they reach.
 func linkHealth(votes cluster.VoteTable, tell teller) {
-	var faulty []bool // by link
+	var faulty []bool // indexed by link number
 	var addresses []string
 	for _, n := range votes.Nodes {
 		if n.ID == votes.Local {
@@ -173,7 +173,7 @@ func linkHealth(votes cluster.VoteTable, tell teller) {
 	tell(ringErrors, errors)
 }
 
-// counters is what cmand has counted.
+// counters exports cmand's operation counters.
 func (e *exporter) counters(ctx context.Context, tell teller) error {
 	c, err := e.cmand.Counters(ctx)
 	if err != nil {
@@ -190,7 +190,7 @@ func (e *exporter) counters(ctx context.Context, tell teller) error {
 	for _, of := range c.Done {
 		victim := ""
 		if of.Node != 0 {
-			victim = of.Node.String() // that was taken out of cluster.conf since
+			victim = of.Node.String() // fallback for a node that has been removed from cluster.conf
 		}
 		for _, n := range votes.Nodes {
 			if n.ID == of.Node {
@@ -207,7 +207,8 @@ func (e *exporter) counters(ctx context.Context, tell teller) error {
 // errSeen ends a stream after its first event.
 var errSeen = errors.New("seen")
 
-// services is what cmand knows: the first event of its stream has it all.
+// services exports the state of nodes, services and migrations. The first event of cmand's stream contains
+// all of it.
 func (e *exporter) services(ctx context.Context, tell teller) error {
 	var p wire.Event
 	if err := e.cmand.Watch(ctx, func(ev wire.Event) error { p = ev; return errSeen }); !errors.Is(err, errSeen) {
@@ -272,7 +273,7 @@ func node(m cluster.Member, waits bool, tell teller) {
 	}
 }
 
-// roles are Pacemaker's words for states; a service in any other is stopped.
+// roles maps service states to Pacemaker roles. Any other state is exported as stopped.
 var roles = map[cluster.State]string{cluster.Started: "started", cluster.Starting: "starting", cluster.Stopping: "stopping", cluster.Migrating: "migrating"}
 
 func service(s cluster.Service, p wire.Event, tell teller) {
@@ -322,8 +323,8 @@ func NewRegistry(c *wire.Client) *prometheus.Registry {
 	return r
 }
 
-// Write prints the metrics in the form of Prometheus's text, or replaces a file by
-// them; what is no file, as a device, is written to.
+// Write writes the metrics in the Prometheus text format. If file is empty, it uses the given writer.
+// Otherwise it replaces a regular file, or appends to a special file such as a device.
 func Write(to io.Writer, file string, from prometheus.Gatherer) error {
 	if file != "" {
 		if at, err := os.Stat(file); err != nil || at.Mode().IsRegular() {
@@ -345,7 +346,8 @@ func Write(to io.Writer, file string, from prometheus.Gatherer) error {
 	return err
 }
 
-// NewServer answers Prometheus, in the open as it expects that.
+// NewServer returns a server for /metrics. It uses plain HTTP without authentication, as Prometheus expects
+// by default.
 func NewServer(c *wire.Client) *http.Server {
 	mux := http.NewServeMux()
 	mux.Handle("GET /metrics", promhttp.HandlerFor(NewRegistry(c), promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, MaxRequestsInFlight: 4, Timeout: 2 * scrapeTime}))
