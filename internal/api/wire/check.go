@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// CheckPath is the request that validates a cluster.conf.
+// CheckPath is the path of the request that validates a cluster.conf.
 const CheckPath = "/v1/config/check"
 
 // Checker is a [Backend] that validates a cluster.conf without activating it.
@@ -17,13 +17,13 @@ type Checker interface {
 // blocks an update.
 type CheckAnswer struct {
 	Findings []Finding `json:"findings,omitempty"` // about the file, on this node
-	Effects  []Finding `json:"effects,omitempty"`  // of replacing the active configuration with it
+	Effects  []Finding `json:"effects,omitempty"`  // about replacing the active configuration with it
 }
 
 // Finding is one error, warning or piece of advice about a cluster.conf.
 type Finding struct {
 	Severity string `json:"severity"`       // error, warning or advice
-	Line     int    `json:"line,omitempty"` // 0: about the whole file
+	Line     int    `json:"line,omitempty"` // 0 if it concerns the whole file
 	Column   int    `json:"column,omitempty"`
 	Message  string `json:"message"`
 }

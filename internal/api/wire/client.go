@@ -18,12 +18,11 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Client asks the cmand of this node. Each request has its own connection. An
-// error is a *[Refusal] when cmand answered with one; else it wraps the
-// system's error; see [Absent].
+// Client sends requests to cmand. Each request uses its own connection. If cmand refuses a request, the
+// error is a *[Refusal]. Other errors wrap the system error; see [Absent].
 type Client struct {
 	dial    func(ctx context.Context) (net.Conn, error)
-	browser string // address; empty: there is none
+	browser string // the browser's address, set by For; empty if there is none
 }
 
 // Absent reports whether a client's error means that cmand is not running: its socket is missing, or nothing listens.
@@ -31,27 +30,28 @@ func Absent(err error) bool {
 	return errors.Is(err, syscall.ENOENT) || errors.Is(err, syscall.ECONNREFUSED)
 }
 
-// New returns a client of the socket at path; empty: $CMAND_SOCKET, or [Socket].
+// New returns a client for the socket at path. An empty path means $CMAND_SOCKET, or [Socket] if that is
+// not set.
 func New(path string) *Client {
 	path = cmp.Or(path, os.Getenv("CMAND_SOCKET"), Socket)
 	return Over(func(ctx context.Context) (net.Conn, error) { return dial(ctx, path) })
 }
 
-// Over returns a client of the cmand that dial connects to, such as another node's.
+// Over returns a client that connects with dial, for example to the cmand of another node.
 func Over(dial func(ctx context.Context) (net.Conn, error)) *Client { return &Client{dial: dial} }
 
-// For notes the address of the browser that the requests are made for; the history
-// shows it beside the user.
+// For sets the address of the browser on whose behalf the requests are made, and returns c. The history
+// shows the address next to the user name.
 func (c *Client) For(address string) *Client {
 	c.browser = address
 	return c
 }
 
-// dialTime bounds the way to cmand.
+// dialTime is the timeout for connecting to cmand.
 const dialTime = 5 * time.Second
 
-// dial connects to the socket. While others crowd its queue it tries again: for a
-// UNIX socket connect(2) does not wait.
+// dial connects to the socket. It retries while the listen queue is full, because a non-blocking
+// connect(2) on a UNIX socket fails instead of waiting.
 func dial(ctx context.Context, path string) (net.Conn, error) {
 	for end := time.Now().Add(dialTime); ; {
 		c, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: path, Net: "unix"})
@@ -67,36 +67,35 @@ func dial(ctx context.Context, path string) (net.Conn, error) {
 	}
 }
 
-// Status asks for what clustat shows. It waits 10 seconds at most (clustat,
-// "Messages").
+// Status returns the status that clustat shows. It times out after 10 seconds (clustat, "Messages").
 func (c *Client) Status(ctx context.Context) (cluster.Status, error) {
 	return askWithin[cluster.Status](ctx, c, queryTime, "GET", StatusPath, nil)
 }
 
-// Membership asks for what cman_tool shows. It waits 10 seconds at most.
+// Membership returns the members and votes that cman_tool shows. It times out after 10 seconds.
 func (c *Client) Membership(ctx context.Context) (cluster.VoteTable, error) {
 	return askWithin[cluster.VoteTable](ctx, c, queryTime, "GET", MemberPath, nil)
 }
 
-// History asks for what was done with a service, or with all when it is empty,
-// the oldest first. It waits 10 seconds at most.
+// History returns the past operations on a service, oldest first. An empty name means all services. It
+// times out after 10 seconds.
 func (c *Client) History(ctx context.Context, service string) ([]cluster.Entry, error) {
 	return askWithin[[]cluster.Entry](ctx, c, queryTime, "GET", PastPath+"?"+url.Values{"service": {service}}.Encode(), nil)
 }
 
-// Candidates asks how well each node suits a service, or all when it is empty. It waits
-// 10 seconds at most.
+// Candidates returns each node's eligibility to run a service, keyed by service name. An empty name
+// means all services. It times out after 10 seconds.
 func (c *Client) Candidates(ctx context.Context, service string) (map[string][]cluster.Candidate, error) {
 	return askWithin[map[string][]cluster.Candidate](ctx, c, queryTime, "GET", SuitsPath+"?"+url.Values{"service": {service}}.Encode(), nil)
 }
 
-// Counters asks for what cmand has counted since it started. It waits 10 seconds at most.
+// Counters returns cmand's statistics since it started. It times out after 10 seconds.
 func (c *Client) Counters(ctx context.Context) (cluster.Counters, error) {
 	return askWithin[cluster.Counters](ctx, c, queryTime, "GET", CountersPath, nil)
 }
 
-// Act has a carried out and waits for its end, without limit. A caller who may
-// not act gets [cluster.Denied] as the result, not an error.
+// Act requests an action and waits for it to finish, with no timeout. A caller without permission gets
+// [cluster.Denied] as the result, not as an error.
 func (c *Client) Act(ctx context.Context, a Action) (Answer, error) {
 	answer, err := ask[Answer](ctx, c, "POST", ActPath, a)
 	if errors.Is(err, &Refusal{Code: Denied}) {
@@ -105,12 +104,13 @@ func (c *Client) Act(ctx context.Context, a Action) (Answer, error) {
 	return answer, err
 }
 
-// AbortMigration has the migration of a machine given up; it does not wait for its end.
+// AbortMigration asks cmand to abort the migration of a VM. It does not wait until the migration has
+// stopped.
 func (c *Client) AbortMigration(ctx context.Context, service string) error {
 	return c.post(ctx, AbortPath, ServiceRequest{service})
 }
 
-// Update sends the text of a new cluster.conf, named file in its faults.
+// Update sends a new cluster.conf. file is the name to use for it in error messages.
 func (c *Client) Update(ctx context.Context, file string, text []byte) (UpdateAnswer, error) {
 	if len(text) > MaxConfig {
 		return UpdateAnswer{}, &Refusal{BadRequest, fmt.Sprintf("%s is larger than %d bytes", file, MaxConfig)}
@@ -118,13 +118,13 @@ func (c *Client) Update(ctx context.Context, file string, text []byte) (UpdateAn
 	return ask[UpdateAnswer](ctx, c, "PUT", ConfigPath+"?"+url.Values{"file": {file}}.Encode(), text)
 }
 
-// AckFence tells cmand that node is down for certain.
+// AckFence confirms to cmand that node is down, so that it counts as fenced.
 func (c *Client) AckFence(ctx context.Context, node string) error {
 	_, err := ask[struct{}](ctx, c, "POST", AckPath, NodeRequest{node})
 	return err
 }
 
-// queryTime limits a request that cmand answers from its own state.
+// queryTime is the timeout for requests that cmand answers from its own state.
 const queryTime = 10 * time.Second
 
 // askWithin is ask with a timeout.
@@ -134,7 +134,8 @@ func askWithin[T any](ctx context.Context, c *Client, limit time.Duration, metho
 	return ask[T](ctx, c, method, path, body)
 }
 
-// ask sends body, verbatim when it is bytes, else as JSON, and reads a T.
+// ask sends a request and decodes the response as a T. A []byte body is sent verbatim, and any other
+// body as JSON.
 func ask[T any](ctx context.Context, c *Client, method, path string, body any) (T, error) {
 	var answer T
 	var data []byte
@@ -162,9 +163,9 @@ func ask[T any](ctx context.Context, c *Client, method, path string, body any) (
 	return answer, nil
 }
 
-// SystemError gives the C library's words for the system error in err, as the
-// original commands print them (`No such file or directory`); a connection
-// that ended too early was reset. Without one, err's own words.
+// SystemError returns the C library's message for the errno in err, as the RHCS commands print it (`No
+// such file or directory`). A network timeout counts as ETIMEDOUT, and a premature EOF as ECONNRESET.
+// For any other error, it returns err.Error().
 func SystemError(err error) string {
 	errno, ok := errors.AsType[syscall.Errno](err)
 	if t, isNet := errors.AsType[net.Error](err); !ok && isNet && t.Timeout() {

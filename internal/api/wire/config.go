@@ -7,16 +7,15 @@ import (
 	"time"
 )
 
-// ConfigBackend is the part of [Backend] that tells of configurations.
+// ConfigBackend is the part of [Backend] that answers queries about configurations.
 type ConfigBackend interface {
-	// Config is the text of the configuration of that version, 0 being the
-	// one in force. It holds passwords.
+	// Config returns the given version of the configuration; 0 means the active one. The text can
+	// contain passwords.
 	Config(ctx context.Context, version int) (ConfigText, error)
-	// ConfigHistory lists the configurations that were in force on this node,
-	// the latest last.
+	// ConfigHistory lists the configurations that have been active on this node, oldest first.
 	ConfigHistory(ctx context.Context) ([]ConfigEntry, error)
-	// Objections say what an update to a text without mistakes would be refused for, as
-	// this node sees the cluster now.
+	// Objections returns the reasons why an update to text, which must be valid, would be refused. They
+	// are based on this node's current view of the cluster.
 	Objections(ctx context.Context, text []byte) ([]string, error)
 }
 
@@ -26,20 +25,21 @@ type ConfigText struct {
 	Text    []byte `json:"text"` // in any encoding
 }
 
-// ConfigEntry is one configuration that was, or is, in force.
+// ConfigEntry describes the active configuration or an earlier one.
 type ConfigEntry struct {
 	Version  int    `json:"version"`
-	Since    int64  `json:"since"`          // when it came into force here, seconds since the epoch
-	Node     string `json:"node,omitempty"` // where it was pushed; empty: not known, as at the start of cmand
+	Since    int64  `json:"since"`          // activation time on this node, in Unix seconds
+	Node     string `json:"node,omitempty"` // node that submitted it; empty if unknown, as at cmand startup
 	Size     int    `json:"size"`           // bytes
-	Nodes    int    `json:"nodes"`          // how many it has
-	Services int    `json:"services"`       // likewise
-	// Changes say what it changed, without any password; of many the first few.
+	Nodes    int    `json:"nodes"`          // number of nodes
+	Services int    `json:"services"`       // number of services
+	// Changes describes the differences from the previous version, without passwords. A long list is
+	// truncated.
 	Changes []string `json:"changes,omitempty"`
-	More    int      `json:"more,omitempty"` // changes beyond these
+	More    int      `json:"more,omitempty"` // number of changes omitted from Changes
 }
 
-// Config asks for the configuration of that version, 0 being the one in force.
+// Config returns the given version of the configuration; 0 means the active one.
 func (c *Client) Config(ctx context.Context, version int) (ConfigText, error) {
 	path := ConfigPath
 	if version != 0 {
@@ -48,13 +48,12 @@ func (c *Client) Config(ctx context.Context, version int) (ConfigText, error) {
 	return askWithin[ConfigText](ctx, c, queryTime, "GET", path, nil)
 }
 
-// Objections asks what speaks against an update.
+// Objections returns the reasons why an update to text would be refused.
 func (c *Client) Objections(ctx context.Context, text []byte) ([]string, error) {
 	return askWithin[[]string](ctx, c, time.Minute, "POST", ConfigPath, text)
 }
 
-// ConfigHistory asks for the configurations that were in force, the latest
-// last.
+// ConfigHistory lists the configurations that have been active, oldest first.
 func (c *Client) ConfigHistory(ctx context.Context) ([]ConfigEntry, error) {
 	return askWithin[[]ConfigEntry](ctx, c, queryTime, "GET", HistoryPath, nil)
 }

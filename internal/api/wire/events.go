@@ -9,21 +9,21 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Event is one line of the stream that a watcher reads.
+// Event is one line of the status stream that [Client.Watch] reads.
 type Event struct {
 	Status     cluster.Status `json:"status"`
-	Migrations []Migration    `json:"migrations,omitempty"` // under way, by service
+	Migrations []Migration    `json:"migrations,omitempty"` // in progress, sorted by service
 
-	line func() ([]byte, error) // shared by its copies; nil: each is encoded by itself
+	line func() ([]byte, error) // caches the encoding for all copies; nil unless Shared was called
 }
 
-// Shared returns ev for many watchers: it is encoded once, for all of them.
+// Shared returns a copy of ev that is encoded only once, however many watchers receive it.
 func (ev Event) Shared() Event {
 	ev.line = sync.OnceValues(func() ([]byte, error) { return json.Marshal(ev) })
 	return ev
 }
 
-// Line is what the stream has for ev, without its end.
+// Line returns the JSON encoding of ev, without a trailing newline.
 func (ev Event) Line() ([]byte, error) {
 	if ev.line == nil {
 		return json.Marshal(ev)
@@ -31,7 +31,7 @@ func (ev Event) Line() ([]byte, error) {
 	return ev.line()
 }
 
-// Migration is how far a migration has come.
+// Migration is the progress of a VM migration.
 type Migration struct {
 	Service string         `json:"service"`
 	From    cluster.NodeID `json:"from"`
@@ -39,8 +39,8 @@ type Migration struct {
 	cluster.Progress
 }
 
-// Watch calls f with the status now, and again whenever it has changed, until
-// ctx ends, f returns an error, or cmand does not answer any more.
+// Watch calls f with the current status, and again after every change. It returns when ctx is done, f
+// returns an error, or the connection to cmand is lost.
 func (c *Client) Watch(ctx context.Context, f func(Event) error) error {
 	reply, err := c.send(ctx, "GET", EventsPath, nil)
 	if err != nil {
@@ -52,7 +52,7 @@ func (c *Client) Watch(ctx context.Context, f func(Event) error) error {
 	}
 	lines := json.NewDecoder(reply)
 	for {
-		reply.limit.N = maxAnswer // for one event
+		reply.limit.N = maxAnswer // the size limit applies to each event
 		var ev Event
 		if err := lines.Decode(&ev); err != nil {
 			return fmt.Errorf("the connection to cmand ended: %w", err)

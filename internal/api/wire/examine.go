@@ -6,20 +6,20 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// ExamineBackend is the part of [Backend] that looks for what is wrong with nodes.
+// ExamineBackend is the part of [Backend] that diagnoses problems on nodes.
 type ExamineBackend interface {
-	// Examine has every member look at itself, this node included.
+	// Examine runs the diagnostic checks on every member, including this node.
 	Examine(ctx context.Context) (ExamineAnswer, error)
 }
 
-// ExamineAnswer is what the members found out about themselves.
+// ExamineAnswer holds the results of the members' diagnostic checks.
 type ExamineAnswer struct {
 	Nodes []cluster.Examination `json:"nodes"` // in cluster.conf's order
 	// Silent lists the nodes that did not answer, and why.
 	Silent []NodeProblem `json:"silent,omitempty"`
 }
 
-// Examine has all members look at themselves, and waits for their answers.
+// Examine runs the diagnostic checks on all members and waits for the results.
 func (c *Client) Examine(ctx context.Context) (ExamineAnswer, error) {
 	return ask[ExamineAnswer](ctx, c, "POST", ExaminePath, nil)
 }

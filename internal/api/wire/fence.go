@@ -5,66 +5,66 @@ import (
 	"slices"
 )
 
-// FenceBackend is the part of [Backend] that runs fence agents for a person.
+// FenceBackend is the part of [Backend] that runs fence agents at an administrator's request.
 type FenceBackend interface {
-	// Fence runs the devices of one node here, now, and returns at their end.
+	// Fence runs the fence agents for one node on the local node, and returns when they have finished.
 	Fence(ctx context.Context, q FenceRequest) (FenceAnswer, error)
-	// Rehearse asks every device of every node for its state.
+	// Rehearse tests fencing by querying the status of every fence device of every node.
 	Rehearse(ctx context.Context, q Rehearsal) (RehearsalAnswer, error)
 }
 
-// FenceAction is what fence_node does.
+// FenceAction is the operation that fence_node requests.
 type FenceAction string
 
 const (
-	FenceOff    FenceAction = "fence"   // the methods in order, until one succeeds
-	FenceOn     FenceAction = "unfence" // all devices of <unfence>
-	FenceStatus FenceAction = "status"  // look alone
+	FenceOff    FenceAction = "fence"   // try the methods in order until one succeeds
+	FenceOn     FenceAction = "unfence" // run all devices in <unfence>
+	FenceStatus FenceAction = "status"  // only query the status
 )
 
-// FenceRequest is what fence_node asks for.
+// FenceRequest is the request that fence_node sends.
 type FenceRequest struct {
-	Node       string      `json:"node,omitempty"` // empty: the local one
+	Node       string      `json:"node,omitempty"` // empty means the local node
 	Action     FenceAction `json:"action"`
-	Method     int         `json:"method,omitempty"` // status: this one alone, from 1; 0: all
-	Unreported bool        `json:"untold,omitempty"` // a success is not reported to the cluster
+	Method     int         `json:"method,omitempty"` // method for FenceStatus, numbered from 1; 0 means all
+	Unreported bool        `json:"untold,omitempty"` // do not report a success to the cluster
 }
 
-// FenceResult is the end of a FenceRequest.
+// FenceResult is the outcome of a FenceRequest.
 type FenceResult string
 
 const (
 	FenceSuccess   FenceResult = "success"
 	FenceFailed    FenceResult = "failed"
-	FenceUndefined FenceResult = "undefined" // there is nothing to run
+	FenceUndefined FenceResult = "undefined" // no device is configured for the action
 )
 
-// FenceAnswer is how a FenceRequest went.
+// FenceAnswer is the response to a FenceRequest.
 type FenceAnswer struct {
-	Node     string      `json:"node"` // as cluster.conf writes it
+	Node     string      `json:"node"` // as spelled in cluster.conf
 	Result   FenceResult `json:"result"`
-	On       bool        `json:"on,omitempty"`   // status: some device says that the node is on
-	Reported bool        `json:"told,omitempty"` // the cluster took the success for its own
-	Runs     []FenceRun  `json:"runs"`           // in order
-	// Problem says more than Result does, if there is more to say.
+	On       bool        `json:"on,omitempty"`   // for FenceStatus: a device reports that the node is on
+	Reported bool        `json:"told,omitempty"` // the cluster has recorded the node as fenced
+	Runs     []FenceRun  `json:"runs"`           // in execution order
+	// Problem gives details about Result, if there are any.
 	Problem string `json:"problem,omitempty"`
 }
 
-// FenceRun is one device of one method, and how its agent ended.
+// FenceRun is the result of running the agent for one device of one fence method.
 type FenceRun struct {
-	Node   string `json:"node"`           // whose device it is
+	Node   string `json:"node"`           // the node that the device fences
 	From   string `json:"from"`           // the member that ran the agent
-	Method int    `json:"method"`         // from 0, as Device
-	Device int    `json:"device"`         //
-	Name   string `json:"name"`           // of the device
-	Agent  string `json:"agent"`          // empty: none is known
-	Result string `json:"result"`         // in the original's words (cman, "fence_node")
-	Args   string `json:"args"`           // key=value, a blank behind each; *** for what is secret
-	Error  string `json:"error"`          // the agent's last words, without secrets
-	Exit   int    `json:"exit,omitempty"` // status: the exit status of an agent that failed, where it is known
+	Method int    `json:"method"`         // index of the method, from 0
+	Device int    `json:"device"`         // index of the device in the method, from 0
+	Name   string `json:"name"`           // the device's name
+	Agent  string `json:"agent"`          // empty if the agent is unknown
+	Result string `json:"result"`         // as worded by RHCS (cman, "fence_node")
+	Args   string `json:"args"`           // key=value pairs, each followed by a space; secrets appear as ***
+	Error  string `json:"error"`          // the agent's last output, with secrets removed
+	Exit   int    `json:"exit,omitempty"` // for a status query: the exit status of a failed agent, if known
 }
 
-// OK reports whether the device did what it was asked for.
+// OK reports whether the run succeeded. An unsupported status action does not count as a failure.
 func (r FenceRun) OK() bool {
 	return r.Result == "success" || r.Result == "status on" || r.Result == "status off" || r.Result == StatusUnsupported
 }
@@ -72,15 +72,15 @@ func (r FenceRun) OK() bool {
 // StatusUnsupported is the Result of a device whose agent has no status action.
 const StatusUnsupported = "status unsupported"
 
-// Untested reports whether none of the devices could be asked for its status.
+// Untested reports whether none of the devices supports a status query.
 func Untested(runs []FenceRun) bool {
 	return !slices.ContainsFunc(runs, func(r FenceRun) bool { return r.Result != StatusUnsupported })
 }
 
-// Rehearsal is what fence_check asks for.
+// Rehearsal is the request that fence_check sends: a status query to all fence devices.
 type Rehearsal struct {
-	All   bool `json:"all,omitempty"`   // by every member, not by this node alone
-	Force bool `json:"force,omitempty"` // also while another one is under way here
+	All   bool `json:"all,omitempty"`   // query from every member, not only from this node
+	Force bool `json:"force,omitempty"` // run even if another rehearsal is in progress on this node
 	// Sample restricts All: the devices of each node are queried by two other members.
 	Sample bool `json:"sample,omitempty"`
 }
@@ -88,20 +88,19 @@ type Rehearsal struct {
 // NotMember is the problem of a node in RehearsalAnswer.Silent that is not a member.
 const NotMember = "the node is not a member"
 
-// RehearsalAnswer is how a rehearsal went.
+// RehearsalAnswer is the response to a Rehearsal.
 type RehearsalAnswer struct {
 	Runs []FenceRun `json:"runs"` // by member, node, method and device, in cluster.conf's order
 	// Silent lists the members that did not answer, and why.
 	Silent []NodeProblem `json:"silent,omitempty"`
 }
 
-// Fence runs the devices of one node and waits for their end, without limit.
+// Fence runs the fence agents for one node and waits for them to finish, with no timeout.
 func (c *Client) Fence(ctx context.Context, q FenceRequest) (FenceAnswer, error) {
 	return ask[FenceAnswer](ctx, c, "POST", FencePath, q)
 }
 
-// Rehearse asks all devices for their state and waits for their answers,
-// without limit.
+// Rehearse queries the status of all fence devices and waits for the results, with no timeout.
 func (c *Client) Rehearse(ctx context.Context, q Rehearsal) (RehearsalAnswer, error) {
 	return ask[RehearsalAnswer](ctx, c, "POST", RehearsePath, q)
 }

@@ -13,19 +13,19 @@ import (
 	"strings"
 )
 
-// maxHead bounds the lines before the body of an answer, in bytes.
+// maxHead is the maximum size of a response's status line and headers, in bytes.
 const maxHead = 64 << 10
 
-// answer is cmand's answer to one request; it ends with its connection.
+// answer is cmand's HTTP response to one request. Its body ends when the connection closes.
 type answer struct {
 	io.Reader // the body
 	limit     *io.LimitedReader
-	code      string // and its words
+	code      string // status code and reason phrase, such as "200 OK"
 	close     func()
 }
 
-// send sends one request and reads the head of the answer. It speaks HTTP/1.0 (RFC 1945):
-// then the body is all that follows, in one piece. When ctx ends, so does reading.
+// send sends one request and reads the response headers. It uses HTTP/1.0 (RFC 1945), so the body is
+// never chunked and extends to the end of the connection. Canceling ctx interrupts reads.
 func (c *Client) send(ctx context.Context, method, path string, body []byte) (*answer, error) {
 	conn, err := c.dial(ctx)
 	if err != nil {
@@ -37,7 +37,7 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte) (*a
 	if c.browser != "" {
 		head += BrowserHeader + ": " + c.browser + "\r\n"
 	}
-	_, unsent := conn.Write(append([]byte(head+"\r\n"), body...)) // cmand may refuse before it has read all
+	_, unsent := conn.Write(append([]byte(head+"\r\n"), body...)) // cmand may refuse without reading it all
 	limit := &io.LimitedReader{R: interruptible{ctx, conn}, N: maxHead}
 	r := bufio.NewReader(limit)
 	code, err := readHead(r)
@@ -49,7 +49,7 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte) (*a
 	return &answer{r, limit, code, end}, nil
 }
 
-// readHead reads the lines before the body, and returns the status code and its words.
+// readHead reads the status line and headers, and returns the status code with its reason phrase.
 func readHead(r *bufio.Reader) (string, error) {
 	first, err := r.ReadString('\n')
 	if err != nil {
@@ -70,7 +70,7 @@ func readHead(r *bufio.Reader) (string, error) {
 	}
 }
 
-// noEnd says that an answer which ends here is cut off.
+// noEnd converts io.EOF to io.ErrUnexpectedEOF, for places where EOF means a truncated response.
 func noEnd(err error) error {
 	if errors.Is(err, io.EOF) {
 		return io.ErrUnexpectedEOF
@@ -78,7 +78,7 @@ func noEnd(err error) error {
 	return err
 }
 
-// interruptible reads until a context ends, and then says so.
+// interruptible is a connection whose failed reads return the context's error once ctx is done.
 type interruptible struct {
 	ctx context.Context
 	net.Conn
@@ -92,7 +92,7 @@ func (i interruptible) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// refusal is what an answer says that is none; nil: it is one.
+// refusal returns the error in a response, or nil after status 200.
 func (a *answer) refusal() error {
 	if strings.HasPrefix(a.code, "200") {
 		return nil

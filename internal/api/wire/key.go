@@ -4,25 +4,25 @@ import (
 	"context"
 )
 
-// KeyBackend is the part of [Backend] that gives the ring another key.
+// KeyBackend is the part of [Backend] that replaces the corosync authentication key.
 type KeyBackend interface {
-	// Genkey makes a random key for the ring and has all members store it, or
-	// none. It activates the key at once if that is safe.
+	// Genkey generates a random key and stores it on all members or on none. It activates the key at
+	// once if that is safe.
 	Genkey(ctx context.Context, g Genkey) (GenkeyAnswer, error)
 }
 
-// Genkey asks for a new key of the ring.
+// Genkey is the request for a new corosync authentication key.
 type Genkey struct {
-	Force bool `json:"force,omitempty"` // also while nodes are away, which have to be given the file
+	Force bool `json:"force,omitempty"` // proceed even if nodes are offline; they need a copy of the file
 }
 
-// GenkeyAnswer is the end of a Genkey that succeeded.
+// GenkeyAnswer is the response to a successful Genkey request.
 type GenkeyAnswer struct {
-	File  string   `json:"file"`           // that will hold the key on each of the nodes
-	Nodes []string `json:"nodes"`          // that have it, in cluster.conf's order
-	Away  []string `json:"away,omitempty"` // and those that have not
-	// Active is set if corosync uses the key. Otherwise it does after all nodes have been
-	// stopped, and Postponed says why.
+	File  string   `json:"file"`           // path of the key file on each node
+	Nodes []string `json:"nodes"`          // nodes that have the key, in cluster.conf's order
+	Away  []string `json:"away,omitempty"` // nodes that do not have the key
+	// Active is set if corosync already uses the new key. Otherwise the key takes effect after all nodes
+	// have been stopped, and Postponed gives the reason.
 	Active    bool   `json:"active,omitempty"`
 	Postponed string `json:"postponed,omitempty"`
 }

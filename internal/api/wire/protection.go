@@ -7,14 +7,14 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// The requests of an [Inspector].
+// The request paths of an [Inspector].
 const (
 	ProtectionPath = "/v1/protection"
 	DisksPath      = "/v1/disks"
 	OutlinePath    = "/v1/config/outline"
 )
 
-// Inspector is a [Backend] that answers read-only questions which the status leaves open.
+// Inspector is a [Backend] that answers read-only queries for details that are not in the status.
 type Inspector interface {
 	Protection(ctx context.Context) (cluster.Protection, error)
 	Disks(ctx context.Context, service string) ([]cluster.VMDisk, error)

@@ -2,19 +2,20 @@ package wire
 
 import "context"
 
-// RecordBackend is the part of [Backend] that concerns VM records. Their content never crosses the socket.
+// RecordBackend is the part of [Backend] that manages VM records. The content of a record is never sent
+// over the socket.
 type RecordBackend interface {
 	// SyncRecord returns when all members have stored the current state of a VM, or after a minute.
 	SyncRecord(ctx context.Context, service string) (Answer, error)
-	// RestoreRecord makes a copy in the node's store the newest record of a stopped VM.
+	// RestoreRecord makes an archived copy in this node's store the newest record of a stopped VM.
 	RestoreRecord(ctx context.Context, r RestoreRecord) (Answer, error)
 }
 
-// RestoreRecord is the request of cmand record restore.
+// RestoreRecord is the request that `cmand record restore` sends.
 type RestoreRecord struct {
 	Service     string `json:"service"`
-	Copy        string `json:"copy"`                   // an ID from cmand record list
-	ForgetDisks bool   `json:"forget_disks,omitempty"` // trust the definition's disks
+	Copy        string `json:"copy"`                   // an ID printed by `cmand record list`
+	ForgetDisks bool   `json:"forget_disks,omitempty"` // trust the disk list in the restored definition
 }
 
 // SyncRecord calls [RecordBackend.SyncRecord].

@@ -4,24 +4,24 @@ import (
 	"context"
 )
 
-// Right says what a caller may do. Each one includes those before it; each
-// request of the table asks for exactly one.
+// Right is a caller's permission level. Each level includes the lower ones. Every request in the
+// server's route table requires exactly one level.
 type Right int
 
 const (
-	Look      Right = iota // at status, ring and history, which hold no secret: anyone on the host
-	Operate                // services: group cluster
-	Configure              // cluster.conf and its passwords, votes and membership, fencing: root, and the group that cluster.conf names
+	Look      Right = iota // read status, membership and history, which hold no secrets; any local user
+	Operate                // operate services; members of the group "cluster"
+	Configure              // cluster.conf with its passwords, votes, membership, fencing; root and admin_group
 )
 
-// RightAnswer is what the caller may do: look, operate or configure.
+// RightAnswer holds the caller's permission level: "look", "operate" or "configure".
 type RightAnswer struct {
 	Right string `json:"right"`
 }
 
 func (r Right) String() string { return [...]string{"look", "operate", "configure"}[r] }
 
-// Right asks what this client's user may do.
+// Right returns the permission level of this client's user.
 func (c *Client) Right(ctx context.Context) (Right, error) {
 	answer, err := askWithin[RightAnswer](ctx, c, queryTime, "GET", RightPath, nil)
 	for right := range Configure + 1 {

@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// The requests about shared storage.
+// The request paths for shared storage.
 const (
 	StoragePath  = "/v1/storage"
 	DLMFencePath = "/v1/fence/dlm"
@@ -20,16 +20,16 @@ type StorageBackend interface {
 	FenceForDLM(ctx context.Context, r DLMFenceRequest) error
 }
 
-// StorageRequest is the request of service clvmd and service gfs2.
+// StorageRequest is the request that `service clvmd` and `service gfs2` send.
 type StorageRequest struct {
 	Service string `json:"service"` // clvmd or gfs2
 	Action  string `json:"action"`  // start or stop
 }
 
-// DLMFenceRequest is the request of DLM's fence program.
+// DLMFenceRequest is the request that DLM's fence program sends.
 type DLMFenceRequest struct {
 	Node cluster.NodeID `json:"node"`
-	// Peer replaces Node for DRBD's handler, which waits until that node is fenced or has left.
+	// Peer is set instead of Node by DRBD's handler, which waits until that node is fenced or has left.
 	Peer cluster.NodeID `json:"peer,omitempty"`
 }
 

@@ -5,29 +5,29 @@ import (
 	"time"
 )
 
-// VoteBackend is the part of [Backend] that changes votes and membership. What
-// the ring refuses reaches the caller in the C library's words.
+// VoteBackend is the part of [Backend] that changes votes and membership. Errors from corosync reach the
+// caller as C library error messages.
 type VoteBackend interface {
-	// SetExpected makes n the votes that are expected, until all nodes have been
-	// down (cman, "Quorum arithmetic").
+	// SetExpected sets the expected votes to n. The value lasts until all nodes have been stopped
+	// (cman, "Quorum arithmetic").
 	SetExpected(ctx context.Context, n int) error
-	// SetVotes gives a node so many votes; node is empty for the local one.
+	// SetVotes sets the votes of a node. An empty name means the local node.
 	SetVotes(ctx context.Context, node string, votes int) error
-	// KillNode puts a node out of the ring, so that the others fence it.
+	// KillNode evicts a node from the cluster membership, so that the other nodes fence it.
 	KillNode(ctx context.Context, node string) error
-	// LeaveCluster has this node leave, as SIGTERM does; it does not wait for the
-	// end of that. [Busy] refuses what is not forced while services run here.
+	// LeaveCluster makes this node leave the cluster, as SIGTERM does, and does not wait until it has
+	// left. Unless l.Force is set, it fails with [Busy] while services run on this node.
 	LeaveCluster(ctx context.Context, l Leaving) error
 }
 
-// Leaving is how a node is to leave.
+// Leaving holds the options for leaving the cluster.
 type Leaving struct {
-	Remove bool `json:"remove,omitempty"` // the others expect this node's votes no more
-	Force  bool `json:"force,omitempty"`  // also while services run here
+	Remove bool `json:"remove,omitempty"` // subtract this node's votes from the expected votes
+	Force  bool `json:"force,omitempty"`  // leave even if services are running on this node
 	All    bool `json:"all,omitempty"`    // all members leave at once
 }
 
-// VotesRequest is what cman_tool expected and cman_tool votes send.
+// VotesRequest is the request that `cman_tool expected` and `cman_tool votes` send.
 type VotesRequest struct {
 	Node  string `json:"node,omitempty"`
 	Votes int    `json:"votes"`
@@ -43,28 +43,28 @@ type NodeRequest struct {
 	Node string `json:"node"`
 }
 
-// voteTime bounds a question to the ring.
+// voteTime is the timeout for requests sent with post, such as vote and membership changes.
 const voteTime = 30 * time.Second
 
-// SetExpected makes n the votes that all nodes expect.
+// SetExpected sets the expected votes to n on all nodes.
 func (c *Client) SetExpected(ctx context.Context, n int) error {
 	return c.post(ctx, ExpectedPath, VotesRequest{Votes: n})
 }
 
-// SetVotes gives a node so many votes; empty: the local one.
+// SetVotes sets the votes of a node. An empty name means the local node.
 func (c *Client) SetVotes(ctx context.Context, node string, votes int) error {
 	return c.post(ctx, VotesPath, VotesRequest{node, votes})
 }
 
-// KillNode puts a node out of the ring.
+// KillNode evicts a node from the cluster membership.
 func (c *Client) KillNode(ctx context.Context, node string) error {
 	return c.post(ctx, KillPath, NodeRequest{node})
 }
 
-// LeaveCluster has the node leave; it does not wait for the end of that.
+// LeaveCluster makes the node leave the cluster. It does not wait until the node has left.
 func (c *Client) LeaveCluster(ctx context.Context, l Leaving) error { return c.post(ctx, LeavePath, l) }
 
-// post asks for something that is done soon, and has no answer.
+// post sends a request that completes quickly and returns no data.
 func (c *Client) post(ctx context.Context, path string, body any) error {
 	_, err := askWithin[struct{}](ctx, c, voteTime, "POST", path, body)
 	return err

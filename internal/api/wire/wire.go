@@ -1,10 +1,10 @@
-// Package wire is the protocol between the commands and cmand, and the commands' end of
-// it: HTTP and JSON over a UNIX socket. The version is in the path, and so
-// `curl --unix-socket` is a debugger. docs/api.md shows every request.
+// Package wire defines the protocol between the command-line tools and cmand, and implements its client.
+// The protocol is JSON over HTTP on a UNIX socket. The version is part of the path, so `curl
+// --unix-socket` is enough for debugging. docs/api.md documents every request.
 //
-// A command starts many times a minute in a monitoring script. So nothing here, nor what
-// it imports, takes time to start: net/http alone takes as long as all the rest. cmand's end
-// is package server.
+// Monitoring scripts start the commands many times a minute, so this package and its imports must
+// initialize quickly. That rules out net/http, which would double the startup time. Package server
+// implements cmand's side of the protocol.
 package wire
 
 import (
@@ -14,16 +14,16 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Socket is where cmand listens.
+// Socket is the default path of cmand's socket.
 const Socket = "/run/cluster/cmand.sock"
 
-// Largest bodies, in bytes.
+// Maximum body sizes, in bytes.
 const (
 	MaxConfig = 16 << 20 // a cluster.conf
 	maxAnswer = 64 << 20 // any answer
 )
 
-// The requests, by path; docs/api.md shows each of them.
+// The request paths. docs/api.md documents each request.
 const (
 	StatusPath   = "/v1/status"
 	EventsPath   = "/v1/events"
@@ -49,44 +49,42 @@ const (
 	KeyPath      = "/v1/key"
 )
 
-// BrowserHeader has the address of the browser that luci asks for. The caller says so,
-// not the kernel: it is shown, and gives no right.
+// BrowserHeader is the HTTP header in which luci passes the address of the user's browser. The value
+// comes from the caller, not the kernel, so it is only displayed and grants no permission.
 const BrowserHeader = "Luci-Browser"
 
-// Backend is what cmand does behind the socket. Its methods are called
-// concurrently. ctx ends when the caller goes away or the server stops.
+// Backend is the interface through which cmand serves requests. Its methods are called concurrently. ctx
+// is canceled when the caller disconnects or the server stops.
 //
-// An error that is a *[Refusal] reaches the caller unchanged; of any other
-// only the text does.
+// A *[Refusal] error reaches the caller unchanged. For any other error, only the message is sent.
 type Backend interface {
-	// Status answers within seconds, from this node's own copy.
+	// Status returns this node's copy of the cluster status, within seconds.
 	Status(ctx context.Context) (cluster.Status, error)
-	// Watch calls emit with the status at once, and again whenever it has
-	// changed, until ctx ends or emit fails.
+	// Watch calls emit with the current status, and again after every change, until ctx is done or emit
+	// fails.
 	Watch(ctx context.Context, emit func(Event) error) error
-	// Membership answers within seconds, although names are looked up for it.
+	// Membership returns the members and their votes. It returns within seconds, even though it resolves
+	// host names.
 	Membership(ctx context.Context) (cluster.VoteTable, error)
-	// History returns what was done, the oldest first, with one service or
-	// with all when it is empty.
+	// History returns the past operations on a service, oldest first. An empty name means all services.
 	History(ctx context.Context, service string) ([]cluster.Entry, error)
-	// Candidates says for one service, or for all when it is empty, how well each node
-	// suits it, and why not better; without quorum there are none.
+	// Candidates returns each node's eligibility to run a service, with the reason for a lower score. An
+	// empty name means all services. Without quorum, there are no candidates.
 	Candidates(ctx context.Context, service string) (map[string][]cluster.Candidate, error)
-	// Counters answers within seconds.
+	// Counters returns cmand's statistics, within seconds.
 	Counters(ctx context.Context) (cluster.Counters, error)
-	// Act returns when the request has been carried out or refused; a stop
-	// or a migration may take minutes. A dry run ends at once. The server knows who
-	// asks.
+	// Act returns when the action has been carried out or refused. A stop or a migration may take
+	// minutes; a dry run returns at once. server.Caller identifies the user from ctx.
 	Act(ctx context.Context, a Action) (Answer, error)
-	// AbortMigration has the migration of a machine given up. It does not wait for the end
-	// of that, which the one who asked for the migration hears.
+	// AbortMigration aborts the migration of a VM and does not wait until it has stopped. The client
+	// that requested the migration receives the outcome.
 	AbortMigration(ctx context.Context, service string) error
-	// Update makes text the configuration of all nodes. file is its name for
-	// the caller, to be quoted in faults.
+	// Update makes text the configuration of all nodes. file is the caller's name for the text, for use
+	// in error messages.
 	Update(ctx context.Context, file string, text []byte) (UpdateAnswer, error)
 	ConfigBackend
-	// AckFence takes the administrator's word that node is down, as success
-	// of the fencing that waits for it.
+	// AckFence accepts the administrator's confirmation that node is down, and completes the pending
+	// fencing of that node as a success.
 	AckFence(ctx context.Context, node string) error
 	VoteBackend
 	FenceBackend
@@ -96,52 +94,52 @@ type Backend interface {
 	StorageBackend
 }
 
-// Action is a request of clusvcadm. A verb that the daemon does not know is
-// answered with [cluster.InvalidOperation].
+// Action is a request that clusvcadm sends. The daemon answers an unknown verb with
+// [cluster.InvalidOperation].
 type Action struct {
 	Verb     cluster.Verb   `json:"verb"`
-	Service  string         `json:"service,omitempty"`   // full name: vm:web
-	Target   cluster.NodeID `json:"target,omitempty"`    // 0: none given
-	ByDomain bool           `json:"by_domain,omitempty"` // clusvcadm -e -F
-	DryRun   bool           `json:"dry_run,omitempty"`   // say what would happen, do nothing
-	Force    bool           `json:"force,omitempty"`     // maintenance-on: also while DLM lockspaces exist
+	Service  string         `json:"service,omitempty"`   // full name, such as vm:web
+	Target   cluster.NodeID `json:"target,omitempty"`    // 0 if no node was specified
+	ByDomain bool           `json:"by_domain,omitempty"` // let the failover domain pick the node (clusvcadm -e -F)
+	DryRun   bool           `json:"dry_run,omitempty"`   // only report what would happen
+	Force    bool           `json:"force,omitempty"`     // for maintenance-on: proceed even if DLM lockspaces exist
 }
 
-// Answer is the end of an Action.
+// Answer is the response to an Action.
 type Answer struct {
 	Result cluster.Result `json:"result"`
-	Owner  cluster.NodeID `json:"owner,omitempty"` // after enable or relocate; 0: none
-	// Problem says more than Result does, if there is more to say.
+	Owner  cluster.NodeID `json:"owner,omitempty"` // after enable or relocate; 0 if there is no owner
+	// Problem gives details about Result, if there are any.
 	Problem string          `json:"problem,omitempty"`
-	DryRun  *cluster.DryRun `json:"trial,omitempty"` // of a dry run
+	DryRun  *cluster.DryRun `json:"trial,omitempty"` // set only for a dry run
 }
 
-// Code says what kind of refusal it is.
+// Code classifies a [Refusal].
 type Code string
 
 const (
-	Denied         Code = "denied"       // the caller has not the right that it takes
+	Denied         Code = "denied"       // the caller lacks the required permission
 	UnknownNode    Code = "unknown node" // no clusternode of that name
-	UnknownVersion Code = "not kept"     // no configuration of that version is kept
+	UnknownVersion Code = "not kept"     // that version of the configuration is not stored
 	NotWaiting     Code = "not waiting"  // the node is not waiting to be fenced
-	NoQuorum       Code = "no quorum"    //
-	Invalid        Code = "invalid"      // it cannot be done with that number, or to that node
-	Busy           Code = "busy"         // something under way or running stands against it
-	Unsupported    Code = "unsupported"  // this cluster has nothing that could do it
-	TooMany        Code = "crowded"      // too many connections or watchers of that user, or at all
-	BadRequest     Code = "bad request"  // unreadable, unknown or too large
+	NoQuorum       Code = "no quorum"    // the node is inquorate
+	Invalid        Code = "invalid"      // the number or the node is not valid for this request
+	Busy           Code = "busy"         // conflicts with an operation in progress or a running service
+	Unsupported    Code = "unsupported"  // this cluster does not have the feature
+	TooMany        Code = "crowded"      // too many connections or watchers, per user or in total
+	BadRequest     Code = "bad request"  // the request is malformed, unknown or too large
 	Internal       Code = "broken"       // the daemon failed, or is stopping
 )
 
 // Refusal is the answer to a request that could not be served.
 type Refusal struct {
 	Code    Code   `json:"code"`
-	Message string `json:"words"` // for people
+	Message string `json:"words"` // human-readable
 }
 
 func (r *Refusal) Error() string { return r.Message }
 
-// Is makes errors.Is(err, &Refusal{Code: c}) ask for the code alone.
+// Is makes errors.Is(err, &Refusal{Code: c}) compare only the code.
 func (r *Refusal) Is(target error) bool {
 	t, ok := errors.AsType[*Refusal](target)
 	return ok && t.Message == "" && t.Code == r.Code
