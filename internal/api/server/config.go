@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// serveConfig hands out a cluster.conf, the running one or an older one.
+// serveConfig returns the active cluster.conf or an earlier version.
 //
 //	> GET /v1/config?version=7
 //	< 200 {"version":7,"text":"PD94bWwg..."}
@@ -24,7 +24,7 @@ func serveConfig(b wire.Backend, r *http.Request) (any, error) {
 	return b.Config(r.Context(), version)
 }
 
-// serveObjections says what an update would be refused for.
+// serveObjections returns the reasons why an update would be refused.
 //
 //	> POST /v1/config
 //	> <?xml version="1.0"?><cluster name="alpha" config_version="8">...
@@ -35,7 +35,7 @@ func serveObjections(b wire.Backend, r *http.Request) (any, error) {
 		return nil, unreadable(err)
 	}
 	against, err := b.Objections(r.Context(), text)
-	return append([]string{}, against...), err // null would be no answer
+	return append([]string{}, against...), err // encode an empty list as [], not null
 }
 
 // serveCheck validates a cluster.conf.
@@ -55,7 +55,7 @@ func serveCheck(b wire.Backend, r *http.Request) (any, error) {
 	return checker.Check(r.Context(), text)
 }
 
-// serveConfigHistory lists the configurations that were in force.
+// serveConfigHistory lists the configurations that have been active.
 //
 //	> GET /v1/config/history
 //	< 200 [{"version":7,"since":1262304000,"size":2345,"nodes":2,"services":9}]

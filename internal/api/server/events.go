@@ -9,11 +9,10 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// stream is an answer that comes in pieces, each a line of JSON, until the
-// caller goes away.
+// stream is a response that consists of one JSON line per event and lasts until the caller disconnects.
 type stream func(ctx context.Context, emit func(wire.Event) error) error
 
-// serveEvents sends the status now, and again whenever it has changed.
+// serveEvents sends the current status, and sends it again after every change.
 //
 //	> GET /v1/events
 //	< 200 {"status":{"cluster":{"name":"alpha",...},...}}
@@ -35,5 +34,5 @@ func (s stream) reply(w http.ResponseWriter, r *http.Request) {
 			return err
 		}
 		return rc.Flush()
-	}) // whatever ends it ends the connection too: the caller sees that
+	}) // the error is ignored: the caller sees the end of the stream in any case
 }

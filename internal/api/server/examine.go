@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// serveExamine has all members look at themselves.
+// serveExamine runs the diagnostic checks on all members.
 //
 //	> POST /v1/examine
 //	< 200 {"nodes":[{"node":"node1","findings":[{"severity":"warning","node":"node1","check":"modes",...}],"facts":{...}}]}

@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// serveFence runs the devices of one node.
+// serveFence runs the fence agents for one node.
 //
 //	> POST /v1/fence
 //	> {"node":"node2","action":"fence"}
@@ -23,7 +23,7 @@ func serveFence(b wire.Backend, r *http.Request, q wire.FenceRequest) (any, erro
 	return b.Fence(r.Context(), q)
 }
 
-// serveRehearse asks all devices for their state.
+// serveRehearse queries the status of all fence devices.
 //
 //	> POST /v1/fence/rehearse
 //	> {"all":true}

@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// serveGenkey makes a new key for the ring.
+// serveGenkey generates a new corosync authentication key.
 //
 //	> POST /v1/key
 //	> {}

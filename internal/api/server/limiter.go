@@ -17,20 +17,20 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// limits say how much of cmand its callers may take up.
+// limits caps the resources that callers may use in cmand.
 type limits struct {
-	all      int // connections
-	reserved int // of them, for root
-	user     int // of a user that is no administrator
-	watchers int // of them, streams
-	requests int // of them, requests that are being answered at a time
+	all      int // connections in total
+	reserved int // part of the total that only root may use
+	user     int // connections per unprivileged user
+	watchers int // event streams per unprivileged user
+	requests int // requests served concurrently per unprivileged user
 }
 
-// reservedDescriptors are kept for what cmand does itself, fencing first.
+// reservedDescriptors is the number of file descriptors kept for cmand's own work, above all fencing.
 const reservedDescriptors = 256
 
-// defaultLimits is 512 connections and 64 for a user, or less where this process
-// may have few descriptors.
+// defaultLimits allows 512 connections in total and 64 per user, or fewer if the process has a low file
+// descriptor limit.
 func defaultLimits() limits {
 	l := limits{all: 512, user: 64}
 	var files unix.Rlimit
@@ -43,28 +43,26 @@ func defaultLimits() limits {
 }
 
 const (
-	// maxRefusals is how many refusals are answered at a time; other callers
-	// just lose their connection.
+	// maxRefusals is the number of refusals that are sent concurrently. Further connections are closed
+	// without a response.
 	maxRefusals = 32
-	// refusalTimeout bounds the reading of a request that is refused, and the
-	// answer.
+	// refusalTimeout is the time allowed for reading a refused request and writing the response.
 	refusalTimeout = time.Second
-	// logInterval is how often refusals of one user are logged.
+	// logInterval is the minimum time between log messages about one user's refusals.
 	logInterval = time.Minute
 )
 
-// connLimiter accepts connections, of each user only so many. It is the listener
-// of an http.Server.
+// connLimiter is the http.Server's listener. It limits the number of connections, per user and in total.
 type connLimiter struct {
 	net.Listener
 	limits   limits
-	admin    func(*caller) bool // may take time: the system is asked for the numbers of groups
+	admin    func(*caller) bool // reports whether a caller is privileged; may block on a group lookup
 	log      *slog.Logger
 	accepted chan net.Conn
 	closed   chan struct{}
 	close    sync.Once
-	errs     chan error    // the end of the inner listener
-	refusing chan struct{} // refusals under way
+	errs     chan error    // receives the inner listener's final error
+	refusing chan struct{} // semaphore for refusals in progress
 
 	mu      sync.Mutex
 	open    int
@@ -75,10 +73,11 @@ type connLimiter struct {
 // userConns counts the connections of one user.
 type userConns struct {
 	open, watching int
-	slots          chan struct{} // requests being answered
+	slots          chan struct{} // semaphore for requests being served
 }
 
-// refusalCount counts refusals that were not logged yet.
+// refusalCount counts the refusals that have not been logged yet. said is the time of the last log
+// message.
 type refusalCount struct {
 	n    int
 	said time.Time
@@ -87,12 +86,12 @@ type refusalCount struct {
 // limitedConn is a connection that the limiter counts.
 type limitedConn struct {
 	net.Conn
-	cred    *caller // nil: the kernel does not say
+	cred    *caller // nil if the kernel provides no credentials
 	once    sync.Once
 	release func()
 }
 
-// Close closes the connection, and makes room for another one.
+// Close closes the connection and frees its place in the limiter.
 func (v *limitedConn) Close() error {
 	err := v.Conn.Close()
 	v.once.Do(v.release)
@@ -125,7 +124,8 @@ func (d *connLimiter) Close() error {
 	return d.Listener.Close()
 }
 
-// receive accepts connections without waiting for any of them.
+// receive accepts connections in a loop. It refuses excess connections in separate goroutines, so that a
+// slow client cannot block it.
 func (d *connLimiter) receive() {
 	for {
 		c, err := d.Listener.Accept()
@@ -159,7 +159,7 @@ func (d *connLimiter) handOver(v *limitedConn) {
 	}
 }
 
-// uid is a peer's, or that of no login.
+// uid returns the peer's user ID, or nobodyLoggedIn if its credentials are unknown.
 func uid(cred *caller) uint32 {
 	if cred == nil {
 		return nobodyLoggedIn
@@ -167,7 +167,7 @@ func uid(cred *caller) uint32 {
 	return cred.Uid
 }
 
-// admit counts a connection if that is within the limits; nil: it is not.
+// admit counts a connection and returns it wrapped. It returns nil if that would exceed a limit.
 func (d *connLimiter) admit(c net.Conn, cred *caller, admin bool) *limitedConn {
 	id := uid(cred)
 	d.mu.Lock()
@@ -195,8 +195,8 @@ func (d *connLimiter) release(id uint32) {
 	}
 }
 
-// refuse tells a caller above the limits why, unless it is an administrator
-// within the reserve.
+// refuse sends an error response to a caller that is over a limit. A privileged caller is exempt from
+// the per-user limit, and is admitted instead if the total allows it.
 func (d *connLimiter) refuse(c net.Conn, cred *caller) {
 	id := uid(cred)
 	if cred != nil && d.admin(cred) {
@@ -219,14 +219,15 @@ func (d *connLimiter) refuse(c net.Conn, cred *caller) {
 		words = fmt.Sprintf("too many connections from user %s (%d)", userName(id), his)
 	}
 	ask := make([]byte, 0, 8<<10)
-	for len(ask) < cap(ask) && !strings.Contains(string(ask), "\r\n\r\n") { // a client reads the answer only after its request
+	// Read the request first, because a client reads the response only after sending it.
+	for len(ask) < cap(ask) && !strings.Contains(string(ask), "\r\n\r\n") {
 		n, err := c.Read(ask[len(ask):cap(ask)])
 		if err != nil {
 			return
 		}
 		ask = ask[:len(ask)+n]
 	}
-	text, _ := json.Marshal(&wire.Refusal{Code: wire.TooMany, Message: words}) // two texts
+	text, _ := json.Marshal(&wire.Refusal{Code: wire.TooMany, Message: words}) // two strings always encode
 	fmt.Fprintf(c, "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s",
 		http.StatusServiceUnavailable, http.StatusText(http.StatusServiceUnavailable), len(text), text)
 }
@@ -241,8 +242,7 @@ func (d *connLimiter) countRefusal(id uint32) {
 	d.refused[id].n++
 }
 
-// report logs the users that were refused, and how often, each once in a
-// while.
+// report logs how often each user was refused, at most once per logInterval and user.
 func (d *connLimiter) report() {
 	for {
 		select {
@@ -272,9 +272,9 @@ func (d *connLimiter) due(now time.Time) map[uint32]int {
 	return due
 }
 
-// acquire lets a request of an ordinary user be answered when it is its turn; the
-// caller calls leave when it has been. Root does not wait, nor a request with
-// a right above Look.
+// acquire waits until the user has a free request slot. The caller must call leave after serving the
+// request. Root and requests that need more than wire.Look do not wait. An event stream over the user's
+// limit is refused at once.
 func (d *connLimiter) acquire(ctx context.Context, q route) (leave func(), err error) {
 	cred, ok := ctx.Value(peerKey{}).(*caller)
 	if !ok || cred.Uid == 0 || q.right > wire.Look {
@@ -282,7 +282,7 @@ func (d *connLimiter) acquire(ctx context.Context, q route) (leave func(), err e
 	}
 	d.mu.Lock()
 	u := d.users[cred.Uid]
-	if u == nil { // the user's last connection has gone
+	if u == nil { // the user's last connection has been closed
 		d.mu.Unlock()
 		return nil, context.Canceled
 	}

@@ -20,14 +20,14 @@ import (
 
 type peerKey struct{}
 
-// caller is the process at the other end, as it was when it connected: a user
-// that is added to a group has to log in again, as for a file.
+// caller holds the credentials that the peer process had when it connected. As with file permissions, a
+// user who is added to a group must log in again.
 type caller struct {
 	*unix.Ucred
-	groups []uint32 // its primary one and the further ones
+	groups []uint32 // primary and supplementary group IDs
 }
 
-// withPeer notes the peer's credentials, if the kernel gives them.
+// withPeer adds the peer's credentials to ctx, if the kernel provided them.
 func withPeer(ctx context.Context, c net.Conn) context.Context {
 	if v, ok := c.(*limitedConn); ok && v.cred != nil {
 		return context.WithValue(ctx, peerKey{}, v.cred)
@@ -35,7 +35,7 @@ func withPeer(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// peer returns the credentials of c's other end; nil: the kernel gives none.
+// peer returns the credentials of the process at the other end of c, or nil if they are unavailable.
 func peer(c net.Conn) *caller {
 	uc, ok := c.(*net.UnixConn)
 	if !ok {
@@ -58,8 +58,7 @@ func peer(c net.Conn) *caller {
 	return &p
 }
 
-// peerGroups are the further groups of the process at the other end (unix(7),
-// "SO_PEERGROUPS").
+// peerGroups returns the supplementary groups of the peer process (unix(7), "SO_PEERGROUPS").
 func peerGroups(fd uintptr) ([]uint32, error) {
 	groups := make([]uint32, 64)
 	for {
@@ -67,7 +66,7 @@ func peerGroups(fd uintptr) ([]uint32, error) {
 		_, _, errno := unix.Syscall6(unix.SYS_GETSOCKOPT, fd, unix.SOL_SOCKET, unix.SO_PEERGROUPS,
 			uintptr(unsafe.Pointer(&groups[0])), uintptr(unsafe.Pointer(&size)), 0)
 		switch n := int(size / 4); {
-		case errno == unix.ERANGE && n > len(groups): // size is what it takes
+		case errno == unix.ERANGE && n > len(groups): // the kernel has set size to the required length
 			groups = make([]uint32, n)
 		case errno != 0:
 			return nil, errno
@@ -79,25 +78,27 @@ func peerGroups(fd uintptr) ([]uint32, error) {
 
 type browserKey struct{}
 
-// withBrowser notes that address, if it is one.
+// withBrowser adds the address in wire.BrowserHeader to the request's context, if it is a valid IP
+// address.
 func withBrowser(r *http.Request) *http.Request {
 	address, err := netip.ParseAddr(r.Header.Get(wire.BrowserHeader))
 	if err != nil {
 		return r
 	}
-	return r.WithContext(context.WithValue(r.Context(), browserKey{}, address.WithZone("").String())) // a zone is free text
+	// Drop the IPv6 zone, which can be arbitrary text.
+	return r.WithContext(context.WithValue(r.Context(), browserKey{}, address.WithZone("").String()))
 }
 
-// Caller names the user who makes the request of ctx, with which a [wire.Backend]
-// was called; "" when the kernel gives none. A user that logged in as another one
-// is named too: root(alice) has used sudo (pam_loginuid(8)). So is the
-// browser of who uses luci: alice(luci:192.0.2.1).
+// Caller returns the name of the user who made a request, given the ctx that was passed to a
+// [wire.Backend]. It returns "" if the kernel provided no credentials. A different login user is
+// appended: root(alice) means that alice used sudo (pam_loginuid(8)). A request through luci also shows
+// the browser's address: alice(luci:192.0.2.1).
 func Caller(ctx context.Context) string {
 	cred, ok := ctx.Value(peerKey{}).(*caller)
 	if !ok {
 		return ""
 	}
-	login, _ := os.ReadFile(fmt.Sprintf("/proc/%d/loginuid", cred.Pid)) // without it the user alone is named
+	login, _ := os.ReadFile(fmt.Sprintf("/proc/%d/loginuid", cred.Pid)) // on failure, the login user is omitted
 	name := callerName(cred.Uid, string(login))
 	if browser, ok := ctx.Value(browserKey{}).(string); ok {
 		name += "(luci:" + browser + ")"
@@ -105,7 +106,8 @@ func Caller(ctx context.Context) string {
 	return name
 }
 
-// callerName names a user whose process has that text as loginuid.
+// callerName returns the user's name, followed by the login user's if that differs. loginuid is the
+// content of /proc/PID/loginuid.
 func callerName(uid uint32, loginuid string) string {
 	login, err := strconv.ParseUint(strings.TrimSpace(loginuid), 10, 32)
 	if err != nil || uint32(login) == uid || uint32(login) == nobodyLoggedIn {
@@ -114,10 +116,10 @@ func callerName(uid uint32, loginuid string) string {
 	return fmt.Sprintf("%s(%s)", userName(uid), userName(uint32(login)))
 }
 
-// nobodyLoggedIn is the loginuid of what runs without a login.
+// nobodyLoggedIn is the loginuid of a process that belongs to no login session.
 const nobodyLoggedIn = ^uint32(0)
 
-// userName is the name of a user, or the uid where there is none.
+// userName returns a user's name, or the numeric ID if the lookup fails.
 func userName(uid uint32) string {
 	id := strconv.FormatUint(uint64(uid), 10)
 	if u, err := user.LookupId(id); err == nil {
@@ -126,7 +128,7 @@ func userName(uid uint32) string {
 	return id
 }
 
-// right is what the caller of ctx may do.
+// right returns the permission level of the caller in ctx.
 func (s *Server) right(ctx context.Context) wire.Right {
 	p, ok := ctx.Value(peerKey{}).(*caller)
 	if !ok {
@@ -135,7 +137,7 @@ func (s *Server) right(ctx context.Context) wire.Right {
 	return s.rightOf(p)
 }
 
-// trusts reports whether a user may do more than look.
+// trusts reports whether a user has more than read-only permission.
 func (s *Server) trusts(p *caller) bool { return s.rightOf(p) > wire.Look }
 
 func (s *Server) rightOf(p *caller) wire.Right {
@@ -149,7 +151,7 @@ func (s *Server) rightOf(p *caller) wire.Right {
 	return RightOf(p.Uid, p.groups, admins)
 }
 
-// body calls ended once, when it has been read to its end.
+// body wraps a request body and calls ended when a read reaches EOF.
 type body struct {
 	io.ReadCloser
 	ended func()

@@ -12,9 +12,9 @@ import (
 // operators is the group whose members may operate services.
 const operators = "cluster"
 
-// RightOf is what a user may do whose process has these groups. admins is
-// <cman admin_group>, the group that may configure beside root; empty: none.
-// The group file is read each time; a group that does not exist has no members.
+// RightOf returns the permission level of a user whose process has the given groups. admins is <cman
+// admin_group>, the group that may configure in addition to root; empty means none. The group file is
+// read on every call. A group that does not exist has no members.
 func RightOf(uid uint32, groups []uint32, admins string) wire.Right {
 	return rightOf(uid, func(group string) bool {
 		g, err := user.LookupGroup(group)
@@ -22,7 +22,7 @@ func RightOf(uid uint32, groups []uint32, admins string) wire.Right {
 	}, admins)
 }
 
-// rightOf goes by what a user is in.
+// rightOf is RightOf with a function that reports whether the user is in a group.
 func rightOf(uid uint32, in func(group string) bool, admins string) wire.Right {
 	switch {
 	case uid == 0, admins != "" && in(admins):
@@ -35,7 +35,7 @@ func rightOf(uid uint32, in func(group string) bool, admins string) wire.Right {
 
 type rightKey struct{}
 
-// serveRight tells a caller what it may do, so that it offers nothing else.
+// serveRight returns the caller's permission level, so that a client can offer only permitted actions.
 //
 //	> GET /v1/right
 //	< 200 {"right":"operate"}

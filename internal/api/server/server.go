@@ -1,8 +1,8 @@
-// Package server is cmand's end of the protocol of package wire: who may ask for what, how
-// much of cmand the callers may take up, and a socket that comes back when it is removed.
+// Package server implements cmand's side of the protocol in package wire. It checks permissions, limits
+// the resources that callers may use, and recreates the socket if it is deleted.
 //
-// A [wire.Right] stands by each request. The kernel identifies the caller (unix(7),
-// "SO_PEERCRED"). It decides nothing about the cluster: a [wire.Backend] answers.
+// Each request requires a [wire.Right]. The kernel identifies the caller (unix(7), "SO_PEERCRED"). The
+// package makes no decisions about the cluster; it passes requests to a [wire.Backend].
 package server
 
 import (
@@ -20,29 +20,29 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// Server answers on the socket.
+// Server serves requests on cmand's socket.
 type Server struct {
 	Backend wire.Backend
-	// AdminGroup is <cman admin_group> of the configuration in force; nil or
-	// "": root alone may configure.
+	// AdminGroup returns <cman admin_group> of the active configuration. If it is nil or returns "",
+	// only root may configure.
 	AdminGroup func() string
-	// Rights says what a user may do whose process has these groups; nil:
-	// [RightOf], with AdminGroup.
+	// Rights returns the permission level of a user whose process has the given groups. If it is nil,
+	// the server uses [RightOf] with AdminGroup.
 	Rights func(uid uint32, groups []uint32) wire.Right
-	// Log hears of callers that are refused, and of a socket that had gone; nil:
-	// nothing is logged.
+	// Log receives warnings about refused connections and a deleted socket. If it is nil, nothing is
+	// logged.
 	Log *slog.Logger
 
-	bodyTimeout time.Duration // for a whole body; 0: 30 s
-	limits      limits        // zero: as this process can afford
+	bodyTimeout time.Duration // for reading a whole request body; 0 means 30 s
+	limits      limits        // the zero value means defaultLimits
 }
 
 // replyTimeout is how long a caller may take to read an answer, or one event
 // of a stream.
 const replyTimeout = 30 * time.Second
 
-// Serve answers on l until ctx ends. Requests under way then have their own
-// context cancelled and a short while to answer. l is closed when it returns.
+// Serve serves requests on l until ctx is done. It then cancels the contexts of the requests in progress
+// and gives them 5 seconds to respond. It closes l before it returns.
 func (s *Server) Serve(ctx context.Context, l net.Listener) error {
 	log := cmp.Or(s.Log, slog.New(slog.DiscardHandler))
 	if socket, ok := l.(*Listener); ok {
@@ -102,18 +102,19 @@ func (s *Server) handler(door *connLimiter) http.Handler {
 }
 
 func (s *Server) answer(w http.ResponseWriter, r *http.Request, q route) (any, error) {
-	// A server-wide read time-out would end a long Act as well; this one is
-	// lifted as soon as the body is in.
+	// A server-wide read timeout would also cancel a long-running Act. This deadline is cleared as soon
+	// as the body has been read.
 	limit := cmp.Or(s.bodyTimeout, 30*time.Second)
 	rc := http.NewResponseController(w)
-	if r.ContentLength != 0 { // else nothing is read, and nothing lifts it: at its end the server would cancel the request
+	// Without a body, nothing would clear the deadline, and its expiry would cancel the request.
+	if r.ContentLength != 0 {
 		if err := rc.SetReadDeadline(time.Now().Add(limit)); err != nil {
 			return nil, err
 		}
 	}
 	r.Body = &body{http.MaxBytesReader(w, r.Body, q.limit), func() { rc.SetReadDeadline(time.Time{}) }}
 	if q.right > wire.Look && s.right(r.Context()) < q.right {
-		io.Copy(io.Discard, r.Body) // a client that is still sending would not read the answer
+		io.Copy(io.Discard, r.Body) // drain the body, so that the client can read the response
 		return nil, &wire.Refusal{Code: wire.Denied, Message: "Permission denied"}
 	}
 	r = withBrowser(r)
@@ -132,10 +133,11 @@ func reply(w http.ResponseWriter, v any, err error) {
 		}
 		status, v = httpStatus(refusal.Code), refusal
 	}
-	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(replyTimeout)) // else a client that does not read keeps the connection for ever
+	// Without a deadline, a client that does not read would hold the connection forever.
+	http.NewResponseController(w).SetWriteDeadline(time.Now().Add(replyTimeout))
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	json.NewEncoder(w).Encode(v) // fails only when the caller is gone
+	json.NewEncoder(w).Encode(v) // fails only if the caller has disconnected
 }
 
 func httpStatus(c wire.Code) int {

@@ -16,18 +16,17 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// checkInterval is how often a Listener looks whether its socket is still there.
+// checkInterval is how often a Listener checks that its socket file still exists.
 const checkInterval = time.Second
 
-// exitWait is how long Listen waits for another listener to go. A process that was killed keeps
-// its socket until the kernel has ended all its threads.
+// exitWait is how long Listen waits for another listener to exit. A killed process keeps its socket
+// until the kernel has terminated all its threads.
 const exitWait = 2 * time.Second
 
 var errInUse = errors.New("another daemon is using it")
 
-// Listener is the socket that the commands find. Whoever removes it, by
-// mistake or with its folder, does not part the node from its commands: a
-// [Server] has it restored.
+// Listener listens on the UNIX socket that the commands connect to. If the socket file or its directory
+// is deleted, a [Server] recreates it, so that the commands can still reach cmand.
 type Listener struct {
 	path   string
 	conns  chan net.Conn
@@ -37,12 +36,11 @@ type Listener struct {
 
 	mu   sync.Mutex
 	now  *net.UnixListener
-	file fs.FileInfo // of its socket
+	file fs.FileInfo // identifies the socket file of the current listener
 }
 
-// Listen makes the socket, open to all users: the policy is per request. A
-// socket without a listener is replaced; one with a listener
-// is an error, and so is anything that is not a socket.
+// Listen creates the socket. All users may connect, because permissions are checked per request. Listen
+// replaces a stale socket. It fails if another process listens on path, or if path is not a socket.
 func Listen(path string) (*Listener, error) {
 	l := &Listener{path: path, conns: make(chan net.Conn), closed: make(chan struct{})}
 	err := l.open()
@@ -55,7 +53,7 @@ func Listen(path string) (*Listener, error) {
 	return l, nil
 }
 
-// open makes the socket, and gives up the one before.
+// open creates the socket and closes the previous one.
 func (l *Listener) open() error {
 	if err := os.MkdirAll(filepath.Dir(l.path), 0o755); err != nil {
 		return err
@@ -67,7 +65,7 @@ func (l *Listener) open() error {
 	if err != nil {
 		return err
 	}
-	u.SetUnlinkOnClose(false) // it may be another's by then
+	u.SetUnlinkOnClose(false) // by then, the path may belong to another listener
 	file, err := os.Lstat(l.path)
 	if err == nil {
 		err = os.Chmod(l.path, 0o666)
@@ -91,8 +89,8 @@ func (l *Listener) open() error {
 	return nil
 }
 
-// accept takes connections until u is closed. That there are no descriptors is
-// no reason to give up, nor to try without a pause.
+// accept accepts connections until u is closed. After an error, such as running out of file descriptors,
+// it pauses and retries.
 func (l *Listener) accept(u *net.UnixListener) {
 	var said time.Time
 	for {
@@ -118,7 +116,7 @@ func (l *Listener) accept(u *net.UnixListener) {
 	}
 }
 
-// say reports whether there is a log yet.
+// say logs a warning. It returns false if no logger has been set yet.
 func (l *Listener) say(text string, args ...any) bool {
 	warn := l.warn.Load()
 	if warn != nil {
@@ -127,7 +125,7 @@ func (l *Listener) say(text string, args ...any) bool {
 	return warn != nil
 }
 
-// watch restores the socket when it has gone, until ctx ends.
+// watch recreates the socket whenever it has been deleted, until ctx is done.
 func (l *Listener) watch(ctx context.Context) {
 	said := ""
 	for {
@@ -153,7 +151,7 @@ func (l *Listener) watch(ctx context.Context) {
 	}
 }
 
-// there reports whether the socket at path is this listener's.
+// there reports whether the file at l.path is still this listener's socket.
 func (l *Listener) there() bool {
 	file, err := os.Lstat(l.path)
 	l.mu.Lock()
@@ -171,7 +169,7 @@ func (l *Listener) Accept() (net.Conn, error) {
 	}
 }
 
-// Close ends the Listener, and removes its socket.
+// Close stops listening and removes the socket file.
 func (l *Listener) Close() error {
 	l.once.Do(func() {
 		close(l.closed)
@@ -185,7 +183,7 @@ func (l *Listener) Close() error {
 	return nil
 }
 
-// Addr is the socket's.
+// Addr returns the socket's address.
 func (l *Listener) Addr() net.Addr { return &net.UnixAddr{Name: l.path, Net: "unix"} }
 
 func removeStale(path string) error {

@@ -10,18 +10,18 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// route is one line of the protocol.
+// route describes one request of the protocol.
 type route struct {
 	method, path string
-	right        wire.Right // that it takes
-	limit        int64      // largest body in bytes
+	right        wire.Right // required permission level
+	limit        int64      // maximum body size in bytes
 	serve        func(b wire.Backend, r *http.Request) (any, error)
 }
 
-// maxRequest bounds the body of a request, in bytes.
+// maxRequest is the maximum size of a JSON request body, in bytes.
 const maxRequest = 64 << 10
 
-// routes is the whole protocol.
+// routes returns all requests of the protocol.
 func routes() []route {
 	return []route{
 		{"GET", wire.StatusPath, wire.Look, 0, serveStatus},
@@ -60,31 +60,31 @@ func routes() []route {
 	}
 }
 
-// serveStatus hands out cluster.Status.
+// serveStatus returns the cluster.Status.
 //
 //	> GET /v1/status
 //	< 200 {"cluster":{"name":"alpha",...},"local":1,"quorate":true,"members":[...],...}
 func serveStatus(b wire.Backend, r *http.Request) (any, error) { return b.Status(r.Context()) }
 
-// serveMembership hands out cluster.VoteTable.
+// serveMembership returns the cluster.VoteTable.
 //
 //	> GET /v1/membership
 //	< 200 {"cluster":{"name":"alpha",...},"local":1,"quorate":true,"expected_votes":3,"nodes":[...],...}
 func serveMembership(b wire.Backend, r *http.Request) (any, error) { return b.Membership(r.Context()) }
 
-// serveHistory hands out cluster.Entry by cluster.Entry.
+// serveHistory returns the history as a list of cluster.Entry.
 //
 //	> GET /v1/history?service=vm:web
 //	< 200 [{"began":1262304000000,"ended":1262304004000,"service":"vm:web","what":"migrate",...}]
 func serveHistory(b wire.Backend, r *http.Request) (any, error) {
 	entries, err := b.History(r.Context(), r.URL.Query().Get("service"))
 	if entries == nil {
-		entries = []cluster.Entry{} // null would be no answer
+		entries = []cluster.Entry{} // encode an empty list as [], not null
 	}
 	return entries, err
 }
 
-// serveCandidates hands out cluster.Candidate, of each node for each service.
+// serveCandidates returns one cluster.Candidate per node for each service.
 //
 //	> GET /v1/candidates?service=vm:web
 //	< 200 {"vm:web":[{"node":1,"score":"best"},{"node":2,"score":"illegal","reason":"not in restricted domain front"}]}
@@ -92,7 +92,7 @@ func serveCandidates(b wire.Backend, r *http.Request) (any, error) {
 	return b.Candidates(r.Context(), r.URL.Query().Get("service"))
 }
 
-// serveCounters hands out cluster.Counters.
+// serveCounters returns the cluster.Counters.
 //
 //	> GET /v1/counters
 //	< 200 {"since":1262304000,"done":[{"what":"migrate","service":"vm:web","result":0,"number":3,"seconds":9.4}],...}
@@ -107,7 +107,7 @@ func serveAct(b wire.Backend, r *http.Request, a wire.Action) (any, error) {
 	return b.Act(r.Context(), a)
 }
 
-// serveAbort has a migration given up.
+// serveAbort aborts a migration.
 //
 //	> POST /v1/migrations/abort
 //	> {"service":"vm:web"}
@@ -116,7 +116,7 @@ func serveAbort(b wire.Backend, r *http.Request, a wire.ServiceRequest) (any, er
 	return struct{}{}, b.AbortMigration(r.Context(), a.Service)
 }
 
-// serveUpdate takes the text of a new cluster.conf.
+// serveUpdate activates a new cluster.conf.
 //
 //	> PUT /v1/config?file=/root/cluster.conf
 //	> <?xml version="1.0"?><cluster name="alpha" config_version="8">...
@@ -129,7 +129,7 @@ func serveUpdate(b wire.Backend, r *http.Request) (any, error) {
 	return b.Update(r.Context(), r.URL.Query().Get("file"), text)
 }
 
-// serveAck releases a node that waits to be fenced.
+// serveAck confirms that a node that is waiting to be fenced is down.
 //
 //	> POST /v1/fence/ack
 //	> {"node":"node2.example.com"}
@@ -149,8 +149,8 @@ func withJSON[T any](serve func(wire.Backend, *http.Request, T) (any, error)) fu
 	}
 }
 
-// decode reads one JSON value and nothing else. A member that v does not have
-// is an error, so that two releases do not misunderstand each other in silence.
+// decode reads exactly one JSON value. A field that v does not have is an error, so that a mismatch
+// between two releases does not go unnoticed.
 func decode(body io.Reader, v any) error {
 	d := json.NewDecoder(body)
 	d.DisallowUnknownFields()

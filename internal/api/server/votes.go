@@ -24,7 +24,7 @@ func serveVotes(b wire.Backend, r *http.Request, v wire.VotesRequest) (any, erro
 	return struct{}{}, b.SetVotes(r.Context(), v.Node, v.Votes)
 }
 
-// serveKill puts a node out of the ring.
+// serveKill evicts a node from the cluster membership.
 //
 //	> POST /v1/kill
 //	> {"node":"node2"}
@@ -33,7 +33,7 @@ func serveKill(b wire.Backend, r *http.Request, n wire.NodeRequest) (any, error)
 	return struct{}{}, b.KillNode(r.Context(), n.Node)
 }
 
-// serveLeave has the local node leave.
+// serveLeave makes the local node leave the cluster.
 //
 //	> POST /v1/leave
 //	> {"remove":true}
