@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// described is what an agent, or a kind of service, says of itself.
+// described is the description of a fence agent or resource type, with its options.
 type described struct {
 	name, about string
 	options     []option
@@ -23,8 +23,8 @@ type option struct {
 	required    bool
 }
 
-// describe prints one line for each, or, when one is asked for, all of its options
-// (ccs, "Lists and their order").
+// describe prints one line per entry. If an operand names an entry, it prints only that entry, with all
+// its options (ccs, "Lists and their order").
 func (c *command) describe(all []described) {
 	asked := len(c.q.operands) > 0
 	for _, d := range all {
@@ -49,7 +49,7 @@ func (c *command) describe(all []described) {
 
 const noDescription = "No description available"
 
-// listFenceOptions tells of the fence agents that are installed here.
+// listFenceOptions describes the fence agents that are installed on this host.
 func (c *command) listFenceOptions(ctx context.Context, _ string) error {
 	names := c.fence.Installed()
 	if len(c.q.operands) > 0 {
@@ -57,7 +57,7 @@ func (c *command) listFenceOptions(ctx context.Context, _ string) error {
 	}
 	all := wait.Map(names, 2*runtime.NumCPU(), func(name string) described {
 		m, err := c.fence.Metadata(ctx, name)
-		if err != nil { // a program that is no agent, such as fence_node
+		if err != nil { // not a fence agent, such as fence_node
 			return described{}
 		}
 		d := described{name: name, about: m.About}
@@ -74,7 +74,7 @@ func (c *command) listFenceOptions(ctx context.Context, _ string) error {
 
 // listServiceOptions describes every resource type: service first, vm last.
 func (c *command) listServiceOptions(ctx context.Context, _ string) error {
-	agents, _, _ := resource.Known(ctx, c.agents) // the built-in types remain if that fails
+	agents, _, _ := resource.Known(ctx, c.agents) // if this fails, only the built-in types are listed
 	all := []described{describeGroup("service")}
 	for _, t := range agents.WithOCF(c.q.operands...) {
 		if t.Name != "service" && t.Name != "vm" {
@@ -94,7 +94,8 @@ func describeType(t *resource.Type) described {
 	return d
 }
 
-// describeGroup describes service or vm, with the texts and further attributes of cluster.conf(5).
+// describeGroup describes service or vm, adding the descriptions and extra attributes from
+// cluster.conf(5).
 func describeGroup(name string) described {
 	d := describeType(builtIn().Find(name))
 	r := conf.Rules()[slices.IndexFunc(conf.Rules(), func(r conf.Rule) bool { return r.Element == name })]

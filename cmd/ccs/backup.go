@@ -16,7 +16,8 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// saveCluster writes a backup from a quorate member, because only that has the newest state.
+// saveCluster writes a backup. It reads from a quorate member, because only such a node is sure to have
+// the newest state.
 func (c *command) saveCluster(ctx context.Context, file string) error {
 	l, err := c.openLive(ctx)
 	if err == nil {
@@ -71,7 +72,8 @@ func (c *command) save(ctx context.Context, l *live, file string) (err error) {
 	return err
 }
 
-// readStateScript prints "=" and the file $f, if it exists. Only root can tell whether a record does.
+// readStateScript prints "=" followed by the file $f, if that exists. It requires root, because other
+// users cannot check whether a record exists.
 const readStateScript = `set -e; [ -w "$s" ] || { echo "permission denied; run the command as root" >&2; exit 1; }
 [ ! -e "$s/$f" ] || { printf =; cat "$s/$f"; }`
 
@@ -91,8 +93,8 @@ func (m *shellHost) readState(ctx context.Context, name string) ([]byte, error) 
 const writeStateScript = `set -e; mkdir -p "$s"; umask 077; d=$(dirname "$s/$f"); mkdir -p "$d"; t=$(mktemp "$d/.restore.XXXXXX"); trap 'rm -f "$t"' EXIT
 cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; sync "$t"; mv -f "$t" "$s/$f"; sync "$d" "$d/.." "$s"`
 
-// setAsideScript moves cluster.conf $f and the replicated state into a new directory, and prints
-// its name. $f goes first: without it, a node cannot start on half of a restore.
+// setAsideScript moves cluster.conf ($f) and the replicated state into a new directory, and prints the
+// directory's name. It moves $f first, so that a node cannot start from a partial restore.
 const setAsideScript = `set -e; o=
 for f in "$f" "$s/claim.json" "$s/intent.json" "$s/config" "$s/records" "$s/definitions" "$s/pending-metadata"; do
 	[ -e "$f" ] || continue
@@ -100,7 +102,8 @@ for f in "$f" "$s/claim.json" "$s/intent.json" "$s/config" "$s/records" "$s/defi
 	mv "$f" "$o/"
 done`
 
-// restoreCluster installs a backup on all nodes of a stopped cluster. -f replaces its cluster.conf.
+// restoreCluster installs a backup on all nodes of a stopped cluster. A file given with -f replaces the
+// backup's cluster.conf.
 func (c *command) restoreCluster(ctx context.Context, file string) error {
 	if err := c.restore(ctx, file); err != nil {
 		return fmt.Errorf("cannot restore %s: %w", file, err)
@@ -166,8 +169,8 @@ func (c *command) restore(ctx context.Context, file string) error {
 	return nil
 }
 
-// restorable returns the hosts if cmand is known to be stopped on all of them. Without -i, they
-// must also be blank, or hold only an earlier attempt with the same cluster.conf.
+// restorable returns the hosts if cmand is known to be stopped on all of them. Without -i, they must
+// also have no configuration or state, except from an earlier attempt with the same cluster.conf.
 func (c *command) restorable(ctx context.Context, nodes []string, text string) (hosts []*shellHost, err error) {
 	c.dial(ctx, nodes...)
 	var problems []error

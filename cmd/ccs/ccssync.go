@@ -32,7 +32,7 @@ var syncHelp = getopt.Help{
 	Examples: []string{"ccs_sync -f cluster.conf && ccs --startall", "ccs_sync && cman_tool version -r"},
 }
 
-// runSync is the command ccs_sync.
+// runSync implements the ccs_sync command.
 func (c *command) runSync(ctx context.Context, args []string) int {
 	file, given := defaultFile, map[byte]bool{}
 	var nodes []string
@@ -49,7 +49,7 @@ func (c *command) runSync(ctx context.Context, args []string) int {
 		case 'f':
 			file = opt.Arg
 		case 0:
-			name, _, _ := net.SplitHostPort(opt.Arg) // the port was ricci's
+			name, _, _ := net.SplitHostPort(opt.Arg) // ignore the port, which RHCS used for ricci
 			nodes = append(nodes, cmp.Or(name, opt.Arg))
 		}
 	}
@@ -63,8 +63,8 @@ func (c *command) runSync(ctx context.Context, args []string) int {
 	return 0
 }
 
-// copyFile copies a file unchanged to nodes and, unless only is set, to the nodes that it
-// lists. It becomes a pending edit unless the whole cluster is known to be stopped.
+// copyFile copies a file unchanged to nodes and, unless only is set, to the nodes that the file lists.
+// The copy is a pending edit unless the whole cluster is known to be stopped.
 func (c *command) copyFile(ctx context.Context, file string, nodes []string, only bool) error {
 	data, err := conf.ReadFile(file)
 	if err != nil {

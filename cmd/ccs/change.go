@@ -18,16 +18,16 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// edit changes a configuration. arg is the option's own argument, said what is
-// printed when the change is written. The error is a refusal.
+// edit modifies a configuration. arg is the argument of the option. said is the message to print after
+// the change has been written. An error rejects the change.
 type edit func(q request, root *etree.Element, arg string) (said string, err error)
 
-// changes is the action that makes an edit.
+// changes returns an action that applies an edit.
 func changes(e edit) func(c *command, ctx context.Context, arg string) error {
 	return func(c *command, ctx context.Context, arg string) error { return c.change(ctx, e, arg) }
 }
 
-// shows is the action that lists something.
+// shows returns an action that loads the configuration and prints a list.
 func shows(list func(c *command, root *etree.Element)) func(c *command, ctx context.Context, arg string) error {
 	return func(c *command, ctx context.Context, _ string) error {
 		root, err := c.load(ctx)
@@ -38,7 +38,7 @@ func shows(list func(c *command, root *etree.Element)) func(c *command, ctx cont
 	}
 }
 
-// change makes an edit, which raises the version.
+// change applies an edit and increments the version.
 func (c *command) change(ctx context.Context, e edit, arg string) error {
 	return c.rewrite(ctx, func(root *etree.Element) (string, error) {
 		said, err := e(c.q, root, arg)
@@ -49,8 +49,8 @@ func (c *command) change(ctx context.Context, e edit, arg string) error {
 	})
 }
 
-// rewrite reads the configuration, has it edited and writes it. What the edit says
-// is printed then.
+// rewrite locks and reads the configuration, calls edit, and writes the result. It then prints the
+// message that edit returned.
 func (c *command) rewrite(ctx context.Context, edit func(root *etree.Element) (said string, err error)) error {
 	unlock, err := c.lock(ctx)
 	if err != nil {
@@ -72,7 +72,7 @@ func (c *command) rewrite(ctx context.Context, edit func(root *etree.Element) (s
 	return err
 }
 
-// lock keeps other editors of what load reads waiting until unlock is called.
+// lock blocks other editors of the configuration that load reads, until unlock is called.
 func (c *command) lock(ctx context.Context) (unlock func(), err error) {
 	if file, ok := c.q.asked["file"]; ok {
 		return atomicfile.Lock(ctx, file)
@@ -84,7 +84,7 @@ func (c *command) lock(ctx context.Context) (unlock func(), err error) {
 	return h.lock(ctx)
 }
 
-// raise adds one to the version. One that is no number cannot be raised.
+// raise increments config_version. It fails if the version is not a number or cannot be incremented.
 func raise(root *etree.Element) error {
 	old := get(root, "config_version")
 	if err := conf.CheckRaise(old); err != nil {
@@ -98,21 +98,21 @@ func raise(root *etree.Element) error {
 	return nil
 }
 
-// load reads the configuration that the options name: of a file, which comes
-// first, or of a host (ccs, "Reading, writing, versions").
+// load reads the configuration from the file given with -f, or else from the host
+// (ccs, "Reading, writing, versions").
 func (c *command) load(ctx context.Context) (*etree.Element, error) {
 	text, err := c.text(ctx)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	if err != nil { // a host without a file
+	if err != nil { // the host has no cluster.conf
 		return empty("cluster"), nil
 	}
 	return c.understand(ctx, text)
 }
 
-// text is what the file holds, or the host's. The error of a host that has none is
-// os.ErrNotExist.
+// text returns the content of the file given with -f, or else of the host's cluster.conf. It returns
+// os.ErrNotExist if the host has no cluster.conf.
 func (c *command) text(ctx context.Context) (string, error) {
 	if file, ok := c.q.asked["file"]; ok {
 		text, err := conf.ReadFile(file)
@@ -133,7 +133,7 @@ func (c *command) text(ctx context.Context) (string, error) {
 	return strings.ReplaceAll(string(conf.Portable([]byte(text))), "\t", ""), err
 }
 
-// understand takes a text for a configuration.
+// understand parses a configuration and, unless -i is given, validates it against the schema.
 func (c *command) understand(ctx context.Context, text string) (*etree.Element, error) {
 	root, err := parse(text)
 	if err != nil {
@@ -151,8 +151,8 @@ func (c *command) understand(ctx context.Context, text string) (*etree.Element, 
 	return root, nil
 }
 
-// store writes a configuration to the file, or to the host; with --activate all
-// nodes then have it. before is what was read, for -b.
+// store writes a configuration to the file or the host. With --activate, it is sent to all nodes. before
+// is the previous text, which -b backs up.
 func (c *command) store(ctx context.Context, before string, root *etree.Element) error {
 	if err := c.check(ctx, root); err != nil {
 		return err
@@ -175,8 +175,8 @@ func (c *command) store(ctx context.Context, before string, root *etree.Element)
 	return c.send(ctx, c.hostName(), text, c.q.has("activate") && !c.q.has("sync"))
 }
 
-// check refuses what must not be written. What would not be well-formed never is, nor a
-// version that no other could follow.
+// check rejects a configuration that must not be written. Even with -i, it rejects malformed XML and a
+// version that no later version could follow.
 func (c *command) check(ctx context.Context, root *etree.Element) error {
 	if err := conf.CheckVersion(get(root, "config_version")); err != nil {
 		return err
@@ -188,14 +188,14 @@ func (c *command) check(ctx context.Context, root *etree.Element) error {
 	return nil
 }
 
-// debug prints with -d what is about to be written or sent.
+// debug prints the text that is about to be written or sent, if -d is given.
 func (c *command) debug(text string) {
 	if c.q.has("debug") {
 		c.say("%s", text)
 	}
 }
 
-// backup keeps with -b what is about to be replaced.
+// backup saves the text that is about to be replaced, if -b is given.
 func (c *command) backup(text string) error {
 	if !c.q.has("backup") || text == "" {
 		return nil
@@ -203,7 +203,7 @@ func (c *command) backup(text string) error {
 	dir := filepath.Join(c.home, ".ccs", "backup")
 	err := os.MkdirAll(dir, 0o700)
 	if err == nil {
-		err = os.Chmod(dir, 0o700) // it holds passwords, and the files have the original's mode
+		err = os.Chmod(dir, 0o700) // the backups hold passwords, but have mode 0644 as in RHCS
 	}
 	if err != nil {
 		return fmt.Errorf("cannot back up the old configuration: %w", err)
@@ -215,8 +215,8 @@ func (c *command) backup(text string) error {
 	return nil
 }
 
-// save writes a file. One that is there keeps its mode, its owner, its access list and its
-// links, and is written only by one who may.
+// save writes a file. An existing file keeps its mode, owner, ACL and links, and the user must have
+// write permission for it.
 func save(path, text string) error {
 	write := func() error { return atomicfile.WriteFile(path, []byte(text), 0o666&^umask()) }
 	if fi, err := os.Stat(path); err == nil {
@@ -226,7 +226,8 @@ func save(path, text string) error {
 		switch {
 		case conf.Regular(path, fi) != nil:
 			write = func() error { return conf.ErrIrregular }
-		case ok && (st.Nlink > 1 || int(st.Uid) != os.Geteuid() && os.Geteuid() != 0) || acl > 0: // another file cannot take its place
+		// Replacing the file would lose its hard links, owner or ACL, so write it in place.
+		case ok && (st.Nlink > 1 || int(st.Uid) != os.Geteuid() && os.Geteuid() != 0) || acl > 0:
 			write = there
 		default:
 			replace := write
@@ -238,7 +239,7 @@ func save(path, text string) error {
 				f.Close()
 				err = replace()
 				for _, closed := range []error{syscall.EBUSY, syscall.EACCES, syscall.EPERM, syscall.EROFS} {
-					if errors.Is(err, closed) { // this file alone is mounted here, or its folder may not be written to
+					if errors.Is(err, closed) { // the file is a mount point, or its directory is not writable
 						return there()
 					}
 				}
@@ -252,7 +253,7 @@ func save(path, text string) error {
 	return nil
 }
 
-// umask is what a new file's mode goes without.
+// umask returns the process's file mode creation mask.
 func umask() os.FileMode {
 	mask := syscall.Umask(0)
 	syscall.Umask(mask)

@@ -7,8 +7,8 @@ import (
 	"github.com/beevik/etree"
 )
 
-// addDomain writes all three attributes, whatever is asked for (ccs, "Failover
-// domains").
+// addDomain adds a failover domain. It always writes restricted, ordered and nofailback, even if they
+// are not requested (ccs, "Failover domains").
 func addDomain(q request, root *etree.Element, name string) (string, error) {
 	domains := made(made(root, "rm"), "failoverdomains")
 	if named(domains, "failoverdomain", name) != nil {
@@ -36,7 +36,7 @@ func removeDomain(_ request, root *etree.Element, name string) (string, error) {
 	return removeNamed(domains, "failoverdomain", name, "Unable to find failover domain '%s' in cluster.conf file.")
 }
 
-// addDomainNode puts a node last in a domain, from where it was in it.
+// addDomainNode appends a node to a failover domain, replacing any existing entry for that node.
 func addDomainNode(q request, root *etree.Element, name string) (string, error) {
 	attributes := []pair{{"name", q.operands[0]}}
 	if len(q.operands) > 1 {

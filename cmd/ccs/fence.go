@@ -8,8 +8,7 @@ import (
 	"github.com/beevik/etree"
 )
 
-// addMethod appends a method to a node, whose <fence> comes last then (ccs,
-// "Fencing").
+// addMethod appends a fence method to a node, and makes <fence> the node's last child (ccs, "Fencing").
 func addMethod(q request, root *etree.Element, method string) (string, error) {
 	name := q.operands[0]
 	n, err := node(root, name)
@@ -23,7 +22,7 @@ func addMethod(q request, root *etree.Element, method string) (string, error) {
 	if fence == nil {
 		fence = etree.NewElement("fence")
 	}
-	n.AddChild(fence) // from where it was
+	n.AddChild(fence) // moves an existing <fence> to the end
 	set(fence.CreateElement("method"), "name", method)
 	return fmt.Sprintf("Method %s added to %s.", method, name), nil
 }
@@ -55,11 +54,11 @@ func removeFenceDevice(_ request, root *etree.Element, name string) (string, err
 	return removeNamed(child(root, "fencedevices"), "fencedevice", name, "Fence device '%s' does not exist in cluster.conf.")
 }
 
-// registering are agents that cut a node off only when it has registered before.
+// registering lists the fence agents that can fence a node only if it has registered by unfencing.
 var registering = []string{"fence_scsi", "fence_sanlock"}
 
-// addFenceInstance adds a device to a method, and to <unfence>, as a second
-// change, when its agent needs that.
+// addFenceInstance adds a device to a fence method. If the device's agent needs unfencing, a second
+// change adds the device to <unfence>.
 func (c *command) addFenceInstance(ctx context.Context, device string) error {
 	unfence := false
 	err := c.change(ctx, func(q request, root *etree.Element, _ string) (string, error) {

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/term"
 )
 
-// help is the RHCS usage. On a terminal, a note on the differences follows it.
+// help returns the RHCS usage message. On a terminal, it appends a note on the differences from RHCS.
 func (c *command) help() string {
 	if f, ok := c.stdout.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
 		return usage

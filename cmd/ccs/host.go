@@ -18,48 +18,47 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// host is a node's cluster.conf and its cmand, as far as ccs needs them (ccs, "Over
-// the network").
+// host gives access to a node's cluster.conf and its cmand (ccs, "Over the network").
 type host interface {
-	// lock keeps other editors of its cluster.conf waiting until unlock is called.
+	// lock blocks other editors of the host's cluster.conf until unlock is called.
 	lock(ctx context.Context) (unlock func(), err error)
-	// read is the text of its cluster.conf; the error is fs.ErrNotExist when there
-	// is none.
+	// read returns the host's cluster.conf, or fs.ErrNotExist if there is none.
 	read(ctx context.Context) (string, error)
-	// stage writes its cluster.conf, which stays an edit: see conf.IsPendingEdit. Everywhere
-	// says that all other nodes get it, too.
+	// stage writes the host's cluster.conf as a pending edit; see conf.IsPendingEdit. everywhere records
+	// that all other nodes receive the same edit.
 	stage(ctx context.Context, text string, everywhere bool) error
-	// place writes its cluster.conf, for the next start of the cluster.
+	// place writes the host's cluster.conf as the configuration for the next start of the cluster.
 	place(ctx context.Context, text string) error
-	// validate returns its cmand's findings about text; without a cmand, those about the text alone.
+	// validate returns the findings of the host's cmand about text. If cmand is not running, it runs
+	// only the checks that need nothing but the text.
 	validate(ctx context.Context, text string) conf.Faults
-	// push has its cmand bring text into force on all nodes or none, and returns who
-	// has it. The error is errDown where no cmand runs; a *refused says why not.
+	// push asks the host's cmand to activate text on all members or none, and returns the members that
+	// have it. It returns errDown if cmand is not running, and a *refused if cmand refuses.
 	push(ctx context.Context, text string) (members []string, err error)
 	status(ctx context.Context) (cluster.Status, cluster.VoteTable, error)
-	// readKeys reads its corosync key from file, or from the default file if that is empty.
+	// readKeys reads the host's corosync key from file. An empty name means the default file.
 	readKeys(ctx context.Context, file string) (keyState, error)
-	// writeKeys creates its key files. It fails if they exist.
+	// writeKeys creates the host's key files. It fails if they exist.
 	writeKeys(ctx context.Context, file string, keys keyPair) error
-	// start starts its cmand, and has it start at boot; stop is the reverse.
+	// start starts cmand and, if enable is set, enables it at boot. stop does the reverse.
 	start(ctx context.Context, enable bool) error
 	stop(ctx context.Context, disable bool) error
 	// leaveAll tells all members to leave at once, and does not wait for them.
 	leaveAll(ctx context.Context) error
 }
 
-// errDown says that no cmand runs on a host.
+// errDown means that cmand is not running on a host.
 var errDown = errors.New("cmand is not running on that node")
 
-// shellHost is a host with a shell, this one or another.
+// shellHost implements host with shell scripts that run locally or over SSH.
 type shellHost struct {
 	name   string
-	conf   string // cluster.conf
+	conf   string // path of cluster.conf
 	hold   func(ctx context.Context, file string) (unlock func(), err error)
 	shell  func(ctx context.Context, script, stdin string) (string, error)
-	was    string // SHA-256 of what read found last, or of what was written since; empty: not read, or none there
+	was    string // SHA-256 of the file as last read or written; empty if it was not read or does not exist
 	client *wire.Client
-	down   func(err error) bool // an error of client: nothing listens there
+	down   func(err error) bool // reports whether an error from client means that cmand is not running
 
 	stateDir string
 	// lastRead is the SHA-256 of the file that the command read last. All hosts share it,
@@ -67,10 +66,10 @@ type shellHost struct {
 	lastRead *string
 }
 
-// Bounds of what a host is asked.
+// Timeouts for operations on a host.
 const (
 	fileTime  = 30 * time.Second
-	powerTime = time.Hour // services are stopped one after the other; cmand has its own deadlines
+	powerTime = time.Hour // for start and stop; services stop one at a time, and cmand has its own deadlines
 )
 
 func (m *shellHost) lock(ctx context.Context) (func(), error) { return m.hold(ctx, m.conf) }
@@ -92,11 +91,12 @@ func (m *shellHost) read(ctx context.Context) (string, error) {
 	return text, nil
 }
 
-// written is a script that puts its stdin, of $n bytes, in the place of a file, whole or
-// not at all: a connection that breaks ends it early. A file that is there keeps its mode
-// and owner; a new one is for root and its group, as it holds passwords. One that is not
-// what was read, with the SHA-256 $w, stays: cmand may have a newer version, or an editor
-// that knows no lock. An edit that was not read ($l), and is on no other node, is kept as $r.
+// written is the first part of a script that replaces the file $f atomically with $n bytes of standard
+// input. It checks the length, because a broken connection truncates the input. An existing file keeps
+// its mode and owner. A new file is readable only by root and its group, because it holds passwords. The
+// script fails if the file no longer has the SHA-256 $w that was read: cmand or an editor that takes no
+// lock may have changed it. A pending edit that the command has not read (its SHA-256 is not $l) and
+// that no other node has is saved as $r.
 const written = `set -e; umask 027; f=$(readlink -f "$f"); t=$(mktemp "$f.XXXXXX"); trap 'rm -f "$t"' EXIT
 if [ -e "$f" ]; then cp -p "$f" "$t"; else chmod 640 "$t"; fi
 cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; sync "$t"; sum=$(sha256sum <"$t")
@@ -131,7 +131,7 @@ func (m *shellHost) place(ctx context.Context, text string) error {
 	return m.write(ctx, text, `rm -f "$e"`)
 }
 
-// refused is why an update did not come into force.
+// refused is the error for an update that cmand did not activate.
 type refused struct{ words string }
 
 func (r *refused) Error() string { return r.words }

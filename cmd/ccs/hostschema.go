@@ -9,15 +9,15 @@ import (
 	"fangnetz/internal/host/resource"
 )
 
-// valid reports whether the configuration keeps to its schema: for a file the built-in one,
-// for a host one that also has what can run there (ccs, "Validation").
+// valid reports whether the configuration conforms to the schema. A file is checked against the built-in
+// schema. A host's configuration may also use installed resource agents (ccs, "Validation").
 func (c *command) valid(ctx context.Context, root *etree.Element) bool {
 	return schema().valid(root) || (!c.q.has("file") || c.q.has("host")) && c.hostSchema(ctx, root).valid(root)
 }
 
-// hostSchema also knows the resource agents that are installed here.
+// hostSchema returns the built-in schema, extended with the resource agents installed on the local host.
 func (c *command) hostSchema(ctx context.Context, root *etree.Element) grammar {
-	installed, _, _ := resource.Known(ctx, c.agents) // the built-in types remain if that fails
+	installed, _, _ := resource.Known(ctx, c.agents) // if this fails, only the built-in types are used
 	var used []string
 	for _, e := range root.FindElements("rm/*//*") {
 		used = append(used, e.Tag)

@@ -17,14 +17,14 @@ import (
 
 const (
 	keySize = 256 // bytes, as corosync-keygen writes
-	// defaultStateDir is cmand's state directory. It has a config directory once the node has run.
+	// defaultStateDir is cmand's state directory. It contains a config directory once cmand has run.
 	defaultStateDir = "/var/lib/cmand"
 )
 
 // keyPair is the content of a node's corosync key files. A missing file is an empty string.
 type keyPair struct {
 	active  string
-	pending string // from ccs_tool genkey
+	pending string // written by ccs_tool genkey, but not yet active
 }
 
 func (k keyPair) exists() bool { return k != keyPair{} }
@@ -34,7 +34,7 @@ type keyState struct {
 	keyPair
 	node    string
 	file    string
-	running bool // cmand runs now
+	running bool // cmand is running
 	hasRun  bool // cmand has run before
 }
 
@@ -52,7 +52,7 @@ func (c *command) shareKey(ctx context.Context, nodes []string, text string) err
 	var states []keyState
 	for _, name := range nodes {
 		s, err := c.hosts[name].host.readKeys(ctx, config.KeyFile)
-		if err != nil { // an administrator other than root can still distribute the configuration
+		if err != nil { // not fatal, so that a non-root administrator can distribute the configuration
 			c.warn("the corosync key was not distributed: %s: %v", name, err)
 			return nil
 		}
@@ -75,9 +75,9 @@ func (c *command) shareKey(ctx context.Context, nodes []string, text string) err
 	return nil
 }
 
-// keySource returns the node whose key is the cluster's. Its key is empty in a cluster that
-// derives the key from its name. A key is generated only if states covers the complete
-// cluster and no node has ever run.
+// keySource returns the state of the node that has the cluster's key. The key is empty in a cluster that
+// derives it from the cluster name. A new key is generated only if states covers the complete cluster
+// and no node has ever run.
 func keySource(states []keyState, complete bool) keyState {
 	for _, preferred := range []func(keyState) bool{
 		func(s keyState) bool { return s.running },
@@ -115,7 +115,7 @@ func (m *shellHost) readKeys(ctx context.Context, file string) (keyState, error)
 	return keyState{keyPair: keyPair{string(active), string(pending)}, file: file, running: mayRun(ctx, m), hasRun: hasRun == "yes"}, nil
 }
 
-// mayRun reports whether cmand may be running on h. No answer counts as running.
+// mayRun reports whether cmand may be running on h. A host that does not respond counts as running.
 func mayRun(ctx context.Context, h host) bool {
 	_, _, err := h.status(ctx)
 	return !errors.Is(err, errDown)

@@ -6,8 +6,7 @@ import (
 	"github.com/beevik/etree"
 )
 
-// entry prints one line of a list (ccs, "Lists and their order"): what it is called,
-// and its attributes.
+// entry prints one line of a list: a label and the element's attributes (ccs, "Lists and their order").
 func (c *command) entry(depth int, called string, e *etree.Element, withName bool) {
 	c.say("%s%s: %s", strings.Repeat("  ", depth), called, attrs(e, withName))
 }
@@ -24,8 +23,8 @@ func listFenceDevices(c *command, root *etree.Element) {
 	}
 }
 
-// listFenceInstances leaves out the first other node when it is asked for one: it is
-// right for two.
+// listFenceInstances lists each node's fence methods and devices. If an operand names a node, it omits
+// only the first other node, so the filter is correct only in a two-node cluster.
 func listFenceInstances(c *command, root *etree.Element) {
 	nodes := children(child(root, "clusternodes"), "clusternode")
 	if len(c.q.operands) > 0 {
@@ -62,7 +61,8 @@ func listDomainNames(c *command, root *etree.Element) {
 	}
 }
 
-// listServices shows machines that are no mere resources once more.
+// listServices lists the services and resources, followed by all VMs outside <resources>. A VM inside a
+// service therefore appears twice.
 func listServices(c *command, root *etree.Element) {
 	var show func(e *etree.Element, depth int)
 	show = func(e *etree.Element, depth int) {

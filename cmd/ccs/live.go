@@ -13,7 +13,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// live is a running, quorate cluster as one member saw it when the command began.
+// live is a snapshot of a running, quorate cluster, taken from one member when the command began.
 type live struct {
 	*shellHost
 	text   []byte // the active cluster.conf
@@ -22,7 +22,7 @@ type live struct {
 	votes  cluster.VoteTable
 }
 
-// shellOn reaches a host for commands that need its files or all of cmand's requests.
+// shellOn connects to a host for commands that need its files or cmand's full API.
 func (c *command) shellOn(ctx context.Context, name string) (*shellHost, error) {
 	h, err := c.reach(ctx, name)
 	if m, ok := h.(*shellHost); ok && err == nil {
@@ -31,7 +31,7 @@ func (c *command) shellOn(ctx context.Context, name string) (*shellHost, error) 
 	return nil, fmt.Errorf("cannot reach %s over SSH", name) // reach has printed the cause
 }
 
-// openLive asks the host that the options name.
+// openLive reads the cluster's state and active configuration from the host that the options name.
 func (c *command) openLive(ctx context.Context) (*live, error) {
 	if c.q.has("file") {
 		return nil, errors.New("the command works on the running cluster and does not accept -f")
@@ -56,7 +56,7 @@ func (c *command) openLive(ctx context.Context) (*live, error) {
 	return l, err
 }
 
-// act fails unless cmand reports success.
+// act requests an action, and returns an error unless cmand reports success.
 func (l *live) act(ctx context.Context, a wire.Action) error {
 	answer, err := l.client.Act(ctx, a)
 	if err != nil {
@@ -68,8 +68,8 @@ func (l *live) act(ctx context.Context, a wire.Action) error {
 	return nil
 }
 
-// precheck finds the errors in a configuration before the steps that prepare its activation.
-// It returns the warnings about the file.
+// precheck validates a configuration, so that errors are found before any step toward activating it. It
+// returns the warnings about the file.
 func (l *live) precheck(ctx context.Context, next []byte) (warnings []string, err error) {
 	answer, err := l.client.Check(ctx, next)
 	if errors.Is(err, &wire.Refusal{Code: wire.Busy}) {

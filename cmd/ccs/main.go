@@ -1,12 +1,11 @@
-// Ccs shows and edits cluster.conf, in a file or on a host, and brings it to all
-// nodes (ccs(8)): the command of RHEL 6. Called ccs_sync, it is that program (ccssync.go).
+// Ccs shows and edits cluster.conf, in a file or on a host, and distributes it to all nodes. It replaces
+// the ccs command of RHEL 6; see ccs(8). When invoked as ccs_sync, it acts as that program (ccssync.go).
 //
-// All that it says goes to stdout, refusals too, as the original's did. To stderr
-// goes only what the original had no words for: why an update is refused, and what
-// there is to say about a configuration that is pushed.
+// As in RHCS, all output goes to stdout, including error messages. Only messages that RHCS did not have
+// go to stderr: the reasons for a refused update, and the findings about a configuration that is being
+// activated.
 //
-// Exit status: 0 when it was done; 1 when it was refused or has failed; 2 for the
-// usage of wrong options.
+// The exit status is 0 on success, 1 if the request was refused or failed, and 2 for a usage error.
 package main
 
 import (
@@ -30,7 +29,7 @@ var usage string
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
-	home, _ := os.UserHomeDir() // without one, -b has nowhere to write to
+	home, _ := os.UserHomeDir() // needed only for -b
 	c := &command{stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.Folder, runDir: filepath.Dir(wire.Socket)}
 	c.host = c.connect
 	if filepath.Base(args[0]) == syncHelp.Name {
@@ -45,16 +44,16 @@ type command struct {
 	home           string
 	host           func(ctx context.Context, name string) (host, error)
 	q              request
-	was            []byte             // what load has read of the file; nil: nothing since it was written
+	was            []byte             // the file as load read it; nil if it was not read since the last write
 	hosts          map[string]reached // by name
 	lastRead       string             // SHA-256 of the cluster.conf that was read last
 	warned         bool
 	fence          *fence.Fencer
-	agents         string // folder of the resource agents
-	runDir         string // cmand's, on every node
+	agents         string // directory of the resource agents
+	runDir         string // cmand's runtime directory, the same on every node
 }
 
-// refusal ends the command with words on stdout, and that exit status.
+// refusal is an error that makes the command print words on stdout and exit with status.
 type refusal struct {
 	status int
 	words  string
@@ -62,22 +61,22 @@ type refusal struct {
 
 func (r *refusal) Error() string { return r.words }
 
-// refuse is a refusal with exit status 1, the most frequent one.
+// refuse returns a refusal with exit status 1, the most common one.
 func refuse(format string, args ...any) error {
 	return &refusal{1, fmt.Sprintf(format, args...) + "\n"}
 }
 
-// misused ends the command with the usage.
+// misused makes the command print the usage message and exit with status 2.
 var misused = &refusal{2, usage}
 
-// run does what the options ask for, in the order of actions, each of which reads
-// and writes by itself.
+// run performs the requested actions in the order of the actions table. Each action reads and writes the
+// configuration separately.
 func (c *command) run(ctx context.Context, args []string) int {
 	err := c.read(args)
 	for _, a := range actions {
 		switch {
 		case err != nil || !c.q.has(a.name):
-		case a.name == "rmsubservice" && c.q.misuses(a.name): // its slip
+		case a.name == "rmsubservice" && c.q.misuses(a.name): // RHCS exits with 1 here, not 2
 			err = &refusal{1, usage}
 		case c.q.misuses(a.name):
 			err = misused

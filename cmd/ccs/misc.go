@@ -4,8 +4,8 @@ import (
 	"github.com/beevik/etree"
 )
 
-// replace is an edit that gives the one element of that name other attributes, and
-// leaves what is in it (ccs, "Quorum, misc").
+// replace returns an edit that replaces all attributes of the single element with the given name, and
+// keeps its children (ccs, "Quorum, misc").
 func replace(name string) edit {
 	return func(q request, root *etree.Element, _ string) (string, error) {
 		if len(children(root, name)) > 1 {
@@ -24,8 +24,8 @@ func replace(name string) edit {
 	}
 }
 
-// replaceAddress is an edit of one of cman's multicast addresses. Without operands
-// there is none then.
+// replaceAddress returns an edit that replaces one of the multicast addresses in <cman>. Without
+// operands, the edit removes the address.
 func replaceAddress(name string) edit {
 	return func(q request, root *etree.Element, _ string) (string, error) {
 		if len(children(root, "cman")) > 1 {
@@ -67,7 +67,7 @@ func removeLogging(q request, root *etree.Element, _ string) (string, error) {
 	return "", removeFirst(logging, "logging_daemon", q.operands, true, "Unable to find matching logger: ")
 }
 
-// user is the uid and gid that the operands of an option name.
+// user returns the uid and gid in the operands. option is used in the error message.
 func user(q request, option string) (uid, gid string, err error) {
 	given, err := pairs(q.operands)
 	for _, p := range given {
@@ -86,7 +86,7 @@ func user(q request, option string) (uid, gid string, err error) {
 	return uid, gid, err
 }
 
-// sameUser is the <uidgid> with that uid and gid; nil: there is none.
+// sameUser returns the <uidgid> with the given uid and gid, or nil if there is none.
 func sameUser(root *etree.Element, uid, gid string) *etree.Element {
 	for _, e := range children(root, "uidgid") {
 		if get(e, "uid") == uid && get(e, "gid") == gid {

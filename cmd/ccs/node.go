@@ -8,11 +8,10 @@ import (
 	"github.com/beevik/etree"
 )
 
-// isNumber reports whether s is made of digits alone.
+// isNumber reports whether s is not empty and consists only of digits.
 func isNumber(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// addNode appends a node, with the lowest id that is free unless --nodeid gives
-// one (ccs, "Nodes").
+// addNode appends a node. Its ID is the value of --nodeid, or else the lowest free ID (ccs, "Nodes").
 func addNode(q request, root *etree.Element, name string) (string, error) {
 	nodes := made(root, "clusternodes")
 	if named(nodes, "clusternode", name) != nil {
@@ -46,7 +45,7 @@ func removeNode(_ request, root *etree.Element, name string) (string, error) {
 	return removeNamed(child(root, "clusternodes"), "clusternode", name, "Unable to find node %s")
 }
 
-// node is the node of that name.
+// node returns the <clusternode> with the given name.
 func node(root *etree.Element, name string) (*etree.Element, error) {
 	if n := named(child(root, "clusternodes"), "clusternode", name); n != nil {
 		return n, nil
@@ -71,21 +70,20 @@ func removeAltName(_ request, root *etree.Element, name string) (string, error) 
 	return "", err
 }
 
-// removeAll takes out the child elements of that name.
+// removeAll removes all child elements with the given tag.
 func removeAll(e *etree.Element, name string) {
 	for _, c := range children(e, name) {
 		e.RemoveChild(c)
 	}
 }
 
-// addCalled appends an element whose attribute key is the first operand. The others are
-// more attributes, which count more.
+// addCalled appends an element whose attribute key has the first operand as its value. The other
+// operands are attribute=value pairs, which can override that value.
 func addCalled(e *etree.Element, name, key string, operands []string) error {
 	return add(e, name, append([]string{key + "=" + operands[0]}, operands[1:]...))
 }
 
-// add appends an element with the attributes that the operands give, and with
-// its own, which count more.
+// add appends an element with the attributes in operands and in own. Those in own take precedence.
 func add(e *etree.Element, name string, operands []string, own ...pair) error {
 	given, err := pairs(operands)
 	if err != nil {

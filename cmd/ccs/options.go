@@ -7,9 +7,9 @@ import (
 	"fangnetz/internal/sys/getopt"
 )
 
-// request is what the command line says. All actions share the operands.
+// request is the parsed command line. All actions share the operands.
 type request struct {
-	asked    map[string]string // options by their long names, with the last argument of each
+	asked    map[string]string // maps an option's long name to its last argument
 	operands []string
 }
 
@@ -18,15 +18,15 @@ func (q request) has(option string) bool {
 	return ok
 }
 
-// action is an option that does something.
+// action is an option that performs an operation, as opposed to a modifier.
 type action struct {
 	name string
 	arg  bool
 	do   func(c *command, ctx context.Context, arg string) error
 }
 
-// actions are in the order in which they are done, whatever order they are typed
-// in (ccs, "Invocation").
+// actions lists the actions in execution order. The order on the command line does not matter
+// (ccs, "Invocation").
 var actions = []action{
 	{"getconf", false, (*command).getconf},
 	{"setconf", false, (*command).setconf},
@@ -96,15 +96,15 @@ var actions = []action{
 	{"exprm", true, changes(removeElement)},
 	{"getschema", false, (*command).getschema},
 	{"sync", false, (*command).sync},
-	// These are not in RHCS. Their names make no abbreviation of another option ambiguous.
+	// These actions are not in RHCS. Their names keep all abbreviations of other options unambiguous.
 	{"releasevm", true, (*command).releaseVM},
 	{"retirenode", true, (*command).retireNode},
 	{"savecluster", true, (*command).saveCluster},
 	{"restorecluster", true, (*command).restoreCluster},
 }
 
-// operands are how many an action takes, at least and at most, when it answers any
-// other number with the usage.
+// operands gives the minimum and maximum number of operands for the actions that check it. Any other
+// number is a usage error.
 var operands = map[string]struct{ least, most int }{
 	"addmethod": {1, 1}, "rmmethod": {1, 1},
 	"addfenceinst": {2, many}, "rmfenceinst": {2, many},
@@ -122,17 +122,17 @@ func (q request) misuses(action string) bool {
 	return limited && (len(q.operands) < takes.least || len(q.operands) > takes.most)
 }
 
-// modifiers are the options that go with actions.
+// modifiers lists the options that modify actions.
 var modifiers = []getopt.Long{
 	{Name: "help"}, {Name: "host", Arg: true}, {Name: "usealt"}, {Name: "file", Arg: true}, {Name: "ignore"}, {Name: "password", Arg: true},
 	{Name: "activate"}, {Name: "backup"}, {Name: "debug"}, {Name: "nodeid", Arg: true}, {Name: "votes", Arg: true},
 	{Name: "noenable"}, {Name: "nodisable"}, {Name: "nounfence"},
 }
 
-// letters are the short options, by the names of the long ones.
+// letters maps each short option to its long name.
 var letters = map[byte]string{'h': "host", 'f': "file", 'p': "password", 'i': "ignore", 'd': "debug", 'b': "backup", 's': "setconf"}
 
-// read takes the command line apart (ccs, "Invocation").
+// read parses the command line (ccs, "Invocation").
 func (c *command) read(args []string) error {
 	longs := modifiers
 	for _, a := range actions {
@@ -162,7 +162,7 @@ func (c *command) read(args []string) error {
 	return nil
 }
 
-// pairs takes operands of the form attribute=value.
+// pairs parses operands of the form attribute=value.
 func pairs(operands []string) ([]pair, error) {
 	var all []pair
 	for _, word := range operands {

@@ -7,9 +7,9 @@ import (
 	"github.com/beevik/etree"
 )
 
-// dictionary gives names the order in which a Python 2 dictionary of 64 bits hands
-// out its keys, inserted in that order (ccs, "Lists and their
-// order"): scripts take lists apart by it.
+// dictionary returns names in the iteration order of a 64-bit Python 2 dict into which they were
+// inserted in the given order. RHCS printed lists in that order, and scripts that parse them depend on
+// it (ccs, "Lists and their order").
 func dictionary(names []string) []string {
 	names = once(names)
 	slots := make([]string, 8)
@@ -41,7 +41,7 @@ func dictionary(names []string) []string {
 	return inOrder(slots, used)
 }
 
-// once leaves out what was there before.
+// once returns names without duplicates, keeping each first occurrence.
 func once(names []string) []string {
 	var all []string
 	for _, name := range names {
@@ -62,7 +62,7 @@ func inOrder(slots []string, used []bool) []string {
 	return names
 }
 
-// hashOf is Python 2's hash of a string, without a seed.
+// hashOf returns Python 2's unseeded hash of a string.
 func hashOf(s string) uint64 {
 	if s == "" {
 		return 0
@@ -77,8 +77,7 @@ func hashOf(s string) uint64 {
 	return x
 }
 
-// attrs are the attributes of e as lists show them: name first, unless it is
-// left out, then the others.
+// attrs formats the attributes of e for a list. The name comes first, and only if withName is set.
 func attrs(e *etree.Element, withName bool) string {
 	var keys []string
 	for _, a := range sorted(e) {

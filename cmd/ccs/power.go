@@ -17,7 +17,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// lasting reports whether a start or stop counts for the next boot, too.
+// lasting reports whether a start or stop also enables or disables cmand at boot.
 func (c *command) lasting() bool { return !c.q.has("noenable") && !c.q.has("nodisable") }
 
 func (c *command) start(ctx context.Context, _ string) error {
@@ -28,7 +28,7 @@ func (c *command) start(ctx context.Context, _ string) error {
 	return err
 }
 
-// notStarted words why a host was not started; nil: it was.
+// notStarted returns the refusal for a host that failed to start, or nil if err is nil.
 func (c *command) notStarted(name string, err error) error {
 	if err == nil {
 		return nil
@@ -45,7 +45,7 @@ func (c *command) stop(ctx context.Context, _ string) error {
 	return err
 }
 
-// announceStop says on a terminal which services stop with a node.
+// announceStop prints which services will stop with a node, if stderr is a terminal.
 func (c *command) announceStop(ctx context.Context, h host) {
 	if !c.onTerminal() {
 		return
@@ -60,7 +60,7 @@ func (c *command) onTerminal() bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// announceStopAll says on a terminal which services stop with the cluster.
+// announceStopAll prints which services will stop with the cluster, if stderr is a terminal.
 func (c *command) announceStopAll(ctx context.Context, h host) {
 	if !c.onTerminal() {
 		return
@@ -69,7 +69,8 @@ func (c *command) announceStopAll(ctx context.Context, h host) {
 	fmt.Fprint(c.stderr, st.StopAllNotice())
 }
 
-// notStopped is notStarted of a stop; why goes to stderr.
+// notStopped returns the refusal for a host that failed to stop, or nil if err is nil. It prints the
+// cause on stderr.
 func (c *command) notStopped(name string, err error) error {
 	if err == nil {
 		return nil
@@ -104,8 +105,7 @@ func (c *command) allNodes(ctx context.Context) ([]string, error) {
 	return nil, err
 }
 
-// all does something on all nodes at once, and tells of them in the order of the
-// original's dictionary.
+// all runs do on all nodes concurrently. It prints the results in Python 2 dict order, as RHCS did.
 func (c *command) all(ctx context.Context, done string, do func(host) error, failure func(name string, err error) error) error {
 	names, err := c.allNodes(ctx)
 	if err != nil {
@@ -137,7 +137,7 @@ func (c *command) all(ctx context.Context, done string, do func(host) error, fai
 	return nil
 }
 
-// status prints what the host's cmand knows, as XML on one line.
+// status prints the cluster status from the host's cmand, as XML on one line.
 func (c *command) status(ctx context.Context, _ string) error {
 	if c.q.has("file") {
 		return refuse("Error: Can't get status on a local file")
@@ -161,7 +161,7 @@ func (c *command) status(ctx context.Context, _ string) error {
 	return nil
 }
 
-// statusTree is the status as ricci gave it; rm is that of cluster.conf.
+// statusTree returns the status in ricci's XML format. rm is the <rm> element of cluster.conf.
 func statusTree(st cluster.Status, ring cluster.VoteTable, rm *etree.Element) *etree.Element {
 	flag := strconv.FormatBool
 	root := in(&etree.NewDocument().Element, "cluster", "alias", st.Cluster.Name, "name", st.Cluster.Name, "cluster_version", "5", "majorVersion", "5",

@@ -24,7 +24,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// here is this host.
+// here returns the local host.
 func here(conf string) *shellHost {
 	return &shellHost{
 		name:     "this node",
@@ -46,7 +46,7 @@ func here(conf string) *shellHost {
 	}
 }
 
-// there is another host, by its sshd and the socket of its cmand.
+// there returns a remote host. Shell scripts and requests to its cmand socket go through conn.
 func there(conn *ssh.Conn, conf, socket string) *shellHost {
 	return &shellHost{
 		conf:     conf,
@@ -66,12 +66,12 @@ func there(conn *ssh.Conn, conf, socket string) *shellHost {
 	}
 }
 
-// begin is the line before what a script says on another host: some accounts'
-// .bashrc greets whoever logs in.
+// begin is the marker line that precedes a remote script's output. It is needed because the .bashrc of
+// some accounts prints a greeting.
 const begin = "ccs-begins-here"
 
-// lockScript is atomicfile.Lock of $f for $s seconds: the line begin when it has the lock, which
-// ends with its stdin.
+// lockScript is the shell equivalent of atomicfile.Lock. It waits up to $s seconds to lock $f, prints
+// the begin marker, and holds the lock until its stdin is closed.
 const lockScript = `f=$(readlink -f "$f"); d=$(dirname "$f")
 while :; do
 	if [ -f "$f" ]; then exec 9<"$f"; elif [ -d "$d" ] && [ ! -e "$f" ]; then exec 9<"$d"; else break; fi
@@ -80,8 +80,8 @@ while :; do
 done
 echo ` + begin + `; exec cat`
 
-// hold is atomicfile.Lock on another host: a shell there has the lock until its stdin ends, as it
-// does with the connection.
+// hold is atomicfile.Lock for a remote host. A remote shell holds the lock until its stdin is closed,
+// which also happens when the connection breaks.
 func hold(ctx context.Context, conn *ssh.Conn, file string) (unlock func(), err error) {
 	s, err := conn.NewSession()
 	if err != nil {
@@ -115,10 +115,10 @@ func hold(ctx context.Context, conn *ssh.Conn, file string) (unlock func(), err 
 	return func() { stdin.Close(); end() }, nil
 }
 
-// defaultFile is cluster.conf on every host.
+// defaultFile is the path of cluster.conf on every host.
 const defaultFile = "/etc/cluster/cluster.conf"
 
-// connect finds the host of that name: this one, or another by ssh.
+// connect returns the named host: the local one, or a remote one over SSH.
 func (c *command) connect(ctx context.Context, name string) (host, error) {
 	if isHere(ctx, name) {
 		h := here(defaultFile)
@@ -137,13 +137,13 @@ func (c *command) connect(ctx context.Context, name string) (host, error) {
 	return h, nil
 }
 
-// unreachable is a host that ssh does not reach.
+// unreachable is the error for a failed SSH connection.
 type unreachable struct{ error }
 
-// isHere reports whether a name is this host's: localhost, its own name, one of its
-// addresses or a name of them, as a clusternode's is.
+// isHere reports whether name refers to the local host. It accepts localhost, the host name, a local
+// address, and any name that resolves to a local address, such as the clusternode name.
 func isHere(ctx context.Context, name string) bool {
-	own, _ := os.Hostname() // else there is none
+	own, _ := os.Hostname() // on failure, own is empty
 	short, _, _ := strings.Cut(own, ".")
 	if name == "localhost" || strings.EqualFold(name, own) || strings.EqualFold(name, short) {
 		return true
@@ -164,16 +164,17 @@ func isHere(ctx context.Context, name string) bool {
 	})
 }
 
-// hostName is the host that the options name.
+// hostName returns the host given with -h, or localhost.
 func (c *command) hostName() string { return cmp.Or(c.q.asked["host"], "localhost") }
 
-// reached is a host, or why there is none.
+// reached is the result of connecting to a host.
 type reached struct {
 	host host
 	err  error
 }
 
-// dial finds hosts that were not looked for before, all at once.
+// dial connects concurrently to the hosts that have not been tried yet, and stores the results in
+// c.hosts.
 func (c *command) dial(ctx context.Context, names ...string) {
 	if c.hosts == nil {
 		c.hosts = map[string]reached{}
@@ -195,7 +196,7 @@ func (c *command) dial(ctx context.Context, names ...string) {
 	}
 }
 
-// reach finds one host. That it cannot be reached ends the command.
+// reach connects to one host, or returns the result of an earlier attempt.
 func (c *command) reach(ctx context.Context, name string) (host, error) {
 	c.dial(ctx, name)
 	return c.hosts[name].host, c.hosts[name].err

@@ -9,7 +9,7 @@ import (
 	"github.com/beevik/etree"
 )
 
-// getschema prints what is demanded of a configuration as a Relax-NG schema.
+// getschema prints the configuration schema in RELAX NG syntax.
 func (c *command) getschema(context.Context, string) error {
 	grammar := etree.NewElement("grammar")
 	set(grammar, "datatypeLibrary", "http://www.w3.org/2001/XMLSchema-datatypes")
@@ -23,7 +23,7 @@ func (c *command) getschema(context.Context, string) error {
 	return nil
 }
 
-// in appends an element with attributes, given as names and values in turn.
+// in appends an element to parent and returns it. attributes holds alternating names and values.
 func in(parent *etree.Element, name string, attributes ...string) *etree.Element {
 	e := parent.CreateElement(name)
 	for i := 0; i < len(attributes); i += 2 {
@@ -32,14 +32,14 @@ func in(parent *etree.Element, name string, attributes ...string) *etree.Element
 	return e
 }
 
-// relaxng writes the rule of the element called name into e.
+// relaxng appends to e the RELAX NG pattern for r, which is the rule of the named element.
 func (r rule) relaxng(e *etree.Element, name string) {
 	for word := range strings.FieldsSeq(r.attrs) {
 		key, kind, _ := strings.Cut(word, ":")
 		key, required := strings.CutSuffix(key, "!")
 		parent := e
 		switch {
-		case key == r.primary: // or ref
+		case key == r.primary: // either this attribute or ref is required
 			parent = in(e, "choice")
 			refers := in(parent, "group")
 			in(refers, "attribute", "name", "ref")
@@ -74,7 +74,7 @@ func (r rule) relaxng(e *etree.Element, name string) {
 	}
 }
 
-// dataOf says what an attribute's value must be.
+// dataOf appends the pattern for an attribute's value to a.
 func dataOf(a *etree.Element, element, key, kind string) {
 	switch {
 	case element == "fencedevice" && key == "name":

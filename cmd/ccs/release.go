@@ -12,8 +12,8 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// releaseVM takes a VM out of the cluster and leaves it as it is. The cluster does not stop a
-// service that is frozen when it is removed.
+// releaseVM removes a VM from the cluster without stopping it. It freezes the VM first, because the
+// cluster does not stop a frozen service when it is removed.
 func (c *command) releaseVM(ctx context.Context, name string) error {
 	name = strings.TrimPrefix(name, "vm:")
 	l, err := c.openLive(ctx)
@@ -53,7 +53,7 @@ func (c *command) release(ctx context.Context, l *live, name string) error {
 	}
 	if _, err := l.push(ctx, string(next)); errors.As(err, new(*refused)) {
 		return thaw(err)
-	} else if err != nil { // an update that arrives after the unfreeze would stop the VM
+	} else if err != nil { // the update may still take effect, and would stop an unfrozen VM
 		return fmt.Errorf("%w; the VM stays frozen", err)
 	}
 	if owner == "" {

@@ -31,9 +31,9 @@ func removeResource(q request, root *etree.Element, kind string) (string, error)
 	return "", removeFirst(all, kind, q.operands, true, fmt.Sprintf("Unable to find matching resource: %s, ", kind))
 }
 
-// removeFirst takes out the first child of that name that has all the attributes;
-// without any, none, or one that has no attributes. missing begins what is said
-// when there is none.
+// removeFirst removes the first child with the given tag that has all the attributes in operands. With
+// no operands, nothing matches if needs is set; otherwise a child without attributes matches. missing is
+// the start of the error message if nothing matches.
 func removeFirst(e *etree.Element, name string, operands []string, needs bool, missing string) error {
 	wanted, err := pairs(operands)
 	if err != nil {
@@ -58,7 +58,7 @@ func hasAll(e *etree.Element, wanted []pair) bool {
 	})
 }
 
-// pythonList is how Python 2 shows a list of strings.
+// pythonList formats a list of strings as Python 2's repr does.
 func pythonList(words []string) string {
 	var shown []string
 	for _, word := range words {
@@ -88,8 +88,8 @@ func pythonList(words []string) string {
 	return "[" + strings.Join(shown, ", ") + "]"
 }
 
-// addAction gives the only element of that name an action (ccs, "Services,
-// resources, machines").
+// addAction adds an <action> to the one element whose name attribute is name
+// (ccs, "Services, resources, machines").
 func addAction(q request, root *etree.Element, name string) (string, error) {
 	if len(q.operands) == 0 {
 		return "", refuse("You must specify an action name when adding")
@@ -108,7 +108,7 @@ func addAction(q request, root *etree.Element, name string) (string, error) {
 	return "", nil
 }
 
-// removeAction takes out all actions that match.
+// removeAction removes all matching <action> elements.
 func removeAction(q request, root *etree.Element, name string) (string, error) {
 	missing := fmt.Sprintf("Error: no elements found matching resource: %s", name)
 	var wanted []pair

@@ -73,7 +73,7 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) error
 	return nil
 }
 
-// spareVotes refuses to stop a node whose votes the others need.
+// spareVotes returns an error if the other nodes would lose quorum without the votes of node id.
 func spareVotes(votes cluster.VoteTable, id cluster.NodeID) error {
 	left := votes.Total
 	for _, v := range votes.Nodes {
@@ -131,8 +131,8 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member) error
 	return nil
 }
 
-// eraseScript removes the state in $s, the keys, and cluster.conf $f with its copies. $f goes last,
-// because it identifies the node to a repeated command.
+// eraseScript removes the state in $s, the keys, and cluster.conf ($f) with its copies. It removes $f
+// last, because a repeated command needs that file to identify the node.
 const eraseScript = `set -e; [ ! -d "$s" ] || find "$s/" -mindepth 1 -xdev -name lost+found -prune -o -type f -exec rm -f {} +
 [ ! -d "$s" ] || find "$s/" -mindepth 1 -xdev -type d -empty ! -name lost+found -delete
 rm -f "$k" "$k` + conf.PendingKeySuffix + `" "$r"/authkey* "$r/corosync.conf" "$f"?*; rm -f "$f"`
@@ -162,7 +162,7 @@ func (c *command) eraseNode(ctx context.Context, l *live, name string) error {
 	} else if theirs.KeyFile != "" { // it may be on shared storage
 		c.warn("the key file %s on %s is not erased", theirs.KeyFile, name)
 	}
-	if err := h.stop(ctx, true); err != nil { // a node that was dead still starts cmand at boot
+	if err := h.stop(ctx, true); err != nil { // a node that was down still starts cmand at boot
 		return fmt.Errorf("cannot disable cmand: %w", err)
 	}
 	names := fmt.Sprintf("s=%s; k=%s; r=%s; f=%s; ", ssh.Quote(h.stateDir), ssh.Quote(key), ssh.Quote(c.runDir), ssh.Quote(h.conf))

@@ -9,23 +9,23 @@ import (
 	"github.com/beevik/etree"
 )
 
-// rule is what the schema demands of an element (ccs, "Validation"). attrs are
-// names, followed by ! when required, and by what the value must be: :1 a number
-// from 1 up, :0 one from 0 up, :n any. children are names, followed by * when
-// there may be several, and by ! when there must be one.
+// rule holds the schema's requirements for an element (ccs, "Validation"). attrs lists attribute names.
+// A name is followed by "!" if it is required, and then by its type: ":1" for an integer of at least 1,
+// ":0" for at least 0, ":n" for any integer, or ":a|b" for a choice of values. children lists element
+// names. A name is followed by "*" if it may repeat, or by "!" if it is required.
 type rule struct {
-	primary  string // of a resource: required unless it has ref
+	primary  string // a resource's primary attribute; required unless the element has ref
 	attrs    string
 	children string
-	inOrder  bool // the children
-	text     bool // may hold text
+	inOrder  bool // the children must appear in the listed order
+	text     bool // the element may contain text
 }
 
 // grammar has a rule for each element.
 type grammar map[string]rule
 
-// constraints are what the RHEL 6 schema demands beyond conf.Rules: required attributes,
-// number ranges, single children, and the contents of elements that cmand does not read.
+// constraints holds what the RHEL 6 schema requires in addition to conf.Rules: required attributes,
+// number ranges, children that may appear only once, and the contents of elements that cmand ignores.
 var constraints = grammar{
 	"cluster": {attrs: "name! config_version!",
 		children: "cman uidgid* totem quorumd fence_daemon fence_xvmd dlm gfs_controld group logging clusternodes! fencedevices rm clvmd"},
@@ -53,8 +53,8 @@ var constraints = grammar{
 	"action":             {attrs: "name!"},
 }
 
-// valid reports whether the configuration is one by the grammar, which is not whether it
-// can be pushed.
+// valid reports whether the configuration conforms to the grammar. cmand may still refuse to activate
+// it.
 func (g grammar) valid(root *etree.Element) bool {
 	ids := map[string]bool{}
 	for _, d := range below(root, "fencedevice") {
@@ -72,10 +72,10 @@ func (g grammar) valid(root *etree.Element) bool {
 	return g.fits(root)
 }
 
-// isName is a name that XML lets an element have.
+// isName matches a valid XML name.
 var isName = regexp.MustCompile(`^\s*[\p{L}_][\p{L}\p{N}_.·-]*\s*$`)
 
-// fits reports whether e and all that is below it are as the schema demands.
+// fits reports whether e and all its descendants conform to the grammar.
 func (g grammar) fits(e *etree.Element) bool {
 	r, known := g[e.FullTag()]
 	if !known || !r.takesAttributes(e) || !r.takesChildren(e) {

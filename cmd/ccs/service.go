@@ -9,11 +9,12 @@ import (
 	"github.com/beevik/etree"
 )
 
-// step is one level of a place: an element's name, and which of that name it is.
+// step matches one component of an element path: a tag, and an optional index among the elements with
+// that tag.
 var step = regexp.MustCompile(`^(.*?)(?:\[(\d+)\])?$`)
 
-// find goes from e down to a place such as fs[1]:nfsexport (ccs, "Services,
-// resources, machines"); nil: there is none.
+// find returns the element at a path below e, such as fs[1]:nfsexport, or nil if there is none
+// (ccs, "Services, resources, machines").
 func find(e *etree.Element, place string) *etree.Element {
 	for word := range strings.SplitSeq(place, ":") {
 		m := step.FindStringSubmatch(word)
@@ -74,7 +75,7 @@ func removeSubservice(q request, root *etree.Element, name string) (string, erro
 	return "", nil
 }
 
-// addMachine refuses the name of a service, too.
+// addMachine adds a VM. It refuses a name that a VM or a service already has.
 func addMachine(q request, root *etree.Element, name string) (string, error) {
 	rm := made(root, "rm")
 	if slices.ContainsFunc(rm.ChildElements(), func(e *etree.Element) bool { return get(e, "name") == name }) {
@@ -91,7 +92,7 @@ func removeMachine(_ request, root *etree.Element, name string) (string, error) 
 	return removeNamed(rm, "vm", name, "Unable to find virtual machine: %s")
 }
 
-// addElement is --exp: any element, at a place below <cluster>.
+// addElement implements --exp, which adds an arbitrary element at a path below <cluster>.
 func addElement(q request, root *etree.Element, name string) (string, error) {
 	if len(q.operands) == 0 {
 		return "", add(root, name, nil)

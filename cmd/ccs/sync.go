@@ -13,8 +13,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// send gives one host a configuration as an edit, or, when it is to be activated, has
-// all nodes take it, as sync does.
+// send stores a configuration on one host as a pending edit. If activate is set, it activates the
+// configuration on all nodes instead, as sync does.
 func (c *command) send(ctx context.Context, name, text string, activate bool) error {
 	h, err := c.reach(ctx, name)
 	if err != nil {
@@ -26,7 +26,7 @@ func (c *command) send(ctx context.Context, name, text string, activate bool) er
 	return h.stage(ctx, text, false)
 }
 
-// report prints the warnings among faults, and the errors if asked to.
+// report prints the warnings among faults, and also the errors if withErrors is set.
 func (c *command) report(faults conf.Faults, withErrors bool) {
 	for _, f := range faults {
 		if f.Severity == conf.Warning || withErrors && f.Severity < conf.Warning {
@@ -35,8 +35,8 @@ func (c *command) report(faults conf.Faults, withErrors bool) {
 	}
 }
 
-// sync brings the configuration to all nodes that it lists, with the next version
-// (ccs, "Over the network"). Of a file alone, without a host, nothing is sent.
+// sync increments the version and sends the configuration to all nodes that it lists
+// (ccs, "Over the network"). With -f but without -h, it only rewrites the file.
 func (c *command) sync(ctx context.Context, _ string) error {
 	unlock, err := c.lock(ctx)
 	if err != nil {
@@ -86,7 +86,7 @@ func nodeNames(root *etree.Element) []string {
 	return names
 }
 
-// nodesOf is nodeNames of a text; none when it is no configuration.
+// nodesOf returns the node names in a configuration text, or nil if the text cannot be parsed.
 func nodesOf(text string) []string {
 	root, err := parse(text)
 	if err != nil || root == nil {
@@ -95,20 +95,21 @@ func nodesOf(text string) []string {
 	return nodeNames(root)
 }
 
-// asked are the nodes where the cluster may run: the host, those that are to have a new
-// configuration, and those that the host's file lists, of which the new one may lack some.
+// asked returns the nodes on which the cluster may be running: the target host, the given nodes, and the
+// nodes in the host's current file, which the new configuration may have dropped.
 func (c *command) asked(ctx context.Context, nodes []string) []string {
 	all := append([]string{c.hostName()}, nodes...)
 	if h, err := c.reach(ctx, c.hostName()); err == nil {
-		text, _ := h.read(ctx) // without a file there are no others
+		text, _ := h.read(ctx) // a missing file adds no nodes
 		all = append(all, nodesOf(text)...)
 	}
 	return once(all)
 }
 
-// activate brings text into force on all members or none. Nodes that are none, as new
-// ones, get the file for their start. Where no cmand runs at all, each node gets it so,
-// once all were reached and have stored it as an edit: after a failure it is one.
+// activate activates text on all members or none. Nodes that are not members, such as new ones, receive
+// the file for their next start. If cmand is not running anywhere, all nodes receive the file that way,
+// but only after all were reached and have stored it as a pending edit. After a failure, it therefore
+// remains a pending edit.
 func (c *command) activate(ctx context.Context, nodes []string, text string) error {
 	var faults conf.Faults
 	var unreached error
@@ -122,7 +123,7 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 		faults = h.validate(ctx, text)
 		members, err := h.push(ctx, text)
 		if errors.Is(err, errDown) {
-			c.dial(ctx, asked...) // it may run on another
+			c.dial(ctx, asked...) // cmand may be running on another node
 			continue
 		}
 		c.report(faults, false) // cmand's refusal lists the errors
@@ -131,15 +132,15 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 		}
 		return err
 	}
-	if unreached != nil { // the cluster may run there
+	if unreached != nil { // the cluster may be running on an unreachable node
 		return unreached
 	}
-	c.report(faults, true) // nothing runs, and scripts build a new cluster through incomplete files
+	c.report(faults, true) // errors are not fatal here: scripts build a new cluster through incomplete files
 	return c.install(ctx, nodes, text, true)
 }
 
-// install gives reached nodes the key, and text as an edit. In a stopped cluster, text then
-// becomes the configuration for the next start.
+// install distributes the key to nodes, which must already be connected, and stores text on them as a
+// pending edit. If stopped is set, text then becomes the configuration for the next start.
 func (c *command) install(ctx context.Context, nodes []string, text string, stopped bool) error {
 	if err := c.shareKey(ctx, nodes, text); err != nil {
 		return err
@@ -159,8 +160,8 @@ func (c *command) install(ctx context.Context, nodes []string, text string, stop
 	return nil
 }
 
-// deliver gives the file, and the key of the member source, to nodes that are not members.
-// An unreachable node gets the file when it rejoins.
+// deliver copies text, and the key of the member named source, to the nodes that are not members. An
+// unreachable node gets the file when it rejoins.
 func (c *command) deliver(ctx context.Context, source string, nodes, members []string, text string) {
 	configured := nodesOf(text)
 	for _, name := range nodes {
@@ -181,8 +182,8 @@ func (c *command) deliver(ctx context.Context, source string, nodes, members []s
 	}
 }
 
-// checkconf compares the file, or the host's, with that of every node. White space
-// counts, but for tabs.
+// checkconf compares the file, or the host's cluster.conf, with the cluster.conf of every node.
+// Whitespace is significant, except for tabs.
 func (c *command) checkconf(ctx context.Context, _ string) error {
 	root, err := c.load(ctx)
 	if err != nil {

@@ -9,18 +9,18 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// empty is what --createcluster writes, and what is read where there is no
-// <cluster> (ccs, "Reading, writing, versions").
+// empty returns the skeleton configuration that --createcluster writes. It also stands in for a file
+// that has no <cluster> (ccs, "Reading, writing, versions").
 func empty(name string) *etree.Element {
 	const text = "<cluster config_version=\"1\">\n\t<fence_daemon/>\n\t<clusternodes/>\n\t<cman/>\n\t<fencedevices/>\n\t<rm>\n" +
 		"\t\t<failoverdomains/>\n\t\t<resources/>\n\t</rm>\n</cluster>"
-	root, _ := parse(text) // a text of this program
+	root, _ := parse(text) // the constant is well-formed
 	set(root, "name", name)
 	return root
 }
 
-// parse returns the first <cluster> of a text, nil when there is none. The error
-// says why it is not well-formed.
+// parse returns the first <cluster> element in text, or nil if there is none. It returns an error if
+// text is not well-formed.
 func parse(text string) (*etree.Element, error) {
 	editor, err := conf.Edit("cluster.conf", []byte(text))
 	if err != nil {
@@ -36,7 +36,7 @@ func parse(text string) (*etree.Element, error) {
 	return nil, nil
 }
 
-// below returns all elements of that name below e, in file order.
+// below returns all descendants of e with the given tag, in file order. "*" matches any tag.
 func below(e *etree.Element, name string) []*etree.Element {
 	var found []*etree.Element
 	for c := range e.ChildElementsSeq() {
@@ -48,7 +48,7 @@ func below(e *etree.Element, name string) []*etree.Element {
 	return found
 }
 
-// children returns the child elements of that name; e may be nil.
+// children returns the child elements with the given tag. e may be nil.
 func children(e *etree.Element, name string) []*etree.Element {
 	if e == nil {
 		return nil
@@ -56,8 +56,7 @@ func children(e *etree.Element, name string) []*etree.Element {
 	return slices.DeleteFunc(e.ChildElements(), func(c *etree.Element) bool { return c.FullTag() != name })
 }
 
-// child returns the first child element of that name, nil when there is none;
-// e may be nil.
+// child returns the first child element with the given tag, or nil if there is none. e may be nil.
 func child(e *etree.Element, name string) *etree.Element {
 	for _, c := range children(e, name) {
 		return c
@@ -65,8 +64,7 @@ func child(e *etree.Element, name string) *etree.Element {
 	return nil
 }
 
-// made returns the first child element of that name, which it appends when
-// there is none.
+// made returns the first child element with the given tag, and appends one if there is none.
 func made(e *etree.Element, name string) *etree.Element {
 	if c := child(e, name); c != nil {
 		return c
@@ -74,8 +72,8 @@ func made(e *etree.Element, name string) *etree.Element {
 	return e.CreateElement(name)
 }
 
-// named returns the first child element of that name whose attribute name is
-// value, nil when there is none; e may be nil.
+// named returns the first child element with the given tag whose name attribute equals value, or nil if
+// there is none. e may be nil.
 func named(e *etree.Element, name, value string) *etree.Element {
 	for _, c := range children(e, name) {
 		if get(c, "name") == value {
@@ -85,13 +83,13 @@ func named(e *etree.Element, name, value string) *etree.Element {
 	return nil
 }
 
-// get is an attribute's value, empty when it is not there.
+// get returns an attribute's value, or "" if the attribute is missing.
 func get(e *etree.Element, key string) string {
 	value, _ := lookup(e, key)
 	return value
 }
 
-// lookup returns an attribute, and whether it is there.
+// lookup returns an attribute's value and whether the attribute exists.
 func lookup(e *etree.Element, key string) (string, bool) {
 	for _, a := range e.Attr {
 		if a.FullKey() == key {
@@ -112,26 +110,26 @@ func set(e *etree.Element, key, value string) {
 	e.Attr = append(e.Attr, etree.Attr{Key: key, Value: value})
 }
 
-// form is how a tree is written: with step for each level before each node, and
-// line behind it.
+// form is an XML output format. step is written before each node, once per nesting level, and line is
+// written after each node.
 type form struct{ step, line string }
 
 var (
-	asRead   = form{"", ""}     // what is sent to a host, and what is kept
-	indented = form{"  ", ""}   // --getconf, --sync
-	pretty   = form{"  ", "\n"} // a file, but for its empty lines
+	asRead   = form{"", ""}     // for sending to a host, and for backups
+	indented = form{"  ", ""}   // for --getconf and --sync
+	pretty   = form{"  ", "\n"} // for files; fileText removes the empty lines
 )
 
-// write is the text of an element as Python 2.6's minidom writes it: attributes
-// sorted, text that is there kept (ccs, "Reading, writing, versions").
+// write serializes an element as Python 2.6's minidom does: it sorts the attributes and keeps existing
+// text nodes (ccs, "Reading, writing, versions").
 func (f form) write(e *etree.Element) string {
 	var b strings.Builder
 	f.node(&b, e, "")
 	return b.String()
 }
 
-// A carriage return is read as a line break, and in a value white space as a blank, unless
-// they are escaped.
+// An XML parser reads an unescaped carriage return as a newline, and unescaped whitespace in an
+// attribute value as a space.
 var (
 	escaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", `"`, "&quot;", ">", "&gt;", "\r", "&#13;")
 	quoter  = strings.NewReplacer("&", "&amp;", "<", "&lt;", `"`, "&quot;", ">", "&gt;", "\r", "&#13;", "\n", "&#10;", "\t", "&#9;")
@@ -171,7 +169,7 @@ func (f form) element(b *strings.Builder, e *etree.Element, before string) {
 			f.node(b, c, inner)
 			continue
 		}
-		next := before // the end of e
+		next := before // the indentation of e's end tag
 		if i+1 < len(e.Child) {
 			next = inner
 			if _, isText := e.Child[i+1].(*etree.CharData); isText {
@@ -183,13 +181,14 @@ func (f form) element(b *strings.Builder, e *etree.Element, before string) {
 	b.WriteString(before + "</" + e.FullTag() + ">" + f.line)
 }
 
-// indentOnce puts inner before a text that next follows, unless both are there already: what
-// was read was written so before, and would grow each time.
+// indentOnce returns text indented with inner. next is the indentation that will be written after it. If
+// text already has both from an earlier write, they are not added again, because the text would
+// otherwise grow with every round trip.
 func indentOnce(text, inner, next string) string {
 	rest, begins := strings.CutPrefix(text, inner)
 	rest, ends := strings.CutSuffix(rest, next)
 	switch {
-	case text == next: // between two elements that had nothing between them
+	case text == next: // only the indentation from an earlier write
 		return ""
 	case begins && ends:
 		return inner + rest
@@ -197,12 +196,12 @@ func indentOnce(text, inner, next string) string {
 	return inner + text
 }
 
-// sorted are the attributes by name.
+// sorted returns the attributes of e, sorted by name.
 func sorted(e *etree.Element) []etree.Attr {
 	return slices.SortedFunc(slices.Values(e.Attr), func(a, b etree.Attr) int { return strings.Compare(a.FullKey(), b.FullKey()) })
 }
 
-// fileText is what a file gets: each node on a line of its own.
+// fileText serializes e for a file, with each node on its own line.
 func fileText(e *etree.Element) string {
 	var b strings.Builder
 	for line := range strings.Lines(pretty.write(e)) {
@@ -213,8 +212,8 @@ func fileText(e *etree.Element) string {
 	return b.String()
 }
 
-// removeNamed takes out the element that named finds, and refuses with the text missing when
-// there is none. The text has one verb, for value.
+// removeNamed removes the element that named returns. If there is none, it returns a refusal. missing is
+// the format of that message, with one verb for value.
 func removeNamed(e *etree.Element, name, value, missing string) (said string, err error) {
 	c := named(e, name, value)
 	if c == nil {
@@ -224,8 +223,8 @@ func removeNamed(e *etree.Element, name, value, missing string) (said string, er
 	return "", nil
 }
 
-// removeEach takes out all child elements that named could find, and reports whether there was
-// one; e may be nil.
+// removeEach removes all child elements with the given tag whose name attribute equals value, and
+// reports whether there were any. e may be nil.
 func removeEach(e *etree.Element, name, value string) (found bool) {
 	for c := named(e, name, value); c != nil; c = named(e, name, value) {
 		e.RemoveChild(c)

@@ -11,13 +11,13 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// builtIn are the resource types that need no installed agent.
+// builtIn returns the resource types that need no installed agent.
 var builtIn = sync.OnceValue(func() resource.Agents {
-	agents, _ := resource.Shipped(cluster.Release318) // embedded and tested
+	agents, _ := resource.Shipped(cluster.Release318) // cannot fail: the data is embedded and tested
 	return agents
 })
 
-// schema is the grammar for files.
+// schema returns the built-in grammar, which applies to files.
 var schema = sync.OnceValue(func() grammar { return newGrammar(builtIn()) })
 
 // newGrammar combines the constraints with the elements and attributes of cluster.conf(5)
@@ -66,7 +66,7 @@ func (g grammar) addChild(element, name string) {
 	g[element] = r
 }
 
-// withWord adds a name with its mark to a rule's list, unless the list has that name.
+// withWord appends name and the suffix mark to a rule's list, unless the list already has that name.
 func withWord(list, name, mark string) string {
 	listed := slices.ContainsFunc(strings.Fields(list), func(word string) bool {
 		word, _, _ = strings.Cut(word, ":")

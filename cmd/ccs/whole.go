@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// getconf prints the configuration indented, beside all white space that it has.
+// getconf prints the configuration. It adds indentation and keeps all existing whitespace.
 func (c *command) getconf(ctx context.Context, _ string) error {
 	root, err := c.load(ctx)
 	if err == nil {
@@ -19,7 +19,7 @@ func (c *command) getconf(ctx context.Context, _ string) error {
 	return err
 }
 
-// getversion does not take a host without a file for one with an empty configuration.
+// getversion prints config_version. Unlike load, it fails if the host has no cluster.conf.
 func (c *command) getversion(ctx context.Context, _ string) error {
 	text, err := c.text(ctx)
 	if errors.Is(err, os.ErrNotExist) {
@@ -40,7 +40,7 @@ func (c *command) getversion(ctx context.Context, _ string) error {
 
 const noFile = "Unable to obtain cluster.conf file from remote node"
 
-// setversion takes any text.
+// setversion sets config_version. The value need not be a number.
 func (c *command) setversion(ctx context.Context, version string) error {
 	return c.rewrite(ctx, func(root *etree.Element) (string, error) {
 		set(root, "config_version", version)
@@ -55,8 +55,7 @@ func (c *command) incversion(ctx context.Context, _ string) error {
 	})
 }
 
-// createcluster writes the empty configuration. One that is there is replaced with -i
-// alone.
+// createcluster writes the skeleton configuration. It replaces an existing one only if -i is given.
 func (c *command) createcluster(ctx context.Context, name string) error {
 	unlock, err := c.lock(ctx)
 	if err != nil {
@@ -81,12 +80,12 @@ func (c *command) createcluster(ctx context.Context, name string) error {
 		before = text
 	}
 	if root, err := parse(before); err == nil && root != nil {
-		before = asRead.write(root) // as other edits keep it
+		before = asRead.write(root) // back up in the same format as other edits
 	}
 	return c.store(ctx, before, empty(name))
 }
 
-// setconf sends a file to a host, with the version that it has.
+// setconf sends a file to a host without changing its version.
 func (c *command) setconf(ctx context.Context, _ string) error {
 	if !c.q.has("file") {
 		return &refusal{2, "Error: must specify a filename and host when using --setconf\n"}

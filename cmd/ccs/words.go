@@ -1,7 +1,6 @@
 package main
 
-// agentOptions are the attributes that fence agents know, those of RHEL 6 and
-// today's.
+// agentOptions lists the attributes that fence agents accept, in RHEL 6 and in current releases.
 const agentOptions = `access_key action amttool_path api-type api_path api_type api_version apikey apitimeout apiversion aptpl auth auth-url
 auth_url baremetalsolution blade boot_option boto3_debug cacert channel_address cipher cloud cmd_prompt command_prompt
 community compute-domain compute_domain connect_retries connect_timeout cookie_file corosync_cmap_path count crn crosscableip
