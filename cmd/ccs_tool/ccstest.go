@@ -21,12 +21,11 @@ Options:
   -V                                Print version information and exit
 `
 
-// testDescriptor is the descriptor that connect prints. It has no meaning: each
-// command opens its own connection, as in 3.x.
+// testDescriptor is the descriptor that connect prints. It has no meaning, because each command opens
+// its own connection, as in RHCS 3.x.
 const testDescriptor = 1
 
-// test is ccs_test, by which old scripts ask for the configuration (ccs_tool,
-// "ccs_test").
+// test implements ccs_test, which old scripts use to query the configuration (ccs_tool, "ccs_test").
 func (c *command) test(ctx context.Context, argv0 string, args []string) int {
 	switch {
 	case slices.Contains(args, "-h"):
@@ -100,7 +99,7 @@ func (c *command) testGet(ctx context.Context, path string) int {
 	if err != nil {
 		return c.fail(bare("ccs_get failed: " + wire.SystemError(err)))
 	}
-	value, err := selectLite(root, path) // as 3.x did
+	value, err := selectLite(root, path) // try the simple syntax first, as RHCS 3.x did
 	if err != nil {
 		value, err = selectFull(root, path)
 	}

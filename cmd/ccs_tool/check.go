@@ -10,9 +10,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// check says what is wrong with a file, and whether it can be pushed: in
-// itself, on this host, and beside the configuration that is in force, if this
-// user may see that.
+// check prints the problems in a file and whether the file can be activated. It checks the file itself,
+// its requirements on this host and, if the user may read it, its compatibility with the active
+// configuration.
 func (c *command) check(q options) int {
 	file := q.file()
 	text, err := c.read(file)
@@ -29,15 +29,15 @@ func (c *command) check(q options) int {
 	return 0
 }
 
-// findings prints one fault a line.
+// findings prints one line per fault.
 func findings(w io.Writer, faults conf.Faults) {
 	for _, f := range faults {
 		fmt.Fprintf(w, "%s: %s: %s\n", f.Place(), f.Severity, f.Message)
 	}
 }
 
-// permissions adds a warning for a file that the wrong users can read or write. cmand
-// sees only the text.
+// permissions adds a warning to faults if the wrong users can read or write the file. cmand cannot check
+// that, because it receives only the text.
 func permissions(file string, text []byte, faults conf.Faults) conf.Faults {
 	doc, err := conf.Parse(file, text)
 	if err != nil || file == "-" {
@@ -53,7 +53,7 @@ func permissions(file string, text []byte, faults conf.Faults) conf.Faults {
 	return append(found, faults...)
 }
 
-// inForce is the configuration that is in force. The error is the wire's.
+// inForce returns the active configuration. It returns errors from the wire client unchanged.
 func (c *command) inForce(ctx context.Context) (*conf.Document, error) {
 	running, err := c.client.Config(ctx, 0)
 	if err != nil {

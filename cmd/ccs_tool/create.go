@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// create writes a skeleton (ccs_tool, "create").
+// create writes a skeleton cluster.conf (ccs_tool, "create").
 func (c *command) create(q options) int {
 	name := q.words[0]
 	if !conf.ValidValue(name) {
@@ -34,16 +34,16 @@ func (c *command) create(q options) int {
 	if closed := f.Close(); err == nil {
 		err = closed
 	}
-	if err != nil { // the original did not look
+	if err != nil { // RHCS ignored this error
 		return c.fail(short("Error writing new config file " + q.config))
 	}
 	return 0
 }
 
-// mostNodes bounds the skeletons: a larger one is a typing mistake.
+// mostNodes is the maximum number of nodes in a skeleton. A larger number is assumed to be a typo.
 const mostNodes = 4096
 
-// minimal is the skeleton of 2.x.
+// minimal returns the skeleton of RHCS 2.x.
 func minimal(name string, two bool) *conf.Editor {
 	d := conf.New("cluster", conf.Attr{Key: "name", Value: name}, conf.Attr{Key: "config_version", Value: "1"})
 	root := d.Root()
@@ -58,8 +58,8 @@ func minimal(name string, two bool) *conf.Editor {
 	return d
 }
 
-// skeleton is that of 3.x. ADDARGS, which no XML reader takes, makes sure that
-// it is not used before it has been edited.
+// skeleton returns the skeleton of RHCS 3.x. The placeholder ADDARGS is invalid XML, so that the file
+// cannot be used until it has been edited.
 func (c *command) skeleton(name string, q options) string {
 	nodes := conf.Atoi(q.or('n', "0"))
 	if c.form.oneTooFew {
@@ -87,5 +87,5 @@ func (c *command) skeleton(name string, q options) string {
 	return b.String()
 }
 
-// escape makes a text an attribute's value; the original did not escape it.
+// escape escapes text for use as an attribute value. RHCS did not escape it.
 var escape = strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;", `"`, "&quot;").Replace

@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// diff says what an update with a file would change, and what that does to the
-// services. Its exit status is diff(1)'s.
+// diff prints what an update with a file would change, and the effect on the services. Its exit status
+// follows diff(1).
 func (c *command) diff(q options) int {
 	file := q.file()
 	text, err := c.read(file)
@@ -26,7 +26,7 @@ func (c *command) diff(q options) int {
 	return c.compare(q, doc)
 }
 
-// compare prints what doc would change.
+// compare prints how doc differs from the active configuration, and returns a diff(1) exit status.
 func (c *command) compare(q options, doc *conf.Document) int {
 	running, err := c.inForce(q.ctx)
 	if err != nil {
@@ -39,7 +39,8 @@ func (c *command) compare(q options, doc *conf.Document) int {
 		return 2
 	}
 	config, _ := doc.Config()
-	agents, _, _ := resource.Known(q.ctx, c.host.Resources) // without those of this host, if they cannot be read: check says so
+	// If this host's agents cannot be read, continue without them; ccs_tool check reports that error.
+	agents, _, _ := resource.Known(q.ctx, c.host.Resources)
 	changes := resource.Diff(agents, running, doc)
 	consequence := conf.Consequences(config, st)
 	for _, change := range changes {
@@ -58,7 +59,7 @@ func (c *command) compare(q options, doc *conf.Document) int {
 	return 1
 }
 
-// noAnswer says why cmand did not answer.
+// noAnswer returns the message for a request to cmand that failed or was refused.
 func noAnswer(err error) string {
 	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
 		return "cmand refused the request: " + refusal.Message

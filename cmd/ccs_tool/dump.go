@@ -29,7 +29,7 @@ var dumpHelp = getopt.Help{
 	Examples: []string{"ccs_config_dump >backup.conf"},
 }
 
-// dump is the command ccs_config_dump.
+// dump implements the ccs_config_dump command.
 func (c *command) dump(ctx context.Context, args []string) int {
 	load := c.running
 	if strings.HasPrefix(os.Getenv("COROSYNC_DEFAULT_CONFIG_IFACE"), "xmlconfig") {

@@ -20,7 +20,7 @@ func addFence(root conf.Element, q options) error {
 	return nil
 }
 
-// delFence removes a device, in use or not.
+// delFence removes a fence device, even if nodes use it.
 func delFence(root conf.Element, q options) error {
 	devices, err := section(root, "fencedevices", q.config, "in ")
 	if err != nil {

@@ -8,18 +8,18 @@ import (
 	"fangnetz/internal/sys/getopt"
 )
 
-// form is what differs between the releases of the original (ccs_tool, "RHEL
-// 5: differences in editing").
+// form holds the behavior that differs between RHCS releases
+// (ccs_tool, "RHEL 5: differences in editing").
 type form struct {
 	release cluster.Release
 	usage   string
 
-	queries     bool // has query
-	resources   bool // has the commands for services, resources and domains
-	distributes bool // an edit is followed by an update; has upgrade
-	needsFence  bool // addnode takes no node without a fence device
-	serialised  bool // create writes what an edit would write
-	oneTooFew   bool // create leaves out the last node
+	queries     bool // has the query subcommand
+	resources   bool // has the subcommands for services, resources and failover domains
+	distributes bool // runs an update after each edit, and has the upgrade subcommand
+	needsFence  bool // addnode requires a fence device
+	serialised  bool // create uses the same XML format as the editing subcommands
+	oneTooFew   bool // create omits the last node
 	family      []subcommand
 }
 
@@ -44,21 +44,21 @@ func (f form) subcommand(name string) (subcommand, bool) {
 	return f.family[i], true
 }
 
-// subcommand is one word of the family, with its options.
+// subcommand describes one subcommand and its options.
 type subcommand struct {
 	name    string
-	letters string // getopt(3)
+	letters string // short options in getopt(3) syntax
 	long    []getopt.Long
-	numbers string // letters whose argument is a number from 0 up
-	least   int    // operands
-	needs   string // letters that must be given
+	numbers string // options whose argument must be a non-negative integer
+	least   int    // minimum number of operands
+	needs   string // required options
 	usage   string
 	run     func(*command, options) int
-	misused int // exit status after a wrong option
+	misused int // exit status after a usage error
 }
 
-// longs makes getopt's table of words like `nodeid:n`; spec has a colon behind
-// each letter that takes an argument.
+// longs builds a table of long options from name:letter pairs such as `nodeid:n`. An option takes an
+// argument if its letter is followed by a colon in spec.
 func longs(spec, words string) []getopt.Long {
 	var table []getopt.Long
 	for word := range strings.FieldsSeq(words) {
@@ -68,7 +68,7 @@ func longs(spec, words string) []getopt.Long {
 	return table
 }
 
-// subcommands are those of the release, and the later ones.
+// subcommands returns the subcommands of the emulated release, plus those that Fangnetz adds.
 func subcommands(f form) []subcommand {
 	const files, fileWords = "c:o:h?", "configfile:c outputfile:o "
 	letters, words, told := files, fileWords, ""
@@ -98,7 +98,9 @@ func subcommands(f form) []subcommand {
 		list("lsnode", lsNode),
 		list("lsfence", lsFence),
 	}
-	if f.distributes { // devices had the long options of a list, --verbose without a meaning
+	// In RHCS 2.x, addfence and delfence had the long options of the listing subcommands, where
+	// --verbose only printed the usage.
+	if f.distributes {
 		all[2].long = longs("c:", "configfile:c verbose:?")
 		all[3].long = all[2].long
 	}
@@ -106,7 +108,7 @@ func subcommands(f form) []subcommand {
 		all[0].needs = "f"
 	}
 	if f.release == cluster.Release3012 {
-		all[0].letters += "C" // left over from 2.x; it prints the usage
+		all[0].letters += "C" // left over from RHCS 2.x; -C prints the usage
 	}
 	create := subcommand{"create", "2n:f:c:h?", longs("n:f:c:", "nodes:n fence:f configfile:c verbose:?"), "", 1, "", createUsage, (*command).create, 0}
 	if f.serialised {

@@ -32,7 +32,7 @@ func (f form) helpFor(program string) *getopt.Help {
 	return &h
 }
 
-// help is the RHCS usage of a subcommand with the value of each option added.
+// help returns the RHCS usage of a subcommand, with a placeholder added for each option's argument.
 func (s subcommand) help() string {
 	values := map[string]string{"configfile": "FILE", "outputfile": "FILE", "nodeid": "ID", "votes": "N", "fence_type": "DEVICE",
 		"multicast": "ADDRESS", "ip": "ADDRESS", "autostart": "0|1", "exclusive": "0|1", "recovery": "POLICY", "type": "TYPE",

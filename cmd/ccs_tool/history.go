@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// history lists the configurations that were in force on this node, the latest
-// last, each with what it changed.
+// history lists the configurations that have been active on this node, oldest first, each with its
+// changes.
 func (c *command) history(q options) int {
 	entries, err := c.client.ConfigHistory(q.ctx)
 	if err != nil {
@@ -31,8 +31,8 @@ func (c *command) history(q options) int {
 	return 0
 }
 
-// rollback has all nodes take the content of an older version again, under a
-// number above the one in force.
+// rollback activates the content of an older version on all nodes, with a version number one above the
+// active one.
 func (c *command) rollback(q options) int {
 	version, err := strconv.Atoi(q.words[0])
 	if err != nil || version < 1 {

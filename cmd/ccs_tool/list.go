@@ -9,10 +9,10 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// show prints a part of the configuration whose root is given.
+// show prints one part of a configuration, given its root element.
 type show func(w io.Writer, root conf.Element, q options) error
 
-// list shows what is in the file that q names (ccs_tool, "Listing commands").
+// list prints one part of the file that q names (ccs_tool, "Listing commands").
 func (c *command) list(q options, show show) int {
 	draft, status := c.open(q.config)
 	if draft == nil {
@@ -24,7 +24,7 @@ func (c *command) list(q options, show show) int {
 	return 0
 }
 
-// text is an attribute as the C library prints it, missing or not.
+// text returns an attribute's value, or "(null)" if it is missing, as glibc's printf prints it.
 func text(e conf.Element, key string) string {
 	return or(e, key, "(null)")
 }
@@ -36,13 +36,14 @@ func or(e conf.Element, key, otherwise string) string {
 	return otherwise
 }
 
-// integer is an attribute that counts as 0 when it is none.
+// integer returns an attribute as an integer, or 0 if it is not a number. otherwise is the default for a
+// missing attribute.
 func integer(e conf.Element, key, otherwise string) int {
 	return conf.Atoi(or(e, key, otherwise))
 }
 
-// properties prints the attributes but for those left out; with nothing left
-// there is no line.
+// properties prints the attributes of e on one line, except for those named in but. It prints nothing if
+// no attribute remains.
 func properties(w io.Writer, heading string, e conf.Element, but ...string) {
 	var words strings.Builder
 	for _, a := range e.Attrs() {
@@ -97,13 +98,14 @@ func lsNode(w io.Writer, root conf.Element, q options) error {
 	return nil
 }
 
-// serviceRow is one line; autostart is what counts when the service has none.
+// serviceRow prints the line for one service. autostart is the value to show if that attribute is
+// missing.
 func serviceRow(w io.Writer, s conf.Element, autostart string) {
 	fmt.Fprintf(w, "%s       %3d       %3d %s\n", left(text(s, "name"), 32), integer(s, "autostart", autostart),
 		integer(s, "exclusive", "0"), or(s, "recovery", "-"))
 }
 
-// table shows a row for each element at a path, such as rm/resources/ip.
+// table returns a show function that prints a row for each element at a path, such as rm/resources/ip.
 func table(path, heading string, row func(w io.Writer, e conf.Element, q options)) show {
 	return func(w io.Writer, parent conf.Element, q options) (err error) {
 		names := strings.Split(path, "/")
@@ -120,7 +122,8 @@ func table(path, heading string, row func(w io.Writer, e conf.Element, q options
 	}
 }
 
-// serviceTable is the table of the services of one type, below the name of the cluster.
+// serviceTable returns a show function that prints the cluster's name and a table of the services of one
+// type.
 func serviceTable(element string, row func(w io.Writer, e conf.Element, q options)) show {
 	return func(w io.Writer, root conf.Element, q options) error {
 		clusterLine(w, root)
@@ -136,11 +139,10 @@ var lsFence = table("fencedevices/fencedevice", "Name             Agent", func(w
 })
 
 var lsService = serviceTable("service", func(w io.Writer, s conf.Element, _ options) {
-	serviceRow(w, s, "0") // the original's word for none, though the service does start
+	serviceRow(w, s, "0") // RHCS shows 0 for a missing autostart, although such a service starts
 })
 
-// lsVM lists the virtual machines as lsservice does the services; -v adds
-// what else they have.
+// lsVM lists the VMs in the format of lsservice. -v adds their other attributes.
 var lsVM = serviceTable("vm", func(w io.Writer, vm conf.Element, q options) {
 	serviceRow(w, vm, "1")
 	if q.has('v') {
@@ -169,7 +171,7 @@ var lsFDomains = table("rm/failoverdomains/failoverdomain", "Name             OR
 	fmt.Fprintf(w, "%s %s%s %s\n", cut(d, "name", 16), star(d, "ordered"), star(d, "restricted"), strings.Join(names, ","))
 })
 
-// star is the flag of an attribute that is not 0.
+// star returns "*" if an attribute is a nonzero number, and a space otherwise.
 func star(e conf.Element, key string) string {
 	if integer(e, key, "0") != 0 {
 		return "*"
@@ -177,13 +179,13 @@ func star(e conf.Element, key string) string {
 	return " "
 }
 
-// left fills s up to width bytes.
+// left pads s with spaces on the right to width bytes.
 func left(s string, width int) string {
 	return s + strings.Repeat(" ", max(0, width-len(s)))
 }
 
-// cut is an attribute in exactly width bytes. A missing one is "(null)" where
-// that fits whole, as the C library has it.
+// cut returns an attribute's value, padded or truncated to width bytes. As in glibc's printf, a missing
+// value is "(null)" if that fits completely, and blank otherwise.
 func cut(e conf.Element, key string, width int) string {
 	s := text(e, key)
 	if _, ok := e.Attr(key); !ok && width < len(s) {

@@ -1,17 +1,15 @@
-// Ccs_tool edits cluster.conf, lists what is in it, and pushes it to all nodes
-// (ccs_tool(8)).
+// Ccs_tool edits cluster.conf, lists its contents, and activates it on all nodes. See ccs_tool(8).
 //
-// What was asked for goes to stdout: lists, values, the usage of the whole.
-// To stderr go complaints, as `ccs_tool: ...`, and the usage of a subcommand,
-// with which a wrong option is answered.
+// Requested output goes to stdout: lists, values and the main usage message. Error messages go to stderr
+// as `ccs_tool: ...`. So does a subcommand's usage message, which is printed after an invalid option.
 //
-// Called ccs_config_validate, ccs_config_dump or ccs_test, it is that program
+// When invoked as ccs_config_validate, ccs_config_dump or ccs_test, it acts as that program
 // (validate.go, dump.go, ccstest.go).
 //
-// RHCS_COMPAT names the release of RHEL whose forms are taken on (form.go).
+// RHCS_COMPAT selects the RHEL release whose behavior is emulated (form.go).
 //
-// Exit status: 0 when it was done, and after the usage of a subcommand, wrong
-// options or not; 1 when not; 255 for a query without an answer.
+// The exit status is 0 on success, 1 on failure, and 255 for a query without a result. An RHCS
+// subcommand also exits with 0 after printing its usage, even if an option was invalid.
 package main
 
 import (
@@ -47,7 +45,7 @@ func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	})
 }
 
-// defaultFile is cluster.conf outside of tests.
+// defaultFile is the path of cluster.conf. Tests use other paths.
 const defaultFile = "/etc/cluster/cluster.conf"
 
 // command is one run of ccs_tool.
@@ -55,14 +53,13 @@ type command struct {
 	stdin          io.Reader
 	stdout, stderr io.Writer
 	client         *wire.Client
-	conf           string // what is edited, listed and checked unless another is named
+	conf           string // the default file to edit, list and check
 	host           *confcheck.Host
 	form           form
 	verbose        bool
 }
 
-// act goes by the first word, which is compared exactly (ccs_tool, "Command
-// line, 3.x").
+// act dispatches on the first argument, which must match exactly (ccs_tool, "Command line, 3.x").
 func (c *command) act(ctx context.Context, argv0 string, args []string) int {
 	if len(args) > 0 && args[0] == "-verbose" {
 		if c.verbose, args = true, args[1:]; len(args) == 0 {

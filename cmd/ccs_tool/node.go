@@ -13,8 +13,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// section is the child of root of that name; without it the complaint says so
-// with the word in, which some commands leave out.
+// section returns the child of root with the given name, or an error if it is missing. in is "in " or
+// "", because some RHCS commands omit that word from the message.
 func section(root conf.Element, name, file, in string) (conf.Element, error) {
 	e, ok := root.First(name)
 	if !ok {
@@ -70,13 +70,13 @@ func addNode(root conf.Element, q options) error {
 	return nil
 }
 
-// pairs reads words like port=1.
+// pairs parses operands such as port=1.
 func pairs(words []string) ([]conf.Attr, error) {
 	var attrs []conf.Attr
 	for _, word := range words {
 		key, value, ok := strings.Cut(word, "=")
 		switch {
-		case !ok, !conf.ValidName(key): // the original wrote what no one could read
+		case !ok, !conf.ValidName(key): // RHCS accepted invalid names and wrote malformed XML
 			return nil, refuse("option '%s' is not opt=value pair", word)
 		case key == "name":
 			return nil, refuse(`Can't use "name" as a fence argument name`)
@@ -99,8 +99,7 @@ func delNode(root conf.Element, q options) error {
 	return nil
 }
 
-// addNodeIDs gives a number to each node that has none (ccs_tool,
-// "addnodeids").
+// addNodeIDs assigns an ID to each node that has none (ccs_tool, "addnodeids").
 func (c *command) addNodeIDs(q options) int {
 	addr, ok := q.options['m']
 	if ok && !resolves(q.ctx, addr) {
@@ -108,7 +107,7 @@ func (c *command) addNodeIDs(q options) int {
 		return 0
 	}
 	quiet := *c
-	quiet.form.distributes = false // this one never distributed the file
+	quiet.form.distributes = false // RHCS did not run an update after addnodeids
 	return quiet.edit(q, func(root conf.Element, q options) error {
 		return addNodeIDs(root, q, c.stderr)
 	})
@@ -137,7 +136,7 @@ func addNodeIDs(root conf.Element, q options, stderr io.Writer) error {
 	}
 	next := max(1, conf.Atoi(q.or('n', "1")))
 	for i, n := range nodes.All("clusternode") {
-		if used[i] != 0 { // it may be written otherwise: 07
+		if used[i] != 0 { // keep the ID, but normalize a spelling such as 07
 			n.Set("nodeid", strconv.Itoa(used[i]))
 			continue
 		}
@@ -153,7 +152,7 @@ func addNodeIDs(root conf.Element, q options, stderr io.Writer) error {
 	return nil
 }
 
-// resolves reports whether addr is an address, or a name that has one.
+// resolves reports whether addr is an IP address or a name that resolves to one.
 func resolves(ctx context.Context, addr string) bool {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()

@@ -19,15 +19,14 @@ options
   -n     disable full XPath parsing
 `
 
-// What the original said of a query without a value.
+// The errors that RHCS printed for a query without a result.
 var (
 	errInvalid = errors.New("Invalid argument")  //lint:ignore ST1005 the C library's words
 	errNoData  = errors.New("No data available") //lint:ignore ST1005 the C library's words
 )
 
-// query prints values of the running configuration (ccs_tool, "query"). Of
-// several paths only the first is looked at, once for each, as the original
-// did.
+// query prints values from the active configuration (ccs_tool, "query"). Given several paths, it
+// evaluates only the first, once per path, as RHCS did.
 func (c *command) query(ctx context.Context, args []string) int {
 	lite := false
 	var paths []string
@@ -72,8 +71,8 @@ func (c *command) query(ctx context.Context, args []string) int {
 	return 0
 }
 
-// running is the root of the running configuration, as cmand sends it; a caller
-// without the right to read that gets the one of cluster.conf.
+// running returns the root element of the active configuration. If cmand refuses the request, as it does
+// for a user without permission, running reads cluster.conf instead.
 func (c *command) running(ctx context.Context) (conf.Element, error) {
 	running, err := c.client.Config(ctx, 0)
 	text := running.Text
@@ -90,15 +89,15 @@ func (c *command) running(ctx context.Context) (conf.Element, error) {
 	return draft.Root(), nil
 }
 
-// badPath is a path that is none; the words are libxml2's.
+// badPath is the error for an invalid XPath expression. Its messages match those of libxml2.
 type badPath struct{ path string }
 
 func (b *badPath) Error() string { return "XPath error : " + b.problem() }
 
-// problem is what is missing at the end of the path.
+// problem returns libxml2's message for the way in which the path is incomplete or invalid.
 func (b *badPath) problem() string {
 	var quote rune
-	open := 0 // where the last predicate begins
+	open := 0 // start of the unclosed predicate; 0 if there is none
 	for i, c := range b.path {
 		switch {
 		case quote != 0:
@@ -122,10 +121,10 @@ func (b *badPath) problem() string {
 	return "Invalid expression"
 }
 
-// selectLite finds a value by the small language that -n asks for: elements
-// from the root down, each with [N] or [@attribute="value"], or child::*[N] for
-// any; at the end @attribute or child::*[N]. Of several elements the first is
-// followed, whatever is below it. Of several predicates the first counts.
+// selectLite evaluates a path in the XPath subset that -n selects. The path names elements from the root
+// down. Each step may have a predicate, [N] or [@attribute="value"], and child::*[N] matches any
+// element. The last step is @attribute or child::*[N]. If several elements match a step, only the first
+// is searched. If a step has several predicates, only the first applies.
 func selectLite(root conf.Element, path string) (string, error) {
 	steps, ok := splitPath(path)
 	if !ok {
@@ -140,7 +139,8 @@ func selectLite(root conf.Element, path string) (string, error) {
 		below, root = e.Elements(), e
 	}
 	last := steps[len(steps)-1]
-	if _, place, ok := strings.Cut(last, "["); ok && last > anyChild { // so were other names, too, taken for it
+	// RHCS also treated other names with a predicate as child::*, if they sort after it.
+	if _, place, ok := strings.Cut(last, "["); ok && last > anyChild {
 		if e, ok := pick(below, anyChild+"["+place); ok {
 			return e.Name() + "=", nil
 		}
@@ -157,10 +157,10 @@ func selectLite(root conf.Element, path string) (string, error) {
 	}
 }
 
-// anyChild stands for an element of any name.
+// anyChild is the path step that matches an element of any name.
 const anyChild = "child::*"
 
-// pick is the first element that a step names.
+// pick returns the first of elements that matches a path step.
 func pick(elements []conf.Element, step string) (conf.Element, bool) {
 	name, predicate, limited := strings.Cut(step, "[")
 	predicate, _, closed := strings.Cut(predicate, "]")
@@ -193,7 +193,7 @@ func pick(elements []conf.Element, step string) (conf.Element, bool) {
 	return conf.Element{}, false
 }
 
-// splitPath cuts an absolute path at its slashes, but for those in brackets.
+// splitPath splits an absolute path at the slashes that are not inside brackets.
 func splitPath(path string) ([]string, bool) {
 	var steps []string
 	for {

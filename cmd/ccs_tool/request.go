@@ -15,12 +15,12 @@ import (
 	"fangnetz/internal/sys/getopt"
 )
 
-// options is what the options and operands of a subcommand ask for.
+// options holds a subcommand's parsed options and operands.
 type options struct {
 	ctx     context.Context
 	config  string          // file to read
-	output  string          // file to write; - is stdout
-	options map[byte]string // argument by letter
+	output  string          // file to write; "-" means stdout
+	options map[byte]string // maps an option letter to its argument
 	words   []string        // operands
 }
 
@@ -29,7 +29,7 @@ func (q options) has(letter byte) bool {
 	return ok
 }
 
-// file is the operand, or the file that is read without one.
+// file returns the first operand, or the default input file if there is no operand.
 func (q options) file() string {
 	if len(q.words) > 0 {
 		return q.words[0]
@@ -37,7 +37,7 @@ func (q options) file() string {
 	return q.config
 }
 
-// or is the argument of an option, or what counts without it.
+// or returns the argument of an option, or otherwise if the option was not given.
 func (q options) or(letter byte, otherwise string) string {
 	if arg, ok := q.options[letter]; ok {
 		return arg
@@ -45,8 +45,7 @@ func (q options) or(letter byte, otherwise string) string {
 	return otherwise
 }
 
-// subcommand reads the options, which end the program as soon as one is wrong,
-// and does what they ask for.
+// subcommand parses the options and runs the subcommand. It stops at the first invalid option.
 func (c *command) subcommand(ctx context.Context, s subcommand, args []string) int {
 	q := options{ctx: ctx, config: c.conf, options: map[byte]string{}}
 	for opt, err := range getopt.ParseLong(args, s.letters, s.long) {
@@ -67,7 +66,7 @@ func (c *command) subcommand(ctx context.Context, s subcommand, args []string) i
 		if opt.Letter != 0 {
 			q.options[opt.Letter] = opt.Arg
 		}
-		if opt.Letter == '2' { // of create: a number of nodes, too
+		if opt.Letter == '2' { // create -2 also sets the number of nodes
 			q.options['n'] = "2"
 		}
 	}
@@ -84,44 +83,43 @@ func (c *command) usage(s subcommand) int {
 	return 0
 }
 
-// wrong is the answer to a wrong option: the usage, which was never a failure.
-// In commands that the original did not have it is one.
+// wrong prints the usage after a usage error and returns the exit status. The status is 0 for the RHCS
+// subcommands, as in RHCS, and nonzero for check, diff, history, rollback and genkey.
 func (c *command) wrong(s subcommand) int {
 	c.usage(s)
 	return s.misused
 }
 
-// number says what is wrong with an option's argument that must be a number
-// from 0 up.
+// number returns an error unless an option's argument is a non-negative integer.
 func number(letter byte, arg string) error {
 	n, err := strconv.ParseInt(strings.TrimLeft(arg, " \t\n\v\f\r"), 10, 64)
 	if errors.Is(err, strconv.ErrSyntax) {
 		return short(fmt.Sprintf("argument to %c (%s) is not an integer", letter, arg))
 	}
-	if int32(n) < 0 { // or too large for what reads it
+	if int32(n) < 0 { // also catches values that overflow into the sign bit
 		return short(fmt.Sprintf("argument to %c cannot be negative", letter))
 	}
 	return nil
 }
 
-// refusal is a complaint in the form that most have: an empty line follows.
+// refusal is an error in the most common format, which is followed by an empty line.
 type refusal string
 
 func (r refusal) Error() string { return string(r) }
 
 func refuse(format string, args ...any) error { return refusal(fmt.Sprintf(format, args...)) }
 
-// short is a complaint that no empty line follows.
+// short is an error that is not followed by an empty line.
 type short string
 
 func (s short) Error() string { return string(s) }
 
-// bare is a complaint without the program's name.
+// bare is an error that is printed without the program's name.
 type bare string
 
 func (b bare) Error() string { return string(b) }
 
-// fail prints a complaint in the form that its type asks for.
+// fail prints an error in the format that its type selects, and returns exit status 1.
 func (c *command) fail(err error) int {
 	switch err := err.(type) {
 	case bare:
@@ -134,12 +132,11 @@ func (c *command) fail(err error) int {
 	return 1
 }
 
-// change is what an editing subcommand does to the root element.
+// change applies an editing subcommand to the root element.
 type change func(root conf.Element, q options) error
 
-// edit changes the file that q names and saves it, config_version raised by
-// one before anything else is looked at (ccs_tool, "Common rules of the editing
-// commands").
+// edit changes the file that q names and saves it. It increments config_version before it applies the
+// change (ccs_tool, "Common rules of the editing commands").
 func (c *command) edit(q options, change change) int {
 	for _, word := range q.words {
 		if !conf.ValidValue(word) {
@@ -158,7 +155,7 @@ func (c *command) edit(q options, change change) int {
 	return 0
 }
 
-// rewrite reads the file, changes it and saves it, while no other editor does.
+// rewrite reads, changes and saves the file while holding its lock.
 func (c *command) rewrite(q options, change change) int {
 	if q.config != "-" {
 		unlock, err := atomicfile.Lock(q.ctx, q.config)
@@ -170,7 +167,7 @@ func (c *command) rewrite(q options, change change) int {
 	inPlace := q.config == q.output && q.config != "-"
 	var before []byte
 	if inPlace {
-		before, _ = conf.ReadFile(q.config) // open says why it cannot be read
+		before, _ = conf.ReadFile(q.config) // c.open reports a read error
 	}
 	draft, status := c.open(q.config)
 	if draft == nil {
@@ -194,14 +191,14 @@ func (c *command) rewrite(q options, change change) int {
 	return c.save(draft, q.output)
 }
 
-// open reads the file at path, - being stdin; without a draft it returns the
-// exit status.
+// open parses the file at path, where "-" means stdin. On failure, it prints the error and returns nil
+// and the exit status.
 func (c *command) open(path string) (*conf.Editor, int) {
 	text, err := c.read(path)
 	if errors.Is(err, conf.ErrTooLarge) {
 		return nil, c.fail(short(err.Error()))
 	}
-	if errors.Is(err, syscall.EISDIR) { // libxml2 opens a folder, and reads nothing
+	if errors.Is(err, syscall.EISDIR) { // libxml2 opens a directory and treats it as empty
 		fmt.Fprintln(c.stderr, "I/O error : Is a directory")
 		text, err = nil, nil
 	}
@@ -224,7 +221,7 @@ func (c *command) read(path string) ([]byte, error) {
 	return conf.ReadFile(path)
 }
 
-// save writes the draft to path, - being stdout.
+// save writes the draft to path, where "-" means stdout.
 func (c *command) save(draft *conf.Editor, path string) int {
 	text := draft.Bytes()
 	if path == "-" {
@@ -238,8 +235,7 @@ func (c *command) save(draft *conf.Editor, path string) int {
 		return c.fail(refuse("Can't move old config file out of the way"))
 	}
 	if err != nil {
-		// libxml2 tries the name as an address and literally, and complains of
-		// both.
+		// libxml2 tries the name both as a URI and literally, and prints an error for each attempt.
 		words := wire.SystemError(err)
 		fmt.Fprintf(c.stderr, "I/O error : %s\nI/O error : %s\n", words, words)
 		return c.fail(short("Error writing new config file " + path))
@@ -247,9 +243,9 @@ func (c *command) save(draft *conf.Editor, path string) int {
 	return 0
 }
 
-// tell runs an update with the file that was written, where the release did:
-// when it is the one that was read, or -F wants it anyhow. The outcome is
-// printed and changes nothing (ccs_tool, "RHEL 5: differences in editing").
+// tell runs an update with the written file, if the emulated release did so. That happens if the file
+// was edited in place without -C, or if -F is given. A failure is printed but does not affect the exit
+// status (ccs_tool, "RHEL 5: differences in editing").
 func (c *command) tell(q options) {
 	if !c.form.distributes || !q.has('F') && (q.has('C') || q.output != q.config) {
 		return

@@ -8,13 +8,13 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// thing is a kind of element in <rm> that can be deleted by name (ccs_tool,
-// "Services, resources, failover domains").
+// thing describes a kind of element in <rm> that can be deleted by name
+// (ccs_tool, "Services, resources, failover domains").
 type thing struct {
-	word    string // as complaints call it
-	parent  string // section of <rm>; empty: <rm> itself
+	word    string // its name in error messages
+	parent  string // its section of <rm>; empty means <rm> itself
 	element string
-	key     string // attribute that names it
+	key     string // the attribute that identifies an element
 	used    func(service conf.Element, name string) bool
 }
 
@@ -30,7 +30,8 @@ var (
 	}}
 )
 
-// refersTo looks at direct children only: the original missed deeper ones.
+// refersTo returns a function that reports whether a service refers to a named resource. As in RHCS, it
+// checks only direct children and misses nested references.
 func refersTo(element string) func(conf.Element, string) bool {
 	return func(service conf.Element, name string) bool {
 		_, ok := service.Find(element, "ref", name)
@@ -38,7 +39,7 @@ func refersTo(element string) func(conf.Element, string) bool {
 	}
 }
 
-// del removes the thing that the operand names, unless a service refers to it.
+// del returns a change that removes the element named by the operand, unless a service refers to it.
 func del(t thing) change {
 	return func(root conf.Element, q options) error {
 		rm, ok := root.First("rm")
@@ -66,7 +67,8 @@ func del(t thing) change {
 	}
 }
 
-// addService adds a service; a script and an address go inside its file system.
+// addService adds a service. If the service has a file system, its script and IP address are nested in
+// that.
 func addService(root conf.Element, q options) error {
 	name := q.words[0]
 	rm, err := section(root, "rm", q.config, "in ")
@@ -101,7 +103,7 @@ func addService(root conf.Element, q options) error {
 	if err != nil {
 		return err
 	}
-	if _, ok := q.options['r']; !ok { // not the agent's default, but what the original wrote
+	if _, ok := q.options['r']; !ok { // RHCS wrote relocate, although that is not the agent's default
 		attrs = append(attrs, conf.Attr{Key: "recovery", Value: "relocate"})
 	}
 	inside := rm.Add("service", attrs...)
@@ -116,7 +118,7 @@ func addService(root conf.Element, q options) error {
 	return nil
 }
 
-// serviceAttrs are those that a service and a virtual machine have in common.
+// serviceAttrs returns the attributes that services and VMs have in common.
 func serviceAttrs(rm conf.Element, q options) ([]conf.Attr, error) {
 	attrs := []conf.Attr{{Key: "name", Value: q.words[0]}, {Key: "autostart", Value: q.or('a', "1")}}
 	if domain, ok := q.options['d']; ok {
@@ -138,8 +140,8 @@ func serviceAttrs(rm conf.Element, q options) ([]conf.Attr, error) {
 	return attrs, nil
 }
 
-// addResource adds an element to <resources>; where says how the missing
-// <rm> is complained of.
+// addResource adds an element to <resources>. where is passed to section for the message about a missing
+// <rm>.
 func addResource(root conf.Element, q options, t thing, where string, attrs ...conf.Attr) error {
 	rm, err := section(root, "rm", q.config, where)
 	if err != nil {
@@ -178,8 +180,8 @@ func addFS(root conf.Element, q options) error {
 		conf.Attr{Key: "options", Value: q.or('p', "")}, conf.Attr{Key: "self_fence", Value: flag('s')})
 }
 
-// addFDomain adds a failover domain. Each node's priority is its place among the
-// operands, unless it is given as NODE=PRIORITY, which the original did not have.
+// addFDomain adds a failover domain. A node's priority is its position among the operands, unless it is
+// given as NODE=PRIORITY, which is a Fangnetz extension.
 func addFDomain(root conf.Element, q options) error {
 	name := q.words[0]
 	rm, err := section(root, "rm", q.config, "in ")
@@ -214,8 +216,7 @@ func addFDomain(root conf.Element, q options) error {
 	return nil
 }
 
-// member reads NODE or NODE=PRIORITY; place is the priority that the word has
-// by itself.
+// member parses NODE or NODE=PRIORITY. place is the default priority.
 func member(nodes conf.Element, word string, place int, file string) (node, priority string, err error) {
 	if _, ok := nodes.Find("clusternode", "name", word); ok {
 		return word, strconv.Itoa(place), nil
@@ -232,8 +233,8 @@ func member(nodes conf.Element, word string, place int, file string) (node, prio
 	return "", "", refuse("Can't find node %s in %s.", word, file)
 }
 
-// addVM adds a virtual machine, in the family's manner: what a service has as
-// options, and the vm agent's attributes as ATTRIBUTE=VALUE.
+// addVM adds a VM. It takes the same options as addservice for their common attributes, and the vm
+// agent's attributes as ATTRIBUTE=VALUE operands.
 func addVM(root conf.Element, q options) error {
 	name := q.words[0]
 	rm, err := section(root, "rm", q.config, "in ")

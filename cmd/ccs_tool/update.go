@@ -12,11 +12,10 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// update makes file the configuration of all nodes and says how it went
-// (ccs_tool, "RHEL 5: update").
+// update activates file on all nodes and prints the result (ccs_tool, "RHEL 5: update").
 func (c *command) update(ctx context.Context, file string) int { return c.end(c.push(ctx, file)) }
 
-// end prints how an update ended; no problem is success.
+// end prints the result of an update and returns the exit status. An empty problem means success.
 func (c *command) end(problem string) int {
 	if problem != "" {
 		fmt.Fprintf(c.stderr, "%s\n\nFailed to update config file.\n", problem)
@@ -26,8 +25,7 @@ func (c *command) end(problem string) int {
 	return 0
 }
 
-// push sends file to cmand. It returns the original's words for what went
-// wrong, or "".
+// push sends file to cmand. It returns an error message in RHCS's wording, or "" on success.
 func (c *command) push(ctx context.Context, file string) string {
 	path, err := filepath.Abs(file)
 	if err != nil {
@@ -49,14 +47,14 @@ func (c *command) push(ctx context.Context, file string) string {
 	return c.send(ctx, file, path, text)
 }
 
-// send has cmand make text the configuration of all nodes. Faults call it
-// file, and complaints of the whole path.
+// send asks cmand to activate text on all nodes. Faults at a position in the text refer to it as file,
+// and messages about the whole text refer to it as path.
 func (c *command) send(ctx context.Context, file, path string, text []byte) string {
 	answer, err := c.client.Update(ctx, file, text)
 	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
 		return "cmand refused the request: " + refusal.Message
 	}
-	if err != nil { // not the original's text: it asked each node itself
+	if err != nil { // RHCS had no such message, because it contacted each node itself
 		return fmt.Sprintf("No answer from the CCS daemon: %s\nThe update may or may not have been made.", wire.SystemError(err))
 	}
 	if c.verbose {
@@ -65,8 +63,8 @@ func (c *command) send(ctx context.Context, file, path string, text []byte) stri
 	return c.outcome(path, answer)
 }
 
-// rounds names the members that were asked to store the configuration, and
-// once more when they were told to take it into use.
+// rounds prints the members once for each phase that the update reached: storing the configuration, and
+// activating it.
 func (c *command) rounds(ctx context.Context, answer wire.UpdateAnswer) {
 	lost := wire.LostRace(answer.From, answer.To, 0)
 	rounds := 0
@@ -81,7 +79,7 @@ func (c *command) rounds(ctx context.Context, answer wire.UpdateAnswer) {
 		return
 	}
 	addresses := map[cluster.NodeID][]string{}
-	if m, err := c.client.Membership(ctx); err == nil { // else the names have to do
+	if m, err := c.client.Membership(ctx); err == nil { // on failure, only the names are printed
 		for _, v := range m.Nodes {
 			addresses[v.ID] = v.Addresses
 		}
@@ -103,8 +101,8 @@ func (c *command) rounds(ctx context.Context, answer wire.UpdateAnswer) {
 	}
 }
 
-// flaws is what the release said of a file before it asked anybody; elsewhere
-// cmand names all that is wrong, with its place.
+// flaws returns the error that RHCS 2.x reported for a file before it contacted any node. For other
+// releases it returns "", and cmand reports all errors with their positions.
 func (c *command) flaws(file, path string, text []byte) string {
 	if !c.form.distributes {
 		return ""
@@ -125,8 +123,8 @@ func (c *command) flaws(file, path string, text []byte) string {
 	return ""
 }
 
-// outcome turns cmand's answer into words. Members that did not take the new
-// version are named on stderr, whether it failed for their sake or not.
+// outcome prints cmand's answer and returns an error message, or "" on success. It lists the members
+// that did not accept the new version on stderr, whether or not the update failed.
 func (c *command) outcome(path string, answer wire.UpdateAnswer) string {
 	for _, warning := range answer.Warnings {
 		fmt.Fprintln(c.stderr, warning)

@@ -8,8 +8,8 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// upgrade refuses: archives of RHEL 3 are not read (ccs_tool,
-// "RHEL 5: upgrade").
+// upgrade always fails, because the CCS archives of RHEL 3 are not supported
+// (ccs_tool, "RHEL 5: upgrade").
 func (c *command) upgrade(location string) int {
 	fi, err := os.Stat(location)
 	words := "The specified device does not contain a CCS archive."

@@ -2,8 +2,8 @@ package main
 
 import "strings"
 
-// The usages are the originals', byte for byte; those of this suite's own
-// commands follow them.
+// The usage messages match those of RHCS byte for byte. The messages of the subcommands that Fangnetz
+// adds follow the same style.
 
 const usage = `Usage:
   ccs_tool [options] <command>
@@ -42,7 +42,7 @@ Commands:
 
 `
 
-// usageOf is usage with the commands that the release had.
+// usageOf returns the main usage message, limited to the subcommands of the emulated release.
 func usageOf(f form) string {
 	var b strings.Builder
 	for line := range strings.Lines(usage) {
@@ -157,7 +157,7 @@ Example:
   ccs_tool addvm web -d prefer1 migrate=live path=/srv/machines
 `
 
-// createUsage and createUsage2 are those of 3.x and of 2.x.
+// createUsage and createUsage2 are the usage messages of create in RHCS 3.x and 2.x.
 const createUsage = `Usage: ccs_tool create [-2] <clustername>
  -2                 Create a 2-node cman cluster config file
  -n <num>           Create skeleton entries for <num> nodes

@@ -42,8 +42,7 @@ const (
 	unable    = 255
 )
 
-// notValid is why a configuration was not validated, and the exit status;
-// words may be empty.
+// notValid is a validation failure with its exit status. The message in words may be empty.
 type notValid struct {
 	status int
 	words  string
@@ -58,8 +57,8 @@ type validation struct {
 	verbose, quiet bool
 }
 
-// validate is ccs_config_validate: check in the form, and with the words, of
-// that script.
+// validate implements ccs_config_validate. It checks a configuration with the options and messages of
+// that RHCS script.
 func (c *command) validate(ctx context.Context, args []string) int {
 	v := &validation{c: c, given: map[byte]string{}}
 	for opt, err := range getopt.Parse(args, validateLetters) {
@@ -69,7 +68,7 @@ func (c *command) validate(ctx context.Context, args []string) int {
 		}
 		switch opt.Letter {
 		case 0:
-			continue // operands were never looked at
+			continue // RHCS ignored operands
 		case 'h':
 			io.WriteString(c.stdout, validateUsage)
 			return 0
@@ -99,8 +98,8 @@ func (v *validation) has(letter byte) bool {
 	return ok
 }
 
-// clash names the options that letter cannot stand beside, if one of them was
-// given before.
+// clash returns the list of options that conflict with letter if one of them was already given, and ""
+// otherwise.
 func (v *validation) clash(letter byte) string {
 	exclude := map[byte]string{'C': "lrf", 'l': "rCf", 'f': "rCl", 'r': "lCf", 'v': "q", 'q': "v"}[letter]
 	for _, other := range []byte(exclude) {
@@ -139,7 +138,7 @@ func (v *validation) run(ctx context.Context) error {
 	}
 	v.say("Configuration stored in temporary file")
 	if !v.has('u') {
-		v.say("Updating relaxng schema") // there is none: what is known is in the program
+		v.say("Updating relaxng schema") // only for compatibility: the schema is built in
 	}
 	v.say("Validating..")
 	err = v.judge(ctx, text)
@@ -147,7 +146,7 @@ func (v *validation) run(ctx context.Context) error {
 	return err
 }
 
-// temporary makes the file that the configuration is copied to.
+// temporary creates the file that the configuration is copied to.
 func (v *validation) temporary() (*os.File, error) {
 	path, given := v.given['t']
 	if !given {
@@ -158,7 +157,7 @@ func (v *validation) temporary() (*os.File, error) {
 		v.say("Creating temporary file: %s", f.Name())
 		return f, nil
 	}
-	existing := os.O_EXCL // another user may put a link there at any time
+	existing := os.O_EXCL // another user could create a symlink at path at any time
 	if v.has('o') {
 		existing = os.O_TRUNC
 	}
@@ -173,7 +172,7 @@ func (v *validation) temporary() (*os.File, error) {
 	return f, nil
 }
 
-// load reads what is to be checked.
+// load reads the configuration to validate.
 func (v *validation) load(ctx context.Context) ([]byte, error) {
 	if file, ok := v.given['f']; ok {
 		return conf.ReadFile(file)
@@ -197,7 +196,7 @@ func (v *validation) load(ctx context.Context) ([]byte, error) {
 	return conf.ReadFile(file)
 }
 
-// judge prints what is wrong with a text, and compares its version with -R's.
+// judge prints the problems in a configuration, and compares its version with the argument of -R.
 func (v *validation) judge(ctx context.Context, text []byte) error {
 	const file = "tempfile"
 	draft, err := conf.Edit(file, text)
@@ -236,7 +235,7 @@ func (v *validation) judge(ctx context.Context, text []byte) error {
 	return nil
 }
 
-// newer compares the version with that of -R.
+// newer returns an error if -R is given and config_version is not greater than its argument.
 func (v *validation) newer(root conf.Element) error {
 	old := conf.Atoi(v.given['R'])
 	if old == 0 {

@@ -9,20 +9,20 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// selectFull finds the first value that an XPath selects. An attribute gives
-// its value, an element its first text; @* and child::* in the path put the
-// name before it. The original looked at a dump of the configuration that had a
-// line break behind each tag, and no other text.
+// selectFull returns the first value that an XPath expression selects: an attribute's value or an
+// element's first text node. If the path contains @* or child::*, the result is name=value. RHCS
+// evaluated the path on a dump of the configuration whose only text was a newline after each tag.
 func selectFull(root conf.Element, path string) (value string, err error) {
 	if !strings.HasPrefix(path, "/") {
 		return "", errInvalid
 	}
 	defer func() {
-		if recover() != nil { // the library panics on some calls of functions
+		if recover() != nil { // the library panics on some function calls
 			value, err = "", &badPath{path}
 		}
 	}()
-	expr, err := xpath.Compile("(" + attributePlace.ReplaceAllString(path, "$1[position()=$2]") + ")") // else it takes no notice of what follows a whole path
+	// Without the parentheses, the library ignores any text after a complete path.
+	expr, err := xpath.Compile("(" + attributePlace.ReplaceAllString(path, "$1[position()=$2]") + ")")
 	if err != nil {
 		return "", &badPath{path}
 	}
@@ -53,12 +53,12 @@ func selectFull(root conf.Element, path string) (value string, err error) {
 	return "", errNoData
 }
 
-// attributePlace is a place among attributes, which the library knows only as a
-// comparison.
+// attributePlace matches a positional predicate on attributes, such as @*[2]. The library supports it
+// only in the form [position()=2].
 var attributePlace = regexp.MustCompile(`((?:@|attribute::)(?:\*|[\w.-]+))\[\s*(\d+|last\(\))\s*\]`)
 
-// first is the one that comes first in the file; nil: there is none. The library
-// has those of a union, and those before or above a node, in another order.
+// first returns the result that comes first in document order, or nil if there is none. The library uses
+// a different order for unions and for the preceding and ancestor axes.
 func first(found *xpath.NodeIterator) *navigator {
 	var n *navigator
 	for found.MoveNext() {
@@ -69,25 +69,25 @@ func first(found *xpath.NodeIterator) *navigator {
 	return n
 }
 
-// node is an element, a line break, or the document around the root.
+// node is an element, a newline text node, or the document node above the root element.
 type node struct {
 	name     string
 	text     bool
 	attrs    []conf.Attr
 	parent   *node
 	children []*node
-	place    int // among the parent's children
-	order    int // in the document; 0 is the document itself
+	place    int // index among the parent's children
+	order    int // position in document order; 0 is the document node
 }
 
-// tree is the document whose root element is given.
+// tree returns the document node for a root element.
 func tree(root conf.Element) *node {
 	doc := &node{}
 	add(doc, root, 1)
 	return doc
 }
 
-// add returns the order of what comes next.
+// add appends e and its descendants to parent, numbered from order. It returns the next free number.
 func add(parent *node, e conf.Element, order int) int {
 	n := &node{name: e.Name(), attrs: e.Attrs(), parent: parent, place: len(parent.children), order: order}
 	parent.children = append(parent.children, n)
@@ -98,7 +98,7 @@ func add(parent *node, e conf.Element, order int) int {
 	return order
 }
 
-// breakLine adds the text behind a tag.
+// breakLine appends the newline text node that follows a tag, and returns the next free order number.
 func (n *node) breakLine(order int) int {
 	n.children = append(n.children, &node{text: true, parent: n, place: len(n.children), order: order})
 	return order + 1
@@ -107,7 +107,7 @@ func (n *node) breakLine(order int) int {
 // navigator walks the nodes for the XPath library.
 type navigator struct {
 	at   *node
-	attr int // from 1: an attribute of at; 0: at itself
+	attr int // 1-based index of the current attribute; 0 means the node itself
 }
 
 func (n *navigator) NodeType() xpath.NodeType {
@@ -138,7 +138,7 @@ func (n *navigator) Value() string {
 	return n.at.breaks()
 }
 
-// breaks is the text in a node.
+// breaks returns the text content of a node, which consists only of newlines.
 func (n *node) breaks() string {
 	if n.text {
 		return "\n"
@@ -200,8 +200,8 @@ func (n *navigator) MoveToNext() bool { return n.sibling(1) }
 
 func (n *navigator) MoveToPrevious() bool { return n.sibling(-1) }
 
-// sibling moves by places among the parent's children, or among the attributes: the
-// library counts with it.
+// sibling moves by the given offset among the parent's children. On an attribute, it moves among the
+// attributes, because the library uses these moves to compute positions.
 func (n *navigator) sibling(by int) bool {
 	if n.attr > 0 {
 		to := n.attr + by
