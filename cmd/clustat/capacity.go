@@ -17,7 +17,7 @@ func violationsJSON(st cluster.Status) (list []jsonViolation) {
 	return list
 }
 
-// placementHint has a line for each violation.
+// placementHint returns one warning line per anti-affinity violation.
 func placementHint(st cluster.Status) (hint string) {
 	for _, v := range st.Violations {
 		hint += "Warning: " + v.Describe(st.NodeName(v.Node, "unknown")) + "; try clusvcadm --rebalance.\n"

@@ -6,22 +6,21 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// form is what differs between the releases of the original (clustat,
-// "Differences between versions").
+// form holds the behavior that differs between RHCS releases (clustat, "Differences between versions").
 type form struct {
 	release cluster.Release
-	usage   string // its one verb is the program's name
+	usage   string // format string; its one argument is the program's name
 
-	asksForVersion bool // -v fails without cmand
-	fastList       bool // -f lists members as the ring does
-	flags          bool // services' flags are shown
-	xmlFlags       bool // and stand in -x
-	headingFirst   bool // -m and -s print the heading before they look
-	needsStates    bool // text without service states is a failure
+	asksForVersion bool // -v fails if cmand is not running
+	fastList       bool // -f lists the corosync membership instead of the configured nodes
+	flags          bool // text output shows the services' flags
+	xmlFlags       bool // -x shows the services' flags
+	headingFirst   bool // -m and -s print the heading even if nothing matches
+	needsStates    bool // text output fails if service states are unavailable
 }
 
-// formFor is the form that RHCS_COMPAT names. In RHEL 5 flags came into -x with 5.3:
-// 5 is that, 5.2 what was before.
+// formFor returns the form that RHCS_COMPAT selects. RHEL 5.3 added flags to -x, so "5" means 5.3 and
+// later, and "5.2" means the earlier releases.
 func formFor(compat string) form {
 	f := formOf(cluster.ReleaseOf(compat))
 	f.xmlFlags = f.xmlFlags || compat == "5"

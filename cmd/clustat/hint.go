@@ -8,7 +8,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// historyName resolves a name without a type to the VM of that name, unless a service has it.
+// historyName returns the full service name for --history. A name without a type means the VM of that
+// name, if there is one and no service has the same name.
 func historyName(st cluster.Status, name string) *string {
 	exists := func(full string) bool {
 		return slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.Name == full })
@@ -45,10 +46,11 @@ func fencingHint(st cluster.Status) string {
 	return ""
 }
 
-// maxIncidentHints keeps a fault that all VMs share from scrolling the table away.
+// maxIncidentHints limits the incident lines, so that a fault that affects all VMs does not scroll the
+// table off the screen.
 const maxIncidentHints = 10
 
-// incidentHint has a line for each service that should run and does not work.
+// incidentHint returns one line for each service that should be running but has an incident.
 func incidentHint(st cluster.Status, opts options) string {
 	var lines []string
 	for _, s := range st.Services {

@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// history prints what was done, the oldest first, with one service or with all.
+// history prints the past operations on one service or on all services, oldest first.
 func (c *command) history(st cluster.Status, opts options) int {
 	term, err := openTerminal(c.stdout)
 	if err != nil {
@@ -43,9 +43,8 @@ func (c *command) history(st cluster.Status, opts options) int {
 	return 0
 }
 
-// renderHistory prints a line for each entry; its first eight words are always
-// there. On a terminal, with columns, lines are broken between words, and the
-// nodes' common domain is left out.
+// renderHistory prints one line per entry. The first eight fields are never empty. If columns is not 0,
+// as on a terminal, it wraps lines between words and omits the nodes' common DNS domain.
 func renderHistory(w io.Writer, st cluster.Status, entries []cluster.Entry, columns int, zone *time.Location) {
 	node := func(id cluster.NodeID) string {
 		if id == 0 {
@@ -89,7 +88,7 @@ func renderHistory(w io.Writer, st cluster.Status, entries []cluster.Entry, colu
 	}
 }
 
-// took is a duration in milliseconds, in five letters or so.
+// took formats a duration in milliseconds, using about five characters.
 func took(ms int64) string {
 	d := time.Duration(max(0, ms)) * time.Millisecond
 	switch {
@@ -101,8 +100,8 @@ func took(ms int64) string {
 	return fmt.Sprintf("%dh%02dm", int(d.Hours()), int(d.Minutes())%60)
 }
 
-// commonDomain is what all nodes' names end with, from a dot on; empty when
-// there is no such thing.
+// commonDomain returns the DNS domain that all node names share, including its leading dot, or "" if
+// there is none.
 func commonDomain(members []cluster.Member) string {
 	domain := ""
 	for _, m := range members {
@@ -118,15 +117,15 @@ func commonDomain(members []cluster.Member) string {
 	return domain
 }
 
-// wrap breaks a line between words, so that it fits; further lines begin with
-// blanks. 0 columns are without end.
+// wrap breaks a line between words to fit into columns, and indents the continuation lines. If columns
+// is 0, it does not wrap.
 func wrap(line string, columns int) string {
 	const indent = "    "
 	var b strings.Builder
 	for columns > len(indent) && len(line) > columns {
 		cut := strings.LastIndexByte(line[:columns+1], ' ')
 		if cut < 0 || strings.TrimSpace(line[:cut]) == "" {
-			break // a word that is longer than the line
+			break // a single word is longer than the line
 		}
 		b.WriteString(strings.TrimRight(line[:cut], " ") + "\n")
 		line = indent + strings.TrimLeft(line[cut:], " ")
@@ -134,14 +133,14 @@ func wrap(line string, columns int) string {
 	return b.String() + line
 }
 
-// jsonEntry is an element of what --history --json prints (clustat(8),
-// "History"), with the same promise as document.
+// jsonEntry is one element of the output of --history --json (clustat(8), "History"). It has the same
+// compatibility guarantee as document.
 type jsonEntry struct {
 	Began      float64        `json:"began"` // seconds since the epoch
 	Ended      float64        `json:"ended"`
-	Service    *string        `json:"service"` // null: a matter of a node, or of the cluster
+	Service    *string        `json:"service"` // null for an event of a node or of the whole cluster
 	What       string         `json:"what"`
-	By         *string        `json:"by"` // null: cmand itself
+	By         *string        `json:"by"` // the requesting user; null if cmand acted on its own
 	From       *string        `json:"from"`
 	FromID     cluster.NodeID `json:"from_id"`
 	To         *string        `json:"to"`

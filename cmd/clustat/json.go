@@ -7,8 +7,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// document is what --json prints (clustat(8), "JSON"). It is a promise:
-// members may be added, none may change its name or meaning while schema is 1.
+// document is the output of --json (clustat(8), "JSON"). The format is stable: while schema is 1, fields
+// may be added, but none may change its name or meaning.
 type document struct {
 	Schema  int `json:"schema"`
 	Cluster struct {
@@ -18,17 +18,17 @@ type document struct {
 		ConfigVersion int    `json:"config_version"`
 	} `json:"cluster"`
 	Quorate bool  `json:"quorate"`
-	Age     int64 `json:"age"` // of all this, milliseconds
+	Age     int64 `json:"age"` // age of this status in milliseconds
 	Manager struct {
 		Running bool   `json:"running"`
 		Locked  bool   `json:"locked"`
-		Refusal string `json:"refusal"` // empty: none
+		Refusal string `json:"refusal"` // why service states are unavailable; empty if they are available
 
 		Maintenance cluster.Maintenance `json:"maintenance,omitempty"`
 		Stopping    bool                `json:"stopping,omitempty"`
 	} `json:"manager"`
-	Members  []jsonMember  `json:"members"`  // null: no list to be had
-	Services []jsonService `json:"services"` // null: no states to be had
+	Members  []jsonMember  `json:"members"`  // null if the member list is unavailable
+	Services []jsonService `json:"services"` // null if the service states are unavailable
 	Fencing  []jsonFencing `json:"fencing"`
 
 	Violations []jsonViolation `json:"anti_affinity_violations,omitempty"`
@@ -46,25 +46,26 @@ type jsonMember struct {
 	Master     bool           `json:"master"`
 	QuorumDisk bool           `json:"quorum_disk"`
 	Drained    bool           `json:"drained"`
-	Problem    string         `json:"problem"` // why it is given nothing though its manager is up; empty: none
+	Problem    string         `json:"problem"` // why its running manager cannot run services; may be empty
 
-	ClockOffset *int64            `json:"clock_offset,omitempty"` // its clock less most members' clocks, ms; missing: not known
+	// ClockOffset is the node's clock minus that of most members, in ms. It is omitted if unknown.
+	ClockOffset *int64            `json:"clock_offset,omitempty"`
 	Storage     *cluster.Storage  `json:"storage,omitempty"`
 	Capacity    *cluster.Capacity `json:"capacity,omitempty"`
 }
 
 type jsonService struct {
-	Name           string            `json:"name"` // with its type
+	Name           string            `json:"name"` // includes the type, as in vm:web
 	State          string            `json:"state"`
 	StateNumber    int               `json:"state_number"`
 	Flags          []string          `json:"flags"`
-	Owner          *string           `json:"owner"` // null: none
+	Owner          *string           `json:"owner"` // null if there is none
 	OwnerID        cluster.NodeID    `json:"owner_id"`
-	LastOwner      *string           `json:"last_owner"` // null: none
+	LastOwner      *string           `json:"last_owner"` // null if there is none
 	LastOwnerID    cluster.NodeID    `json:"last_owner_id"`
 	Restarts       int               `json:"restarts"`
-	LastTransition int64             `json:"last_transition"` // seconds since the epoch, 0: never
-	Seen           []string          `json:"seen"`            // on these nodes at once; empty: as it should be
+	LastTransition int64             `json:"last_transition"` // seconds since the epoch; 0 means never
+	Seen           []string          `json:"seen"`            // split brain: the nodes where it is active
 	Failure        *jsonFailure      `json:"failure,omitempty"`
 	Incident       *cluster.Incident `json:"incident,omitempty"`
 
@@ -88,13 +89,12 @@ func notReadyJSON(st cluster.Status, s cluster.Service) (nodes []jsonNotReady) {
 	return nodes
 }
 
-// jsonFailure is what has failed of a service last; missing: nothing, as far as is
-// known.
+// jsonFailure is a service's most recent resource failure. It is omitted if no failure is known.
 type jsonFailure struct {
 	Resource  string         `json:"resource"` // type:name
 	Operation string         `json:"operation"`
-	ExitCode  *int           `json:"exit_code"` // null: the agent has none, or there is no agent
-	Output    string         `json:"output"`    // its last lines
+	ExitCode  *int           `json:"exit_code"` // null if there is no agent or it returned no exit code
+	Output    string         `json:"output"`    // the last lines of output
 	Node      string         `json:"node"`
 	NodeID    cluster.NodeID `json:"node_id"`
 	At        float64        `json:"at"` // seconds since the epoch
@@ -114,7 +114,7 @@ func failureJSON(st cluster.Status, f *cluster.ResourceFailure) *jsonFailure {
 // jsonRecord is the replication status of a VM record.
 type jsonRecord struct {
 	Generation uint64   `json:"generation"`
-	Holder     string   `json:"holder"` // empty: none
+	Holder     string   `json:"holder"` // empty if there is none
 	Behind     []string `json:"behind"`
 	Problem    string   `json:"problem"`
 }
@@ -129,35 +129,34 @@ func recordJSON(st cluster.Status, r *cluster.RecordStatus) *jsonRecord {
 type jsonFencing struct {
 	Node      *string        `json:"node"`
 	NodeID    cluster.NodeID `json:"node_id"`
-	By        *string        `json:"by"` // null: waiting
+	By        *string        `json:"by"` // the member that is fencing; null while waiting
 	ByID      cluster.NodeID `json:"by_id"`
 	Since     int64          `json:"since"`    // seconds since the epoch
-	Attempts  int            `json:"attempts"` // finished, all failed
+	Attempts  int            `json:"attempts"` // number of finished attempts, all of which failed
 	LastError string         `json:"last_error"`
-	Tried     []jsonAttempt  `json:"tried"` // of the latest round, in order
+	Tried     []jsonAttempt  `json:"tried"` // the attempts of the latest round, in order
 }
 
 type jsonAttempt struct {
 	Method string         `json:"method"`
 	Device string         `json:"device"`
-	Agent  string         `json:"agent"` // empty: the device is not defined
-	By     *string        `json:"by"`    // the member that ran it
+	Agent  string         `json:"agent"` // empty if the device is not defined
+	By     *string        `json:"by"`    // the member that ran the agent
 	ByID   cluster.NodeID `json:"by_id"`
-	At     int64          `json:"at"`    // its end, milliseconds since the epoch
-	Error  string         `json:"error"` // empty: it reported success
+	At     int64          `json:"at"`    // end time in milliseconds since the epoch
+	Error  string         `json:"error"` // empty if the agent reported success
 }
 
-// encode prints a document.
+// encode prints a document as indented JSON.
 func encode(w io.Writer, document any) {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	e.SetEscapeHTML(false)
-	e.Encode(document) // plain values: nothing that fails
+	e.Encode(document) // plain values always encode
 }
 
-// renderJSON prints all that is known, for every user and in every release's
-// form alike; -m and -s pick one member and one service of it, and give the
-// exit status.
+// renderJSON prints the complete status, which is the same for every user and every emulated release. -m
+// and -s restrict it to one member or one service, and determine the exit status.
 func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 	name := func(id cluster.NodeID) *string {
 		if id == 0 {

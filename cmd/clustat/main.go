@@ -1,16 +1,14 @@
-// Clustat shows the members and services of the cluster (clustat(8)).
+// Clustat shows the members and services of the cluster. See clustat(8).
 //
-// All that was asked for goes to stdout, and so do a refusal of the resource
-// manager and the usage. To stderr go complaints about options, as
-// `clustat: ...`, `Could not connect to CMAN: ...`, and a warning for each service
-// that runs on several nodes at once.
+// The requested output, the resource manager's refusals and the usage message go to stdout. These go to
+// stderr: option errors (`clustat: ...`), `Could not connect to CMAN: ...`, and warnings, such as for a
+// service that is active on several nodes.
 //
-// RHCS_COMPAT names the release of RHEL whose forms are shown (form.go).
+// RHCS_COMPAT selects the RHEL release whose output is emulated (form.go).
 //
-// Exit status: 0, also after a wrong option; 1 when cmand cannot be asked, for
-// -Q when inquorate, for -m when the member is offline; with -s the number of a
-// state in which the service does not run; 255 when there is no such member or
-// service.
+// The exit status is normally 0, even after an invalid option. It is 1 if cmand cannot be reached, with
+// -Q if the cluster is inquorate, and with -m if the member is offline. With -s, it is the number of the
+// service's state if the service is not running. It is 255 if the member or service does not exist.
 package main
 
 import (
@@ -29,9 +27,9 @@ import (
 
 var version = "unknown" // set by the linker
 
-const letters = "fIls:m:i:xvQh?" // getopt(3)
+const letters = "fIls:m:i:xvQh?" // short options in getopt(3) syntax
 
-// long are the options that the original did not have.
+// long lists the long options, which RHCS did not have.
 var long = []string{"json", "watch", "history::", "snmp"}
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
@@ -44,31 +42,30 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 // command is one run of clustat.
 type command struct {
-	stdin          io.Reader // of snmpd
+	stdin          io.Reader // requests from snmpd
 	stdout, stderr io.Writer
 	now            func() time.Time
 	version        string
 	form           form
 	root           bool          // the configuration is shown to root only
-	patience       time.Duration // how long cmand may take to answer
+	patience       time.Duration // timeout for requests to cmand
 }
 
-// invocation is what the options ask for.
+// invocation is the parsed command line.
 type invocation struct {
 	typed string // the service name as given
 
 	options
-	query       byte // the last one of -v, -I, -Q
+	query       byte // whichever of -v, -I and -Q came last
 	interval    time.Duration
-	operand     string // the first one
+	operand     string // the first operand
 	watch, past bool
 	snmp        bool
-	ended       bool // there is nothing more to do
-	exit        int  // then
+	ended       bool // parsing has already finished the command, as for -h
+	exit        int  // the exit status if ended is set
 }
 
-// run parses the options and does what they ask for; args begin with the
-// program's name.
+// run parses the options and executes the command. args[0] is the program's name.
 func (c *command) run(ctx context.Context, args []string) int {
 	in := c.parse(args)
 	if in.ended {
@@ -113,7 +110,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 	return c.show(st, in.options, in.interval)
 }
 
-// parse reads the options in their order; the original ends at some of them.
+// parse processes the options in order. As in RHCS, some options make the command exit immediately.
 func (c *command) parse(args []string) invocation {
 	in := invocation{options: options{form: c.form, user: !c.root}}
 	end := func(exit int) invocation {
@@ -170,7 +167,7 @@ func (c *command) parse(args []string) invocation {
 	return in
 }
 
-// fullName puts a type before a name that has none.
+// fullName adds the prefix "service:" to a name that has no type.
 func fullName(name string) *string {
 	if !strings.Contains(name, ":") {
 		name = "service:" + name
@@ -178,7 +175,7 @@ func fullName(name string) *string {
 	return &name
 }
 
-// localID is the local node's id, all ones when it is not among the members.
+// localID returns the local node's ID, or 0xffffffff if it is not among the members.
 func localID(st cluster.Status) uint32 {
 	for _, m := range st.Members {
 		if m.Local {
@@ -188,7 +185,7 @@ func localID(st cluster.Status) uint32 {
 	return ^uint32(0)
 }
 
-// atoi reads the number at the beginning of a text as atoi(3) does; none is 0.
+// atoi parses the number at the start of text as atoi(3) does. It returns 0 if there is none.
 func atoi(text string) int {
 	text = strings.TrimLeft(text, " \t\n\v\f\r")
 	end := 0

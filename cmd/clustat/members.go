@@ -8,27 +8,27 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// view is a status as clustat's options let it be seen.
+// view is the part of a status that clustat's options select for display.
 type view struct {
 	entries  []entry
-	listed   bool // there is a member list
+	listed   bool // a member list is available
 	services []cluster.Service
 	complete bool // service states were received
 }
 
-// entry is a member with what clustat says about it.
+// entry is a member with its display attributes. estranged means that it is not in cluster.conf.
 type entry struct {
 	cluster.Member
 	estranged  bool
 	quorumDisk bool
-	hidden     bool // not shown, but its name is known
+	hidden     bool // not listed, but used to look up its name
 }
 
-// newView picks and sorts what is to be shown. Members are those of
-// cluster.conf by node id, then the ring's further ones; with -f, for users
-// other than root, or without the configuration, the ring's own list. Services are sorted by name. The
-// manager's flags count only once a service is known (clustat, "Text output:
-// members").
+// newView selects and sorts the members and services to show. The nodes in cluster.conf come first, by
+// node ID, followed by any other nodes that corosync knows. With -f, for users other than root, or if
+// the configuration is unreadable, it uses corosync's list instead. Services are sorted by name.
+// Members' resource manager flags are shown only if at least one service is known
+// (clustat, "Text output: members").
 func newView(st cluster.Status, opts options) view {
 	var v view
 	if opts.member == nil && st.Manager.Running && st.Manager.ServiceRefusal == cluster.Success {
@@ -68,7 +68,7 @@ func withDevice(st cluster.Status) []cluster.Member {
 	return append(slices.Clip(st.Members), cluster.Member{Name: d.Name, Known: true, Online: d.Voting, QuorumDevice: true})
 }
 
-// sorted returns the services by full name.
+// sorted returns the services, sorted by full name.
 func sorted(services []cluster.Service) []cluster.Service {
 	return slices.SortedStableFunc(slices.Values(services), func(a, b cluster.Service) int { return cmp.Compare(a.Name, b.Name) })
 }
@@ -78,7 +78,7 @@ func configuredFirst(members []cluster.Member) []entry {
 	for _, m := range members {
 		switch {
 		case m.Configured:
-			// In the ring it may be written otherwise; then both are shown.
+			// corosync may know the node under a name in different case. Both entries are then shown.
 			m.Online = m.Online || slices.ContainsFunc(members, func(o cluster.Member) bool {
 				return o.Known && o.Online && strings.EqualFold(o.Name, m.Name)
 			})
@@ -93,8 +93,8 @@ func configuredFirst(members []cluster.Member) []entry {
 	return append(in, out...)
 }
 
-// central reports whether an event master is known: managers are then called
-// masters and workers.
+// central reports whether a member is the event master of central processing. The resource managers are
+// then shown as RG-Master and RG-Worker.
 func (v view) central() bool {
 	return slices.ContainsFunc(v.entries, func(e entry) bool { return e.Master })
 }
@@ -109,7 +109,7 @@ func (v view) member(name string) *entry {
 	return nil
 }
 
-// asked returns the services that opts ask for, and the exit status: that of the last one.
+// asked returns the services that opts selects, and the exit status for the last match.
 func (v view) asked(opts options) ([]cluster.Service, int) {
 	if opts.service == nil {
 		return v.services, 0
@@ -126,7 +126,8 @@ func (v view) asked(opts options) ([]cluster.Service, int) {
 	return found, serviceStatus(&found[len(found)-1])
 }
 
-// nodeName names a service's owner.
+// nodeName returns a node's name for the owner columns: "none" for ID 0, and "unknown" for an unlisted
+// node.
 func (v view) nodeName(id cluster.NodeID) string {
 	if id == 0 {
 		return "none"

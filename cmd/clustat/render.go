@@ -9,40 +9,40 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// options are the command line's, but for those that end in a single line.
+// options holds the command-line options that control rendering. It excludes -v, -I and -Q.
 type options struct {
-	member  *string // nil: all
-	service *string // full name; nil: all
+	member  *string // nil means all members
+	service *string // full name; nil means all services
 	long    bool
 	fast    bool
 	xml     bool
-	json    bool // goes before xml
-	watch   bool // what the original did not show may be shown
-	user    bool // not root: members are shown as the ring lists them
+	json    bool // takes precedence over xml
+	watch   bool // --watch, whose output may include warnings that RHCS did not print
+	user    bool // the user is not root, so members are listed as corosync reports them
 	columns int
 	form    form
 }
 
-// notFound is the exit status when what was named does not exist.
+// notFound is the exit status if the named member or service does not exist.
 const notFound = 255
 
-// render prints st and returns the exit status (clustat, "Order of events and
-// exit codes"). Dates are in now's zone.
+// render prints st and returns the exit status (clustat, "Order of events and exit codes"). Dates use
+// the time zone of now.
 func render(w io.Writer, st cluster.Status, opts options, now time.Time) int {
 	st.Members = withDevice(st)
 	if opts.json {
 		return renderJSON(w, st, opts)
 	}
 	v := newView(st, opts)
-	if opts.xml { // refusals would stand before the document, and are said on stderr
+	if opts.xml { // refusals go to stderr instead, so that they do not precede the document
 		return renderXML(w, st, v, opts, now.Location())
 	}
 	refusals(w, st, opts)
 	return renderText(w, st, v, opts, now)
 }
 
-// refusals says what the resource manager would not tell. It is not asked
-// when a member alone is wanted.
+// refusals prints why the resource manager did not provide service or member states. It prints nothing
+// with -m, which does not need the resource manager.
 func refusals(w io.Writer, st cluster.Status, opts options) {
 	switch m := st.Manager; {
 	case opts.member != nil || !m.Running:
@@ -53,9 +53,9 @@ func refusals(w io.Writer, st cluster.Status, opts options) {
 	}
 }
 
-// alarms lists what the original had no words for and an administrator must
-// know, of what is asked for: a picture that is too old, services that run on
-// several nodes at once, and nodes that are given nothing.
+// alarms returns the warnings that an administrator must see but RHCS did not have, limited to what opts
+// selects. They cover maintenance mode, a cluster that is stopping, an outdated status, nodes that
+// cannot run services, and services that are active on several nodes.
 func alarms(st cluster.Status, opts options) []string {
 	var alarms []string
 	if notice := st.Manager.Maintenance.Notice(); notice != "" {
@@ -89,7 +89,7 @@ func memberNames(st cluster.Status, ids cluster.NodeIDs) []string {
 	return names
 }
 
-// memberStatus is the exit status for -m.
+// memberStatus returns the exit status for -m.
 func memberStatus(e *entry) int {
 	switch {
 	case e == nil:
@@ -100,8 +100,8 @@ func memberStatus(e *entry) int {
 	return 1
 }
 
-// serviceStatus is the exit status for -s: the state's number unless it runs
-// or is about to.
+// serviceStatus returns the exit status for -s: 0 if the service is starting, started or stopping, and
+// otherwise the number of its state.
 func serviceStatus(s *cluster.Service) int {
 	if s == nil {
 		return notFound
@@ -113,7 +113,7 @@ func serviceStatus(s *cluster.Service) int {
 	return int(uint8(s.State))
 }
 
-// managerWord returns the word for e's resource manager, or "".
+// managerWord returns the Status column's label for e's resource manager, or "" if none is running.
 func (v view) managerWord(e entry) string {
 	switch {
 	case !e.Manager:
@@ -126,5 +126,5 @@ func (v view) managerWord(e entry) string {
 	return "rgmanager"
 }
 
-// date is ctime(3)'s form without the newline.
+// date formats t as ctime(3) does, without the newline.
 func date(t time.Time) string { return t.Format("Mon Jan _2 15:04:05 2006") }

@@ -18,14 +18,14 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// ask asks cmand, and waits no longer than c's patience.
+// ask requests the status from cmand, with c.patience as the timeout.
 func (c *command) ask() (cluster.Status, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), c.patience)
 	defer cancel()
 	return wire.New("").Status(ctx)
 }
 
-// noAnswer says why there is no status (clustat, "Messages").
+// noAnswer prints why the request to cmand failed and returns the exit status (clustat, "Messages").
 func (c *command) noAnswer(err error) int {
 	if errors.Is(err, context.DeadlineExceeded) {
 		fmt.Fprintln(c.stderr, "Timed out waiting for a response from Resource Group Manager")
@@ -35,9 +35,9 @@ func (c *command) noAnswer(err error) int {
 	return 1
 }
 
-// show prints st; then, when interval is not 0, what cmand says at the end of
-// each. A signal still lets one more round be seen (clustat, "Interval mode").
-// A cmand that is away for a while is a cluster without members.
+// show prints st. If interval is not 0, it then prints a fresh status after every interval. After a
+// signal, it prints once more before it returns (clustat, "Interval mode"). While cmand is unreachable,
+// it shows a cluster without members.
 func (c *command) show(st cluster.Status, opts options, interval time.Duration) int {
 	term, err := openTerminal(c.stdout)
 	if err != nil {
@@ -68,13 +68,14 @@ func (c *command) show(st cluster.Status, opts options, interval time.Duration) 
 	}
 }
 
-// round prints st at one go. A service that runs twice is warned of beside it,
-// so that the table keeps its form for programs that read it.
+// round prints st with a single write. Warnings, such as for a service that is active on several nodes,
+// go to stderr, so that the table keeps its format for programs that parse it.
 func (c *command) round(st cluster.Status, opts options, clear string) int {
 	var b bytes.Buffer
 	b.WriteString(clear)
 	status := render(&b, st, opts, c.now())
-	alone := (opts.xml || opts.json) && oneFile(c.stdout, c.stderr) // a reader takes the document and nothing else
+	// If stderr is redirected to stdout, warnings would corrupt the XML or JSON document.
+	alone := (opts.xml || opts.json) && oneFile(c.stdout, c.stderr)
 	if opts.xml && !opts.json && !alone {
 		refusals(c.stderr, st, opts)
 	}
@@ -92,8 +93,8 @@ func (c *command) round(st cluster.Status, opts options, clear string) int {
 	return status
 }
 
-// oneFile reports whether both lead to the same file or pipe, as with 2>&1, and
-// not to a terminal.
+// oneFile reports whether stdout and stderr are the same file or pipe, as with 2>&1. It returns false
+// for a terminal.
 func oneFile(stdout, stderr io.Writer) bool {
 	out, ok := stdout.(*os.File)
 	log, also := stderr.(*os.File)
@@ -105,8 +106,8 @@ func oneFile(stdout, stderr io.Writer) bool {
 	return err == nil && other == nil && os.SameFile(a, b) && a.Mode()&os.ModeCharDevice == 0
 }
 
-// watch prints what cmand shows, and prints it again whenever it has changed,
-// until a signal comes or cmand ends.
+// watch prints the status, and prints it again after every change, until a signal arrives or cmand
+// exits.
 func (c *command) watch(ctx context.Context, opts options) int {
 	term, err := openTerminal(c.stdout)
 	if err != nil {
@@ -123,7 +124,7 @@ func (c *command) watch(ctx context.Context, opts options) int {
 	status := 0
 	var last *cluster.Status
 	err = wire.New("").Watch(ctx, func(ev wire.Event) error {
-		if last == nil || !reflect.DeepEqual(ev.Status, *last) { // else a migration has come further
+		if last == nil || !reflect.DeepEqual(ev.Status, *last) { // skip events with only migration progress
 			last = &ev.Status
 			status = c.round(ev.Status, opts, clear)
 		}

@@ -17,8 +17,9 @@ import (
 // clusterMIB is the root of REDHAT-CLUSTER-MIB (monitoring, "SNMP of RHCS").
 const clusterMIB = ".1.3.6.1.4.1.2312.8"
 
-// One answer of cmand serves for walkTime, because a walk asks for each value, and until
-// the end of a walk that takes longer, so that no table changes its length under way.
+// A status from cmand is cached for walkTime, because an SNMP walk requests each value separately. While
+// a walk continues, the status is kept for up to longestWalk, so that no table changes its length during
+// the walk.
 const (
 	walkTime    = 2 * time.Second
 	longestWalk = 5 * time.Minute
@@ -31,11 +32,11 @@ type object struct {
 	value any
 }
 
-// snmp answers snmpd, as its pass_persist wants it (snmpd.conf(5)), until input ends.
+// snmp answers snmpd's pass_persist requests (snmpd.conf(5)) until the input ends.
 func (c *command) snmp(ctx context.Context) int {
-	var objects []object // sorted
+	var objects []object // sorted by OID
 	var asked time.Time
-	var last []uint64 // the object that was given last
+	var last []uint64 // OID of the most recently returned object
 	lines := bufio.NewScanner(c.stdin)
 	line := func() string { lines.Scan(); return strings.TrimSpace(lines.Text()) }
 	for {
@@ -45,8 +46,8 @@ func (c *command) snmp(ctx context.Context) int {
 		case "PING":
 			fmt.Fprintln(c.stdout, "PONG")
 		case "set":
-			line() // which object
-			line() // to what
+			line() // discard the OID
+			line() // discard the value
 			fmt.Fprintln(c.stdout, "not-writable")
 		case "get", "getnext":
 			id, serves := parseOID(line()), walkTime
@@ -72,7 +73,8 @@ func (c *command) snmp(ctx context.Context) int {
 	}
 }
 
-// objects asks cmand. While it does not answer, the cluster is stopped.
+// objects queries cmand and returns the MIB's values. If cmand does not respond, they show a stopped
+// cluster.
 func (c *command) objects(ctx context.Context) []object {
 	ctx, cancel := context.WithTimeout(ctx, c.patience)
 	defer cancel()
@@ -85,7 +87,7 @@ func (c *command) objects(ctx context.Context) []object {
 	return mib(st, votes, err != nil)
 }
 
-// mib is all values, in the order of their numbers.
+// mib returns all values of the MIB, sorted by OID.
 func mib(st cluster.Status, votes cluster.VoteTable, stopped bool) []object {
 	var all []object
 	add := func(id string, value any) {
@@ -96,7 +98,7 @@ func mib(st cluster.Status, votes cluster.VoteTable, stopped bool) []object {
 		all = append(all, object{parseOID(clusterMIB + id), kind, value})
 	}
 	var nodes, available, missing, services, running, ended, failed []string
-	on := map[cluster.NodeID][]string{} // services, by their node
+	on := map[cluster.NodeID][]string{} // names of the running services, by owner
 	for _, s := range st.Services {
 		name := strings.TrimPrefix(s.Name, "service:")
 		code, words, owner := 1, "stopped", ""
@@ -153,8 +155,8 @@ func mib(st cluster.Status, votes cluster.VoteTable, stopped bool) []object {
 	return all
 }
 
-// state is the cluster's, as one number and its words: the worst, because the checks that
-// there are look for a single one.
+// state returns the cluster's status code and its description. It reports only the worst condition,
+// because existing monitoring checks expect a single code.
 func state(stopped, quorate bool, failed, missing, ended []string) (int, string) {
 	switch {
 	case stopped:
@@ -171,10 +173,10 @@ func state(stopped, quorate bool, failed, missing, ended []string) (int, string)
 	return 1, "All services and nodes functional"
 }
 
-// longestLine is what snmpd reads as one line, in bytes, and a little less.
+// longestLine is slightly less than the longest line that snmpd reads, in bytes.
 const longestLine = 4000
 
-// list is as many of the names as snmpd takes; their number stands beside it.
+// list joins as many names as fit into one line for snmpd. A separate MIB object gives the full count.
 func list(names []string) string {
 	text := strings.Join(names, ", ")
 	if len(text) > longestLine {
@@ -183,7 +185,7 @@ func list(names []string) string {
 	return text
 }
 
-// index is a name as the end of an object's number: its length and its bytes.
+// index encodes a name as an OID suffix: its length, followed by its bytes.
 func index(name string) string {
 	id := "." + strconv.Itoa(len(name))
 	for _, b := range []byte(name) {
@@ -192,7 +194,7 @@ func index(name string) string {
 	return id
 }
 
-// parseOID reads `.1.3.6`; what is no number ends it.
+// parseOID parses an OID such as `.1.3.6`. It stops at the first component that is not a number.
 func parseOID(text string) []uint64 {
 	var id []uint64
 	for word := range strings.SplitSeq(strings.Trim(text, "."), ".") {

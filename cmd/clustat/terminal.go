@@ -12,15 +12,16 @@ import (
 	"golang.org/x/term"
 )
 
-// terminal is what stdout is, as far as clustat cares.
+// terminal describes stdout.
 type terminal struct {
 	columns int
-	is      bool   // stdout is one
-	clear   string // empties the screen; empty when stdout is no terminal
+	is      bool   // stdout is a terminal
+	clear   string // escape sequence that clears the screen; empty if stdout is not a terminal
 }
 
-// openTerminal looks at w: 80 columns unless it is a terminal; then $COLUMNS,
-// the window's size, terminfo's cols, 80 (clustat, "Terminal width").
+// openTerminal returns the properties of w. If w is not a terminal, the width is 80 columns. Otherwise
+// it is the first positive value among $COLUMNS, the window size, terminfo's cols, and 80
+// (clustat, "Terminal width").
 func openTerminal(w io.Writer) (terminal, error) {
 	f, ok := w.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
@@ -48,7 +49,7 @@ func openTerminal(w io.Writer) (terminal, error) {
 	return t, nil
 }
 
-// withoutPauses leaves out what has a teletype wait: `$<5>`.
+// withoutPauses removes padding delays such as `$<5>` from a terminfo capability.
 func withoutPauses(capability string) string {
 	before, rest, ok := strings.Cut(capability, "$<")
 	if !ok {

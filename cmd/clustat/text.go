@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// hostname is the widest that a name's column gets.
+// hostname is the maximum width of a name column.
 const hostname = 64
 
 func renderText(w io.Writer, st cluster.Status, v view, opts options, now time.Time) int {
@@ -76,7 +76,7 @@ func textMembers(w io.Writer, v view, opts options) int {
 	return status
 }
 
-// statusColumn is the Status column of a member.
+// statusColumn returns the Status column for a member.
 func (v view) statusColumn(e entry) string {
 	words := []string{"Offline"}
 	if e.Online {
@@ -95,7 +95,7 @@ func (v view) statusColumn(e entry) string {
 		words = append(words, "Quorum Disk")
 	}
 	if e.Drained {
-		words = append(words, "Drained") // the original could not
+		words = append(words, "Drained") // not in RHCS
 	}
 	return strings.Join(words, ", ")
 }
@@ -131,8 +131,8 @@ func textServices(w io.Writer, v view, opts options, zone *time.Location) int {
 	return status
 }
 
-// owner is the Owner (Last) column: never more than 63 bytes, even if that
-// takes the closing parenthesis.
+// owner returns the Owner (Last) column. It is truncated to 63 bytes, even if that removes the closing
+// parenthesis.
 func (v view) owner(s cluster.Service, width int) string {
 	switch s.State {
 	case cluster.Stopped, cluster.Disabled, cluster.Recoverable, cluster.Failed:
@@ -145,8 +145,8 @@ func (v view) owner(s cluster.Service, width int) string {
 	return cut(v.nodeName(s.Owner), hostname-1)
 }
 
-// stateField is the State column, 14 wide: the word, and the flags' letters
-// at the right, if they are to be shown.
+// stateField returns the State column, which is 14 characters wide. If flags is set, the letters of the
+// service's flags are right-aligned after the state.
 func stateField(s cluster.Service, flags bool) string {
 	if !flags {
 		return s.State.String()
@@ -169,7 +169,7 @@ func stateField(s cluster.Service, flags bool) string {
 	return field(s.State.String(), 12-len(letters)) + "[" + letters + "]"
 }
 
-// long is the block of -l.
+// long prints a service in the long format of -l.
 func (v view) long(w io.Writer, s cluster.Service, flags bool, zone *time.Location) {
 	fmt.Fprintf(w, "Service Name      : %s\n", s.Name)
 	fmt.Fprintf(w, "  Current State   : %v (%d)\n", s.State, int(s.State))
@@ -188,8 +188,8 @@ func (v view) long(w io.Writer, s cluster.Service, flags bool, zone *time.Locati
 	fmt.Fprintf(w, "  Last Transition : %s\n\n", date(time.Unix(s.LastTransition, 0).In(zone)))
 }
 
-// field is printf's %-*.*s: text padded and cut to width bytes. A negative
-// width pads to its absolute value and cuts nothing.
+// field pads or truncates text to width bytes, like printf's %-*.*s. A negative width pads to its
+// absolute value and does not truncate.
 func field(text string, width int) string {
 	if width < 0 {
 		return fmt.Sprintf("%-*s", -width, text)

@@ -10,8 +10,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// renderXML prints the document of -x (clustat, "XML output"). Unlike the
-// original it escapes what it prints.
+// renderXML prints the output of -x (clustat, "XML output"). Unlike RHCS, it escapes attribute values.
 func renderXML(w io.Writer, st cluster.Status, v view, opts options, zone *time.Location) int {
 	fmt.Fprint(w, "<?xml version=\"1.0\"?>\n<clustat version=\"4.1.1\">\n")
 	if opts.member == nil && opts.service == nil {
@@ -71,12 +70,12 @@ func xmlNodes(w io.Writer, v view, opts options) int {
 
 func xmlGroups(w io.Writer, v view, opts options, zone *time.Location) int {
 	shown, status := v.asked(opts)
-	if len(shown) == 0 { // such a service there is not: the original did not mind
+	if len(shown) == 0 { // RHCS exits with 0 here if the service does not exist
 		status = 0
 	}
 	fmt.Fprintln(w, "  <groups>")
 	for _, s := range shown {
-		flags := "  " // two blanks
+		flags := "  " // two spaces
 		if opts.form.xmlFlags {
 			flags = fmt.Sprintf(" flags=\"%d\" flags_str=\"%s\" ", uint32(s.Flags), strings.Join(s.Flags.Names(), " "))
 		}
@@ -96,14 +95,14 @@ func bit(b bool) int {
 	return 0
 }
 
-// escape makes text fit between double quotes. What XML 1.0 cannot hold at all
-// becomes U+FFFD.
+// escape escapes text for a double-quoted attribute value. Characters that XML 1.0 does not allow become
+// U+FFFD.
 func escape(text string) string {
 	text = strings.Map(func(r rune) rune {
 		if r < ' ' && !strings.ContainsRune("\t\n\r", r) || r == '\uFFFE' || r == '\uFFFF' {
 			return '\uFFFD'
 		}
-		return r // invalid UTF-8 arrives as U+FFFD already
+		return r // strings.Map has already replaced invalid UTF-8 with U+FFFD
 	}, text)
 	return entities.Replace(text)
 }
