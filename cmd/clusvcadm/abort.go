@@ -13,13 +13,13 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// abortVerb stands for --abort among the options. It has its own request, because an
-// action would wait for the migration to end.
+// abortVerb represents --abort in options.verb. It uses a separate request, because a wire.Action would
+// wait for the migration to finish.
 const abortVerb cluster.Verb = "abort"
 
 const abortTimeout = 2 * time.Minute
 
-// abort cancels a migration, waits for its end, and prints where the VM runs.
+// abort cancels a migration, waits until it has stopped, and prints where the VM runs.
 func (c *command) abort(ctx context.Context, q options) int {
 	if q.dryRun || q.byDomain || q.target != nil {
 		fmt.Fprintln(c.stderr, "Cannot use '--abort' with '-m', '-n', '-F' or '--dry-run'")

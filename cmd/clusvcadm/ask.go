@@ -14,8 +14,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// ask resolves the target, has the request carried out, however long it
-// takes, and prints the result (clusvcadm, "Sequence of one run").
+// ask resolves the target node, sends the action, waits for it with no timeout, and prints the result
+// (clusvcadm, "Sequence of one run").
 func (c *command) ask(ctx context.Context, q options) int {
 	st, err := c.status(ctx)
 	if err != nil {
@@ -71,8 +71,8 @@ func (c *command) ask(ctx context.Context, q options) int {
 	return answer.Result.ExitStatus()
 }
 
-// known is a service's name, or that of the machine of the same name where there is
-// no such service.
+// known resolves a name that was typed without a type. It returns name, unless there is no such service
+// but a VM of the same name exists.
 func known(services []cluster.Service, name string) string {
 	vm := "vm:" + strings.TrimPrefix(name, "service:")
 	found := false
@@ -88,8 +88,8 @@ func known(services []cluster.Service, name string) string {
 	return name
 }
 
-// explain says on a terminal why something was refused; scripts hear what the
-// original said, and no more.
+// explain prints the reason for a failure if stderr is a terminal and no older release is emulated.
+// Scripts see only the RHCS output.
 func (c *command) explain(answer wire.Answer) {
 	f, ok := c.stderr.(*os.File)
 	if ok && term.IsTerminal(int(f.Fd())) && answer.Problem != "" && answer.Result != cluster.Success && c.form.release == cluster.Release318 {
@@ -97,14 +97,15 @@ func (c *command) explain(answer wire.Answer) {
 	}
 }
 
-// status asks cmand how the cluster is, and does not wait for ever.
+// status requests the cluster status, with c.patience as the timeout.
 func (c *command) status(ctx context.Context) (cluster.Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.patience)
 	defer cancel()
 	return c.client.Status(ctx)
 }
 
-// noAnswer says that there is no answer, and why. The operation may continue.
+// noAnswer prints why a request got no response, and returns the exit status. The operation may still
+// continue in cmand.
 func (c *command) noAnswer(err error) int {
 	switch {
 	case wire.Absent(err):
@@ -120,8 +121,8 @@ func (c *command) noAnswer(err error) int {
 	return 1
 }
 
-// progress is the line that the result will end; target is empty when none
-// was given (clusvcadm, "Progress line").
+// progress returns the start of the progress line, to which the result is appended later. target is
+// empty if none was given (clusvcadm, "Progress line").
 func progress(q options, target string) string {
 	to := ""
 	if target != "" {
@@ -147,6 +148,5 @@ func progress(q options, target string) string {
 	return fmt.Sprintf("Member %s %s %s...", target, doing, q.service)
 }
 
-// memberName names a member by id; one that is not known is (null), as the
-// original prints it.
+// memberName returns a member's name, or "(null)" for an unknown ID, as RHCS prints it.
 func memberName(st cluster.Status, id cluster.NodeID) string { return st.NodeName(id, "(null)") }

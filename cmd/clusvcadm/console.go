@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// consoleVerb stands for --console among the options. It sends no request to the cluster.
+// consoleVerb represents --console in options.verb. It sends no action to the cluster.
 const consoleVerb cluster.Verb = "console"
 
 // console replaces this process with virsh console on the VM's owner. It returns only on failure.

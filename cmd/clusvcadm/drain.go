@@ -9,9 +9,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// drain empties a node, or fills it again, and shows each service that moves
-// while it runs: a line when a migration begins, and one when the service has
-// arrived. On a terminal a last line tells how far the whole drain has come.
+// drain drains or undrains a node and shows the services as they move. It prints one line when a
+// migration begins and one when a service has arrived. On a terminal, a status line shows the overall
+// progress.
 func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, name string) int {
 	if !st.Manager.Running {
 		fmt.Fprintln(c.stdout, "Could not connect to resource group manager")
@@ -35,7 +35,8 @@ func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, n
 			fmt.Fprintf(f, "%.*s", columns-1, last)
 		}
 	}
-	stop := c.watch(ctx, func(ev wire.Event) { show(m.lines(ev), m.count()+m.progress(ev)) }) // without it only the end is shown
+	// If watching fails, the moves are shown only at the end.
+	stop := c.watch(ctx, func(ev wire.Event) { show(m.lines(ev), m.count()+m.progress(ev)) })
 	answer, err := c.client.Act(ctx, a)
 	stop()
 	show(nil, "")
@@ -43,7 +44,7 @@ func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, n
 		return c.noAnswer(err)
 	}
 	if st, err := c.status(ctx); err == nil {
-		show(m.lines(wire.Event{Status: st}), "") // what came after the last event
+		show(m.lines(wire.Event{Status: st}), "") // changes since the last event
 		if a.Verb == cluster.Drain {
 			show(m.stranded(st), "")
 		}
@@ -52,7 +53,7 @@ func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, n
 	return answer.Result.ExitStatus()
 }
 
-// drained prints how it ended.
+// drained prints the result of a drain or undrain.
 func (c *command) drained(a wire.Action, answer wire.Answer, name string) {
 	switch result := c.form.release.Words(answer.Result); {
 	case answer.Result == cluster.Success && a.Verb == cluster.Drain:
@@ -69,7 +70,7 @@ func (c *command) drained(a wire.Action, answer wire.Answer, name string) {
 	}
 }
 
-// running says how many services run.
+// running formats a number of services.
 func running(n int) string {
 	switch n {
 	case 0:
@@ -80,14 +81,14 @@ func running(n int) string {
 	return fmt.Sprintf("%d services", n)
 }
 
-// moves follows services on their way from or to a node.
+// moves tracks the services that move from or to a node.
 type moves struct {
 	node   cluster.NodeID
-	back   bool // to it
+	back   bool // undrain: services move to the node
 	before cluster.Status
 	total  int                       // services on the node at the beginning
-	owner  map[string]cluster.NodeID // where each service ran last
-	size   map[string]uint64         // memory of the VMs whose migration was shown
+	owner  map[string]cluster.NodeID // the node on which each service last ran
+	size   map[string]uint64         // memory size of each VM whose migration was shown
 }
 
 func newMoves(st cluster.Status, node cluster.NodeID, back bool) *moves {
@@ -112,7 +113,7 @@ func (m *moves) left() int {
 	return n
 }
 
-// lines says what has happened since the event before.
+// lines returns the output lines for the changes since the previous event.
 func (m *moves) lines(ev wire.Event) []string {
 	var lines []string
 	for _, g := range ev.Migrations {
@@ -127,7 +128,7 @@ func (m *moves) lines(ev wire.Event) []string {
 	for _, s := range ev.Status.Services {
 		before := m.owner[s.Name]
 		if s.State != cluster.Started || s.Owner == before {
-			continue // on its way, or where it was
+			continue // still moving, or not moved
 		}
 		m.owner[s.Name] = s.Owner
 		switch {
@@ -142,8 +143,8 @@ func (m *moves) lines(ev wire.Event) []string {
 
 func (m *moves) concerns(g wire.Migration) bool { return g.From == m.node || m.back && g.To == m.node }
 
-// count says how many services have left a node that is drained. Unlike progress, it covers
-// relocations, and migrations that end before their first reading.
+// count returns the "[n/total moved]" prefix for a drain. Unlike progress, it includes relocations, and
+// migrations that finish before their first progress report.
 func (m *moves) count() string {
 	if m.back || m.total == 0 {
 		return ""
@@ -151,8 +152,9 @@ func (m *moves) count() string {
 	return fmt.Sprintf("[%d/%d moved] ", max(0, m.total-m.left()), m.total)
 }
 
-// progress describes all migrations together, followed by the running ones. A VM that
-// still waits to leave, or has left before its first reading, counts with the mean size of the others.
+// progress describes the combined progress of all migrations, followed by each running one. A VM that
+// has not started to migrate, or that finished before its first progress report, is assumed to have the
+// mean size of the others.
 func (m *moves) progress(ev wire.Event) string {
 	var all cluster.Progress
 	var parts []string
@@ -189,7 +191,7 @@ func (m *moves) progress(ev wire.Event) string {
 	return fmt.Sprintf("%s (%s)", describe(all), strings.Join(parts, ", "))
 }
 
-// stranded says which services left the node and arrived nowhere.
+// stranded returns a line for each service that left the node but did not start elsewhere.
 func (m *moves) stranded(st cluster.Status) []string {
 	var lines []string
 	for _, s := range st.Services {

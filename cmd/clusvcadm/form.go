@@ -6,18 +6,17 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// letters are 3.1.8's options, for getopt(3).
+// letters holds the short options of RHCS 3.1.8 in getopt(3) syntax.
 const letters = "lSue:M:d:r:n:c:m:FvR:s:Z:U:qh?"
 
-// form is what differs between the releases of the original (clusvcadm, "RHEL
-// 5 differences").
+// form holds the behavior that differs between RHCS releases (clusvcadm, "RHEL 5 differences").
 type form struct {
 	release cluster.Release
 	letters string
-	usage   string // its one verb is the program's name
+	usage   string // format string; its one argument is the program's name
 
-	rootOnly     bool // refuses any other user before it reads the options
-	checksOnline bool // -M refuses a member that is offline without asking
+	rootOnly     bool // refuse users other than root before parsing the options
+	checksOnline bool // -M rejects an offline member without sending the request
 }
 
 func formOf(r cluster.Release) form {
@@ -29,7 +28,7 @@ func formOf(r cluster.Release) form {
 	f.usage = usage + usageFreeze + usageLock
 	if r == cluster.Release2 {
 		f.rootOnly, f.checksOnline = true, false
-		f.usage = strings.Replace(usage, "on another\n", "on another", 1) + usageLock // -Z and -U exist
+		f.usage = strings.Replace(usage, "on another\n", "on another", 1) + usageLock // -Z and -U work but are unlisted
 	}
 	return f
 }

@@ -11,8 +11,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// lock sets or clears the flag that keeps services from being started
-// (clusvcadm, "Locking").
+// lock sets or clears the flag that prevents services from starting (clusvcadm, "Locking").
 func (c *command) lock(ctx context.Context, verb cluster.Verb) int {
 	done, failed := "Resource groups locked", "Lock operation failed"
 	if verb == cluster.Unlock {
@@ -34,7 +33,7 @@ func (c *command) lock(ctx context.Context, verb cluster.Verb) int {
 		return 1
 	case answer.Result != cluster.Success:
 		fmt.Fprintln(c.stdout, failed)
-		if answer.Problem != "" { // scripts, too, have to know that it may still happen
+		if answer.Problem != "" { // even scripts must learn that the request may still take effect
 			fmt.Fprintln(c.stderr, answer.Problem)
 		}
 		return 1
@@ -43,7 +42,7 @@ func (c *command) lock(ctx context.Context, verb cluster.Verb) int {
 	return 0
 }
 
-// showLock says whether the flag is set; anyone may ask.
+// showLock prints whether services are locked. Any user may query that.
 func (c *command) showLock(ctx context.Context) int {
 	m, ok := c.manager(ctx, false)
 	switch {
@@ -58,8 +57,9 @@ func (c *command) showLock(ctx context.Context) int {
 	return 0
 }
 
-// manager asks how the resource manager is; false when it cannot be asked, which is
-// said. RHCS words a broken connection differently for an order and a query.
+// manager returns the resource manager's status. If that is unavailable, it prints why and returns
+// false. order is true for a command and false for a query, because RHCS reports a broken connection
+// differently for each.
 func (c *command) manager(ctx context.Context, order bool) (cluster.Manager, bool) {
 	st, err := c.status(ctx)
 	op, inNet := errors.AsType[*net.OpError](err)

@@ -1,14 +1,13 @@
-// Clusvcadm enables, disables, relocates, migrates, freezes and locks services
-// (clusvcadm(8)).
+// Clusvcadm enables, disables, relocates, migrates, freezes and locks services. See clusvcadm(8).
 //
-// Progress, results and the usage go to stdout, which -q silences. To stderr
-// go complaints about options, as `clusvcadm: ...`, the loss of the connection
-// before the answer and, where it is a terminal, why something was refused.
+// Progress, results and the usage message go to stdout, which -q silences. These go to stderr: option
+// errors (`clusvcadm: ...`), the loss of the connection before a response and, if stderr is a terminal,
+// the reason for a failure.
 //
-// RHCS_COMPAT names the release of RHEL whose forms are taken on (form.go).
+// RHCS_COMPAT selects the RHEL release whose behavior is emulated (form.go).
 //
-// Exit status: 0 when it was done, or when the service runs already; 1 when it
-// could not be asked for; else 256 less the number of the result.
+// The exit status is 0 on success or if the service is already running, and 1 if the request could not
+// be made. Otherwise it is the cluster.Result code modulo 256, such as 255 for -1.
 package main
 
 import (
@@ -27,7 +26,7 @@ import (
 
 var version = "unknown" // set by the linker
 
-// long are the options that the original did not have.
+// long lists the long options, which RHCS did not have.
 var long = []string{"dry-run", "force", "drain:", "undrain:", "maintenance:", "rebalance", "sync:", "abort:", "console:"}
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
@@ -45,26 +44,25 @@ type command struct {
 	version        string
 	form           form
 	root           bool
-	patience       time.Duration // how long cmand may take to answer, if it has nothing to carry out
+	patience       time.Duration // timeout for requests that cmand can answer at once
 }
 
-// options is what the options ask for.
+// options is the parsed command line.
 type options struct {
 	verb     cluster.Verb
 	service  string // full name
-	bare     bool   // it was typed without a type
+	bare     bool   // the service name was given without a type
 	target   *string
 	byDomain bool
 	dryRun   bool
 	force    bool
 }
 
-// whole reports whether it is about a node, not a service.
+// whole reports whether the verb applies to a whole node instead of a service.
 func (q options) whole() bool { return q.verb.Info().Scope == cluster.NodeScope }
 
-// run goes through the options, from left to right; some end the program as
-// soon as they are met (clusvcadm, "Parsing rules and refused combinations").
-// args begin with the program's name.
+// run processes the options from left to right. Some options take effect and exit immediately
+// (clusvcadm, "Parsing rules and refused combinations"). args[0] is the program's name.
 func (c *command) run(ctx context.Context, args []string) int {
 	if c.form.rootOnly && !c.root {
 		fmt.Fprintf(c.stderr, "%s must be run as the root user.\n", args[0])
@@ -72,7 +70,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 	}
 	program := filepath.Base(args[0])
 	q := options{dryRun: dryRun(args[1:], c.form.letters)}
-	var node *string // of --drain and --undrain
+	var node *string // argument of --drain or --undrain
 	for opt, err := range getopt.Parse(args[1:], c.form.letters, long...) {
 		if err != nil {
 			fmt.Fprintf(c.stderr, "%s: %v\n", args[0], err)
@@ -158,8 +156,8 @@ func (c *command) dispatch(ctx context.Context, q options, node *string) int {
 	return c.ask(ctx, q)
 }
 
-// dryRun reports whether that option is anywhere: some options act as soon as
-// they are met, also before it.
+// dryRun reports whether --dry-run appears anywhere in args. It needs a separate pass, because options
+// such as -l take effect before later options are parsed.
 func dryRun(args []string, letters string) bool {
 	for opt := range getopt.Parse(args, letters, long...) {
 		if opt.Long == "dry-run" {
@@ -174,8 +172,8 @@ func (c *command) usage(program string) int {
 	return 1
 }
 
-// fullName puts a type before a name that has none; the result is cut to 63
-// bytes (clusvcadm, "Service names").
+// fullName adds the prefix "service:" to a name that has no type, and then truncates it to 63 bytes
+// (clusvcadm, "Service names").
 func fullName(name string) string {
 	if strings.Contains(name, ":") {
 		return name

@@ -12,10 +12,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// follow shows how far the service's migration has come, on a line below the
-// words that its result will end, until the returned function is called: that
-// takes the line away again. It does nothing where stdout is no terminal, or
-// an older form is wanted.
+// follow shows the progress of the service's migration on a line below words, the unfinished progress
+// line. The returned function stops that and erases the extra line. follow does nothing if stdout is not
+// a terminal or an older release is emulated.
 func (c *command) follow(ctx context.Context, words, service string) (end func()) {
 	f, columns, ok := c.terminal()
 	if !ok || c.form.release != cluster.Release318 {
@@ -33,16 +32,16 @@ func (c *command) follow(ctx context.Context, words, service string) (end func()
 			}
 			fmt.Fprintf(f, "\r\x1b[K%.*s", columns-1, describe(m.Progress))
 		}
-	}) // without it there is nothing to show, and nothing is lost
+	}) // if watching fails, only the progress display is lost
 	return func() {
 		stop()
-		if shown { // back behind the words
+		if shown { // move the cursor back to the end of words
 			fmt.Fprintf(f, "\r\x1b[K\x1b[A\x1b[%dG", len(words)%columns+1)
 		}
 	}
 }
 
-// watch calls show for each event in the background, until stop returns.
+// watch calls show for each event in a background goroutine, until stop is called.
 func (c *command) watch(ctx context.Context, show func(wire.Event)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -53,7 +52,8 @@ func (c *command) watch(ctx context.Context, show func(wire.Event)) (stop func()
 	}
 }
 
-// terminal is stdout and its width, if it is one that progress can be shown on.
+// terminal returns stdout and its width. ok reports whether it is a terminal that is wide enough to show
+// progress.
 func (c *command) terminal() (f *os.File, columns int, ok bool) {
 	f, ok = c.stdout.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
@@ -66,7 +66,8 @@ func (c *command) terminal() (f *os.File, columns int, ok bool) {
 	return f, columns, err == nil && columns >= 20
 }
 
-// describe gives percent, rate and time left. The dirty rate is known from the second pass.
+// describe formats a migration's percentage, rate and remaining time. The dirty rate is known only from
+// the second pass on.
 func describe(p cluster.Progress) string {
 	const mib = 1 << 20
 	text := fmt.Sprintf("%3.0f %%, %.0f MiB/s", p.Percent(), p.Rate/mib)

@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// rebalance evens out the memory of the nodes, and prints a line for each VM that has moved.
+// rebalance evens out memory use across the nodes, and prints a line for each VM that has moved.
 func (c *command) rebalance(ctx context.Context, q options) int {
 	if q.target != nil || q.byDomain {
 		fmt.Fprintln(c.stderr, "Cannot use '--rebalance' with '-m', '-n' or '-F'")
@@ -37,7 +37,8 @@ func (c *command) rebalance(ctx context.Context, q options) int {
 		}
 	}
 	showMoves(st)
-	stop := c.watch(ctx, func(ev wire.Event) { showMoves(ev.Status) }) // if it fails, the moves are shown at the end
+	// If watching fails, the moves are shown only at the end.
+	stop := c.watch(ctx, func(ev wire.Event) { showMoves(ev.Status) })
 	answer, err := c.client.Act(ctx, a)
 	stop()
 	if err != nil {

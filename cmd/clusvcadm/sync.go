@@ -8,7 +8,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// syncVerb stands for --sync among the options. It is not an action on a service and has its own request.
+// syncVerb represents --sync in options.verb. It uses a separate request, not a wire.Action.
 const syncVerb cluster.Verb = "sync"
 
 // sync waits until all members have stored the current record of a VM. The cause of a failure

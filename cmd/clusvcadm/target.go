@@ -7,10 +7,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// target finds the member that name means: the one of that name in any case,
-// else the one that shares the longest beginning with it, which is said. A
-// tie, no match and the quorum device are refused, in words (clusvcadm,
-// "Member names"). The member's name is as typed when it matched whole.
+// target returns the member that name refers to. A case-insensitive exact match wins, and keeps the name
+// as it was typed. Otherwise target picks the member with the longest common prefix and prints that
+// choice. It returns false for a tie, no match or the quorum device (clusvcadm, "Member names").
 func (c *command) target(members []cluster.Member, name string) (cluster.Member, bool) {
 	for _, m := range members {
 		if m.ID != 0 && strings.EqualFold(m.Name, name) {
@@ -38,7 +37,7 @@ func (c *command) target(members []cluster.Member, name string) (cluster.Member,
 	return best, best.ID != 0
 }
 
-// shared counts the bytes that a and b have in common at their beginning.
+// shared returns the length of the common prefix of a and b, in bytes.
 func shared(a, b string) int {
 	n := 0
 	for n < min(len(a), len(b)) && a[n] == b[n] {

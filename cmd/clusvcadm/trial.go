@@ -10,8 +10,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// try prints what a would lead to: the steps, what speaks for and against each
-// node, and the result, which is the exit status too.
+// try performs a dry run of the action. It prints the steps, each node's eligibility and the expected
+// result, and returns the exit status for that result.
 func (c *command) try(ctx context.Context, a wire.Action, st cluster.Status, words string) int {
 	ctx, cancel := context.WithTimeout(ctx, 4*c.patience) // includes the readiness check on all nodes
 	defer cancel()
@@ -62,7 +62,7 @@ func candidates(c *command, st cluster.Status, t cluster.DryRun) {
 	}
 }
 
-// rating is a node's placement score, or "ineligible" if the service cannot run there.
+// rating returns a node's placement score, or "ineligible" if the service cannot run there.
 func rating(n cluster.Candidate) string {
 	if n.Score == "illegal" || strings.Contains(n.Reason, "not ready: ") {
 		return "ineligible"
