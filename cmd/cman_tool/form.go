@@ -2,18 +2,17 @@ package main
 
 import "fangnetz/internal/model/cluster"
 
-// operations are what cman_tool can be asked for (cman, "cman_tool: command
-// line").
+// operations lists the subcommands of cman_tool (cman, "cman_tool: command line").
 var operations = []string{"join", "leave", "kill", "expected", "votes", "version", "wait", "status", "nodes", "services", "debug"}
 
-// form is what differs between the releases of the original.
+// form holds the behavior that differs between RHCS releases.
 type form struct {
-	letters  string // for getopt(3)
+	letters  string // short options in getopt(3) syntax
 	protocol string
-	votes    bool   // status shows this node's votes, and nodes -F knows them
-	groups   bool   // services are a table of groups
-	fenced   bool   // nodes -f tells how each was fenced last
-	daemon   string // what join starts
+	votes    bool   // status shows this node's votes, and nodes -F has the votes, exp and state fields
+	groups   bool   // services prints a table of groups; also selects other RHCS 2.x behavior
+	fenced   bool   // nodes -f shows how each node was last fenced
+	daemon   string // the daemon's name in the error messages of join
 }
 
 func formOf(r cluster.Release) form {

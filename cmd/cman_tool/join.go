@@ -14,9 +14,8 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// join starts cmand, which takes this node into the cluster (cman, "cman_tool
-// join"). With -w it waits until the node is a member, with -q until there is
-// quorum.
+// join starts cmand, which joins this node to the cluster (cman, "cman_tool join"). With -w it waits
+// until the node is a member, and with -q until the cluster has quorum.
 func (c *command) join(ctx context.Context, q options) int {
 	if problem := q.joinable(); problem != "" {
 		return c.die("%s", problem)
@@ -60,11 +59,11 @@ func (c *command) join(ctx context.Context, q options) int {
 	return c.die("%s daemon didn't start", c.form.daemon)
 }
 
-// connects is how often a cmand is asked that has been started: for 100
-// seconds, as the original tried.
+// connects is the number of attempts to reach cmand after starting it. They take 100 seconds, as in
+// RHCS.
 const connects = 500
 
-// joinable says what is wrong with the options of join, or "".
+// joinable returns an error message if the options of join are invalid, and "" otherwise.
 func (q options) joinable() string {
 	within := func(letter byte, low, high int) bool {
 		n, err := count(q.options[letter])
@@ -87,8 +86,8 @@ func (q options) joinable() string {
 	return ""
 }
 
-// validate has cluster.conf checked by the installed checker, unless
-// -D says otherwise, and says why this node must not join, or "".
+// validate checks cluster.conf with the installed ccs_config_validate, unless -D disables that. It
+// returns the reason why this node must not join, or "" if it may.
 func (c *command) validate(ctx context.Context, q options) string {
 	mode := "f"
 	if q.has('D') {
@@ -115,17 +114,17 @@ func (c *command) validate(ctx context.Context, q options) string {
 
 // starter starts cmand.
 type starter struct {
-	systemd   string // a folder that is there where systemd runs
+	systemd   string // a directory that exists only if systemd is running
 	systemctl string
 	cmand     string
-	log       string // for the words of a cmand that systemd does not start
+	log       string // log file for a cmand that is started without systemd
 }
 
-// installed is the starter of a real host.
+// installed is the starter with the paths of a real installation.
 var installed = starter{"/run/systemd/system", "systemctl", "cmand", "/var/log/cluster/cmand.log"}
 
-// start starts cmand and does not wait for it. Should it come to nothing, the
-// channel says why, in a line that may be empty.
+// start starts cmand without waiting for it to become ready. If cmand fails to start, the channel
+// receives a one-line reason, which may be empty.
 func (s starter) start(ctx context.Context) <-chan string {
 	failed := make(chan string, 1)
 	if _, err := os.Stat(s.systemd); err == nil {
@@ -137,7 +136,7 @@ func (s starter) start(ctx context.Context) <-chan string {
 	}
 	path, err := exec.LookPath(s.cmand)
 	if err != nil {
-		path = filepath.Join("/usr/sbin", filepath.Base(s.cmand)) // which PATH may not hold
+		path = filepath.Join("/usr/sbin", filepath.Base(s.cmand)) // /usr/sbin may be missing from PATH
 	}
 	cmd := exec.Command(path)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
@@ -146,7 +145,7 @@ func (s starter) start(ctx context.Context) <-chan string {
 	if err := os.MkdirAll(filepath.Dir(s.log), 0o755); err == nil {
 		log, err = os.OpenFile(s.log, os.O_APPEND|os.O_CREATE|os.O_RDWR, 0o640)
 		if err == nil {
-			begin, _ = log.Seek(0, io.SeekEnd) // a file: no error
+			begin, _ = log.Seek(0, io.SeekEnd) // cannot fail on a regular file
 			cmd.Stdout, cmd.Stderr = log, log
 		}
 	}
@@ -158,7 +157,7 @@ func (s starter) start(ctx context.Context) <-chan string {
 		err := cmd.Wait()
 		said := ""
 		if log != nil {
-			text, _ := io.ReadAll(io.NewSectionReader(log, begin, 64<<10)) // what there is of it
+			text, _ := io.ReadAll(io.NewSectionReader(log, begin, 64<<10)) // a partial read is good enough
 			said = string(text)
 		}
 		failed <- reason(said, err)
@@ -166,7 +165,8 @@ func (s starter) start(ctx context.Context) <-chan string {
 	return failed
 }
 
-// reason is the last line of what a program said that failed, or its end.
+// reason returns the last line of a failed program's output. If there is no output, it describes how the
+// program terminated.
 func reason(said string, err error) string {
 	lines := strings.Split(strings.TrimSpace(said), "\n")
 	if last := lines[len(lines)-1]; last != "" {

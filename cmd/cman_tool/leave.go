@@ -15,12 +15,12 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// leave has this node leave; cmand then ends. While services run here that is
-// refused, unless it is forced: they are stopped then, and started elsewhere.
+// leave makes this node leave the cluster, after which cmand exits. cmand refuses while services run on
+// this node, unless force is given. The services are then stopped and started on other nodes.
 //
-// With -w it waits until cmand has gone. In 3.x it then waits for the services,
-// too: a refusal is not told (cman, "leave, kill, expected, votes, wait, version,
-// debug"), and asked for again.
+// With -w, leave waits until cmand has exited. As in RHCS 3.x, -w also waits for the services: a refusal
+// is not printed, and the request is repeated
+// (cman, "leave, kill, expected, votes, wait, version, debug").
 func (c *command) leave(ctx context.Context, q options) int {
 	if q.dryRun {
 		return c.previewLeave(ctx)
@@ -63,7 +63,7 @@ func (c *command) previewLeave(ctx context.Context) int {
 	return 0
 }
 
-// warnOfLeave prints the same beforehand, unless the leave is about to be refused.
+// warnOfLeave prints which services the leave will stop, unless it is about to be refused.
 func (c *command) warnOfLeave(ctx context.Context, q options) {
 	st, err := c.client.Status(ctx)
 	busy := slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.Owner == st.Local })
@@ -72,7 +72,7 @@ func (c *command) warnOfLeave(ctx context.Context, q options) {
 	}
 }
 
-// left waits with -w until cmand has gone.
+// left waits until cmand has exited, if -w is given.
 func (c *command) left(ctx context.Context, q options) int {
 	for q.has('w') {
 		_, err := c.client.Status(ctx)
@@ -87,5 +87,5 @@ func (c *command) left(ctx context.Context, q options) int {
 	return 0
 }
 
-// pause is what lies between two questions.
+// pause is the interval between two polls of cmand.
 const pause = 200 * time.Millisecond

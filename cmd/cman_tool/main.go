@@ -1,15 +1,12 @@
-// Cman_tool shows the membership of the cluster and its votes and changes
-// them, has this node join and leave, waits for quorum, and pushes a new
-// cluster.conf (cman_tool(8)).
+// Cman_tool shows and changes the cluster's membership and votes. It also makes this node join or leave,
+// waits for quorum, and activates a new cluster.conf. See cman_tool(8).
 //
-// What was asked for goes to stdout, and so does the usage. All complaints go
-// to stderr, as `cman_tool: ...` with the program's name as it was typed; some
-// are followed by an empty line, as the original's were.
+// The requested output and the usage message go to stdout. Errors go to stderr as `cman_tool: ...`, with
+// the program's name as it was invoked. As in RHCS, some are followed by an empty line.
 //
-// RHCS_COMPAT names the release of RHEL whose forms are shown (form.go).
+// RHCS_COMPAT selects the RHEL release whose behavior is emulated (form.go).
 //
-// Exit status: 0 when it was done; 1 when not; 2 when it took longer than -t
-// allowed.
+// The exit status is 0 on success, 1 on failure, and 2 if the timeout of -t expired.
 package main
 
 import (
@@ -42,7 +39,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 // command is one run of cman_tool.
 type command struct {
-	name           string // as it was typed
+	name           string // the program's name as it was invoked
 	stdout, stderr io.Writer
 	client         *wire.Client
 	version        string
@@ -52,15 +49,15 @@ type command struct {
 	form           form
 }
 
-// options is what the options ask for.
+// options is the parsed command line.
 type options struct {
 	operation string
-	options   map[byte]string // argument by letter, of the last one of each
-	names     []string        // -n
-	remove    bool            // leave: the others expect this node's votes no more
-	force     bool            // leave: whatever runs here
-	all       bool            // leave: all members at once
-	dryRun    bool            // leave: only say which services would stop
+	options   map[byte]string // maps an option letter to its last argument
+	names     []string        // the arguments of -n
+	remove    bool            // for leave: subtract this node's votes from the expected votes
+	force     bool            // for leave: proceed even if services are running
+	all       bool            // for leave: all members leave at once
+	dryRun    bool            // for leave: only print which services would stop
 }
 
 func (q options) has(letter byte) bool {
@@ -68,13 +65,13 @@ func (q options) has(letter byte) bool {
 	return ok
 }
 
-// Bounds of -n (cman, "cman_tool: command line").
+// The maximum number and length of -n arguments (cman, "cman_tool: command line").
 const (
 	maxNames   = 10
 	maxNameLen = 65
 )
 
-// run reads the options and the operation, in any order, and does it.
+// run parses the options and the operation, which may come in any order, and performs the operation.
 func (c *command) run(ctx context.Context, args []string) int {
 	c.name = args[0]
 	q := options{options: map[byte]string{}}
@@ -134,8 +131,8 @@ func (c *command) run(ctx context.Context, args []string) int {
 	return c.act(ctx, q)
 }
 
-// check says what is wrong with an option, or "" (cman, "Messages of
-// cman_tool"). names is how many -n there were before.
+// check returns an error message for an invalid option, or "" (cman, "Messages of cman_tool"). names is
+// the number of earlier -n options.
 func (f form) check(opt getopt.Option, names int) string {
 	switch letter := opt.Letter; {
 	case letter == 'f' && f.fenced:
@@ -153,7 +150,7 @@ func (f form) check(opt getopt.Option, names int) string {
 	return ""
 }
 
-// act does what the operation says.
+// act dispatches on the operation.
 func (c *command) act(ctx context.Context, q options) int {
 	switch q.operation {
 	case "status":
@@ -183,7 +180,7 @@ func (c *command) act(ctx context.Context, q options) int {
 	return c.debug(ctx)
 }
 
-// debug is for a mask of what the original's daemon wrote to its log.
+// debug always fails. In RHCS, it set a mask that selected the daemon's debug messages.
 func (c *command) debug(ctx context.Context) int {
 	if _, err := c.client.Status(ctx); err != nil {
 		return c.noAnswer()
@@ -191,19 +188,20 @@ func (c *command) debug(ctx context.Context) int {
 	return c.die("debug is not supported because cmand always logs in full; see journalctl -u cmand")
 }
 
-// die says why it ends.
+// die prints an error message and returns exit status 1.
 func (c *command) die(format string, args ...any) int {
 	fmt.Fprintf(c.stderr, "%s: %s\n", c.name, fmt.Sprintf(format, args...))
 	return 1
 }
 
-// noAnswer says that cmand does not answer.
+// noAnswer reports that cmand is unreachable and returns exit status 1.
 func (c *command) noAnswer() int {
 	return c.die("Cannot open connection to cman, is it running ?")
 }
 
-// unasked says why cmand did not take a request, when that was not the
-// request's fault (cman, "Messages of cman_tool"). It reports false otherwise.
+// unasked handles the errors that do not depend on the request: permission is denied, or cmand is not
+// running. For those, it prints a message and returns the exit status and true
+// (cman, "Messages of cman_tool"). Otherwise it returns false.
 func (c *command) unasked(err error) (int, bool) {
 	switch {
 	case errors.Is(err, &wire.Refusal{Code: wire.Denied}):
@@ -214,13 +212,13 @@ func (c *command) unasked(err error) (int, bool) {
 	return 0, false
 }
 
-// absent reports whether there is no cmand.
+// absent reports whether err means that cmand is not running.
 func absent(err error) bool {
 	op, inNet := errors.AsType[*net.OpError](err)
 	return inNet && op.Op == "dial" && !op.Timeout()
 }
 
-// count reads an option's argument that check has passed.
+// count parses a numeric argument that form.check has accepted.
 func count(arg string) (int, error) {
 	n, err := strconv.Atoi(strings.TrimLeft(arg, " \t\n\v\f\r"))
 	if err != nil {
@@ -229,8 +227,7 @@ func count(arg string) (int, error) {
 	return n, nil
 }
 
-// number says what is wrong with an option's argument that must be a number
-// from 0 up.
+// number returns an error message unless an option's argument is a non-negative integer.
 func number(letter byte, arg string) string {
 	digits := strings.TrimLeft(arg, " \t\n\v\f\r")
 	negative := strings.HasPrefix(digits, "-")

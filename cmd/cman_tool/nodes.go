@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// nodes shows all nodes, or those named, by id (cman, "cman_tool nodes").
+// nodes lists all nodes, or those named with -n, in ID order (cman, "cman_tool nodes").
 func (c *command) nodes(ctx context.Context, q options) int {
 	m, err := c.client.Membership(ctx)
 	if err != nil {
@@ -41,9 +41,9 @@ func (c *command) nodes(ctx context.Context, q options) int {
 	return 0
 }
 
-// renderFenced says how a node was fenced last, and whether it waits for that (cman,
-// "cman_tool nodes"). It was by an agent, by fence_node (external) or by the word of an
-// administrator (override), as fence_tool has it.
+// renderFenced prints how a node was last fenced, and whether it is waiting to be fenced
+// (cman, "cman_tool nodes"). As in fence_tool, the method is an agent, "external" for fence_node, or
+// "override" for an administrator's confirmation.
 func renderFenced(w io.Writer, n cluster.Voter, st cluster.Status, past []cluster.Entry, zone *time.Location) {
 	last := -1
 	for i, e := range past {
@@ -59,7 +59,8 @@ func renderFenced(w io.Writer, n cluster.Voter, st cluster.Status, past []cluste
 	}
 }
 
-// renderNodes is the table of nodes; more prints what else there is to say of one.
+// renderNodes prints the table of nodes. It calls more after each row, to print further lines about that
+// node.
 func renderNodes(w io.Writer, m cluster.VoteTable, addresses bool, more func(cluster.Voter), zone *time.Location) {
 	fmt.Fprintln(w, "Node  Sts   Inc   Joined               Name")
 	for _, n := range m.Nodes {
@@ -75,7 +76,7 @@ func renderNodes(w io.Writer, m cluster.VoteTable, addresses bool, more func(clu
 	}
 }
 
-// letter is the Sts column.
+// letter returns the value of the Sts column.
 func letter(n cluster.Voter) string {
 	if n.Online {
 		return "M"
@@ -83,11 +84,10 @@ func letter(n cluster.Voter) string {
 	return "X"
 }
 
-// maxFields is how many fields of -F count.
+// maxFields is the maximum number of fields for -F. Further fields are ignored.
 const maxFields = 10
 
-// renderFields prints a line of fields for each node; one that is not known is
-// left out.
+// renderFields prints one line per node with the given fields. It skips unknown fields.
 func renderFields(w io.Writer, m cluster.VoteTable, fields []string, f form) {
 	for _, n := range m.Nodes {
 		values := map[string]string{"id": n.ID.String(), "name": n.Name, "type": letter(n), "addr": strings.Join(n.Addresses, ",")}

@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// status shows this node's view (cman, "cman_tool status").
+// status prints this node's view of the cluster (cman, "cman_tool status").
 func (c *command) status(ctx context.Context) int {
 	m, err := c.client.Membership(ctx)
 	if err != nil {
@@ -19,7 +19,7 @@ func (c *command) status(ctx context.Context) int {
 	return 0
 }
 
-// Ports that something of the original listened on here.
+// The cman ports that the RHCS daemons bound, for the "Ports Bound" line.
 const (
 	portCman      = "0 "
 	portRgmanager = "177 "
@@ -86,7 +86,7 @@ func renderStatus(w io.Writer, m cluster.VoteTable, f form) {
 	line("Node addresses: %s", each(local.Addresses))
 }
 
-// each puts a blank behind each word.
+// each joins words, with a space after every word.
 func each(words []string) string {
 	var b strings.Builder
 	for _, word := range words {

@@ -5,7 +5,7 @@ import (
 	"slices"
 )
 
-// usages tell of each operation but debug, which does nothing.
+// usages holds the usage text of every operation except debug, which is not supported.
 var usages = []struct{ operation, text string }{
 	{"status", `  status             show this node's view of the cluster
 `},
@@ -50,7 +50,7 @@ var usages = []struct{ operation, text string }{
 `},
 }
 
-// usage tells of one operation, or of all.
+// usage prints the usage of one operation, or of all operations if it is empty or unknown.
 func (c *command) usage(operation string) {
 	known := slices.ContainsFunc(usages, func(u struct{ operation, text string }) bool { return u.operation == operation })
 	if !known {

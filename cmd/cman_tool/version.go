@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// showVersion prints the protocol's version and the configuration's.
+// showVersion prints the protocol version and the configuration version.
 func (c *command) showVersion(ctx context.Context) int {
 	st, err := c.client.Status(ctx)
 	if err != nil {
@@ -19,10 +19,10 @@ func (c *command) showVersion(ctx context.Context) int {
 	return 0
 }
 
-// reload makes cluster.conf of this node that of all members, as ccs_tool
-// update does, in the words of version -r (cman, "leave, kill, expected, votes,
-// wait, version, debug"). cmand checks and distributes in one, and so -D, -S
-// and -z change nothing.
+// reload implements version -r. Like ccs_tool update, it activates this node's cluster.conf on all
+// members, but it prints cman_tool's messages
+// (cman, "leave, kill, expected, votes, wait, version, debug"). cmand validates and distributes in one
+// step, so -D, -S and -z have no effect.
 func (c *command) reload(ctx context.Context, q options) int {
 	say := func(words string) {
 		if q.has('d') {
@@ -49,7 +49,7 @@ func (c *command) reload(ctx context.Context, q options) int {
 	return c.push(ctx, text, say)
 }
 
-// push sends the text to cmand and says how it went.
+// push sends a configuration to cmand and prints the result.
 func (c *command) push(ctx context.Context, text []byte, say func(string)) int {
 	answer, err := c.client.Update(ctx, c.conf, text)
 	if status, ok := c.unasked(err); ok {
@@ -79,10 +79,9 @@ func (c *command) push(ctx context.Context, text []byte, say func(string)) int {
 	return 0
 }
 
-// setVersion is version -r N of 2.x: the file was distributed before, by
-// ccs_tool update, and all were told its number. Here the update does both, and
-// what is left is to agree; a file of that number that has not been pushed yet is
-// pushed.
+// setVersion implements version -r N of RHCS 2.x. There, ccs_tool update distributed the file, and this
+// command announced its version to all nodes. In Fangnetz the update does both, so setVersion succeeds
+// at once if version N is active. Otherwise it activates cluster.conf if that has version N.
 func (c *command) setVersion(ctx context.Context, q options, say func(string)) int {
 	if problem := number('r', q.options['r']); problem != "" {
 		return c.die("%s", problem)

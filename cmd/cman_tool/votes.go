@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// expected sets the expected votes of the whole cluster; without -e to 0, which
-// is refused (cman, "Quorum arithmetic").
+// expected sets the expected votes of the whole cluster. Without -e it requests 0, which cmand refuses
+// (cman, "Quorum arithmetic").
 func (c *command) expected(ctx context.Context, q options) int {
 	n, err := 0, error(nil)
 	if q.has('e') {
@@ -28,13 +28,13 @@ func (c *command) expected(ctx context.Context, q options) int {
 	return 0
 }
 
-// votes sets a node's votes, this node's unless another is named.
+// votes sets the votes of the node named with -n, or else of this node.
 func (c *command) votes(ctx context.Context, q options) int {
 	name := ""
 	if len(q.names) > 0 {
 		name = q.names[len(q.names)-1]
 	}
-	n, err := 0, error(syscall.EINVAL) // without -v
+	n, err := 0, error(syscall.EINVAL) // the error if -v is missing
 	if q.has('v') {
 		n, err = count(q.options['v'])
 	}
@@ -53,9 +53,8 @@ func (c *command) votes(ctx context.Context, q options) int {
 	return 0
 }
 
-// kill puts nodes out of the ring, one after the other. What was refused is
-// told, and costs nothing (cman, "leave, kill, expected, votes, wait, version,
-// debug").
+// kill evicts the named nodes from the cluster, one at a time. A refusal for one node is printed, but
+// does not affect the exit status (cman, "leave, kill, expected, votes, wait, version, debug").
 func (c *command) kill(ctx context.Context, q options) int {
 	if len(q.names) == 0 {
 		return c.die("No node name specified\n")

@@ -9,18 +9,18 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// errReached ends the watch: what was waited for is there.
+// errReached stops the watch when the awaited condition holds.
 var errReached = errors.New("reached")
 
-// wait waits until this node is a member, with -q until there is quorum, and
-// with -t no longer than so many seconds: then the exit status is 2.
+// wait waits until this node is a member or, with -q, until the cluster has quorum. If the timeout of -t
+// expires first, the exit status is 2.
 func (c *command) wait(ctx context.Context, q options) int {
 	ctx, cancel := q.limit(ctx)
 	defer cancel()
 	return c.await(ctx, q)
 }
 
-// limit is -t: 0 and none are no limit.
+// limit returns a context with the timeout of -t. There is no timeout if -t is 0 or missing.
 func (q options) limit(ctx context.Context) (context.Context, context.CancelFunc) {
 	seconds, err := count(q.options['t'])
 	switch {
@@ -32,16 +32,16 @@ func (q options) limit(ctx context.Context) (context.Context, context.CancelFunc
 	return context.WithTimeout(ctx, time.Duration(seconds)*time.Second)
 }
 
-// longest is a time that a Duration holds, in seconds.
+// longest caps the timeout, in seconds, so that it fits into a time.Duration.
 const longest = 1 << 31
 
-// late says that -t is over.
+// late reports that the timeout of -t has expired and returns exit status 2.
 func (c *command) late() int {
 	fmt.Fprintln(c.stderr, "Timed-out waiting for cluster")
 	return 2
 }
 
-// await is wait, as long as ctx lets it.
+// await is like wait, but uses the deadline of ctx instead of -t.
 func (c *command) await(ctx context.Context, q options) int {
 	err := c.client.Watch(ctx, func(ev wire.Event) error {
 		if q.has('q') && ev.Status.Quorate || !q.has('q') && ev.Status.Member(ev.Status.Local).Online {
