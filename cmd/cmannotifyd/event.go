@@ -8,22 +8,23 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// event is one thing that happened.
+// event is one change in the cluster that scripts are notified of.
 type event struct {
-	cman        string            // cman's reason for its scripts; empty: they are not run
-	kind        string            // for all other scripts
-	text        string            // one sentence
-	environment map[string]string // what else they get
-	quorum      string            // 0 or 1
+	cman        string            // CMAN_NOTIFICATION for the cman-notify.d scripts; empty skips them
+	kind        string            // ALERT for the alert.d scripts
+	text        string            // a one-sentence description
+	environment map[string]string // further variables for the alert.d scripts, without the prefix ALERT_
+	quorum      string            // "1" if the cluster is quorate, otherwise "0"
 }
 
-// cman's reasons (fencing-quorum, "Start script variables, notifications, small tools").
+// The values of CMAN_NOTIFICATION
+// (fencing-quorum, "Start script variables, notifications, small tools").
 const (
 	stateChange  = "CMAN_REASON_STATECHANGE"
 	configUpdate = "CMAN_REASON_CONFIG_UPDATE"
 )
 
-// compare tells what happened between two statuses.
+// compare returns the events that occurred between two statuses.
 func compare(before, now cluster.Status) []event {
 	var all []event
 	quorum := "0"
@@ -37,7 +38,7 @@ func compare(before, now cluster.Status) []event {
 		}
 		all = append(all, ev)
 	}
-	state := stateChange // one notification for a new membership, whatever it changed
+	state := stateChange // cman's scripts run only once per membership change
 	ring := func(kind, text string, pairs ...string) {
 		add(state, kind, text, pairs...)
 		state = ""
@@ -75,7 +76,8 @@ func compare(before, now cluster.Status) []event {
 	return all
 }
 
-// fencing tells who is to be fenced, and who is no more.
+// fencing adds an event for each node that starts or stops waiting to be fenced, and for failed
+// attempts.
 func fencing(before, now cluster.Status, add func(cman, kind, text string, pairs ...string)) {
 	waits := func(st cluster.Status) map[cluster.NodeID]cluster.Fencing {
 		all := map[cluster.NodeID]cluster.Fencing{}
@@ -101,7 +103,8 @@ func fencing(before, now cluster.Status, add func(cman, kind, text string, pairs
 	}
 }
 
-// services tells of new states and owners, but not of states on the way to another one.
+// services adds an event for each change of a service's state or owner, and for split brain. It skips
+// the transitional states starting and stopping.
 func services(before, now cluster.Status, add func(cman, kind, text string, pairs ...string)) {
 	was := map[string]cluster.Service{}
 	for _, s := range before.Services {

@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// incidentDelay is how long an incident, or its end, must last before it is reported.
-// Every ordinary failover and cluster start opens incidents for a moment.
+// incidentDelay is how long an incident, or its resolution, must last before it is reported. Every
+// ordinary failover and cluster start briefly opens incidents.
 const incidentDelay = 30 * time.Second
 
 // incidents turns the incidents in the status into events. It is safe for concurrent use.
@@ -22,8 +22,8 @@ type incidents struct {
 
 type incident struct {
 	cluster.Incident                      // zero after the incident has ended
-	since            time.Time            // of the current kind
-	reported         cluster.IncidentKind // in the last event
+	since            time.Time            // when Kind last changed
+	reported         cluster.IncidentKind // the kind that the last event reported
 }
 
 // observe records a status. Services are not monitored without quorum or in maintenance mode.
@@ -42,7 +42,7 @@ func (in *incidents) observe(st cluster.Status, now time.Time) {
 				in.open[s.Name] = &incident{}
 			}
 		} else if known != nil && known.reported != "" && inTransition(s.State) {
-			current[s.Name] = known.Incident // a new attempt resolves nothing yet
+			current[s.Name] = known.Incident // a new attempt does not resolve the incident yet
 		}
 	}
 	for name, i := range in.open {

@@ -1,8 +1,8 @@
-// Cmannotifyd runs the administrator's scripts when something happens to the
-// cluster (cmannotifyd(8)).
+// Cmannotifyd runs the administrator's scripts when the state of the cluster changes. See
+// cmannotifyd(8).
 //
-// It follows the events of this node's cmand, and stays in the foreground; complaints
-// go to standard error. Exit status: 0 after a signal, 1 for wrong usage.
+// It watches the events of this node's cmand, stays in the foreground, and logs to standard error. The
+// exit status is 0 after a signal and 1 for a usage error.
 package main
 
 import (
@@ -74,26 +74,26 @@ func serve(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// folders hold the scripts: cman's, which know its three reasons alone, and those for
-// every kind of event.
+// folders holds the script directories. cman is for RHCS scripts, which know only cman's three
+// notification reasons. alert is for scripts that receive every kind of event.
 type folders struct{ cman, alert string }
 
-// daemon is one cmannotifyd.
+// daemon is the state of a cmannotifyd process.
 type daemon struct {
 	client  *wire.Client
 	folders folders
 	log     *slog.Logger
 	debug   bool
-	output  *os.File      // of the scripts, with debug
-	limit   time.Duration // for one script
-	pause   time.Duration // before cmand is asked again
+	output  *os.File      // receives the scripts' output if debug is set
+	limit   time.Duration // timeout for one script
+	pause   time.Duration // delay before reconnecting to cmand
 }
 
-// backlog is how many events may wait for scripts that are slow.
+// backlog is the number of events that can be queued while slow scripts run.
 const backlog = 1000
 
-// follow compares each status with the one before, until ctx ends. Scripts run beside
-// it, one after the other.
+// follow compares each status with the previous one until ctx is done. A separate goroutine runs the
+// scripts, one at a time.
 func (d *daemon) follow(ctx context.Context) {
 	queue := make(chan event, backlog)
 	var wg sync.WaitGroup

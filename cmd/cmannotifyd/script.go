@@ -14,21 +14,21 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// leftovers are what editors and package managers leave beside scripts
+// leftovers lists the suffixes of files that editors and package managers leave next to scripts
 // (fencing-quorum, "Start script variables, notifications, small tools").
 var leftovers = []string{"~", ",", ".cfsaved", ".rpmsave", ".rpmorig", ".rpmnew", ".swp", ",v", ".dpkg-old", ".dpkg-dist", ".dpkg-new"}
 
-// scripts are the programs in a folder, in the order of their bytes. A folder that is not
-// there has none.
+// scripts returns the executable files in dir, sorted bytewise by name. A missing directory has no
+// scripts.
 func scripts(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
 	var all []string
-	for _, e := range entries { // sorted
+	for _, e := range entries { // ReadDir sorts by name
 		path := filepath.Join(dir, e.Name())
-		info, statErr := os.Stat(path) // of what a link leads to
+		info, statErr := os.Stat(path) // follows symlinks
 		if statErr != nil || !info.Mode().IsRegular() || info.Mode()&0o111 == 0 ||
 			slices.ContainsFunc(leftovers, func(end string) bool { return strings.HasSuffix(e.Name(), end) }) {
 			continue
@@ -38,8 +38,7 @@ func scripts(dir string) ([]string, error) {
 	return all, err
 }
 
-// notify runs the scripts for one event, one after the other. How they end does not
-// matter.
+// notify runs the scripts for one event, one at a time. It ignores their exit statuses.
 func (d *daemon) notify(ctx context.Context, ev event) {
 	if ev.cman != "" {
 		environment := []string{"CMAN_NOTIFICATION=" + ev.cman}
@@ -76,7 +75,8 @@ func (d *daemon) all(ctx context.Context, dir string, environment []string) {
 	}
 }
 
-// run runs one script, with all that it starts, for no longer than the limit.
+// run runs one script. If it is still running after d.limit, it is killed together with its child
+// processes.
 func (d *daemon) run(ctx context.Context, path string, environment []string) {
 	ctx, cancel := context.WithTimeout(ctx, d.limit)
 	defer cancel()
