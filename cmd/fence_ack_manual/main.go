@@ -1,11 +1,11 @@
-// Fence_ack_manual tells cmand that a node which waits to be fenced is down
-// for certain (fence_ack_manual(8)).
+// Fence_ack_manual confirms to cmand that a node that is waiting to be fenced is down. See
+// fence_ack_manual(8).
 //
-// Warning, usage and success go to stdout; the prompt, when a terminal is to
-// answer it, and errors, as `fence_ack_manual: ...`, to stderr.
+// The warning, the usage and the success message go to stdout. Errors go to stderr as `fence_ack_manual:
+// ...`. So does the prompt, which appears only if stdin is a terminal.
 //
-// Exit status: 0 when cmand took the word, 1 when not, or when the answer was
-// not `absolutely`.
+// The exit status is 0 if cmand accepted the confirmation. It is 1 if cmand did not, or if the user did
+// not answer `absolutely`.
 package main
 
 import (
@@ -28,7 +28,7 @@ func main() { os.Exit(run(os.Args, os.Stdin, os.Stdout, os.Stderr)) }
 func run(args []string, stdin io.Reader, stdout, stderr io.Writer) int {
 	return getopt.Run(&help, args, stdout, stderr, func(ctx context.Context, args []string) int {
 		words := args[1:]
-		if len(words) > 0 && words[0] == "-n" { // an option as the first word alone
+		if len(words) > 0 && words[0] == "-n" { // -n is recognized only as the first argument
 			words = words[1:]
 		}
 		if len(words) == 0 || words[0] == "" || strings.HasPrefix(words[0], "-") {
@@ -61,8 +61,8 @@ const warning = "About to override fencing for %s.\n" +
 	"Improper use of this command can cause severe file system damage.\n" +
 	"\n"
 
-// absolutely asks for the one word that confirms; a terminal sees a prompt, as
-// bash's read shows it.
+// absolutely reads a line and reports whether it is the confirmation word "absolutely". Like bash's
+// read, it prints a prompt only if stdin is a terminal.
 func absolutely(stdin io.Reader, stderr io.Writer) bool {
 	if f, ok := stdin.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
 		fmt.Fprint(stderr, "Continue [NO/absolutely]? ")
