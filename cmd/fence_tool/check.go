@@ -27,8 +27,8 @@ fence_check [options]
   -V                 print the version
 `
 
-// check is fence_check: all devices are asked for their state, and nothing is
-// switched (fencing-quorum, "fence_check").
+// check implements fence_check. It queries the status of all fence devices and fences no node
+// (fencing-quorum, "fence_check").
 func (c *command) check(ctx context.Context, args []string) int {
 	l, status, ok := c.parse(args, checkLetters, "", checkUsage, checkLong...)
 	if !ok {
@@ -67,7 +67,7 @@ func (c *command) check(ctx context.Context, args []string) int {
 	return renderCheck(text, a, l)
 }
 
-// unfit says why this is not the node or the time for a check, or "".
+// unfit returns the reason why the check must not run on this node at this time, or "" if it may run.
 func (c *command) unfit(ctx context.Context, l options) string {
 	st, err := c.client.Status(ctx)
 	domain := st.FenceDomain()
@@ -95,7 +95,7 @@ func openLog(path string) (*os.File, error) {
 	return os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o640)
 }
 
-// renderCheck prints a line for each method of each node, and the exit status.
+// renderCheck prints one line for each method of each node, and returns the exit status.
 func renderCheck(w io.Writer, a wire.RehearsalAnswer, l options) int {
 	status := 0
 	for i := 0; i < len(a.Runs); {
@@ -142,12 +142,12 @@ func renderCheck(w io.Writer, a wire.RehearsalAnswer, l options) int {
 	return status
 }
 
-// jsonRun is a device in the document of --json (fence_check(8), "JSON"). As in
-// clustat's, members may be added and none may change while schema is 1.
+// jsonRun is the result for one device in the output of --json (fence_check(8), "JSON"). As in clustat,
+// fields may be added, but none may change while schema is 1.
 type jsonRun struct {
-	Node   string `json:"node"`   // whose device it is
-	From   string `json:"from"`   // the member that asked it
-	Method int    `json:"method"` // from 1
+	Node   string `json:"node"`   // the node that the device fences
+	From   string `json:"from"`   // the member that queried the device
+	Method int    `json:"method"` // numbered from 1
 	Device string `json:"device"`
 	Agent  string `json:"agent"`
 	OK     bool   `json:"ok"`
@@ -167,5 +167,5 @@ func renderJSON(w io.Writer, a wire.RehearsalAnswer) {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	e.SetEscapeHTML(false)
-	e.Encode(document) // plain values: nothing that fails
+	e.Encode(document) // plain values always encode
 }

@@ -18,7 +18,7 @@ group_tool [ls|dump] [options]
   -V                 print the version
 `
 
-// group is group_tool (cman, "cman_tool services").
+// group implements group_tool (cman, "cman_tool services").
 func (c *command) group(ctx context.Context, args []string) int {
 	l, status, ok := c.parse(args, groupLetters, "", groupUsage)
 	if !ok {
@@ -39,7 +39,7 @@ func (c *command) group(ctx context.Context, args []string) int {
 	case operation == "dump":
 		return c.dump(ctx)
 	case !c.old:
-		c.ls(ctx, l.has('n')) // a daemon that does not run contributes nothing
+		c.ls(ctx, l.has('n')) // prints nothing if cmand is not running
 		if st, err := c.client.Status(ctx); err == nil {
 			fmt.Fprint(c.stdout, dlm.List(ctx, st))
 		}

@@ -9,11 +9,11 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// sayEvery is how often a wait is reported, in seconds.
+// sayEvery is the interval between progress messages while waiting, in seconds.
 const sayEvery = 10
 
-// join waits until this node takes part in fencing, as far as it is asked to:
-// cmand joins by itself (cman, "fence_tool").
+// join only waits, because cmand joins the fence domain by itself. The options select what to wait for
+// (cman, "fence_tool").
 func (c *command) join(ctx context.Context, l options) int {
 	reached := func() (bool, bool) {
 		_, err := c.client.Status(ctx)
@@ -49,7 +49,7 @@ func (c *command) join(ctx context.Context, l options) int {
 	return 0
 }
 
-// oldJoin is join in 2.x, which says what it waits for on stdout.
+// oldJoin is join as in RHCS 2.x, which prints its progress messages on stdout.
 func (c *command) oldJoin(ctx context.Context, l options) int {
 	st, err := c.client.Status(ctx)
 	if err != nil {
@@ -83,18 +83,18 @@ func (c *command) oldJoin(ctx context.Context, l options) int {
 	return 0
 }
 
-// everybody reports whether all nodes of cluster.conf are members.
+// everybody reports whether all nodes in cluster.conf are online.
 func everybody(st cluster.Status) bool {
 	missing := func(m cluster.Member) bool { return m.Configured && !m.Online && !m.QuorumDevice }
 	return !slices.ContainsFunc(st.Members, missing)
 }
 
-// inDomain reports whether this node takes part in fencing.
+// inDomain reports whether this node is a member of the fence domain.
 func inDomain(st cluster.Status) bool { return st.FenceDomain().Members.Has(st.Local) }
 
-// wait asks once a second whether something is done, for so many seconds, −1
-// being for ever, and reports every ten. It ends, lost, as soon as the question
-// cannot be asked any more.
+// wait calls ask once a second until it reports done, for up to limit seconds; -1 means no limit. It
+// calls say every sayEvery seconds. It returns at once with lost set if ask reports that its query
+// failed.
 func (c *command) wait(ctx context.Context, limit int, ask func() (done, asked bool), say func()) (done, lost bool) {
 	for i := 0; ; i++ {
 		done, asked := ask()

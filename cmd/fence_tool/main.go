@@ -1,16 +1,16 @@
-// Fence_tool shows the fence domain, that is the nodes whose cmand fences
-// those that fail, and waits for this node to be in it (fence_tool(8)).
+// Fence_tool shows the fence domain and waits for this node to join it. The fence domain is the set of
+// nodes whose cmand fences failed nodes. See fence_tool(8).
 //
-// Called fence_node, fence_check or group_tool, it is that program (node.go,
-// check.go, group.go).
+// When invoked as fence_node, fence_check or group_tool, it acts as that program (node.go, check.go,
+// group.go).
 //
-// Lists go to stdout, complaints to stderr, as `fence_tool: ...`; fence_node's
-// results go to stderr too, as the original's did.
+// Lists go to stdout, and errors to stderr as `fence_tool: ...`. As in RHCS, the results of fence_node
+// also go to stderr.
 //
-// RHCS_COMPAT names the release of RHEL whose forms are taken on.
+// RHCS_COMPAT selects the RHEL release whose behavior is emulated.
 //
-// Exit status: 0 when it was done, and when a wait was given up that -w bounds;
-// 1 when not; 2 when fence_node finds nothing to run.
+// The exit status is 0 on success, and also if the timeout of -w expires. It is 1 on failure, and 2 if
+// fence_node finds no device to run.
 package main
 
 import (
@@ -50,17 +50,17 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 // command is one run of one of the programs.
 type command struct {
-	argv0          string // as it was typed
-	name           string // without folders
+	argv0          string // the program's name as it was invoked
+	name           string // the base name of argv0
 	stdout, stderr io.Writer
 	client         *wire.Client
-	second         time.Duration // as long as all waiting goes by; a test has none to lose
+	second         time.Duration // the unit of all waits; tests shorten it
 	now            func() time.Time
-	log            string // of fence_check
-	old            bool   // the forms of 2.x
+	log            string // path of fence_check's log file
+	old            bool   // emulate RHCS 2.x
 }
 
-// run goes by the name that the program was called by.
+// run dispatches on the name under which the program was invoked.
 func (c *command) run(ctx context.Context, args []string) int {
 	c.argv0, c.name = args[0], filepath.Base(args[0])
 	switch c.name {
@@ -74,17 +74,18 @@ func (c *command) run(ctx context.Context, args []string) int {
 	return c.tool(ctx, args[1:])
 }
 
-// options is a command line that was read.
+// options is the parsed command line.
 type options struct {
 	words []string
-	args  map[byte]string // the last argument of each letter
-	times map[byte]int    // how often a letter was there
+	args  map[byte]string // maps an option letter to its last argument
+	times map[byte]int    // how often each option was given
 	long  map[string]bool
 }
 
 func (l options) has(letter byte) bool { return l.times[letter] > 0 }
 
-// seconds is the argument of a letter that takes seconds, −1 being for ever.
+// seconds returns an option's integer argument, or otherwise if there is none. For a timeout, -1 means
+// no limit.
 func (l options) seconds(letter byte, otherwise int) int {
 	if n, err := strconv.Atoi(l.args[letter]); err == nil {
 		return n
@@ -92,9 +93,8 @@ func (l options) seconds(letter byte, otherwise int) int {
 	return otherwise
 }
 
-// parse reads a command line. It reports false when that ends the program, with
-// that exit status: wrong options, or -h and -V. numbers are the letters whose
-// argument is one.
+// parse parses a command line. numbers lists the options that take an integer. ok is false if the
+// program must exit with status, which happens after an invalid option, -h or -V.
 func (c *command) parse(args []string, letters, numbers, usage string, long ...string) (l options, status int, ok bool) {
 	l = options{args: map[byte]string{}, times: map[byte]int{}, long: map[string]bool{}}
 	for opt, err := range getopt.Parse(args, letters, long...) {
@@ -128,13 +128,13 @@ func (c *command) parse(args []string, letters, numbers, usage string, long ...s
 	return l, 0, true
 }
 
-// die says why it ends.
+// die prints an error message and returns exit status 1.
 func (c *command) die(format string, args ...any) int {
 	c.say(format, args...)
 	return 1
 }
 
-// say says something under the program's name.
+// say prints a message on stderr, prefixed with the program's name.
 func (c *command) say(format string, args ...any) {
 	fmt.Fprintf(c.stderr, "%s: %s\n", c.name, fmt.Sprintf(format, args...))
 }

@@ -32,10 +32,10 @@ fence_node [options] NODE
   -V                 print the version
 `
 
-// undefined is the exit status when there is nothing to run.
+// undefined is the exit status if no device is configured for the action.
 const undefined = 2
 
-// node is fence_node. Its results go to stderr (cman, "fence_node").
+// node implements fence_node. Its results go to stderr (cman, "fence_node").
 func (c *command) node(ctx context.Context, args []string) int {
 	letters, usage := nodeLetters, nodeUsage
 	if c.old {
@@ -68,7 +68,7 @@ func (c *command) node(ctx context.Context, args []string) int {
 	a, err := c.client.Fence(ctx, q)
 	switch {
 	case errors.Is(err, &wire.Refusal{Code: wire.UnknownNode}):
-		a.Node, a.Result = q.Node, wire.FenceUndefined // a node of which nothing is known
+		a.Node, a.Result = q.Node, wire.FenceUndefined // an unknown node has no devices
 	case errors.Is(err, &wire.Refusal{Code: wire.Denied}):
 		return c.fail("cannot connect to cman: Permission denied")
 	case refused(err):
@@ -77,7 +77,7 @@ func (c *command) node(ctx context.Context, args []string) int {
 		return c.fail("cannot connect to cman")
 	}
 	if q.Node != "" {
-		a.Node = q.Node // as it was typed
+		a.Node = q.Node // print the name as the user typed it
 	}
 	if c.old {
 		return c.oldResult(a)
@@ -93,13 +93,13 @@ func (c *command) node(ctx context.Context, args []string) int {
 	return c.result(q, a)
 }
 
-// refused reports whether cmand answered, and would not.
+// refused reports whether err is a refusal from cmand.
 func refused(err error) bool {
 	_, ok := errors.AsType[*wire.Refusal](err)
 	return ok
 }
 
-// result says how it went, and gives the exit status.
+// result prints the outcome of the request and returns the exit status.
 func (c *command) result(q wire.FenceRequest, a wire.FenceAnswer) int {
 	words, status := string(a.Result), 0
 	switch {
@@ -129,12 +129,12 @@ func (c *command) result(q wire.FenceRequest, a wire.FenceAnswer) int {
 	return status
 }
 
-// untrue reports whether the agents' success was found to be none.
+// untrue reports whether fencing failed even though the last agent reported success.
 func untrue(a wire.FenceAnswer) bool {
 	return a.Result == wire.FenceFailed && a.Problem != "" && len(a.Runs) > 0 && a.Runs[len(a.Runs)-1].OK()
 }
 
-// oldResult shows what agents complained of.
+// oldResult prints the agents' error output as in RHCS 2.x, and returns the exit status.
 func (c *command) oldResult(a wire.FenceAnswer) int {
 	for _, r := range a.Runs {
 		if r.Error != "" && r.Agent != "" {
@@ -150,7 +150,7 @@ func (c *command) oldResult(a wire.FenceAnswer) int {
 	return 0
 }
 
-// fail says why it ends, under the name as it was typed.
+// fail is like die, but uses the program's name as it was invoked.
 func (c *command) fail(format string, args ...any) int {
 	fmt.Fprintf(c.stderr, "%s: %s\n", c.argv0, fmt.Sprintf(format, args...))
 	return 1

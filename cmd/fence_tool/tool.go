@@ -41,7 +41,7 @@ fence_tool <join|leave|dump> [options]
   -V                 print the version
 `
 
-// tool is fence_tool (cman, "fence_tool").
+// tool implements fence_tool (cman, "fence_tool").
 func (c *command) tool(ctx context.Context, args []string) int {
 	letters, numbers, usage := toolLetters, "tqmw", toolUsage
 	if c.old {
@@ -78,7 +78,7 @@ func (c *command) tool(ctx context.Context, args []string) int {
 	return c.die("no operation specified\n")
 }
 
-// ls shows the fence domain; nothing at all without a cmand.
+// ls prints the fence domain. If cmand is unreachable, it prints nothing and returns 1.
 func (c *command) ls(ctx context.Context, all bool) int {
 	st, err := c.client.Status(ctx)
 	if err != nil {
@@ -100,7 +100,7 @@ func (c *command) ls(ctx context.Context, all bool) int {
 	return 0
 }
 
-// renderNodes shows every node, and how it was fenced last.
+// renderNodes lists every node and how it was last fenced.
 func renderNodes(w io.Writer, st cluster.Status, domain cluster.FenceDomain, past []cluster.Entry) {
 	bit := map[bool]int{true: 1}
 	fmt.Fprintln(w, "all nodes")
@@ -120,8 +120,7 @@ func renderNodes(w io.Writer, st cluster.Status, domain cluster.FenceDomain, pas
 	}
 }
 
-// dump shows what was fenced and unfenced, as this node saw it, the newest
-// last.
+// dump prints the fence and unfence operations in this node's history, oldest first.
 func (c *command) dump(ctx context.Context) int {
 	st, err := c.client.Status(ctx)
 	if err != nil {
@@ -139,7 +138,7 @@ func (c *command) dump(ctx context.Context) int {
 	return 0
 }
 
-// told is an entry as fenced's log had it.
+// told formats a history entry like a line in the log of RHCS's fenced.
 func told(st cluster.Status, e cluster.Entry) string {
 	text := e.What + " " + st.NodeName(e.To, "Node"+e.To.String())
 	switch {
@@ -162,8 +161,8 @@ func told(st cluster.Status, e cluster.Entry) string {
 	return text
 }
 
-// leave says whether this node may leave the fence domain: not while services
-// run on it. It leaves when cmand ends.
+// leave only checks whether this node may leave the fence domain, and fails while services run on it.
+// The node actually leaves when cmand exits.
 func (c *command) leave(ctx context.Context) int {
 	st, err := c.client.Status(ctx)
 	switch {
