@@ -1,12 +1,12 @@
-// Luci shows the cluster in a browser, and does there what clusvcadm does at a
-// shell (luci(8)).
+// Luci is the cluster's web interface. It shows the cluster in a browser and offers the operations of
+// clusvcadm. See luci(8).
 //
-// It is two processes. `luci` serves the pages, and has no rights; `luci login` runs as
-// root and does two things for it: it has PAM look at a password, and connects to
-// cmand as the user who logged in.
+// It runs as two processes. `luci` serves the pages and is unprivileged. `luci login` runs as root and
+// provides two services to it: it checks passwords with PAM, and it connects to cmand as the user who
+// logged in.
 //
-// Both stay in the foreground and log to standard error. Exit status: 0 after SIGTERM or
-// SIGINT; 1 when it cannot serve; 64 for wrong usage.
+// Both stay in the foreground and log to standard error. The exit status is 0 after SIGTERM or SIGINT, 1
+// if the process cannot serve, and 64 for a usage error.
 package main
 
 import (
@@ -31,14 +31,14 @@ var version = "unreleased"
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
-// errUsage is a wrong option or operand.
+// errUsage is the error for an invalid option or operand.
 type errUsage struct{ error }
 
 func run(args []string, stdout, stderr io.Writer) int {
 	var o luci.Options
 	log := slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{ReplaceAttr: func(_ []string, a slog.Attr) slog.Attr {
 		if a.Key == slog.TimeKey {
-			return slog.Attr{} // the journal has it
+			return slog.Attr{} // the journal adds its own timestamps
 		}
 		return a
 	}}))
