@@ -16,7 +16,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// assumedInterval stands in for the heartbeat interval of RHCS, which its blocks do not record.
+// assumedInterval is the heartbeat interval to assume for status blocks written by RHCS, which do not
+// record it.
 const assumedInterval = 5 * time.Second
 
 func (c command) create(path, label string) error {
@@ -46,13 +47,14 @@ func (c command) create(path, label string) error {
 	case !errors.Is(err, qdisk.ErrNoHeader):
 		return err
 	}
-	host, _ := os.Hostname() // informational
+	host, _ := os.Hostname() // only informational, so it may be empty
 	return device.Format(qdisk.Header{Label: label, Host: host, Created: time.Now().Unix()}, func(id cluster.NodeID) {
 		fmt.Fprintf(c.stdout, "Initializing status block for node %d...\n", id)
 	})
 }
 
-// openedBy returns another process that can write to the device, such as QEMU, or "".
+// openedBy returns the PID of another process, such as QEMU, that has the device open for writing. It
+// returns "" if there is none.
 func openedBy(path string) string {
 	target, _ := filepath.Abs(path)
 	target, _ = filepath.EvalSymlinks(target)
@@ -69,7 +71,8 @@ func openedBy(path string) string {
 	return ""
 }
 
-// checkIdle fails if any node still writes heartbeats. It watches for three of their intervals.
+// checkIdle fails if any node still writes heartbeats to the device. It watches for three heartbeat
+// intervals.
 func checkIdle(device *qdisk.Device) error {
 	before, err := device.Read()
 	if err != nil {
