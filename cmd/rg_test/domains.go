@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// domain is a failover domain as the original printed it: with the number of each
-// node, and priorities only where they count.
+// domain is a failover domain as RHCS printed it. Each node has its ID, and has a priority only if the
+// domain is ordered.
 type domain struct {
 	name  string
 	flags string
@@ -22,8 +22,8 @@ type domainNode struct {
 	id, priority int
 }
 
-// domains prints the failover domains. One without a name, or with that of another,
-// ends them all (rgmanager, "Failover domains and choice of node").
+// domains prints the failover domains. It stops at the first domain that has no name or a duplicate name
+// (rgmanager, "Failover domains and choice of node").
 func (c *command) domains(cluster, rm conf.Element) {
 	var all []domain
 	if parent, ok := rm.First("failoverdomains"); ok {
@@ -72,7 +72,7 @@ func domainNodes(cluster, e conf.Element) []domainNode {
 	return nodes
 }
 
-// nodeID is the number that a clusternode is given, and whether it is given one.
+// nodeID returns the nodeid of the named clusternode, and whether it has one.
 func nodeID(cluster conf.Element, name string) (int, bool) {
 	nodes, ok := cluster.First("clusternodes")
 	if !ok {
@@ -86,7 +86,7 @@ func nodeID(cluster conf.Element, name string) (int, bool) {
 	return number(n, "nodeid"), ok
 }
 
-// number is an attribute's value, 0 where there is none.
+// number returns an attribute as an integer, or 0 if it is missing.
 func number(e conf.Element, key string) int {
 	v, _ := e.Attr(key)
 	return conf.Atoi(v)

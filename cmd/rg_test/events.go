@@ -10,7 +10,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// The levels of event scripts (rgmanager, "Central processing").
+// The priority levels of an event script without a priority, and of the default script
+// (rgmanager, "Central processing").
 const (
 	usualLevel   = 99
 	defaultLevel = 100
@@ -20,14 +21,14 @@ const (
 type event struct {
 	name   string
 	level  int
-	about  string // which events it is for
-	script string // where it stands
+	about  string // describes the events that trigger the script
+	script string // its location: a file or inline
 }
 
 const anyEvent = "(Any event)"
 
-// events prints the scripts by level, after all others the default one. One without
-// a name ends them.
+// events prints the event scripts by level, with the default script last. It stops reading at the first
+// <event> without a name.
 func (c *command) events(root, rm conf.Element) {
 	var all []event
 	if parent, ok := rm.First("events"); ok {
@@ -51,7 +52,7 @@ func (c *command) events(root, rm conf.Element) {
 	}
 }
 
-// readEvent reads an <event>, and reports false for one that the original dropped.
+// readEvent parses an <event>. It returns false for one that RHCS ignored.
 func readEvent(root, e conf.Element) (event, bool) {
 	ev := event{level: usualLevel, script: "Inline script."}
 	ev.name, _ = e.Attr("name")
@@ -70,7 +71,7 @@ func readEvent(root, e conf.Element) (event, bool) {
 	return ev, ok
 }
 
-// aboutEvent says which events a script is for, and reports false where that is none.
+// aboutEvent describes the events that trigger a script. It returns false if no event can match.
 func aboutEvent(root, e conf.Element) (string, bool) {
 	class, ok := e.Attr("class")
 	if !ok {
@@ -101,7 +102,7 @@ func aboutEvent(root, e conf.Element) (string, bool) {
 	return "", false
 }
 
-// serviceState is the state that is meant by its number, or by its word in any case.
+// serviceState parses a state from its number or its case-insensitive name.
 func serviceState(word string) cluster.State {
 	for s := cluster.Stopped; s <= cluster.Migrating; s++ {
 		if strings.EqualFold(word, s.String()) {

@@ -2,11 +2,10 @@ package main
 
 import "fangnetz/internal/model/cluster"
 
-// form is what differs between the releases of the original (services, "RHEL 5
-// and 3.0").
+// form holds the behavior that differs between RHCS releases (services, "RHEL 5 and 3.0").
 type form struct {
 	release cluster.Release
-	states  bool // the tree shows each place's state
+	states  bool // the resource tree shows the state of each entry
 }
 
 func formOf(r cluster.Release) form {

@@ -1,17 +1,15 @@
-// Rg_test shows what the resource manager makes of cluster.conf: the agents'
-// metadata, resources and trees, the order of operations, and what a new
-// configuration stops and starts. It also runs agents by hand (rg_test(8);
-// services, "rg_test").
+// Rg_test shows how the resource manager interprets cluster.conf: the agents' metadata, the resources
+// and their trees, the order of operations, and what a new configuration stops and starts. It can also
+// run agents manually (rg_test(8); services, "rg_test").
 //
-// What was asked for goes to stdout, and so do the usage and all that is wrong
-// with resources. Stderr says what is being done, why it failed, and what no XML
-// reader takes.
+// The requested output, the usage message and errors in resources go to stdout. Progress messages, the
+// causes of failures and XML syntax errors go to stderr.
 //
-// RHCS_COMPAT names the release of RHEL whose forms are shown (form.go).
+// RHCS_COMPAT selects the RHEL release whose output is emulated (form.go).
 //
-// Exit status: 0 when it was done, and also when there is no such resource or
-// the file cannot be read, but for delta; 255 when an agent failed to start or
-// stop; 1, 2 or 6 when a check failed; 1 with the usage.
+// The exit status is 0 on success. It is also 0 if the resource does not exist or, except for delta, if
+// the file cannot be read. It is 255 if an agent failed to start or stop, 1, 2 or 6 if a status check
+// failed, and 1 for a usage error.
 package main
 
 import (
@@ -28,7 +26,7 @@ import (
 	"fangnetz/internal/sys/getopt"
 )
 
-// agentDir is a variable so that tests do not see the agents of other packages.
+// agentDir is a variable so that tests can ignore the agents that are installed on the host.
 var agentDir = resource.Folder
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
@@ -45,8 +43,8 @@ func run(args []string, stdout, stderr io.Writer) int {
 // command is one run of rg_test.
 type command struct {
 	stdout, stderr io.Writer
-	installed      string // where agents are looked for when no folder is named
-	folder         string // the one that was named; empty: none
+	installed      string // the default agent directory
+	folder         string // the agent directory from the command line; empty if there is none
 	agents         resource.Agents
 	form           form
 }
@@ -66,7 +64,8 @@ const deltaUsage = `	delta <configfile1> <configfile2>
 
 `
 
-// run takes the folders of agents, of which the last counts, and the mode.
+// run parses the agent directories, of which only the last is used, and then runs the mode that follows
+// them.
 func (c *command) run(ctx context.Context, args []string) int {
 	for ; len(args) > 0; args = args[1:] {
 		mode, rest := args[0], args[1:]
@@ -88,15 +87,14 @@ func (c *command) run(ctx context.Context, args []string) int {
 	return 1
 }
 
-// say tells on stderr what is being done.
+// say prints a progress message on stderr.
 func (c *command) say(format string, args ...any) { fmt.Fprintf(c.stderr, format+"\n", args...) }
 
-// count says how many types are known.
+// count prints the number of loaded resource types.
 func (c *command) count() { c.say("Loaded %d resource rules", len(c.agents)) }
 
-// load reads the agents of the folder that was named, and no others. Without one
-// they are those that are installed, and for all other types the metadata that
-// we have ourselves. It reports whether that worked.
+// load reads the agents and reports whether that succeeded. If a directory was given, it uses only the
+// agents in it. Otherwise it uses the installed agents, and the built-in metadata for all other types.
 func (c *command) load(ctx context.Context) bool {
 	agents, notes, err := resource.Installed(ctx, cmp.Or(c.folder, c.installed))
 	if err != nil && (c.folder != "" || !os.IsNotExist(err)) {

@@ -9,11 +9,11 @@ import (
 	"fangnetz/internal/host/resource"
 )
 
-// failed is the exit status of an operation that an agent did not carry out.
+// failed is the exit status if an agent's operation failed.
 const failed = 255
 
-// operate carries verb, type and name out on all places of a resource, each with
-// all below it.
+// operate runs an operation on every occurrence of a resource in the tree, including its descendants.
+// words holds the operation, the resource's type and its name.
 func (c *command) operate(ctx context.Context, tree *resource.Tree, words []string, noop bool) int {
 	verb, typ, name := words[0], words[1], words[2]
 	c.agents = c.agents.WithOCF(typ)
@@ -76,7 +76,8 @@ func (c *command) operate(ctx context.Context, tree *resource.Tree, words []stri
 	return 0
 }
 
-// status exits with what was found; the first failure of a group ends it.
+// status checks each occurrence of a resource and returns the combined verdict as the exit status. It
+// stops at the first failure that affects the whole service.
 func (c *command) status(ctx context.Context, runner *resource.Runner, places []*resource.Place, name string) int {
 	fmt.Fprintf(c.stdout, "Checking status of %s...\n", name)
 	var found resource.Verdict
@@ -98,9 +99,9 @@ func (c *command) status(ctx context.Context, runner *resource.Runner, places []
 	return 0
 }
 
-// runner runs agents, or only says which it would.
+// runner returns a Runner that runs the agents or, if noop is set, only prints the calls.
 func (c *command) runner(noop bool) (*resource.Runner, error) {
-	journal, err := resource.OpenJournal("") // no daemon is asked, and none told
+	journal, err := resource.OpenJournal("") // in memory only; cmand is not involved
 	if err != nil {
 		return nil, err
 	}
@@ -116,7 +117,7 @@ func (c *command) runner(noop bool) (*resource.Runner, error) {
 	}, journal), nil
 }
 
-// transition prints what stops and what starts when next follows old.
+// transition prints what stops and what starts when the configuration changes from old to next.
 func (c *command) transition(old, next *resource.Tree) {
 	show := func(action string, p *resource.Place) {
 		for _, name := range p.Plan(action) {
@@ -163,9 +164,9 @@ func (c *command) transition(old, next *resource.Tree) {
 	}
 }
 
-// some goes through a tree in the original's odd order, in which a changed file
-// system was stopped before the script that uses it, and does what is asked where
-// it is needed. do reports whether all below is done with it.
+// some walks a tree and calls do for each entry for which needed is true. It uses RHCS's unusual order,
+// in which a changed file system is stopped before the script that uses it. do returns true if it has
+// also handled the entry's descendants.
 func (c *command) some(p *resource.Place, word string, needed, do func(*resource.Place) bool) {
 	if needed(p) {
 		fmt.Fprintf(c.stdout, "Node %s - %s\n", p.Resource.FullName(), word)

@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/host/resource"
 )
 
-// resources prints all that are defined.
+// resources prints all defined resources.
 func (c *command) resources(t *resource.Tree) {
 	for _, r := range t.Resources {
 		fmt.Fprintf(c.stdout, "Resource type: %s", r.Type.Name)
@@ -49,7 +49,7 @@ func changes(c resource.Change) []string {
 	return words
 }
 
-// places prints trees, each attribute with its value there.
+// places prints resource trees. Each attribute is shown with its effective value at that position.
 func (c *command) places(places []*resource.Place, indent string) {
 	for _, p := range places {
 		var flags []string
@@ -73,7 +73,7 @@ func (c *command) places(places []*resource.Place, indent string) {
 		}
 		state := ""
 		if c.form.states {
-			state = " (S0)" // nothing runs: no daemon is asked
+			state = " (S0)" // always stopped, because cmand is not queried
 		}
 		fmt.Fprintf(c.stdout, "%s%s%s%s {\n", indent, p.Resource.Type.Name, bracket(flags), state)
 		for _, v := range p.Resource.Values {

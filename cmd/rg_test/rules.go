@@ -8,7 +8,7 @@ import (
 	"fangnetz/internal/host/resource"
 )
 
-// rules prints what the agents say of themselves.
+// rules prints the agents' metadata.
 func (c *command) rules(ctx context.Context) int {
 	c.say("Running in rules mode.")
 	if !c.load(ctx) {
@@ -79,7 +79,7 @@ func (c *command) rule(t *resource.Type) {
 	fmt.Fprintln(c.stdout)
 }
 
-// none stands where a type lists nothing.
+// none is printed in place of an empty list.
 const none = "  - None -"
 
 func levels(child resource.ChildType) string {
@@ -99,7 +99,7 @@ func levels(child resource.ChildType) string {
 	return text + "] "
 }
 
-// flagsOf are the words that rules and the list of resources begin with.
+// flagsOf returns the parameter's flags that both the rules and the resource list print first.
 func flagsOf(p resource.Parameter) []string {
 	var flags []string
 	for _, f := range []struct {
@@ -113,7 +113,7 @@ func flagsOf(p resource.Parameter) []string {
 	return flags
 }
 
-// bracket is empty for no words.
+// bracket joins words inside square brackets. It returns "" if there are no words.
 func bracket(words []string) string {
 	if len(words) == 0 {
 		return ""

@@ -11,9 +11,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// parse reads the first file.
+// parse parses the file that args[0] names. On failure, it prints the error and returns false.
 func (c *command) parse(args []string) (*conf.Editor, bool) {
-	file, shown, missing := "", "(null)", "NULL" // as the original and libxml2 call none
+	file, shown, missing := "", "(null)", "NULL" // how RHCS and libxml2 print a missing file name
 	if len(args) > 0 {
 		file, shown, missing = args[0], args[0], args[0]
 	}
@@ -39,7 +39,7 @@ func (c *command) parse(args []string) (*conf.Editor, bool) {
 	return editor, true
 }
 
-// tree reads the resources and prints what is wrong with them.
+// tree builds the resource tree and prints the problems found in it.
 func (c *command) tree(file *conf.Editor) *resource.Tree {
 	tree := resource.Reader{Agents: c.agents, Release: c.form.release}.Read(file.Root())
 	for _, n := range tree.Notes {
@@ -48,8 +48,8 @@ func (c *command) tree(file *conf.Editor) *resource.Tree {
 	return tree
 }
 
-// test shows a configuration, or carries an operation out: verb, type and name,
-// and for migrate the target.
+// test prints a configuration or runs an operation. In args, the file name may be followed by the
+// operation, the resource's type and name and, for migrate, the target node.
 func (c *command) test(ctx context.Context, args []string, noop bool) int {
 	c.say("Running in test mode.")
 	file, ok := c.parse(args)
@@ -85,8 +85,7 @@ func (c *command) test(ctx context.Context, args []string, noop bool) int {
 	return 0
 }
 
-// delta shows two configurations, and what stops and starts when the second
-// follows the first.
+// delta prints two configurations, and what stops and starts when the second replaces the first.
 func (c *command) delta(ctx context.Context, args []string) int {
 	if len(args) == 0 {
 		io.WriteString(c.stdout, "Operation requires two arguments\n"+deltaUsage)
