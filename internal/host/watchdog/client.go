@@ -14,34 +14,34 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Client is cmand's end. When the process dies it starts another one, and
-// configures it as the last.
+// Client is cmand's connection to the watchdog process. If that process dies, the client starts a new one
+// and sends it the last configuration.
 type Client struct {
 	o      ClientOptions
-	feeds  chan time.Duration // the latest, if it has not been sent
+	feeds  chan time.Duration // time of the latest keepalive that has not been sent yet
 	asks   chan ask
 	cancel context.CancelFunc
-	done   <-chan struct{} // closed when it is of no use any more
+	done   <-chan struct{} // closed when the client is closed
 	wg     sync.WaitGroup
 
-	link   *link   // run's, as all below; nil: none
-	config *Config // nil: none yet
-	fed    *feed   // latest; nil: none yet
-	lost   bool    // that there is no process has been said
+	link   *link   // nil while disconnected; run owns this field and those below
+	config *Config // last configuration; nil if this client does not control the process
+	fed    *feed   // latest keepalive; nil before the first
+	lost   bool    // the loss of the connection has been logged
 }
 
-// ClientOptions says how a Client works.
+// ClientOptions configures a Client.
 type ClientOptions struct {
-	Socket string // of the process
-	// Path is the program that starts it, Args are its arguments from its name
-	// on. Without a Path only a running process is spoken to.
+	Socket string // path of the watchdog process's socket
+	// Path is the program that runs the watchdog process, and Args are its arguments, including argv[0].
+	// If Path is empty, the client only connects to a process that is already running.
 	Path string
 	Args []string
-	// Log and Warn get what the client did without being asked.
+	// Log and Warn report what the client does on its own, such as reconnecting.
 	Log, Warn func(text string, args ...any)
 }
 
-// ask is a Configure, or a Disarm when config is nil.
+// ask is a Configure call passed to run, or a Disarm call if config is nil.
 type ask struct {
 	ctx    context.Context
 	config *Config
@@ -53,24 +53,24 @@ type reply struct {
 	err   error
 }
 
-// link is one connection.
+// link is one connection to the watchdog process.
 type link struct {
 	net.Conn
-	answers chan answer // closed when it has ended
+	answers chan answer // closed when the connection ends
 }
 
 const (
-	// startTime bounds the start of a process that died.
+	// startTime is the timeout for restarting a watchdog process that died.
 	startTime = 5 * time.Second
-	// retryTime is how often that is tried.
+	// retryTime is the interval between attempts to reconnect.
 	retryTime = time.Second
-	// answerTime bounds what a process may take to open its device.
+	// answerTime is the timeout for a reply. The process may have to open its device first.
 	answerTime = 15 * time.Second
 )
 
-// Dial finds the process, or starts it; then it waits until it answers, or ctx
-// ends. A process that cmand starts is in a session of its own and has cmand's
-// standard error and environment.
+// Dial connects to the watchdog process, starting it if necessary, and waits until it accepts the
+// connection or ctx ends. A process that Dial starts runs in its own session and inherits cmand's standard
+// error and environment.
 func Dial(ctx context.Context, o ClientOptions) (*Client, error) {
 	l, err := connect(ctx, o)
 	if err != nil {
@@ -82,8 +82,8 @@ func Dial(ctx context.Context, o ClientOptions) (*Client, error) {
 	return c, nil
 }
 
-// Configure names the managed VMs. It takes the process over from an earlier
-// client.
+// Configure sends the configuration, which names the managed VMs. It takes control of the watchdog process
+// from any earlier client.
 func (c *Client) Configure(ctx context.Context, config Config) (Armed, error) {
 	if err := config.check(); err != nil {
 		return Armed{}, err
@@ -91,8 +91,8 @@ func (c *Client) Configure(ctx context.Context, config Config) (Armed, error) {
 	return c.ask(ctx, &config)
 }
 
-// Feed says that this node is quorate and hears itself now, or that none of its
-// machines runs. It does not wait.
+// Feed sends a keepalive. The caller asserts either that this node is quorate and receives its own cluster
+// messages, or that none of its VMs is running. Feed does not block.
 func (c *Client) Feed() {
 	at := monotonic()
 	for {
@@ -102,20 +102,20 @@ func (c *Client) Feed() {
 		default:
 		}
 		select {
-		case <-c.feeds: // older
+		case <-c.feeds: // discard the older keepalive
 		default:
 		}
 	}
 }
 
-// Disarm ends the process, and the client.
+// Disarm makes the watchdog process exit and closes the client.
 func (c *Client) Disarm(ctx context.Context) error {
 	_, err := c.ask(ctx, nil)
 	c.Close()
 	return err
 }
 
-// Close leaves the process running: its time-out continues.
+// Close closes the client. The watchdog process keeps running, and so does its timeout.
 func (c *Client) Close() {
 	c.cancel()
 	c.wg.Wait()
@@ -138,7 +138,7 @@ func (c *Client) ask(ctx context.Context, config *Config) (Armed, error) {
 	}
 }
 
-// run owns the connection.
+// run is the client's event loop. It owns the connection.
 func (c *Client) run(ctx context.Context) {
 	defer func() {
 		if c.link != nil {
@@ -163,7 +163,7 @@ func (c *Client) run(ctx context.Context) {
 			if c.link != nil {
 				c.say(request{Version: protocol, Feed: c.fed})
 			}
-		case a, ok := <-answers: // nothing was asked
+		case a, ok := <-answers: // no request is pending, so this is an error or a disconnect
 			if !ok {
 				a.Error = "connection closed"
 			}
@@ -175,7 +175,7 @@ func (c *Client) run(ctx context.Context) {
 	}
 }
 
-// serve does what the user of the client asked for.
+// serve executes a Configure or Disarm call.
 func (c *Client) serve(ctx context.Context, a ask) {
 	if a.config != nil {
 		c.config = a.config
@@ -197,7 +197,7 @@ func (c *Client) serve(ctx context.Context, a ask) {
 	a.answer <- r
 }
 
-// request asks the process, and waits for its answer.
+// request sends config, or a disarm request if config is nil, and waits for the reply.
 func (c *Client) request(ctx context.Context, config *Config) (Armed, error) {
 	r := request{Version: protocol, Configure: config, Feed: c.fed, Said: monotonic()}
 	if config == nil {
@@ -229,8 +229,7 @@ func (c *Client) request(ctx context.Context, config *Config) (Armed, error) {
 	}
 }
 
-// say sends a message. Whoever reads so slowly that it would have to wait is
-// given up.
+// say sends a request. It drops the connection if the write fails or blocks for a second.
 func (c *Client) say(r request) error {
 	err := c.link.SetWriteDeadline(time.Now().Add(time.Second))
 	if err == nil {
@@ -242,8 +241,8 @@ func (c *Client) say(r request) error {
 	return err
 }
 
-// refused gives the connection up; the process goes to the other client if that
-// is why.
+// refused drops the connection after an error reply. If another client has taken over, this client gives
+// up control of the watchdog process.
 func (c *Client) refused(a answer) {
 	c.drop(errors.New(a.Error))
 	if a.Superseded {
@@ -260,7 +259,7 @@ func (c *Client) drop(err error) {
 	}
 }
 
-// restore configures the process as before, if this client owns it.
+// restore reconnects and sends the last configuration again, if this client controls the process.
 func (c *Client) restore(ctx context.Context) {
 	if c.config == nil {
 		return
@@ -285,11 +284,10 @@ func (c *Client) reconnect(ctx context.Context) error {
 	return err
 }
 
-// connect dials until a process answers or ctx ends. Where none listens it
-// starts the process; if that fails it tries again, for an old one may just be
-// ending.
+// connect dials until a watchdog process accepts or ctx ends. If nothing listens, it starts the process.
+// If the new process exits, it starts another, because an old one may still be shutting down.
 func connect(ctx context.Context, o ClientOptions) (*link, error) {
-	var child chan error // sends how it ended
+	var child chan error // receives the exit status of the started process
 	var ended error
 	for {
 		conn, err := net.Dial("unix", o.Socket)
@@ -320,7 +318,7 @@ func connect(ctx context.Context, o ClientOptions) (*link, error) {
 	}
 }
 
-// receive passes on what the process says.
+// receive forwards the process's replies to l.answers.
 func (l *link) receive() {
 	defer close(l.answers)
 	in := lines(l)
@@ -331,13 +329,13 @@ func (l *link) receive() {
 		}
 		select {
 		case l.answers <- a:
-		default: // not an answer to a request
+		default: // drop an unsolicited message
 		}
 	}
 }
 
-// spawn starts the process. It outlives its parent: a signal to cmand's
-// terminal or process group does not reach it.
+// spawn starts the watchdog process and returns a channel for its exit status. The process outlives its
+// parent: a signal to cmand's terminal or process group does not reach it.
 func spawn(o ClientOptions) (chan error, error) {
 	cmd := &exec.Cmd{Path: o.Path, Args: o.Args, Dir: "/"}
 	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
@@ -346,6 +344,6 @@ func spawn(o ClientOptions) (chan error, error) {
 		return nil, fmt.Errorf("cannot start the watchdog process: %w", err)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }() // for as long as it lives
+	go func() { ended <- cmd.Wait() }() // runs until the process exits
 	return ended, nil
 }

@@ -8,21 +8,21 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// device is an armed watchdog device (watchdog(4)). A goroutine of its own
-// pets it every third of its time-out: a driver may make a write wait.
+// device is an armed watchdog device (watchdog(4)). A separate goroutine writes a keepalive to it ("pets"
+// it) every third of its timeout, because a driver may block a write.
 type device struct {
 	path    string
-	asked   time.Duration // its time-out as it was asked for
-	timeout time.Duration // as the driver took it
+	asked   time.Duration // requested timeout
+	timeout time.Duration // timeout that the driver applied
 	fd      int
-	until   atomic.Int64  // pet it until then, in monotonic time
-	stop    chan struct{} // closed: pet it no more
-	stopped chan struct{} // closed when that is so
+	until   atomic.Int64  // monotonic time after which no keepalive is written
+	stop    chan struct{} // closed to stop the pet goroutine
+	stopped chan struct{} // closed when the pet goroutine has returned
 }
 
-// arm opens the device; that starts it. timeout is rounded up to seconds where
-// the driver counts in them, and what the driver made of it is kept. What
-// knows no ioctl, but takes writes, is taken to count as asked.
+// arm opens the device, which starts its timer. It rounds timeout up to whole seconds and records the
+// value that the driver applied. A device that accepts writes but no ioctls is assumed to use the
+// requested timeout.
 func arm(path string, timeout time.Duration, warn func(string, ...any)) (*device, error) {
 	fd, err := unix.Open(path, unix.O_WRONLY|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -30,7 +30,7 @@ func arm(path string, timeout time.Duration, warn func(string, ...any)) (*device
 	}
 	d := &device{path: path, fd: fd, asked: timeout, timeout: timeout, stop: make(chan struct{}), stopped: make(chan struct{})}
 	seconds := max(1, (timeout+time.Second-1)/time.Second)
-	// a driver may refuse to change it, or round it; the question tells what counts
+	// A driver may reject or round the new timeout, so read back the effective value.
 	serr := unix.IoctlSetPointerInt(fd, unix.WDIOC_SETTIMEOUT, int(seconds))
 	got, err := unix.IoctlGetUint32(fd, unix.WDIOC_GETTIMEOUT)
 	switch {
@@ -44,11 +44,11 @@ func arm(path string, timeout time.Duration, warn func(string, ...any)) (*device
 	return d, nil
 }
 
-// allow lets the device be petted for another half of its time-out, so that it
-// is not petted for long when the loop hangs.
+// allow permits keepalives for another half of the device's timeout. The limit ensures that they soon stop
+// if the event loop hangs.
 func (d *device) allow() { d.until.Store(int64(monotonic() + d.timeout/2)) }
 
-// forbid ends the petting for now.
+// forbid stops the keepalives until the next call of allow.
 func (d *device) forbid() { d.until.Store(0) }
 
 func (d *device) pet(warn func(string, ...any)) {
@@ -71,8 +71,7 @@ func (d *device) pet(warn func(string, ...any)) {
 	}
 }
 
-// disarm closes the device so that it counts no more, where its driver was not
-// configured never to stop (nowayout).
+// disarm closes the device and stops its timer, unless the driver is configured never to stop (nowayout).
 func (d *device) disarm() error {
 	close(d.stop)
 	<-d.stopped

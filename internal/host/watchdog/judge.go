@@ -2,53 +2,54 @@ package watchdog
 
 import "time"
 
-// judge decides what is to be done, without clock and processes. Its times are
-// those of CLOCK_MONOTONIC.
+// judge decides when to kill VMs and when to reboot. It reads no clock and touches no process. All its
+// points in time are CLOCK_MONOTONIC values.
 type judge struct {
-	timeout   time.Duration // T
-	fed       time.Duration // when cmand was last well
-	last      time.Duration // when look was last called
-	grace     time.Duration // until then nothing is done: this process had been asleep
+	timeout   time.Duration // T in the package comment
+	fed       time.Duration // time of cmand's latest keepalive
+	last      time.Duration // time of the latest call of look
+	grace     time.Duration // end of the grace period that follows a stall of this process
 	suspended bool          // Config.Suspended
-	graced    bool          // there has been a grace since fed
-	hungry    time.Duration // since then there is no food; 0: there is
-	runs      time.Duration // since then something runs, or may, though there is no food; 0: nothing does
+	graced    bool          // a grace period has been granted since the latest keepalive
+	hungry    time.Duration // when keepalives were first found overdue; 0 if they are not
+	runs      time.Duration // since when a VM or service may be running while hungry is set; 0 if none is
 }
 
-// sighting is what a look at the processes has found.
+// sighting is the result of one scan for running VMs and services.
 type sighting struct {
-	at   time.Duration // when it began
-	runs bool          // a managed VM runs, or it is unknown whether one does
+	at   time.Duration // when the scan began
+	runs bool          // a managed VM or service is running, or may be
 }
 
-// verdict is what is to be done now.
+// verdict lists the actions to take.
 type verdict struct {
-	pet    bool // the watchdog device
-	kill   bool // every machine
+	pet    bool // keep sending keepalives to the watchdog device
+	kill   bool // kill all managed VMs
 	reboot bool
 }
 
-// lateTime is how long this process may be kept from running before that
-// counts as sleep: it may have food waiting that it has not seen.
+// lateTime is the longest gap between calls of look that does not count as a stall of this process. After
+// a stall, keepalives may be waiting unread.
 const lateTime = 2 * time.Second
 
-// killTime is how often what runs without food is killed again.
+// killTime returns the interval at which VMs are killed again while keepalives are overdue.
 func (j *judge) killTime() time.Duration { return min(time.Second, j.timeout/10) }
 
-// feed takes food of the time at. Food may be old: after a sleep there is much
-// of it, the latest last, so that it does not end a grace.
+// feed records a keepalive that cmand sent at the given time. After a stall, many old keepalives arrive
+// before the latest one, so a keepalive does not end a grace period.
 func (j *judge) feed(at time.Duration) {
 	if at > j.fed {
 		j.fed, j.graced = at, false
 	}
 }
 
-// look is to be called every killTime at least; seen is the latest sighting.
+// look returns the actions to take. It must be called at least every killTime, with the latest scan result
+// in seen.
 //
-// After a sleep cmand has FeedTime to say that it is well, once: a host that
-// is slow all the time must not put off the end.
+// After a stall of this process, cmand gets a grace period of FeedTime to send a keepalive. It gets only
+// one, so that a host that is always slow cannot postpone the reboot forever.
 //
-// What appears after T is killed at once, and has T/4 to be gone.
+// A VM that appears after T is killed immediately and has T/4 to exit before the node reboots.
 func (j *judge) look(now time.Duration, seen sighting) verdict {
 	if j.last != 0 && now-j.last > lateTime && !j.graced {
 		j.grace, j.graced = now+FeedTime, true

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// protocol is the version of what is said on the socket: lines of JSON, one
-// message each. Feed is not answered.
+// protocol is the version of the socket protocol. Each message is one line of JSON. A feed request (a
+// keepalive) gets no reply.
 //
 //	> {"v":1,"configure":{"machines":["web"],"timeout":60000000000,"device":"/dev/watchdog","device_timeout":10000000000}}
 //	< {"v":1,"armed":{"device":true,"device_timeout":10000000000}}
@@ -20,48 +20,51 @@ import (
 //	< {"v":1}
 //	< {"v":1,"error":"what went wrong"}
 //
-// After an error the process hangs up.
+// The watchdog process closes the connection after an error.
 //
-// Durations are in nanoseconds; at is a time of CLOCK_MONOTONIC. With configure it is when
-// the last process was fed, from which a new one counts; said is when it was sent. A process that was started by
-// the cmand of another release may refuse all but disarm, which every version
-// understands: cmand then ends it and starts its own.
+// Durations are in nanoseconds; "at" and "said" are CLOCK_MONOTONIC times. In a configure request, "at" is
+// the time of the latest keepalive, from which a restarted process counts its timeout, and "said" is the
+// time at which the request was sent.
+//
+// A process started by the cmand of another release may reject every request except disarm, which all
+// versions understand. cmand then disarms that process and starts its own.
 const protocol = 1
 
-// maxMessage bounds a line, in bytes.
+// maxMessage is the maximum length of a line, in bytes.
 const maxMessage = 1 << 20
 
-// minTimeout and maxTimeout bound T and W.
+// minTimeout and maxTimeout are the limits for Config.Timeout and Config.DeviceTimeout.
 const (
 	minTimeout = 100 * time.Millisecond
 	maxTimeout = 24 * time.Hour
 )
 
-// request is what a client says: one of the three, or the first two.
+// request is a message from a client. It has one of Configure, Feed and Disarm, or both Configure and
+// Feed.
 type request struct {
 	Version   int       `json:"v"`
 	Configure *Config   `json:"configure,omitempty"`
 	Feed      *feed     `json:"feed,omitempty"`
 	Disarm    *struct{} `json:"disarm,omitempty"`
-	// Said tells the latest of several configures, whichever is read first; 0: an
-	// earlier release does not say.
+	// Said is the time at which a configure request was sent. It identifies the latest of several
+	// requests, in whatever order they are read. Earlier releases omit it, which gives 0.
 	Said time.Duration `json:"said,omitempty"`
 }
 
 type feed struct {
-	At time.Duration `json:"at"` // when cmand was well
+	At time.Duration `json:"at"` // when cmand sent the keepalive
 }
 
-// answer is what the process says.
+// answer is a reply from the watchdog process.
 type answer struct {
 	Version int    `json:"v"`
 	Armed   *Armed `json:"armed,omitempty"`
 	Error   string `json:"error,omitempty"`
-	// Superseded says that another client has configured since.
+	// Superseded means that another client has taken control of the process.
 	Superseded bool `json:"superseded,omitempty"`
 }
 
-// check says what is wrong with a request.
+// check returns an error if the request is invalid.
 func (r request) check() error {
 	switch {
 	case r.Disarm != nil:
@@ -93,7 +96,7 @@ func lines(r io.Reader) *bufio.Scanner {
 	return s
 }
 
-// next reads the next message into m; io.EOF says that there are no more.
+// next reads the next message into m. It returns io.EOF at the end of the input.
 func next(s *bufio.Scanner, m any) error {
 	if !s.Scan() {
 		if s.Err() != nil {

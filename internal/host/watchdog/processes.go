@@ -16,13 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Processes finds the QEMU processes of this PID name space, without libvirt.
-// The zero value is ready; it may be used by several goroutines.
+// Processes finds the QEMU processes in this PID namespace without using libvirt. The zero value is ready
+// to use, and it is safe for concurrent use.
 //
-// It holds a pidfd of each QEMU from when it was first seen until its last
-// thread has ended: a number that was given to another process is not mistaken
-// for it, and a machine stays known when its memory map is locked for good, as
-// of a process in state D.
+// It holds a pidfd for each QEMU from first sight until the last thread has exited. A reused PID is
+// therefore never mistaken for the QEMU. A VM also stays known if its memory map is locked permanently, as
+// can happen to a process in state D.
 type Processes struct {
 	mu      sync.Mutex
 	known   map[int]*qemu       // by pid
@@ -31,23 +30,23 @@ type Processes struct {
 	kill    func(q *qemu) error
 }
 
-// qemu is a QEMU that has not ended.
+// qemu is a QEMU process that has not exited.
 type qemu struct {
 	pid  int
-	name string // of the guest
+	name string // guest name
 	fd   int    // pidfd
-	told bool   // its killing has been logged
+	told bool   // the kill has been logged
 }
 
-// readTime bounds the reading of one command line.
+// readTime is the timeout for reading one command line.
 const readTime = 100 * time.Millisecond
 
-// maxCmdline bounds what is read of a command line, in bytes.
+// maxCmdline limits how much of a command line is read, in bytes.
 const maxCmdline = 1 << 20
 
-// Running returns the pids of the QEMUs that run the machines of these names,
-// sorted. The error says that there may be more; none of it means that a
-// machine does not run. It returns within seconds, whatever hangs.
+// Running returns the sorted pids of the QEMU processes that run the named VMs. An error means that the
+// list may be incomplete, so the caller must not conclude that any VM is stopped. Running returns within
+// seconds even if processes hang.
 func (p *Processes) Running(names []string) ([]int, error) {
 	found, err := p.find(names)
 	var pids []int
@@ -57,7 +56,7 @@ func (p *Processes) Running(names []string) ([]int, error) {
 	return pids, err
 }
 
-// Kill ends those that Running returns, and returns the pids that it has killed.
+// Kill kills the processes that Running would return, and returns the pids that it killed.
 func (p *Processes) Kill(names []string) ([]int, error) {
 	found, err := p.find(names)
 	var pids []int
@@ -71,7 +70,7 @@ func (p *Processes) Kill(names []string) ([]int, error) {
 	return pids, err
 }
 
-// find is Running with what is needed to kill them.
+// find is like Running but returns the handles needed to kill the processes.
 func (p *Processes) find(names []string) ([]*qemu, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -112,7 +111,7 @@ func (p *Processes) find(names []string) ([]*qemu, error) {
 	return found, errors.Join(unknown...)
 }
 
-// listed returns the pids in /proc. It must be that of this name space.
+// listed returns the pids in /proc. It fails if /proc belongs to another PID namespace.
 func listed() ([]int, error) {
 	self, err := os.Readlink("/proc/self")
 	if err != nil {
@@ -139,10 +138,10 @@ func listed() ([]int, error) {
 	return pids, nil
 }
 
-// identify adds the process to the known ones if it is a QEMU that this process
-// may see. The error says that it may be one.
+// identify adds the process to p.known if it is a QEMU in this PID namespace. An error means that the
+// process may be a QEMU but could not be identified.
 func (p *Processes) identify(pid int) error {
-	fd, err := unix.PidfdOpen(pid, 0) // before anything is read of it
+	fd, err := unix.PidfdOpen(pid, 0) // pin the process before reading anything about it
 	// EINVAL: the process has exited, but its PID still names a process group or session.
 	if err == unix.ESRCH || err == unix.EINVAL {
 		return nil
@@ -165,9 +164,9 @@ func (p *Processes) identify(pid int) error {
 	return nil
 }
 
-// cmdline reads a command line, and reports false when that takes too long:
-// the kernel waits for the lock of the process's memory map. The reading goes
-// on then, and a later call has what it brought.
+// cmdline reads a process's command line. It returns false if the read takes too long, which happens while
+// the kernel waits for the lock on the process's memory map. The read then continues in the background,
+// and a later call returns its result.
 func (p *Processes) cmdline(pid int) ([]byte, bool) {
 	ch := p.pending[pid]
 	wait := time.Duration(0)
@@ -179,7 +178,7 @@ func (p *Processes) cmdline(pid int) ([]byte, bool) {
 			read = readCmdline
 		}
 		go func() {
-			data, _ := read(pid) // of a process that has ended there is none
+			data, _ := read(pid) // an exited process has no command line
 			ch <- data
 		}()
 	}
@@ -218,8 +217,8 @@ func readCmdline(pid int) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-// guest returns the name of the guest in QEMU's command line; false when that
-// is not QEMU's. A comma in the name is doubled there (qemu(1), -name).
+// guest returns the guest name in a QEMU command line. isQEMU is false if the command line belongs to
+// another program. QEMU's syntax doubles a comma in the name (qemu(1), -name).
 func guest(cmdline []byte) (name string, isQEMU bool) {
 	argv := strings.Split(strings.TrimSuffix(string(cmdline), "\x00"), "\x00")
 	base := filepath.Base(argv[0])
@@ -243,9 +242,9 @@ func guest(cmdline []byte) (name string, isQEMU bool) {
 	return name, true
 }
 
-// options splits a list at its single commas.
+// options splits a QEMU option list at commas. A doubled comma stands for a literal one.
 func options(list string) []string {
-	const comma = "\x00" // cannot be in an argument
+	const comma = "\x00" // NUL cannot occur in an argument
 	split := strings.Split(strings.ReplaceAll(list, ",,", comma), ",")
 	for i := range split {
 		split[i] = strings.ReplaceAll(split[i], comma, ",")
@@ -253,15 +252,15 @@ func options(list string) []string {
 	return split
 }
 
-// looksLikeQEMU goes by the process's short name, which can always be read.
+// looksLikeQEMU reports whether the process's short name (comm), which is always readable, is that of a
+// QEMU.
 func looksLikeQEMU(pid int) bool {
 	comm, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
 	return err == nil && (bytes.HasPrefix(comm, []byte("qemu-system-")) || bytes.HasPrefix(comm, []byte("qemu-kvm")))
 }
 
-// here reports whether the process is in this PID name space; those of containers
-// can be seen, but are not this cluster's. What has no name space any more has
-// ended.
+// here reports whether the process is in this PID namespace. Processes in containers are visible but do
+// not belong to this cluster. A process without a namespace has exited.
 func here(pid int) bool {
 	ours, err := os.Readlink("/proc/self/ns/pid")
 	its, err2 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
@@ -271,7 +270,7 @@ func here(pid int) bool {
 	return err != nil || err2 != nil || ours == its
 }
 
-// ended reports whether no thread of the process behind the pidfd is left.
+// ended reports whether all threads of the process behind the pidfd have exited.
 func ended(pidfd int) bool {
 	fds := []unix.PollFd{{Fd: int32(pidfd), Events: unix.POLLIN}}
 	for {
@@ -282,9 +281,9 @@ func ended(pidfd int) bool {
 	}
 }
 
-// end kills what find has found; what has ended meanwhile is no error.
+// end kills a process that find returned. It is not an error if the process has already exited.
 func (p *Processes) end(q *qemu) error {
-	p.mu.Lock() // the pidfd must not be closed meanwhile
+	p.mu.Lock() // keeps find from closing the pidfd
 	defer p.mu.Unlock()
 	if p.known[q.pid] != q {
 		return nil

@@ -11,17 +11,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// initialPIDNamespace is the inode number of the host's own PID name space
-// (PROC_PID_INIT_INO of the kernel's proc_ns.h).
+// initialPIDNamespace is the inode number of the host's initial PID namespace (PROC_PID_INIT_INO in the
+// kernel's proc_ns.h).
 const initialPIDNamespace = "pid:[4026531836]"
 
-// sysrqTime is how long reboot(2) may take: it shuts devices down, and a
-// sick one may hang.
+// sysrqTime is how long reboot(2) may take before sysrq is tried. reboot(2) shuts devices down, and a
+// faulty device may hang.
 const sysrqTime = 5 * time.Second
 
-// reboot resets this host without a sync, and returns only when it cannot. In
-// a PID name space of its own it ends that name space (reboot(2)); sysrq would
-// hit the host around it and is left alone there.
+// reboot resets this host without a sync and returns only on failure. Inside a child PID namespace,
+// reboot(2) terminates only that namespace. sysrq is not used there, because it would reset the enclosing
+// host.
 func reboot() error {
 	refused := make(chan error, 1)
 	go func() { refused <- unix.Reboot(unix.LINUX_REBOOT_CMD_RESTART) }()
@@ -38,16 +38,16 @@ func reboot() error {
 	return errors.Join(err, os.WriteFile("/proc/sysrq-trigger", []byte("b"), 0))
 }
 
-// Reboot resets this host as [Serve] does, for a resource that must not go on where
-// it cannot be stopped.
+// Reboot resets this host in the same way as [Serve]. It is meant for a resource that must not keep
+// running but cannot be stopped.
 func Reboot() error { return reboot() }
 
-// Harden prepares a process for [Serve]. Signals to end it are ignored: it ends
-// when it is disarmed. It stays able to work when memory or disk are not: its
-// code is read and kept in memory, and the kernel ends others before it when
-// memory is short. The error says what of it failed.
+// Harden prepares the calling process for [Serve]. Termination signals are ignored, because the process
+// should exit only when it is disarmed. To keep working when memory is short or the disk fails, the
+// process locks its code into memory and exempts itself from the OOM killer. The error lists the steps
+// that failed.
 func Harden() error {
-	// SIGPIPE: the log may go to a pipe whose reader has died with cmand
+	// SIGPIPE is included because the log may go to a pipe whose reader died with cmand.
 	signal.Ignore(unix.SIGTERM, unix.SIGINT, unix.SIGHUP, unix.SIGPIPE)
 	err := os.WriteFile("/proc/self/oom_score_adj", []byte("-1000"), 0)
 	maps, merr := os.ReadFile("/proc/self/maps")
@@ -62,7 +62,7 @@ func Harden() error {
 			break
 		}
 	}
-	// the rest only as it is used: Go reserves far more
+	// Lock all other pages only once they are touched, because Go reserves far more than it uses.
 	merr = errors.Join(merr, unix.Mlockall(unix.MCL_CURRENT|unix.MCL_FUTURE|unix.MCL_ONFAULT))
 	if merr != nil {
 		err = errors.Join(err, fmt.Errorf("cannot lock memory: %v", merr))

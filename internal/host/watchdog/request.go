@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// conn is one client.
+// conn is the connection of one client.
 type conn struct {
 	net.Conn
-	superseded bool // the loop's: another has configured since
+	superseded bool // another client has taken over; owned by the event loop
 }
 
-// converse serves one client until it hangs up, or is wrong; the error says in
-// what, and the client has been told.
+// converse serves one client until it disconnects or a request fails. In the second case, converse sends
+// the error to the client and also returns it.
 func (p *process) converse(c *conn) error {
 	in := lines(c)
 	for {
@@ -37,8 +37,8 @@ func (p *process) converse(c *conn) error {
 			a = &answer{Version: protocol, Error: err.Error(), Superseded: err == errSuperseded}
 		}
 		if a != nil {
-			_ = c.SetWriteDeadline(time.Now().Add(time.Second)) // if that fails the write will
-			_ = send(c, *a)                                     // it need not be there any more
+			_ = c.SetWriteDeadline(time.Now().Add(time.Second)) // if this fails, so does the write
+			_ = send(c, *a)                                     // the client may have disconnected
 		}
 		if err != nil {
 			return err
@@ -50,10 +50,10 @@ func (p *process) converse(c *conn) error {
 	}
 }
 
-// errSuperseded is for a cmand that another one has taken over from.
+// errSuperseded is sent to a cmand after another cmand has taken control of the process.
 var errSuperseded = errors.New("another cmand has taken over the watchdog process")
 
-// handle does what a checked request asks for.
+// handle executes a validated request.
 func (p *process) handle(c *conn, r request) (*answer, error) {
 	switch {
 	case r.Disarm != nil:
@@ -72,7 +72,7 @@ func (p *process) handle(c *conn, r request) (*answer, error) {
 	return nil, err
 }
 
-// ask has the loop run f, unless it has ended.
+// ask runs f on the event loop and waits for it. It does nothing if the loop has exited.
 func (p *process) ask(f func()) {
 	done := make(chan struct{})
 	select {
@@ -82,9 +82,10 @@ func (p *process) ask(f func()) {
 	}
 }
 
-// configure takes c over as the client that feeds, unless a later one has come already: after
-// this process stood still, all that a client has tried meanwhile is read at once. Its coming
-// is no food, but for the first that does not know of any.
+// configure applies a configuration and makes c the client whose keepalives count. It rejects a request
+// that is older than the last one applied: after this process has stalled, all attempts that a client made
+// in the meantime are read at once, in any order. The request itself does not count as a keepalive, except
+// that the first one starts the timeout if it carries no keepalive.
 func (p *process) configure(c *conn, r request) (*answer, error) {
 	config, latest := *r.Configure, r.Feed
 	var err error
@@ -117,8 +118,8 @@ func (p *process) configure(c *conn, r request) (*answer, error) {
 	return &answer{Version: protocol, Armed: &armed}, nil
 }
 
-// rearm opens the device that the configuration names, unless it is open. What
-// cannot be opened is said once.
+// rearm opens the configured watchdog device unless it is already open with the same settings. A repeated
+// failure to open it is logged only once.
 func (p *process) rearm(config Config) Armed {
 	p.change.Lock()
 	defer p.change.Unlock()
@@ -146,7 +147,7 @@ func (p *process) rearm(config Config) Armed {
 	return Armed{Device: true, DeviceTimeout: d.timeout}
 }
 
-// unarm closes the device, if there is one. The caller holds change.
+// unarm disarms and closes the device, if one is open. The caller holds p.change.
 func (p *process) unarm() {
 	d := p.device.Swap(nil)
 	if d == nil {
@@ -157,7 +158,7 @@ func (p *process) unarm() {
 	}
 }
 
-// disarm ends the process, once it has been answered.
+// disarm handles a disarm request. The process exits after the reply has been sent.
 func (p *process) disarm(c *conn) (*answer, error) {
 	var err error
 	p.ask(func() {
@@ -167,7 +168,7 @@ func (p *process) disarm(c *conn) (*answer, error) {
 		case p.rebooting:
 			err = errors.New("this node is being rebooted")
 		default:
-			p.names = nil // no VM is managed any more
+			p.names = nil // stop managing VMs
 			p.kills.Store(false)
 		}
 	})

@@ -8,42 +8,43 @@ import (
 	"time"
 )
 
-// Options says what a process works with.
+// Options configures Serve.
 type Options struct {
-	// Socket is where cmand is answered: only its own user, and root.
+	// Socket is the path on which Serve listens for cmand. Only root and the process's own user may
+	// connect.
 	Socket string
-	// Log and Warn may be slow: what they do not take in time is not said.
+	// Log and Warn may be slow. Messages are dropped if they cannot keep up.
 	Log, Warn func(text string, args ...any)
 
-	processes *Processes   // tests: another way to read and kill
-	reboot    func() error // tests: not this host
+	processes *Processes   // lets tests replace how processes are read and killed
+	reboot    func() error // lets tests avoid rebooting the host
 }
 
-// process is a running Serve.
+// process is the state of a running Serve.
 type process struct {
 	o         Options
-	asks      chan func()   // run by the loop
-	looks     chan []string // for machines of these names; at most one is waiting
-	sightings chan sighting // what they found
-	lines     chan line     // for the log
-	disarmed  chan struct{} // closed: it is over
-	ended     chan struct{} // closed when the loop has ended
+	asks      chan func()   // functions for the event loop to run
+	looks     chan []string // scan requests with the VM names; at most one is queued
+	sightings chan sighting // scan results
+	lines     chan line     // queued log messages
+	disarmed  chan struct{} // closed after a successful disarm request
+	ended     chan struct{} // closed when the event loop has exited
 	over      sync.Once
 
-	judge  judge    // the loop's, as all below
-	names  []string // nil: not configured yet
+	judge  judge    // the event loop owns this group of fields
+	names  []string // managed VMs; nil while not configured
 	seen   sighting
-	feeder *conn         // whose food counts: the latest that configured
-	said   time.Duration // when that sent it
+	feeder *conn         // client whose keepalives count: the last to configure
+	said   time.Duration // when feeder sent its configuration
 	state  state
-	// rebooting is set once: the node is to end, whatever comes.
+	// rebooting is never cleared: once it is set, the node reboots whatever happens.
 	rebooting bool
 
-	kills  atomic.Bool            // what is found is to be killed, now
-	folder atomic.Pointer[string] // Config.Services; nil: not configured
-	device atomic.Pointer[device] // nil: none
-	change sync.Mutex             // of device: its driver may take time
-	noted  string                 // why there is no device: said already
+	kills  atomic.Bool            // VMs that a scan finds must be killed
+	folder atomic.Pointer[string] // Config.Services; nil while not configured
+	device atomic.Pointer[device] // nil if no device is open
+	change sync.Mutex             // serializes opening and closing device, which can be slow
+	noted  string                 // last logged error from opening the device
 }
 
 type line struct {
@@ -52,17 +53,18 @@ type line struct {
 	args []any
 }
 
-// state is what was logged last.
+// state is the condition that was logged last.
 type state int
 
 const (
 	fed     state = iota
-	killing       // no food
-	clear         // no food, and nothing runs
+	killing       // keepalives are overdue, and VMs are being killed
+	clear         // keepalives are overdue, but nothing is running
 )
 
-// Serve works until it is disarmed, which gives nil, or ctx ends. The error
-// says that it cannot listen: another process is there, for example.
+// Serve runs the watchdog process. It returns nil when it is disarmed, and the context's cause when ctx
+// ends. It also returns an error if it cannot listen, for example because another watchdog process is
+// running.
 func Serve(ctx context.Context, o Options) error {
 	if o.processes == nil {
 		o.processes = &Processes{}
@@ -88,7 +90,7 @@ func Serve(ctx context.Context, o Options) error {
 	return err
 }
 
-// loop owns the judge. It waits for nothing.
+// loop is the event loop. It owns the judge and does no work that can block.
 func (p *process) loop(ctx context.Context) error {
 	tick := p.tick()
 	ticker := time.NewTicker(tick)
@@ -121,9 +123,9 @@ func (p *process) tick() time.Duration {
 	return min(250*time.Millisecond, p.judge.timeout/20)
 }
 
-// act carries a verdict out.
+// act executes a verdict.
 func (p *process) act(v verdict) {
-	v.reboot = v.reboot || p.rebooting // there is no way back
+	v.reboot = v.reboot || p.rebooting // a reboot cannot be canceled
 	if d := p.device.Load(); d != nil {
 		if v.pet && !v.reboot {
 			d.allow()
@@ -142,7 +144,7 @@ func (p *process) act(v verdict) {
 	every := p.judge.killTime()
 	p.kills.Store(v.kill || v.reboot)
 	if !p.kills.Load() {
-		every *= 10 // to know each process's VM, should the memory maps be locked later
+		every *= 10 // keep scanning, to identify each VM before its memory map can become locked
 	}
 	if p.seen.at == 0 || monotonic()-p.seen.at >= every {
 		select {
@@ -152,7 +154,7 @@ func (p *process) act(v verdict) {
 	}
 }
 
-// tell logs what has changed.
+// tell logs a change of state.
 func (p *process) tell(v verdict) {
 	now := fed
 	switch {
@@ -179,22 +181,23 @@ func (p *process) unfed() time.Duration {
 	return (monotonic() - p.judge.fed).Round(100 * time.Millisecond)
 }
 
-// end reboots, as soon as the log has had a moment to say why. It tries for
-// ever; the device is not petted meanwhile.
+// end reboots the node after a short delay that lets the reason reach the log. It retries forever, and the
+// watchdog device gets no keepalives in the meantime.
 func (p *process) end() {
 	time.Sleep(100 * time.Millisecond)
 	for {
 		err := p.o.reboot()
 		p.say(p.o.Warn, "the reboot of this node failed; retrying", "err", err)
 		select {
-		case <-p.ended: // in tests
+		case <-p.ended: // happens in tests
 			return
 		case <-time.After(time.Second):
 		}
 	}
 }
 
-// looker looks at the processes, and kills, off the loop: either may take time.
+// looker scans for running VMs and services and kills the VMs when required. It runs outside the event
+// loop because both steps can be slow.
 func (p *process) looker() {
 	said, told := "", ""
 	for {
@@ -211,7 +214,7 @@ func (p *process) looker() {
 			p.say(p.o.Warn, said)
 		}
 		for _, q := range found {
-			if !p.kills.Load() { // the look may have taken long
+			if !p.kills.Load() { // the verdict may have changed during a slow scan
 				break
 			}
 			kerr := p.o.processes.end(q)
@@ -235,7 +238,7 @@ func (p *process) looker() {
 	}
 }
 
-// services are those that may run here.
+// services returns the services that may be running on this node.
 func (p *process) services() ([]string, error) {
 	if folder := p.folder.Load(); folder != nil {
 		return Services(*folder)
@@ -243,7 +246,7 @@ func (p *process) services() ([]string, error) {
 	return nil, nil
 }
 
-// logger passes lines on. At the end it says what is left.
+// logger writes the queued log messages. It drains the queue before it returns.
 func (p *process) logger() {
 	for {
 		select {
@@ -261,7 +264,7 @@ func (p *process) logger() {
 	}
 }
 
-// say does not block.
+// say queues a log message. It drops the message if the queue is full, so it never blocks.
 func (p *process) say(to func(string, ...any), text string, args ...any) {
 	select {
 	case p.lines <- line{to, text, args}:

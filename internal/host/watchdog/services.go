@@ -8,16 +8,16 @@ import (
 	"strings"
 )
 
-// Services are the names of the services that may run here, of a folder as
-// Config.Services names it; none without a folder. The error says that there may be
-// more.
+// Services returns the names of the services that may be running on this node, according to the given
+// directory (see Config.Services). It returns none if the path is empty or does not exist. An error means
+// that the list may be incomplete.
 func Services(folder string) ([]string, error) {
 	if folder == "" {
 		return nil, nil
 	}
 	files, err := os.ReadDir(folder)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil // none was ever started
+		return nil, nil // no service has ever been started
 	}
 	var names []string
 	for _, f := range files {

@@ -13,15 +13,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// unixSocket is where cmand finds the process.
+// unixSocket is the socket on which the watchdog process listens for cmand.
 type unixSocket struct {
 	*net.UnixListener
 	socket string
-	file   fs.FileInfo // of the socket
+	file   fs.FileInfo // identifies the socket file
 	lock   *os.File
 }
 
-// open makes the socket, unless another process has it.
+// open creates the socket. It fails if another process holds the socket's lock file.
 func open(socket string) (*unixSocket, error) {
 	lock, err := own(socket + ".lock")
 	if err != nil {
@@ -42,7 +42,7 @@ func (d *unixSocket) listen() (err error) {
 	if d.UnixListener, err = net.ListenUnix("unix", &net.UnixAddr{Name: d.socket, Net: "unix"}); err != nil {
 		return err
 	}
-	d.SetUnlinkOnClose(false) // it may be another's by then
+	d.SetUnlinkOnClose(false) // the path may belong to another process by then
 	if err = os.Chmod(d.socket, 0o600); err == nil {
 		d.file, err = os.Lstat(d.socket)
 	}
@@ -52,8 +52,8 @@ func (d *unixSocket) listen() (err error) {
 	return err
 }
 
-// again restores a socket that was removed, and its lock if that was removed
-// as well. Another process that has come meanwhile has that.
+// again recreates a socket that was removed, and also the lock file if that was removed too. It fails if
+// another process has taken the new lock file in the meantime.
 func (d *unixSocket) again() (*unixSocket, error) {
 	ours, err := d.lock.Stat()
 	if there, terr := os.Stat(d.socket + ".lock"); err == nil && terr == nil && os.SameFile(ours, there) {
@@ -66,7 +66,8 @@ func (d *unixSocket) again() (*unixSocket, error) {
 	return open(d.socket)
 }
 
-// close removes the socket if this process made it.
+// close closes the socket and releases the lock. It removes the socket file only if this process created
+// it.
 func (d *unixSocket) close() {
 	if file, err := os.Lstat(d.socket); err == nil && os.SameFile(file, d.file) {
 		os.Remove(d.socket)
@@ -75,9 +76,9 @@ func (d *unixSocket) close() {
 	d.lock.Close()
 }
 
-// serveSocket answers at the socket until the loop has ended. When the socket was
-// removed, with its folder perhaps, it is restored: a cmand that is started
-// later would find none, start another process, and this one would go unfed.
+// serveSocket accepts clients until the event loop exits. If the socket or its directory is removed, it
+// recreates them. Otherwise a cmand started later would find no socket and start a second watchdog
+// process, and this one would get no more keepalives.
 func (p *process) serveSocket(d *unixSocket, wg *sync.WaitGroup) {
 	wg.Go(func() { p.accept(d, wg) })
 	ticker := time.NewTicker(time.Second)
@@ -104,7 +105,7 @@ func (p *process) serveSocket(d *unixSocket, wg *sync.WaitGroup) {
 	}
 }
 
-// own takes the lock that says that this process is the only one.
+// own takes the file lock that ensures that only one watchdog process runs.
 func own(path string) (*os.File, error) {
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
@@ -127,7 +128,7 @@ func (p *process) accept(l net.Listener, wg *sync.WaitGroup) {
 			select {
 			case <-p.ended:
 				return
-			case <-time.After(100 * time.Millisecond): // no descriptors, perhaps
+			case <-time.After(100 * time.Millisecond): // possibly out of file descriptors
 				continue
 			}
 		}
@@ -152,7 +153,7 @@ func (p *process) accept(l net.Listener, wg *sync.WaitGroup) {
 	}
 }
 
-// trusted reports whether the peer is of this process's user, or root.
+// trusted reports whether the peer runs as root or as the same user as this process.
 func trusted(c net.Conn) bool {
 	raw, err := c.(*net.UnixConn).SyscallConn()
 	if err != nil {

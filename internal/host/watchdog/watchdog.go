@@ -1,18 +1,17 @@
-// Package watchdog resets a node that has lost its quorum: a process beside
-// cmand, as sbd's inquisitor is, that cmand feeds as long as its node is quorate
-// and hears itself in the ring, or runs nothing.
+// Package watchdog resets a node that has lost quorum and cannot stop its VMs and services. The watchdog
+// is a separate process next to cmand, like sbd's inquisitor. cmand sends it keepalives ("feeds" it) as
+// long as the node is quorate and receives its own cluster messages, or runs nothing.
 //
-// With T the time-out of its configuration (cluster.conf: <rm
-// inquorate_timeout>) and no food for T/2 it kills the node's machines, which
-// it finds without libvirt (processes.go). What still runs after T, or may
-// run, costs the node a reset: the watchdog device (watchdog(4)) is not petted
-// any more, and reboot(2) is called, without a sync. Where the kernel is too
-// sick for that, the device resets the node after its own time-out W. So
-// nothing runs T after the last food, or T + W where only the device was left.
+// Let T be the configured timeout (cluster.conf: <rm inquorate_timeout>). After T/2 without a keepalive,
+// the process kills the node's VMs, which it finds without libvirt (processes.go). If anything is or may
+// be still running after T, it resets the node: it stops writing to the watchdog device (watchdog(4)) and
+// calls reboot(2) without a sync. If the kernel cannot reboot, the device resets the node after its own
+// timeout W. Thus nothing is running T after the last keepalive, or T + W if the device had to reset the
+// node.
 //
-// [Serve] is the process, [Client] is cmand's end of its socket. The process
-// outlives cmand: a cmand that was killed costs nothing when it is back within
-// T/2. What is decided is in judge.go, without clock and processes.
+// [Serve] runs the process, and [Client] is cmand's connection to it. The process outlives cmand, so
+// killing cmand has no effect if it is back within T/2. The decision logic is in judge.go, which reads no
+// clock and touches no process.
 package watchdog
 
 import (
@@ -23,44 +22,44 @@ import (
 
 // Config is what a Client asks the process to do.
 type Config struct {
-	// VMs are the guests that may not run here without food, by the name
-	// that QEMU was given. All other QEMUs are left alone.
+	// VMs lists the guests to kill when keepalives stop, by the name on QEMU's command line. Other QEMU
+	// processes are left alone.
 	VMs []string `json:"machines"`
-	// Services is the folder with a file NAME.json for each service that may run
-	// here, "" for none. They cannot be killed: where one is left after T, or cmand
-	// does not live to stop it, the node is reset.
+	// Services is a directory with one file NAME.json for each service that may be running on this node,
+	// or "" for none. The watchdog cannot kill services. It resets the node if one remains after T, for
+	// example because cmand died before it could stop the service.
 	Services string `json:"services,omitempty"`
 	// Suspended is set in maintenance mode: the timeout never expires.
 	Suspended bool `json:"suspended,omitempty"`
-	// Timeout is T, between 100 ms and a day.
+	// Timeout is T in the package comment. It must be between 100 ms and a day.
 	Timeout time.Duration `json:"timeout"`
 	// Device is the watchdog device, "" for none.
 	Device string `json:"device"`
-	// DeviceTimeout is W. Drivers count in whole seconds, and may round.
+	// DeviceTimeout is the timeout of the watchdog device (W). Drivers use whole seconds and may round it.
 	DeviceTimeout time.Duration `json:"device_timeout"`
 }
 
-// Armed says what the process has in hand.
+// Armed describes the protection that the watchdog process provides after Configure.
 type Armed struct {
-	// Device tells whether the watchdog device is open. It is not where there
-	// is none, or another program has it; the process works without.
+	// Device reports whether the watchdog device is open. It is false if there is no device or another
+	// program holds it. The process then works without the device.
 	Device bool `json:"device"`
-	// DeviceTimeout is W as the driver took it; 0 without a device.
+	// DeviceTimeout is the timeout that the driver applied, or 0 without a device.
 	DeviceTimeout time.Duration `json:"device_timeout"`
-	// Services says that the process looks for services: one of an earlier release
+	// Services reports whether the process checks for running services. A process of an earlier release
 	// does not.
 	Services bool `json:"services,omitempty"`
 }
 
-// FeedTime is how often at least a healthy cmand feeds.
+// FeedTime is the maximum interval between keepalives from a healthy cmand.
 const FeedTime = 3 * time.Second
 
-// monotonic is the time of CLOCK_MONOTONIC, which is the same in all
-// processes of a host and stands still while the host is suspended.
+// monotonic returns the time of CLOCK_MONOTONIC, which is the same for all processes on a host and does
+// not advance while the host is suspended.
 func monotonic() time.Duration {
 	var ts unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &ts); err != nil {
-		panic("no monotonic clock: " + err.Error()) // there is none without it on Linux
+		panic("no monotonic clock: " + err.Error()) // Linux always has this clock
 	}
 	return time.Duration(ts.Nano())
 }
