@@ -16,15 +16,14 @@ import (
 )
 
 const (
-	// resolveInterval is after how long names that did not resolve are asked for
-	// again.
+	// resolveInterval is the default interval between lookups of names that did not resolve.
 	resolveInterval = 10 * time.Second
-	// applyTime bounds one attempt to have corosync know its settings.
+	// applyTime is the timeout for one attempt to apply a configuration to corosync.
 	applyTime = 40 * time.Second
-	// toolTime bounds corosync-cfgtool: it waits for corosync without end.
+	// toolTime is the timeout for corosync-cfgtool, which would otherwise wait for corosync forever.
 	toolTime = 30 * time.Second
-	// takeOverTime bounds the reload of a corosync that runs already, before this
-	// node is back in the channel.
+	// takeOverTime is the timeout for reloading an already running corosync. That reload happens before
+	// this node rejoins the process group.
 	takeOverTime = 5 * time.Second
 )
 
@@ -34,8 +33,8 @@ func (o Options) note(text string) {
 	}
 }
 
-// locate finds the addresses of all nodes; trouble is what does not resolve, and
-// what that means, in words.
+// locate resolves the addresses of all nodes. trouble is a message for the administrator that describes
+// any failed lookup or MTU conflict and its consequence.
 func (c *Corosync) locate(ctx context.Context, s RingConfig) (at Addresses, failed map[string]error, trouble string) {
 	at, failed = locate(ctx, c.resolve, s.names(), c.addresses(), len(s.Nodes) == 1)
 	var said []string
@@ -61,14 +60,15 @@ func (c *Corosync) locate(ctx context.Context, s RingConfig) (at Addresses, fail
 	return at, failed, strings.Join(said, "; ")
 }
 
-// addresses are those that the names have or had.
+// addresses returns the last known address of each name.
 func (c *Corosync) addresses() Addresses {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return maps.Clone(c.known)
 }
 
-// report notes what is wrong, once, and when nothing is any more.
+// report passes a problem to Options.Note, unless it was the last one reported. An empty text means that
+// the previous problem has been resolved.
 func (c *Corosync) report(text string) {
 	c.mu.Lock()
 	before := c.reported
@@ -83,8 +83,9 @@ func (c *Corosync) report(text string) {
 	}
 }
 
-// recordApplied notes what corosync was given. The next cmand goes by its addresses as
-// long as it runs, and by the latest after a boot.
+// recordApplied records the configuration and addresses that corosync was given. A restarted cmand uses
+// those addresses (saved in RunDir). After a reboot it uses the most recently resolved ones (saved in
+// StateDir).
 func (c *Corosync) recordApplied(s RingConfig, at Addresses) {
 	c.mu.Lock()
 	c.applied, c.at = s, at
@@ -96,14 +97,13 @@ func (c *Corosync) recordApplied(s RingConfig, at Addresses) {
 	}
 }
 
-// Reload gives corosync new settings: nodes, votes, time-outs. Nothing is done
-// when it has them. All nodes read their files when one of them is told to, so
-// each must have its new file before the last is told. [Corosync.NeedsRestart]
-// says which settings need a restart.
+// Reload applies new settings to corosync, such as nodes, votes and timeouts. It does nothing if they are
+// already active. A reload on one node makes all nodes reread their files, so every node must have its new
+// file before the last one reloads. [Corosync.NeedsRestart] lists the settings that need a restart.
 //
-// A node whose name does not resolve keeps the address that it had; a new one
-// is taken in when it does. After an error it is tried again, now and then,
-// until there are other settings.
+// A node whose name does not resolve keeps its previous address. A new node is added once its name
+// resolves. After an error, the reload is retried periodically until it succeeds or other settings replace
+// these.
 func (c *Corosync) Reload(ctx context.Context, s RingConfig) error {
 	if s.Local != c.Local() || s.Name != c.opts.Ring.Name {
 		return fmt.Errorf("cannot reload corosync: it is node %d of cluster %q and cannot become node %d of cluster %q",
@@ -117,15 +117,15 @@ func (c *Corosync) Reload(ctx context.Context, s RingConfig) error {
 	err := c.apply(ctx, true)
 	if err != nil {
 		c.mu.Lock()
-		c.reported = err.Error() // by the caller
+		c.reported = err.Error() // the caller reports it
 		c.mu.Unlock()
 	}
 	c.notify()
 	return err
 }
 
-// apply has corosync know the settings that are wanted, and with recount has it
-// count the votes as they say.
+// apply applies c.wanted to corosync. If recount is set, it also resets votequorum's vote counts to the
+// configured values.
 func (c *Corosync) apply(ctx context.Context, recount bool) (err error) {
 	select {
 	case c.reloadLock <- struct{}{}:
@@ -150,7 +150,7 @@ func (c *Corosync) apply(ctx context.Context, recount bool) (err error) {
 	}()
 	for _, n := range s.Nodes {
 		for _, name := range n.Addresses {
-			if was := before[name]; was.IsValid() && at[name].IsValid() && was != at[name] { // corosync changes none of a link that it has
+			if was := before[name]; was.IsValid() && at[name].IsValid() && was != at[name] { // corosync cannot change the address of an existing link
 				trouble = strings.TrimPrefix(trouble+fmt.Sprintf("; node address %q now resolves to %v: corosync uses %v until it is restarted", name, at[name], was), "; ")
 				at[name] = was
 			}
@@ -163,8 +163,8 @@ func (c *Corosync) apply(ctx context.Context, recount bool) (err error) {
 	return nil
 }
 
-// load has corosync read s with these addresses, unless it has, and with recount
-// counts the votes as s has them.
+// load writes corosync.conf for s with the given addresses and reloads corosync if the file has changed.
+// If recount is set, it also reloads when votequorum's vote counts differ from s.
 func (c *Corosync) load(ctx context.Context, s RingConfig, at Addresses, recount bool) error {
 	conf, err := c.conf(s, at, logTo(c.opts.LogFile))
 	if err != nil {
@@ -180,7 +180,7 @@ func (c *Corosync) load(ctx context.Context, s RingConfig, at Addresses, recount
 		if err := cfgtool(ctx, "-R"); err != nil {
 			return fmt.Errorf("cannot reload corosync: %w", err)
 		}
-		if err := c.clearPending(); err != nil { // it costs another reload, and no more
+		if err := c.clearPending(); err != nil { // the only consequence is one extra reload
 			o.note(err.Error())
 		}
 	}
@@ -188,7 +188,7 @@ func (c *Corosync) load(ctx context.Context, s RingConfig, at Addresses, recount
 	return c.restoreExpected(ctx, s)
 }
 
-// onlyLocal leaves all nodes but this one without an address.
+// onlyLocal returns the subset of at that belongs to this node.
 func (s RingConfig) onlyLocal(at Addresses) Addresses {
 	own := Addresses{}
 	for _, name := range s.local().Addresses {
@@ -199,9 +199,10 @@ func (s RingConfig) onlyLocal(at Addresses) Addresses {
 	return own
 }
 
-// checkNoneDropped makes sure that no node falls out of a running ring because its
-// address is not known any more, and that none comes to a list that is short: it
-// may be in a ring with nodes that this node's list lacks.
+// checkNoneDropped guards a reload while some nodes have no address. It returns an error if a node in
+// corosync's current list would be dropped because its address is unknown. It also deletes from at the
+// nodes that are not listed yet. Such a node must not be added to an incomplete list, because it may be in
+// a membership with nodes that the list lacks.
 func (c *Corosync) checkNoneDropped(s RingConfig, at Addresses, failed map[string]error) error {
 	if len(s.locate(at).nodes) == len(s.Nodes) {
 		return nil
@@ -222,8 +223,8 @@ func (c *Corosync) checkNoneDropped(s RingConfig, at Addresses, failed map[strin
 	return nil
 }
 
-// votesDiffer tells whether votequorum counts otherwise than it would after a
-// reload: votes were changed, or came from elsewhere.
+// votesDiffer reports whether a reload would change votequorum's vote counts. That is the case if votes
+// were changed at run time or were received from another node.
 func (c *Corosync) votesDiffer(ctx context.Context, s RingConfig) bool {
 	v, err := answer(ctx, c, func() (cluster.Tally, error) { return votes(s.Local, s.Nodes) })
 	if err != nil {
@@ -232,7 +233,7 @@ func (c *Corosync) votesDiffer(ctx context.Context, s RingConfig) bool {
 	return s.differs(v)
 }
 
-// differs compares a count with what a reload would make of it.
+// differs reports whether v differs from the tally that a reload of s would produce.
 func (s RingConfig) differs(v cluster.Tally) bool {
 	for _, n := range s.Nodes {
 		if votes, ok := v.Nodes[n.ID]; ok && votes != n.Votes {
@@ -249,7 +250,7 @@ func (s RingConfig) differs(v cluster.Tally) bool {
 	return !s.TwoNode && v.Expected != max(expected, v.Total)
 }
 
-// cfgtool has corosync do something (corosync-cfgtool(8)).
+// cfgtool runs corosync-cfgtool(8) with the given arguments.
 func cfgtool(ctx context.Context, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, toolTime)
 	defer cancel()
@@ -277,13 +278,13 @@ func cfgtool(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// notify has tend look at once.
+// notify makes retryReloads recheck the state immediately.
 func (c *Corosync) notify() {
 	wait.Wake(c.changed)
 }
 
-// retryReloads tries again what could not be done: at first after ten seconds,
-// and what corosync refuses less and less often.
+// retryReloads retries failed lookups every ResolveInterval. It retries a failed reload with exponential
+// backoff, from ResolveInterval up to one hour.
 func (c *Corosync) retryReloads(ctx context.Context) {
 	again := time.Duration(0)
 	for {

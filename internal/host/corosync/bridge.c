@@ -65,7 +65,7 @@ static void on_quorum(quorum_handle_t h, uint32_t quorate, struct quorum_ring_id
 	memberVerdict((uintptr_t)owner, ring.nodeid, ring.seq, quorate);
 }
 
-// The library calls it without asking whether it is there.
+// This callback is empty, but required: libquorum calls it without checking for NULL.
 static void on_nodes(quorum_handle_t h, struct quorum_ring_id ring,
 	uint32_t members_len, const uint32_t *members,
 	uint32_t joined_len, const uint32_t *joined,

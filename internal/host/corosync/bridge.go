@@ -19,8 +19,8 @@ type csError uint32
 
 func (e csError) Error() string { return C.GoString(C.cs_strerror(C.cs_error_t(e))) }
 
-// Is maps two of corosync's errors to the system's, for callers outside this
-// package: the argument is not valid, and there is no such node.
+// Is maps corosync errors to system errors for callers outside this package: an invalid argument matches
+// EINVAL, and an unknown node matches ENOENT.
 func (e csError) Is(target error) bool {
 	switch e {
 	case C.CS_ERR_INVALID_PARAM:
@@ -38,8 +38,8 @@ func asError(e C.cs_error_t) error {
 	return csError(e)
 }
 
-// retryable tells whether corosync asks to come back later: its queue is full, or
-// a ring or a group is being formed.
+// retryable reports whether corosync asks the caller to try again later, because its queue is full or a
+// membership or process group is being formed.
 func retryable(err error) bool {
 	switch err {
 	case csError(C.CS_ERR_TRY_AGAIN), csError(C.CS_ERR_QUEUE_FULL), csError(C.CS_ERR_INTERRUPT), csError(C.CS_ERR_BUSY):
@@ -48,7 +48,7 @@ func retryable(err error) bool {
 	return false
 }
 
-// library is one connection to each of corosync's services that this package uses.
+// library holds one connection each to corosync's cpg and quorum services.
 type library struct {
 	self   cgo.Handle
 	cpg    C.cpg_handle_t
@@ -57,7 +57,7 @@ type library struct {
 	fds    [2]int // to poll: cpg, quorum
 }
 
-// open connects; events go to c from dispatch. Nothing is joined yet.
+// open connects to corosync without joining the process group. library.dispatch delivers the events to c.
 func open(c *Corosync) (l *library, err error) {
 	l = &library{self: cgo.NewHandle(c)}
 	defer func() {
@@ -85,8 +85,8 @@ func open(c *Corosync) (l *library, err error) {
 	return l, err
 }
 
-// close ends both connections. A cmand that has not left its group is then
-// reported as died.
+// close closes both connections. If cmand has not left the process group first, corosync reports to the
+// other nodes that it died.
 func (l *library) close() {
 	if l.cpg != 0 {
 		C.cpg_finalize(l.cpg)
@@ -97,7 +97,7 @@ func (l *library) close() {
 	l.self.Delete()
 }
 
-// track asks for quorum verdicts, from the present one on.
+// track subscribes to quorum notifications, starting with the current state.
 func (l *library) track() error {
 	return asError(C.quorum_trackstart(l.quorum, C.CS_TRACK_CHANGES))
 }
@@ -105,14 +105,14 @@ func (l *library) track() error {
 func (l *library) join() error  { return asError(C.member_cpg_join(l.cpg)) }
 func (l *library) leave() error { return asError(C.member_cpg_leave(l.cpg)) }
 
-// send hands one frame over, without waiting.
+// send passes one frame to corosync without waiting for its delivery.
 func (l *library) send(h header, body []byte) error {
 	head := h.bytes()
 	return asError(C.member_cpg_send(l.cpg, unsafe.Pointer(unsafe.SliceData(head)), C.size_t(len(head)),
 		unsafe.Pointer(unsafe.SliceData(body)), C.size_t(len(body))))
 }
 
-// dispatch passes on all that has arrived, the verdicts first.
+// dispatch runs the callbacks for all pending events, quorum notifications first.
 func (l *library) dispatch() error {
 	for _, e := range []C.cs_error_t{
 		C.quorum_dispatch(l.quorum, C.CS_DISPATCH_ALL),
@@ -125,7 +125,7 @@ func (l *library) dispatch() error {
 	return nil
 }
 
-// clusterName is the name of the cluster that the running corosync is in.
+// clusterName returns the cluster name that the running corosync uses.
 func clusterName() (string, error) {
 	var h C.cmap_handle_t
 	if err := asError(C.cmap_initialize(&h)); err != nil {
@@ -142,15 +142,15 @@ func clusterName() (string, error) {
 	return C.GoString(name), nil
 }
 
-// peerStatus is what corosync knows of a node that cluster.conf lists.
+// peerStatus is corosync's status of one node in cluster.conf.
 type peerStatus struct {
-	reached bool   // over knet, on any link: it may have ended since
-	links   []bool // the same for each link; nil: another transport
-	joined  bool   // in this node's ring
-	packets uint64 // that knet has had from it, on all links; it never falls
+	reached bool   // a knet link to the node is up; the node may have died since
+	links   []bool // whether each knet link is up; nil with other transports
+	joined  bool   // the node is in this node's membership
+	packets uint64 // packets that knet received from the node on all links; never decreases
 }
 
-// peerStatuses asks corosync for the nodes, in the order of their list.
+// peerStatuses returns the status of each node, in the order of nodes.
 func peerStatuses(nodes []Node) ([]peerStatus, error) {
 	var config, stats C.cmap_handle_t
 	if err := asError(C.cmap_initialize(&config)); err != nil {
@@ -165,7 +165,7 @@ func peerStatuses(nodes []Node) ([]peerStatus, error) {
 	for i, n := range nodes {
 		key := C.CString(fmt.Sprintf("runtime.members.%d.status", n.ID))
 		var status *C.char
-		if C.cmap_get_string(config, key, &status) == C.CS_OK { // else it has never been in the ring
+		if C.cmap_get_string(config, key, &status) == C.CS_OK { // fails if the node has never been a member
 			all[i].joined = C.GoString(status) == "joined"
 			C.free(unsafe.Pointer(status))
 		}
@@ -173,7 +173,7 @@ func peerStatuses(nodes []Node) ([]peerStatus, error) {
 		for link := range n.Addresses {
 			key := C.CString(fmt.Sprintf("stats.knet.node%d.link%d.connected", n.ID, link))
 			var connected C.uint8_t
-			if C.cmap_get_uint8(stats, key, &connected) == C.CS_OK { // else there is no such link
+			if C.cmap_get_uint8(stats, key, &connected) == C.CS_OK { // fails if there is no such link
 				all[i].reached = all[i].reached || connected != 0
 				all[i].links = append(all[i].links, connected != 0)
 			}

@@ -1,5 +1,5 @@
-// What corosync.go asks of libcpg and libquorum. The callbacks are Go's; the
-// uintptr_t is a cgo.Handle, carried as the library's context pointer.
+// C wrappers for the libcpg and libquorum calls in bridge.go. The callbacks are implemented in Go. The
+// uintptr_t is a cgo.Handle, passed as the library's context pointer.
 #include <stddef.h>
 #include <stdint.h>
 #include <corosync/corotypes.h>

@@ -15,53 +15,53 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// Options say where corosync lives.
+// Options configures corosync and the location of its files.
 type Options struct {
-	RunDir   string // for corosync.conf and the key: /run/cluster
-	StateDir string // where addresses outlive a boot; empty: they do not
-	LogFile  string // corosync's: /var/log/cluster/corosync.log
-	Corosync string // program: corosync
+	RunDir   string // directory for corosync.conf and the key; default /run/cluster
+	StateDir string // directory that keeps node addresses across reboots; empty for none
+	LogFile  string // corosync's log; default /var/log/cluster/corosync.log
+	Corosync string // program to run; default corosync
 	Ring     RingConfig
-	// NewKey says that no ring has had the key of Ring yet: one node that is heard with
-	// another key is a *KeyError, also for a majority.
+	// NewKey means that no cluster has used the authentication key in Ring yet. Any node that sends with a
+	// different key then causes a *KeyError, even if a majority has this key.
 	NewKey bool
-	// ResolveInterval is after how long names that did not resolve are asked for
-	// again: 10 s.
+	// ResolveInterval is the interval between lookups of names that did not resolve. The default is 10 s.
 	ResolveInterval time.Duration
-	// Idle tells that nothing runs on this host that the end of corosync would cost: only
-	// then one that an earlier cmand left and that does not answer is ended. Nil: never.
+	// Idle reports whether corosync can be stopped without affecting anything that runs on this host.
+	// Start stops an unresponsive corosync left by an earlier cmand only if Idle returns true. If Idle is
+	// nil, Start never stops such a corosync.
 	Idle func() bool `json:"-"`
-	// Note gets what is wrong and will be tried again, and that it is so no
-	// more; nil: it is not reported. It must not block.
+	// Note receives a message when a problem occurs that will be retried, and another when the problem is
+	// resolved. It may be nil. It must not block.
 	Note func(text string) `json:"-"`
 }
 
 const (
-	// noticeTime is after how long a start is noted that still waits.
+	// noticeTime is how long Start waits before it reports that it is still waiting.
 	noticeTime = 10 * time.Second
-	// stopTime is for a corosync to end by itself; then it is killed.
+	// stopTime is how long corosync has to exit before it is killed.
 	stopTime = 5 * time.Second
 )
 
 func (o Options) conf() string { return filepath.Join(o.RunDir, "corosync.conf") }
 func (o Options) key() string  { return filepath.Join(o.RunDir, "authkey") }
 
-// LostError says that corosync ended or stopped answering: the node
-// is no longer a member, whatever the other nodes know.
+// LostError means that corosync exited or stopped responding. The node is then not a member, even if the
+// other nodes have not noticed yet.
 type LostError struct{ Reason string }
 
 func (e *LostError) Error() string { return e.Reason }
 
-// AlreadyRunningError says that this host runs a corosync that cmand has not
-// started. There can be one only.
+// AlreadyRunningError means that this host runs a corosync that cmand did not start. A host can run only
+// one corosync.
 type AlreadyRunningError struct{ PID int }
 
 func (e *AlreadyRunningError) Error() string {
 	return fmt.Sprintf("corosync is already running as process %d, and cmand did not start it: stop and disable corosync.service", e.PID)
 }
 
-// Corosync is the channel over corosync's closed process groups, with the
-// verdict of votequorum. Its methods may be called from several goroutines.
+// Corosync is the cluster channel built on corosync's closed process groups (CPG). The quorum state comes
+// from votequorum. Its methods are safe for concurrent use.
 type Corosync struct {
 	opts  Options     // Ring is the configuration that corosync was started with
 	child *proc.Child // nil when corosync was running already
@@ -69,11 +69,11 @@ type Corosync struct {
 	seq   *sequencer // owned by dispatch
 
 	queue        *queue[cluster.Delivery]
-	quorumStates *queue[localVerdict] // to be multicast
+	quorumStates *queue[localVerdict] // local quorum states waiting to be multicast
 	left         chan struct{}        // closed when this node's own clean departure was delivered
-	ended        chan struct{}        // closed when dispatch has ended; err is set
+	ended        chan struct{}        // closed when dispatch has returned and err is set
 	err          error
-	stop         func() // ends the goroutines and waits for them
+	stop         func() // stops the goroutines and waits for them
 	once         sync.Once
 	wg           sync.WaitGroup
 
@@ -81,40 +81,40 @@ type Corosync struct {
 
 	resolve    resolver
 	reloadLock chan struct{} // held while corosync reads a configuration
-	changed    chan struct{} // for retryReloads: something has changed
-	newView    chan struct{} // for saveRingIDs
+	changed    chan struct{} // wakes retryReloads after a Reload
+	newView    chan struct{} // wakes saveRingIDs after a new view
 
 	sendLock  chan struct{} // held while a message is being sent
-	queryLock chan struct{} // held while corosync is being asked
+	queryLock chan struct{} // held during a query to corosync
 	mu        sync.Mutex
-	wanted    RingConfig       // of the latest Reload
+	wanted    RingConfig       // the configuration passed to the latest Reload
 	applied   RingConfig       // the configuration that corosync was given
-	at        Addresses        // and the addresses
-	known     Addresses        // of all names, also of those that are left out
+	at        Addresses        // the addresses that corosync was given
+	known     Addresses        // last known address of every name, even if omitted from corosync.conf
 	failed    map[string]error // names that did not resolve
-	outdated  bool             // corosync was not given the configuration that is wanted
-	reported  string           // as Note got it last
-	number    uint64           // of the last message of several parts
-	outcome   chan outcome     // of that message; nil when none is on its way
+	outdated  bool             // applying wanted to corosync failed
+	reported  string           // the last problem reported
+	number    uint64           // number of the last multipart message sent
+	outcome   chan outcome     // receives that message's outcome; nil if none is in flight
 }
 
-// Start starts corosync with Options.Ring, or takes over the one that
-// an earlier cmand left behind, and joins the channel. The first delivery is
-// the View that this node is a member of.
+// Start starts corosync with Options.Ring, or takes over the one that an earlier cmand left running, and
+// joins the process group. The first delivery is a View that includes this node.
 //
-// corosync keeps running when this process ends; Stop ends it. One that runs on
-// this host with another configuration file is an error, and so are nodes of the
-// list that are heard with another key, unless a majority has this one: a *KeyError.
+// corosync keeps running when this process exits; use Stop to stop it. Start fails if this host already
+// runs a corosync with another configuration file. It returns a *KeyError if configured nodes send with a
+// different authentication key, unless a majority has this node's key.
 func Start(ctx context.Context, o Options) (*Corosync, error) { return startCorosync(ctx, o, false) }
 
-// startCorosync implements Start. With alone, corosync gets no other node until all names resolve.
+// startCorosync implements Start. If alone is set, corosync.conf lists only this node until all names
+// resolve.
 func startCorosync(ctx context.Context, o Options, alone bool) (*Corosync, error) {
 	o.RunDir = cmp.Or(o.RunDir, "/run/cluster")
 	o.LogFile = cmp.Or(o.LogFile, "/var/log/cluster/corosync.log")
 	o.Corosync = cmp.Or(o.Corosync, "corosync")
 	o.ResolveInterval = cmp.Or(o.ResolveInterval, resolveInterval)
 
-	// corosync reads its file again on a reload, from another folder.
+	// The path must be absolute: on a reload, corosync rereads its file from another working directory.
 	var err error
 	if o.RunDir, err = filepath.Abs(o.RunDir); err != nil {
 		return nil, err
@@ -157,7 +157,7 @@ func startCorosync(ctx context.Context, o Options, alone bool) (*Corosync, error
 		stopErr := c.stopChild(ctx)
 		// A partial node list disrupts the other nodes, and keeps corosync too busy to reload.
 		listDisrupts := errors.As(err, new(*SplitRingError)) && c.incomplete() && !alone
-		if listDisrupts && !Running(o.RunDir) { // it may have had to be killed
+		if listDisrupts && !Running(o.RunDir) { // ignore stopErr if corosync is gone; it may have been killed
 			return startCorosync(ctx, o, true)
 		}
 		return nil, errors.Join(err, stopErr)
@@ -165,8 +165,8 @@ func startCorosync(ctx context.Context, o Options, alone bool) (*Corosync, error
 	return c, nil
 }
 
-// enter gives begin a bound: libcorosync waits for answers without end, from a corosync
-// that hangs and from one that forms no ring.
+// enter runs begin with a timeout. libcorosync would wait forever for a corosync that hangs or cannot form
+// a membership.
 func (c *Corosync) enter(ctx context.Context) error {
 	limit := c.quorumTimeout() + 15*time.Second
 	starting, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
@@ -196,7 +196,7 @@ func (c *Corosync) enter(ctx context.Context) error {
 	return err
 }
 
-// begin connects, joins and serves.
+// begin connects to corosync, joins the process group and starts the channel's goroutines.
 func (c *Corosync) begin(ctx context.Context, abort context.CancelCauseFunc) (err error) {
 	if err := c.connect(ctx); err != nil {
 		return err
@@ -210,7 +210,7 @@ func (c *Corosync) begin(ctx context.Context, abort context.CancelCauseFunc) (er
 		err = c.join(ctx)
 	}
 	if err == nil {
-		err = context.Cause(ctx) // the caller has given up
+		err = context.Cause(ctx) // enter may have timed out already
 	}
 	if err == nil {
 		err = c.serve()
@@ -221,9 +221,9 @@ func (c *Corosync) begin(ctx context.Context, abort context.CancelCauseFunc) (er
 	return err
 }
 
-// takeOver has a corosync that runs already know what an earlier cmand may
-// have died over. An error is only reported: the ring is there, and retryReloads
-// tries again.
+// takeOver applies the configuration to an already running corosync, because the previous cmand may have
+// died during a reload. An error is only reported: the membership already exists, and retryReloads tries
+// again.
 func (c *Corosync) takeOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, takeOverTime)
 	defer cancel()
@@ -232,8 +232,8 @@ func (c *Corosync) takeOver(ctx context.Context) {
 	}
 }
 
-// connect waits until corosync answers, and makes sure that it is what
-// the RingConfig names.
+// connect waits until corosync responds, and checks that its cluster name and node ID match the
+// RingConfig.
 func (c *Corosync) connect(ctx context.Context) error {
 	err := retry(ctx, func() (err error) {
 		if c.child != nil {
@@ -271,13 +271,14 @@ func (c *Corosync) connect(ctx context.Context) error {
 	return err
 }
 
-// awaitPeers waits until a corosync that has just started has found the nodes
-// that are there. One that answers, and stays outside this node's ring, is in a
-// ring with nodes that this node's list does not have, or does not list this
-// node: its cluster.conf is not the cluster's, or large packets are lost on the
-// way. Alone with such a file this node might be quorate, and fence a member of
-// the true cluster. Where names do not resolve it may be this node's list that is
-// short: then this node waits for them, alone and without quorum.
+// awaitPeers waits until a newly started corosync has formed a membership with all reachable nodes.
+//
+// A reachable node may stay outside this node's membership. Its own membership then includes nodes that
+// this node does not list, or it does not list this node, or large packets are being lost. That is an
+// error: with a cluster.conf that differs from the cluster's, this node might be quorate by itself and
+// fence a member of the real cluster. If some names do not resolve, the cause may be this node's
+// incomplete list. startCorosync then restarts corosync with only this node, which waits for the names
+// without quorum.
 //
 // Calls to corosync block while it synchronizes, so a timer enforces the deadline through abort.
 func (c *Corosync) awaitPeers(ctx context.Context, abort context.CancelCauseFunc) error {
@@ -285,11 +286,11 @@ func (c *Corosync) awaitPeers(ctx context.Context, abort context.CancelCauseFunc
 	if set.transport() != "knet" {
 		return nil // the transport does not report reachable nodes
 	}
-	// knet takes a node for reached after two answers. The rest is for the
-	// first packets, which wait for addresses to be found, and for busy hosts.
+	// knet considers a node reachable after two ping replies. The extra time allows for address
+	// resolution, which delays the first packets, and for busy hosts.
 	t := set.timeouts()
 	listen := t.Probe + 2*time.Second
-	var split atomic.Pointer[SplitRingError] // by the latest answer of corosync
+	var split atomic.Pointer[SplitRingError] // based on corosync's latest reply
 	deadline := time.AfterFunc(t.Join, func() {
 		if err := split.Load(); err != nil && err.Node != "" {
 			abort(err)
@@ -311,7 +312,7 @@ func (c *Corosync) awaitPeers(ctx context.Context, abort context.CancelCauseFunc
 			split.Store(&SplitRingError{outside})
 		}
 		switch waited := time.Since(began); {
-		case retryable(err) && waited <= t.Join: // its ring is being formed
+		case retryable(err) && waited <= t.Join: // the membership is still forming
 		case err != nil:
 			return fmt.Errorf("cannot read the node states from corosync: %w", err)
 		case missing == 0:
@@ -321,10 +322,10 @@ func (c *Corosync) awaitPeers(ctx context.Context, abort context.CancelCauseFunc
 			if other == nil {
 				return nil
 			}
-			if other.Outvoted || c.opts.NewKey || waited > c.quorumTimeout() { // else a majority may still come
+			if other.Outvoted || c.opts.NewKey || waited > c.quorumTimeout() { // otherwise a majority may still join
 				return other
 			}
-		case waited > t.Join/2 && outside != "" && c.incomplete(): // before the others take steps
+		case waited > t.Join/2 && outside != "" && c.incomplete(): // fail before the other nodes react
 			return split.Load()
 		case waited > t.Join:
 			abort(split.Load())
@@ -340,14 +341,15 @@ func (c *Corosync) awaitPeers(ctx context.Context, abort context.CancelCauseFunc
 	}
 }
 
-// incomplete tells whether corosync was given fewer nodes than there are.
+// incomplete reports whether corosync.conf omits any configured node.
 func (c *Corosync) incomplete() bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.applied.locate(c.at).nodes) < len(c.applied.Nodes)
 }
 
-// retry calls f until it succeeds or fails for good, at growing intervals.
+// retry calls f at growing intervals until it succeeds or ctx ends. It returns immediately if passing
+// reports that an error is not transient.
 func retry(ctx context.Context, f func() error, passing func(error) bool) error {
 	for wait := time.Millisecond; ; wait = min(2*wait, 50*time.Millisecond) {
 		err := f()
@@ -362,14 +364,14 @@ func retry(ctx context.Context, f func() error, passing func(error) bool) error 
 	}
 }
 
-// Local is this node.
+// Local returns this node's ID.
 func (c *Corosync) Local() cluster.NodeID { return c.opts.Ring.Local }
 
-// Deliveries gives what the channel delivers. Its queue is unbounded: a slow
-// reader blocks nothing. It is closed when the channel has ended.
+// Deliveries returns the stream of views and messages. Its queue is unbounded, so a slow reader blocks
+// nothing. The stream is closed after Close or when corosync is lost.
 func (c *Corosync) Deliveries() <-chan cluster.Delivery { return c.queue.out }
 
-// Err says why Deliveries was closed: nil after Close, else a *LostError.
+// Err returns the reason why Deliveries was closed: nil after Close, otherwise a *LostError.
 func (c *Corosync) Err() error {
 	select {
 	case <-c.ended:
@@ -379,7 +381,7 @@ func (c *Corosync) Err() error {
 	}
 }
 
-// closed is the error of a send after the end.
+// closed returns the error for a call made after the channel has closed.
 func (c *Corosync) closed() error {
 	if c.err != nil {
 		return c.err
@@ -387,16 +389,16 @@ func (c *Corosync) closed() error {
 	return errClosed
 }
 
-// ringConfig is the configuration that corosync was given.
+// ringConfig returns the configuration that corosync was given.
 func (c *Corosync) ringConfig() RingConfig {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.applied
 }
 
-// Close leaves the channel, so that the others see this node go cleanly, and
-// lets corosync run on. It waits for the departure until ctx ends, and for
-// the end of all that Start began.
+// Close leaves the process group, so that the other nodes see a clean departure. corosync keeps running.
+// Close waits until the departure is delivered or ctx ends, and then waits for the channel's goroutines to
+// exit.
 func (c *Corosync) Close(ctx context.Context) error {
 	var err error
 	c.once.Do(func() {
@@ -408,7 +410,7 @@ func (c *Corosync) Close(ctx context.Context) error {
 
 func (c *Corosync) leave(ctx context.Context) error {
 	asked := make(chan error, 1)
-	go func() { asked <- retry(ctx, c.lib.leave, retryable) }() // corosync answers, or ends
+	go func() { asked <- retry(ctx, c.lib.leave, retryable) }() // returns when corosync responds or exits
 	for {
 		select {
 		case err := <-asked:
@@ -419,15 +421,15 @@ func (c *Corosync) leave(ctx context.Context) error {
 		case <-c.left:
 			return nil
 		case <-c.ended:
-			return nil // lost: there is nothing to leave
+			return nil // corosync is lost, so there is no group to leave
 		case <-ctx.Done():
 			return fmt.Errorf("cannot leave the corosync process group: %w", context.Cause(ctx))
 		}
 	}
 }
 
-// Stop ends corosync, after Close. It is killed, and an error says so, when
-// it has not ended before ctx does.
+// Stop stops corosync; call it after Close. If corosync has not exited when ctx ends, Stop kills it and
+// returns an error.
 func (c *Corosync) Stop(ctx context.Context) error {
 	pid, err := c.opts.process().PID()
 	if err != nil || pid == 0 {

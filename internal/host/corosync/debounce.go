@@ -2,19 +2,20 @@ package corosync
 
 import "time"
 
-// lossDelay is how long the quorum must be missing, while the ring stays, until
-// the loss counts: longer than the members take to read a new configuration.
+// lossDelay is how long quorum must be missing in an unchanged membership before the loss takes effect. It
+// is longer than the members need to load a new configuration.
 const lossDelay = 10 * time.Second
 
-// debounceQuorumLoss sends quorum states that changed while the ring stayed, but
-// no loss of the quorum that is reversed within patience. When a configuration
-// changes votes, each node expects those of all from the moment when it has read
-// it, and counts those that the others have sent: for a moment they may be too
-// few, though no node has gone. Nodes in the same ring as before can wait that
-// long: no other ring has come to a quorum.
+// debounceQuorumLoss forwards quorum changes that occur within one membership, but suppresses a loss of
+// quorum that is reversed within patience.
+//
+// When a new configuration changes votes, each node expects the new total as soon as it has loaded the
+// file, but still counts the votes that the others last announced. The count may briefly be too low
+// although no node has left. The delay is safe while the membership is unchanged, because no other
+// partition can have gained quorum.
 func debounceQuorumLoss(in <-chan quorumState, patience time.Duration, send func(quorumState)) {
 	var loss quorumState
-	var over <-chan time.Time // runs while a loss is held back
+	var over <-chan time.Time // non-nil while a loss is being delayed
 	for {
 		select {
 		case v, ok := <-in:

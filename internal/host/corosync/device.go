@@ -26,8 +26,9 @@ type NetDevice struct {
 
 func (s RingConfig) hasDevice() bool { return s.Device != Device{} }
 
-// deviceVotes is 0 while cman_tool expected asks for a quorum that the device would prevent:
-// votequorum expects at least the votes of the members and the device, even if the device is dead.
+// deviceVotes returns the votes to configure for the quorum device. It returns 0 while cman_tool expected
+// asks for a quorum that the device would prevent: votequorum expects at least the votes of the members
+// and the device, even if the device is dead.
 func (s RingConfig) deviceVotes() int {
 	if s.ExpectedByHand > 0 && s.ExpectedByHand <= s.Device.Votes {
 		return 0

@@ -13,7 +13,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// join enters the group.
+// join creates the sequencer and joins the process group.
 func (c *Corosync) join(ctx context.Context) error {
 	c.seq = &sequencer{
 		local:     process{c.lib.local, uint32(os.Getpid())},
@@ -22,8 +22,8 @@ func (c *Corosync) join(ctx context.Context) error {
 		announce:  c.announce,
 		sent:      c.sent,
 	}
-	// The verdict first: that of the present ring must be there when the
-	// group says which ring it is.
+	// Subscribe to quorum notifications first: the quorum state of the current membership must be
+	// available when the process group reports that membership.
 	err := retry(ctx, c.lib.track, retryable)
 	if err == nil {
 		err = retry(ctx, c.lib.join, retryable)
@@ -41,8 +41,7 @@ func (c *Corosync) deliver(d cluster.Delivery) {
 	}
 }
 
-// serve starts the goroutines of the channel. They end when it is lost, or
-// when stop is called.
+// serve starts the goroutines of the channel. They exit when corosync is lost or c.stop is called.
 func (c *Corosync) serve() error {
 	wakeR, wakeW, err := os.Pipe()
 	if err != nil {
@@ -51,14 +50,14 @@ func (c *Corosync) serve() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stop = func() {
 		cancel()
-		wakeW.Close() // dispatch sees the other end hang up
+		wakeW.Close() // wakes dispatch, which polls the read end
 		c.wg.Wait()
 		wakeR.Close()
 		closed := make(chan struct{})
 		go func() { defer close(closed); c.lib.close() }()
 		select {
 		case <-closed:
-		case <-time.After(time.Second): // a corosync that hangs does not answer
+		case <-time.After(time.Second): // a hung corosync never responds
 		}
 	}
 	c.wg.Go(func() {
@@ -76,8 +75,8 @@ func (c *Corosync) serve() error {
 	return nil
 }
 
-// dispatch feeds the sequencer until wake is closed, which is nil, or until
-// corosync is lost.
+// dispatch passes corosync's events to the sequencer. It returns nil when the wake pipe is closed, and a
+// *LostError when corosync is lost.
 func (c *Corosync) dispatch(wake int32) error {
 	const wanted = unix.POLLIN
 	fds := []unix.PollFd{
@@ -108,11 +107,11 @@ func (c *Corosync) dispatch(wake int32) error {
 	}
 }
 
-// quorumTimeout bounds the wait for the quorum state of a new membership. A failed link
-// delays it on healthy nodes too.
+// quorumTimeout returns how long to wait for the quorum state of a new membership. A failed link delays
+// that state on healthy nodes too.
 func (c *Corosync) quorumTimeout() time.Duration { return c.ringConfig().timeouts().LinkRecovery }
 
-// departed notices this node's own clean departure.
+// departed closes c.left if ev reports this process's own clean departure.
 func (c *Corosync) departed(ev groupChange) {
 	for _, d := range ev.left {
 		if d.process == c.seq.local && d.reason == cluster.LeftCleanly {

@@ -1,8 +1,8 @@
-// Package corosync is the ordered channel between the nodes: which nodes are in the
-// cluster, whether they are quorate, and messages that every member gets in
-// the same order. [Start] gives it over corosync; [NewSingleNode] gives the same to
-// a cluster of one node, without corosync.
+// Package corosync provides the ordered communication channel between the nodes. It reports the cluster
+// membership and quorum, and delivers messages to all members in the same order. [Start] configures and
+// starts the corosync daemon and runs the channel over it. [NewSingleNode] provides the same channel for a
+// one-node cluster without corosync.
 //
-// It decides nothing and logs nothing. What a membership means is left to
-// its readers.
+// The package makes no policy decisions and does not log. Its callers decide how to react to a membership
+// change.
 package corosync

@@ -11,13 +11,13 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// pending is a file that is there while corosync.conf may not be what the
-// running corosync was given.
+// pending returns the path of a marker file. The file exists while the running corosync may not have
+// loaded the current corosync.conf.
 func (o Options) pending() string { return o.conf() + "-pending" }
 
-// write puts corosync.conf in place, and a key where none lies: another one would
-// cut this node off at the next reload, whichever node causes it. changed reports
-// whether the running corosync may not have seen the first.
+// write writes corosync.conf, and the authentication key if there is no key file. It never replaces a key,
+// because a different key would disconnect this node at the next reload, whichever node triggers it.
+// changed reports whether the running corosync may not have loaded this corosync.conf.
 func (o Options) write(conf []byte) (changed bool, err error) {
 	if _, err := os.Stat(o.key()); errors.Is(err, os.ErrNotExist) {
 		if err := o.writeKey(); err != nil {
@@ -30,7 +30,7 @@ func (o Options) write(conf []byte) (changed bool, err error) {
 	if was, err := os.ReadFile(o.conf()); err == nil && bytes.Equal(was, conf) {
 		return changed, nil
 	}
-	if !changed { // first, so that a restarted cmand knows of it
+	if !changed { // write the marker first, so that a cmand restarted in between still reloads
 		if err := os.WriteFile(o.pending(), nil, 0o644); err != nil {
 			return false, fmt.Errorf("cannot write %s: %v", o.conf(), err)
 		}
@@ -38,7 +38,7 @@ func (o Options) write(conf []byte) (changed bool, err error) {
 	return true, atomicfile.Replace(o.conf(), conf, 0o644)
 }
 
-// writeKey writes the key of the settings to where corosync reads it.
+// writeKey writes the configured authentication key to corosync's key file.
 func (o Options) writeKey() error {
 	key, err := o.Ring.authkey()
 	if err != nil {
@@ -50,8 +50,8 @@ func (o Options) writeKey() error {
 	return nil
 }
 
-// prepare writes the files of a corosync that is to be started. The error is an
-// *UnresolvedError when this node's own address is not known.
+// prepare resolves the node names and writes corosync's files before it starts. It returns an
+// *UnresolvedError if this node's own address is unknown.
 func (c *Corosync) prepare(ctx context.Context, alone bool) error {
 	set := c.opts.Ring
 	if err := set.check(); err != nil {
@@ -89,7 +89,7 @@ func (c *Corosync) writeFiles(at Addresses) error {
 	return c.clearPending()
 }
 
-// clearPending says that the running corosync has read what is in its files.
+// clearPending records that corosync has loaded the current files.
 func (c *Corosync) clearPending() error {
 	if err := os.Remove(c.opts.pending()); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("cannot record that corosync was reloaded: %v", err)

@@ -7,27 +7,29 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// What goes through corosync is a frame: a header and bytes, big-endian.
+// Everything sent through corosync is a frame: a big-endian header followed by a payload. A frame
+// carries either one part of a message (partFrame) or a quorum state (quorumFrame).
 //
-//	0  kind, 1 byte: 1 part of a message, 2 verdict
-//	1  zero, 3 bytes
-//	4  kind 1: index of the part; kind 2: 1 quorate, 0 not
-//	8  kind 1: number of parts;   kind 2: node of the ring
-//	12 kind 1: number of the message, rising with its sender; kind 2: sequence of the ring
-//	20 kind 1: the part's bytes
+//	offset  size  partFrame                              quorumFrame
+//	0       1     kind: 1                                kind: 2
+//	1       3     zero                                   zero
+//	4       4     index of the part                      1 if quorate, otherwise 0
+//	8       4     number of parts                        node of the ring ID
+//	12      8     message number, increasing per sender  sequence number of the ring ID
+//	20            payload
 //
-// A frame of another kind is of a later release, and is dropped.
+// A frame of another kind comes from a later release and is dropped.
 const (
 	partFrame   = 1
 	quorumFrame = 2
 	headerSize  = 20
 )
 
-// partSize is what one frame carries, bytes: below what corosync takes at
-// once (1 MiB less its headers), small enough that the nodes take turns.
+// partSize is the maximum payload of a frame, in bytes. It is below corosync's message limit (1 MiB minus
+// headers), and small enough that one sender does not hold up the others.
 const partSize = 256 << 10
 
-// maxParts bounds what a sender can make a receiver hold.
+// maxParts limits how much memory a sender can make a receiver allocate.
 const maxParts = MaxMessage/partSize + 1
 
 type header struct {
@@ -44,7 +46,7 @@ func (h header) bytes() []byte {
 	return binary.BigEndian.AppendUint64(b, h.number)
 }
 
-// parse splits a frame; ok is false for one that is too short.
+// parse splits a frame into header and body. ok is false if the frame is too short.
 func parse(frame []byte) (h header, body []byte, ok bool) {
 	if len(frame) < headerSize {
 		return header{}, nil, false
@@ -57,7 +59,7 @@ func parse(frame []byte) (h header, body []byte, ok bool) {
 	}, frame[headerSize:], true
 }
 
-// parts cuts data to the size of a frame; no data are one empty part.
+// parts splits data into parts of at most partSize bytes. Empty data yields one empty part.
 func parts(data []byte) [][]byte {
 	if len(data) == 0 {
 		return [][]byte{nil}
@@ -65,7 +67,7 @@ func parts(data []byte) [][]byte {
 	return slices.Collect(slices.Chunk(data, partSize))
 }
 
-// quorumState is votequorum's answer for a ring.
+// quorumState is votequorum's quorum decision for one membership.
 type quorumState struct {
 	ring    cluster.RingID
 	quorate bool
@@ -83,9 +85,9 @@ func (h header) quorumState() quorumState {
 	return quorumState{cluster.RingID{Node: cluster.NodeID(h.count), Seq: h.number}, h.index == 1}
 }
 
-// assembly is a message of several parts on its way in.
+// assembly is a multipart message that is being reassembled.
 type assembly struct {
 	number uint64
-	next   uint32 // index of the part that must come now
+	next   uint32 // index of the next expected part
 	data   []byte
 }

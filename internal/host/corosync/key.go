@@ -13,13 +13,12 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// KeyError says that nodes of the list are heard, and that what they send cannot be
-// read: their key of the ring is another one, and this node's ring has no majority of
-// the votes. A node that continued alone might be quorate, and fence a member of the true
-// cluster.
+// KeyError means that configured nodes send packets with a different corosync authentication key, and that
+// this node's membership has no majority of the votes or its key is new. If this node continued, it might
+// be quorate by itself and fence a member of the real cluster.
 type KeyError struct {
-	Address  netip.Addr // of one of them
-	Outvoted bool       // by their votes, whichever nodes are still to come
+	Address  netip.Addr // address of one such node
+	Outvoted bool       // those nodes hold at least half of all votes, so waiting cannot help
 }
 
 func (e *KeyError) Error() string {
@@ -40,7 +39,7 @@ func (c *Corosync) StageKey(key []byte) error {
 // whichever node causes that reload. The path must not change: corosync ignores a new keyfile.
 func (c *Corosync) LoadKey() error { return os.Rename(c.opts.stagedKey(), c.opts.key()) }
 
-// ReloadKey has every corosync of the membership read its files again.
+// ReloadKey makes corosync reread its files on every member.
 func (c *Corosync) ReloadKey(ctx context.Context) error {
 	if err := cfgtool(ctx, "-R"); err != nil {
 		return fmt.Errorf("cannot reload corosync: %w", err)
@@ -48,12 +47,11 @@ func (c *Corosync) ReloadKey(ctx context.Context) error {
 	return c.restoreExpected(ctx, c.ringConfig())
 }
 
-// undecipherable is what knet says, as an error, of a packet that was not made
-// with its key.
+// undecipherable matches the error that knet logs for a packet encrypted with a different key.
 var undecipherable = regexp.MustCompile(`Unable to decrypt packet from (\S+):\d+ `)
 
-// unread are the addresses whose packets corosync could not read, by what it has
-// logged from an offset on.
+// unread returns the senders of the packets that corosync could not decrypt. It searches corosync's log,
+// starting at the byte offset from.
 func (o Options) unread(from int64) map[netip.Addr]bool {
 	file, err := os.Open(o.LogFile)
 	if err != nil {
@@ -61,7 +59,7 @@ func (o Options) unread(from int64) map[netip.Addr]bool {
 	}
 	defer file.Close()
 	log, err := io.ReadAll(io.NewSectionReader(file, from, 1<<20))
-	if err != nil { // no node is named; nor when the log is full or was rotated
+	if err != nil { // report no sender; a full or rotated log has the same result
 		return nil
 	}
 	senders := map[netip.Addr]bool{}
@@ -73,9 +71,9 @@ func (o Options) unread(from int64) map[netip.Addr]bool {
 	return senders
 }
 
-// otherKey is the error when nodes outside this node's ring have another key; nodes are
-// those of the list. A ring with a majority of the votes is the true cluster, whatever
-// the others have, unless its key is a new one.
+// otherKey returns a *KeyError if a node outside this node's membership uses a different key. nodes holds
+// the status of each configured node, in order. A membership with a majority of the votes is the real
+// cluster, so otherKey returns nil for it unless Options.NewKey is set.
 func (c *Corosync) otherKey(nodes []peerStatus) *KeyError {
 	set, at, senders := c.opts.Ring, c.addresses(), c.opts.unread(c.child.LogOffset)
 	var other *KeyError

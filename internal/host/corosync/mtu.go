@@ -13,7 +13,7 @@ func (s RingConfig) linkMTU(at Addresses) (mtu int, conflict string) {
 	if mtu = s.MTU; mtu == 0 {
 		return 0, ""
 	}
-	interfaces, _ := net.Interfaces() // without them there is nothing to compare
+	interfaces, _ := net.Interfaces() // on error, the MTU is left unchanged
 	for _, link := range interfaces {
 		addresses, _ := link.Addrs()
 		for _, a := range addresses {

@@ -16,35 +16,34 @@ import (
 	"time"
 )
 
-// resolver turns a name of a node into addresses.
+// resolver resolves a node's host name to addresses.
 type resolver func(ctx context.Context, name string) ([]netip.Addr, error)
 
 func lookup(ctx context.Context, name string) ([]netip.Addr, error) {
 	return net.DefaultResolver.LookupNetIP(ctx, "ip", name)
 }
 
-// Addresses are those of the names that cluster.conf gives to nodes, by name.
+// Addresses maps the host names of nodes in cluster.conf to IP addresses.
 type Addresses map[string]netip.Addr
 
 const (
-	// knownTime is how long to wait for the address of a name whose last
-	// address is known.
+	// knownTime is the lookup timeout for a name whose previous address is known.
 	knownTime = 2 * time.Second
-	// unknownTime is for other names. It is longer than a resolver waits for a
-	// first server that is silent, 5 s (resolv.conf(5)).
+	// unknownTime is the lookup timeout for other names. It exceeds the 5 s that the resolver waits for an
+	// unresponsive first server (resolv.conf(5)).
 	unknownTime = 6 * time.Second
 )
 
-// Locate returns the addresses that a ring of nodes with these names would use;
-// known are those that they had last.
+// Locate returns the addresses that corosync would use for nodes with these names. known holds their
+// previous addresses.
 func Locate(ctx context.Context, names []string, known Addresses) Addresses {
 	at, _ := locate(ctx, lookup, names, known, false)
 	return at
 }
 
-// locate asks for all names at a time. A name that has no address in time, or
-// none that is of use, is in failed with the reason, and has the address that is
-// known of it, if there is one.
+// locate resolves all names concurrently. If a lookup fails, times out or yields no usable address, failed
+// holds the reason, and found holds the name's address from known, if any. alone means that the cluster
+// has a single node.
 func locate(ctx context.Context, resolve resolver, names []string, known Addresses, alone bool) (found Addresses, failed map[string]error) {
 	ctx, cancel := context.WithTimeout(ctx, unknownTime)
 	defer cancel()
@@ -72,7 +71,7 @@ func locate(ctx context.Context, resolve resolver, names []string, known Address
 		}()
 	}
 	found, failed = Addresses{}, map[string]error{}
-	several := map[string][]netip.Addr{} // of names with more than one
+	several := map[string][]netip.Addr{} // names with more than one usable address
 	silent := func(which func(name string) bool) {
 		for name := range waiting {
 			if which(name) {
@@ -86,7 +85,7 @@ func locate(ctx context.Context, resolve resolver, names []string, known Address
 		select {
 		case a := <-answers:
 			switch {
-			case !waiting[a.name]: // too late
+			case !waiting[a.name]: // the lookup has already timed out
 			case a.err != nil:
 				failed[a.name] = a.err
 			case len(a.addrs) > 1:
@@ -113,10 +112,9 @@ func locate(ctx context.Context, resolve resolver, names []string, known Address
 	return found, failed
 }
 
-// nearest is the address of all that is in the same network as others, by the bits
-// that they have in common; else the first one. A host's own name may stand for
-// each of its addresses, a container bridge's too (nss-myhostname(8)), where the
-// other nodes know the right one alone.
+// nearest returns the address in all that shares the longest prefix with an address in others, or the
+// first one on a tie. A host's own name may resolve to all of its addresses, including that of a container
+// bridge (nss-myhostname(8)), whereas the other nodes know only the correct one.
 func nearest(all, others []netip.Addr) netip.Addr {
 	common := func(a netip.Addr) (most int) {
 		for _, o := range others {
@@ -133,10 +131,10 @@ func nearest(all, others []netip.Addr) netip.Addr {
 	return slices.MaxFunc(all, func(a, b netip.Addr) int { return cmp.Compare(common(a), common(b)) })
 }
 
-// usable are the addresses that all nodes may use for name, the best first: the one
-// that it had last alone if that is still among them, else IPv4 before IPv6, and
-// never a loopback address unless the node is alone. Debian's installer maps a
-// host's own name to 127.0.1.1, where no other node could answer.
+// usable filters and sorts the addresses found for name. If the previous address (last) is still among
+// them, it returns only that one. Otherwise IPv4 comes before IPv6. Loopback addresses are excluded unless
+// the cluster has a single node (alone): Debian's installer maps a host's own name to 127.0.1.1, which
+// other nodes cannot reach.
 func usable(name string, found []netip.Addr, last netip.Addr, alone bool) ([]netip.Addr, error) {
 	var all []netip.Addr
 	for _, a := range found {
@@ -156,8 +154,9 @@ func usable(name string, found []netip.Addr, last netip.Addr, alone bool) ([]net
 	return slices.Compact(all), nil
 }
 
-// addressFiles are where the addresses are remembered: one place lasts as long
-// as a running corosync may, the other one longer.
+// addressFiles returns the path of the address cache in each directory, skipping empty strings. The cache
+// in Options.RunDir lasts until a reboot, like a running corosync. The one in Options.StateDir survives
+// reboots.
 func addressFiles(dirs ...string) (files []string) {
 	for _, dir := range dirs {
 		if dir != "" {
@@ -167,8 +166,8 @@ func addressFiles(dirs ...string) (files []string) {
 	return files
 }
 
-// KnownAddresses are those that the nodes had last: of two, that of the folder
-// named first. What cannot be read is not known.
+// KnownAddresses returns the node addresses cached in dirs. Earlier directories take precedence.
+// Unreadable files and invalid lines are ignored.
 func KnownAddresses(dirs ...string) Addresses {
 	known := Addresses{}
 	files := addressFiles(dirs...)
@@ -188,7 +187,7 @@ func KnownAddresses(dirs ...string) Addresses {
 	return known
 }
 
-// keep remembers addresses, in each file that does not have them already.
+// keep saves the addresses to the cache in each directory. It does not rewrite an unchanged file.
 func (a Addresses) keep(dirs ...string) error {
 	var text bytes.Buffer
 	for _, name := range slices.Sorted(maps.Keys(a)) {
@@ -203,7 +202,7 @@ func (a Addresses) keep(dirs ...string) error {
 	return errors.Join(errs...)
 }
 
-// names are all that are to be resolved, in file order.
+// names returns the host names of all nodes on all links, in cluster.conf order.
 func (s RingConfig) names() (names []string) {
 	for _, n := range s.Nodes {
 		names = append(names, n.Addresses...)
@@ -211,7 +210,7 @@ func (s RingConfig) names() (names []string) {
 	return names
 }
 
-// local is this node.
+// local returns this node's entry.
 func (s RingConfig) local() (n Node) {
 	for _, n := range s.Nodes {
 		if n.ID == s.Local {
@@ -221,16 +220,15 @@ func (s RingConfig) local() (n Node) {
 	return n
 }
 
-// located is what of the node list can be written to corosync.conf: corosync
-// takes no name that does not resolve, and wants the same number of links of
-// each node.
+// located is the part of the node list that can be written to corosync.conf. corosync rejects names that
+// do not resolve, and requires the same number of links on every node.
 type located struct {
 	nodes []Node
 	links int
 }
 
-// locate leaves out nodes without an address on the first link, and the second
-// link where it is not known of all others.
+// locate omits the nodes that have no address on the first link. It omits the second link unless every
+// remaining node has an address on it.
 func (s RingConfig) locate(at Addresses) (l located) {
 	for _, n := range s.Nodes {
 		if at[n.Addresses[0]].IsValid() {
@@ -245,8 +243,7 @@ func (s RingConfig) locate(at Addresses) (l located) {
 	return l
 }
 
-// UnresolvedError says that this node's own address is not known: its corosync
-// cannot start before it is.
+// UnresolvedError means that this node's own address is unknown. corosync cannot start without it.
 type UnresolvedError struct{ Reason error }
 
 func (e *UnresolvedError) Error() string { return e.Reason.Error() }

@@ -8,10 +8,9 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// SplitRingError says that a node can be heard that does not join this node's ring,
-// nor admits this node to its own.
+// SplitRingError means that a node is reachable but does not form a membership with this node.
 type SplitRingError struct {
-	Node string // its name
+	Node string // name of that node
 }
 
 func (e *SplitRingError) Error() string {

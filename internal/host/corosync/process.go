@@ -13,11 +13,10 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// lockFile is held locked by corosync as long as it runs; the place is
-// compiled into it.
+// lockFile is the file that corosync keeps locked while it runs. The path is compiled into corosync.
 const lockFile = "/var/run/corosync.pid"
 
-// fewCPUs is the largest host on which corosync can use nearly all CPUs. In a storm of join
+// fewCPUs is the largest CPU count at which corosync can occupy nearly all CPUs. In a storm of join
 // messages, its main thread and knet's sending and receiving threads are all busy.
 const fewCPUs = 4
 
@@ -35,7 +34,8 @@ func (o Options) systemSection() string {
 	return fmt.Sprintf("system {\n\tstate_dir: %s\n%s}\n", o.memoryStateDir(), scheduling)
 }
 
-// logFile returns where corosync logs: a running one stays with its file, whose disk may hang.
+// logFile returns the path of corosync's log. A running corosync keeps its current file, and that file is
+// not probed, because its disk may hang.
 func (o Options) logFile(running bool) string {
 	if !running {
 		return o.process().UsableLog()
@@ -87,8 +87,9 @@ func spawn(o Options) (*proc.Child, error) {
 	return o.process().Start([]string{o.Corosync, "-f", "-c", o.conf()}, resolverBounds())
 }
 
-// resolverBounds keep corosync from standing still, which costs it the ring,
-// while names are not answered (resolv.conf(5)). An administrator's own stay.
+// resolverBounds returns an environment entry that shortens corosync's DNS timeouts (resolv.conf(5)).
+// corosync blocks during a lookup, and a long one would drop it from the membership. A RES_OPTIONS value
+// set by the administrator takes precedence.
 func resolverBounds() string {
 	return "RES_OPTIONS=" + cmp.Or(os.Getenv("RES_OPTIONS"), "timeout:1 attempts:1")
 }

@@ -6,13 +6,13 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// queue is a channel whose sender never waits.
+// queue is an unbounded channel: put never blocks.
 type queue[T any] struct {
 	out   chan T
 	mu    sync.Mutex
-	items []T           // put, not yet on their way out
+	items []T           // waiting for run to send them to out
 	ended bool          // nothing more will be put
-	ready chan struct{} // one token when items or ended changed
+	ready chan struct{} // signals that items or ended has changed
 }
 
 func newQueue[T any]() *queue[T] {
@@ -26,7 +26,7 @@ func (q *queue[T]) put(items ...T) {
 	wait.Wake(q.ready)
 }
 
-// end closes out once everything put has been taken.
+// end makes run close out once all queued items have been received.
 func (q *queue[T]) end() {
 	q.mu.Lock()
 	q.ended = true
@@ -34,8 +34,8 @@ func (q *queue[T]) end() {
 	wait.Wake(q.ready)
 }
 
-// run moves what is put to out until the end, or until stop is closed. It
-// closes out.
+// run sends the queued items to out. It closes out and returns when the queue is drained after end, or
+// when stop is closed.
 func (q *queue[T]) run(stop <-chan struct{}) {
 	defer close(q.out)
 	for {

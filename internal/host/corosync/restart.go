@@ -16,9 +16,8 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// NeedsRestart says what of s this node's corosync cannot be told while it runs,
-// or would not start with: for each, in words, what it is. A nil list promises
-// that Reload does what s says.
+// NeedsRestart returns a message for each setting in s that this node's corosync cannot apply while
+// running, or would reject at startup. A nil result means that Reload can apply all of s.
 func (c *Corosync) NeedsRestart(ctx context.Context, s RingConfig) (against []string) {
 	fault := func(format string, args ...any) { against = append(against, fmt.Sprintf(format, args...)) }
 	if err := s.check(); err != nil {
@@ -35,13 +34,13 @@ func (c *Corosync) NeedsRestart(ctx context.Context, s RingConfig) (against []st
 	if _, conflict := s.linkMTU(at); conflict != "" && s.MTU != set.MTU { // an unchanged value is already lowered
 		fault("%s", conflict)
 	}
-	holder := map[string]string{} // of an address
+	holder := map[string]string{} // node name by address
 	for _, n := range s.Nodes {
 		for link, name := range n.Addresses {
 			a := at[name]
 			switch old, there := was[n.ID]; {
 			case failed[name] != nil && slices.Contains(old.Addresses, name):
-				continue // as before
+				continue // this name is already configured
 			case failed[name] != nil:
 				fault("node %s: %v: add the name to /etc/hosts on every node", n.Name, failed[name])
 				continue
@@ -76,7 +75,7 @@ func (c *Corosync) NeedsRestart(ctx context.Context, s RingConfig) (against []st
 	return against
 }
 
-// testConfig asks corosync whether it would start with s. Only its exit status is a verdict.
+// testConfig asks corosync whether it would start with s. Only the exit status decides, not the output.
 func (c *Corosync) testConfig(ctx context.Context, s RingConfig, at Addresses) error {
 	conf, err := c.conf(s, at, logNowhere)
 	if err != nil {
@@ -94,7 +93,8 @@ func (c *Corosync) testConfig(ctx context.Context, s RingConfig, at Addresses) e
 	cmd, out := exec.Command(c.opts.Corosync, "-t", "-c", file), proc.Head(4<<10)
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), resolverBounds()}
 	cmd.Stdout, cmd.Stderr = out, out
-	// corosync applies "priority: max" to its whole process group, so it needs the one that proc gives it.
+	// corosync applies "priority: max" to its whole process group, so it must run in the separate group
+	// that proc.Run creates.
 	switch err := proc.Run(ctx, cmd); {
 	case proc.ExitCode(err) > 0:
 		return fmt.Errorf("corosync rejects the configuration: %v: %s", err, strings.TrimSpace(out.String()))

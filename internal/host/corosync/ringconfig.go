@@ -9,40 +9,39 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// RingConfig is what cluster.conf says about the ring (cluster.conf, "cman,
-// multicast, altmulticast, uidgid", "totem" and "clusternode").
+// RingConfig holds the corosync settings from cluster.conf (cluster.conf, "cman, multicast, altmulticast,
+// uidgid", "totem" and "clusternode").
 type RingConfig struct {
-	Name  string // of the cluster
+	Name  string // cluster name
 	ID    uint32 // cluster id: chooses the default multicast address
 	Local cluster.NodeID
 	Nodes []Node // in file order
 
 	TwoNode        bool
-	ExpectedVotes  int // 0: sum of the nodes' votes
-	ExpectedByHand int // what cman_tool expected said, in the place of ExpectedVotes; 0: nothing; with TwoNode it means nothing
+	ExpectedVotes  int // 0 means the sum of the nodes' votes
+	ExpectedByHand int // override of ExpectedVotes by cman_tool expected; 0 if unset; ignored with TwoNode
 	Device         Device
 
-	// Transport is <cman transport>. Encryption and a second link exist in
-	// corosync 3 over knet alone, so knet it is for every value as long as
-	// SecAuth is on or a node has a second address. With neither, udp, udpb
-	// and udpu are taken at their word; empty and rdma give knet.
+	// Transport is <cman transport>. corosync 3 supports encryption and a second link only with knet, so
+	// knet is always used if SecAuth is on or a node has a second address. Otherwise udp, udpb and udpu
+	// are honored, and "" and rdma select knet.
 	Transport string
-	Multicast string // address for udp; empty: from ID
-	TTL       int    // of multicast packets; 0: corosync's, 1
-	Port      int    // UDP, on every link; 0: 5405
-	AltPort   int    // UDP, on the second link; 0: Port
-	LinkMode  string // of two links: passive, active; empty: corosync's, passive
-	MTU       int    // bytes that the network carries in a packet; 0: corosync finds it out
+	Multicast string // address for the udp transport; if empty, derived from ID
+	TTL       int    // TTL of multicast packets; 0 means corosync's default, 1
+	Port      int    // UDP port on every link; 0 means 5405
+	AltPort   int    // UDP port on the second link; 0 means Port
+	LinkMode  string // passive or active, for two links; empty means corosync's default, passive
+	MTU       int    // maximum packet size in bytes; 0 lets corosync discover it
 
-	Token     time.Duration // 0: corosync's
-	Consensus time.Duration // 0: cman's for two nodes, else corosync's
+	Token     time.Duration // 0 means corosync's default
+	Consensus time.Duration // 0 means cman's default for two nodes, otherwise corosync's
 	Totem     []Option      // further lines of corosync.conf's totem section, in order
 
 	SecAuth bool   // encrypt and sign
-	KeyFile string // empty: the key is made from the cluster name
+	KeyFile string // if empty, the key is derived from the cluster name
 }
 
-// Option is a number of corosync.conf's totem section (corosync.conf(5)).
+// Option is a numeric setting in corosync.conf's totem section (corosync.conf(5)).
 type Option struct {
 	Key   string // such as window_size
 	Value int
@@ -56,7 +55,7 @@ type Node struct {
 	Addresses []string // name or address on link 0, then on link 1 if there is one
 }
 
-// check returns every fault that corosync would trip over, or misread.
+// check returns an error for every setting that corosync would reject or misread.
 func (s RingConfig) check() error {
 	var errs []error
 	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
@@ -116,12 +115,12 @@ func (s RingConfig) check() error {
 	return errors.Join(errs...)
 }
 
-// isWord tells whether a word can be written to corosync.conf unquoted.
+// isWord reports whether v can be written to corosync.conf unquoted.
 func isWord(v string) bool {
 	return v != "" && !strings.ContainsFunc(v, func(r rune) bool { return r <= ' ' || r == '{' || r == '}' || r == 0x7f })
 }
 
-// transport is corosync's word for the transport.
+// transport returns corosync's name for the transport to use.
 func (s RingConfig) transport() string {
 	if s.SecAuth || s.links() > 1 {
 		return "knet"
@@ -135,7 +134,7 @@ func (s RingConfig) transport() string {
 	return "knet"
 }
 
-// links is how many networks there are between the nodes.
+// links returns the number of networks between the nodes.
 func (s RingConfig) links() int {
 	links := 0
 	for _, n := range s.Nodes {

@@ -5,10 +5,10 @@ import (
 	"fmt"
 )
 
-// Send multicasts data to all members, this one included, after what it sent
-// before. It returns when corosync has taken the message; one of several
-// parts it accompanies until it is delivered here, and sends it again when a
-// View cuts it. After an error it is unknown whether the message arrives.
+// Send multicasts data to all members, including this node, in the order of the calls. It returns when
+// corosync has accepted the message. For a multipart message, it waits until the message is delivered
+// locally, and resends it if a view change interrupts it. After an error, the message may or may not be
+// delivered.
 func (c *Corosync) Send(ctx context.Context, data []byte) error {
 	if err := tooBig(data); err != nil {
 		return err
@@ -35,11 +35,11 @@ func (c *Corosync) Send(ctx context.Context, data []byte) error {
 	}
 }
 
-// outcome is what became of a message of several parts: delivered, or cut by
-// a View and to be sent again.
+// outcome is the result of sending a multipart message. done is true if it was delivered, and false if a
+// view change interrupted it and it must be resent.
 type outcome struct{ done bool }
 
-// trackMessage makes room for the outcome of a new message of several parts.
+// trackMessage assigns a number to a new multipart message and returns the channel for its outcome.
 func (c *Corosync) trackMessage() (uint64, <-chan outcome) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -54,8 +54,8 @@ func (c *Corosync) untrackMessage() {
 	c.outcome = nil
 }
 
-// sent is called by the sequencer. A message has at most one outcome for each
-// time it is sent, so there is room.
+// sent receives the outcome of a multipart message from the sequencer. Each attempt has at most one
+// outcome, so the buffered channel never blocks.
 func (c *Corosync) sent(number uint64, done bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -64,7 +64,8 @@ func (c *Corosync) sent(number uint64, done bool) {
 	}
 }
 
-// attempt sends all parts and waits for the outcome; false means again.
+// attempt sends all parts and waits for the outcome. It returns false and no error if the message must be
+// resent.
 func (c *Corosync) attempt(ctx context.Context, number uint64, whole [][]byte, result <-chan outcome) (bool, error) {
 	for i, part := range whole {
 		select {

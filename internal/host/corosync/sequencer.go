@@ -7,20 +7,20 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// process is one cmand in the group. A restarted cmand is another process.
+// process identifies one cmand in the process group. A restarted cmand is a different process.
 type process struct {
 	node cluster.NodeID
 	pid  uint32
 }
 
-// The events of the group, in the order that corosync gives them.
+// These types are the events of the process group, which corosync delivers in order.
 type (
-	// groupChange is a new list of processes. One that belongs to a change
-	// of the ring comes before its ringChange.
+	// groupChange is a new list of processes. If a change of the corosync membership (the ring) caused it,
+	// it arrives before the matching ringChange.
 	groupChange struct {
 		members []process
 		left    []departure
-		ofRing  bool // nodes came or went with their ring
+		ofRing  bool // caused by nodes joining or leaving the ring
 	}
 	departure struct {
 		process
@@ -36,25 +36,23 @@ type (
 	}
 )
 
-// sequencer makes Views and Messages out of two streams: the group's events,
-// which all nodes get in one order, and the quorum verdicts, which reach each
-// node at its own time. Both streams keep their order, and a ring's sequence
-// number rises along both.
+// sequencer merges two streams into Views and Messages. The events of the process group reach all nodes in
+// the same order. votequorum's quorum states ("verdicts") reach each node independently. Each stream is
+// ordered, and ring sequence numbers increase along both.
 //
-// A change of the ring waits for the verdict of that very ring, and
-// everything behind it waits too. A ring whose verdict is overtaken by a
-// later ring's was given up by corosync before it had one: it becomes part of
-// the later change, on all the nodes that went along.
+// A ring change waits for the quorum state of the same ring, and all later events wait behind it. If the
+// state of a later ring arrives instead, corosync abandoned the earlier ring before deciding its quorum.
+// That change is then merged into the later one, on all nodes that moved to the later ring.
 //
-// A verdict that changes while the ring stays has no place in the order. It
-// gets one by being multicast: the new verdict counts from its frame on.
-// With a quorum device, so does the first verdict on a ring (verdict.go).
+// A quorum change within one ring has no position in the event order. It is therefore multicast, and takes
+// effect when that frame is delivered. With a quorum device, the first quorum state of a ring is multicast
+// too (verdict.go).
 type sequencer struct {
 	local     process
 	out       func(cluster.Delivery)
-	multicast func(quorumState)              // multicast it
-	announce  func(quorumState) bool         // multicasts the verdict on a new ring, if members can differ about it
-	sent      func(number uint64, done bool) // own message of several parts: delivered, or cut by a View
+	multicast func(quorumState)              // multicasts a quorum change within a ring
+	announce  func(quorumState) bool         // multicasts a new ring's state if members may disagree; false if not
+	sent      func(number uint64, done bool) // reports whether a local multipart message was delivered or interrupted
 
 	events       []any         // not handled yet, in order
 	quorumStates []quorumState // not handled yet, in order
@@ -63,22 +61,22 @@ type sequencer struct {
 	shared       bool           // all members have the same quorum state of view.Ring
 	quorate      bool           // votequorum's latest state of view.Ring
 	announced    cluster.RingID // the latest ring for which announce returned true
-	ringChanging bool           // group changes have come for a ring whose ringChange has not
+	ringChanging bool           // a groupChange has arrived, and its ringChange is pending
 	members      []process
-	left         []departure // since view
+	left         []departure // departures since the last view
 	partial      map[process]*assembly
 }
 
-// waiting tells that events stand behind a ring without a verdict.
+// waiting reports whether events are blocked behind a ring whose quorum state has not arrived.
 func (s *sequencer) waiting() bool { return len(s.events) > 0 }
 
-// event takes the group's next event.
+// event queues the next event of the process group and handles all events that are ready.
 func (s *sequencer) event(ev any) {
 	s.events = append(s.events, ev)
 	s.run()
 }
 
-// quorum takes the next quorum state.
+// quorum queues the next quorum state and handles all events that are ready.
 func (s *sequencer) quorum(v quorumState) {
 	s.quorumStates = append(s.quorumStates, v)
 	s.run()
@@ -117,7 +115,7 @@ func (s *sequencer) group(ev groupChange) {
 	}
 }
 
-// ring reports false when the verdict for the ring is still to come.
+// ring handles a ring change. It returns false if the ring's quorum state has not arrived yet.
 func (s *sequencer) ring(ev ringChange) bool {
 	if ev.ring != s.view.Ring {
 		for len(s.quorumStates) > 0 && s.quorumStates[0].ring.Seq < ev.ring.Seq {
@@ -135,8 +133,8 @@ func (s *sequencer) ring(ev ringChange) bool {
 			s.ringChanging = true
 			return overtaken
 		}
-		// What a node learns on entering the channel is its own: a change
-		// may be on its way that the older members have yet to deliver.
+		// The quorum state that a node reads when it joins may differ from that of the older members,
+		// which may not have delivered a multicast change yet.
 		s.shared = s.view.Ring.Seq != 0
 		s.quorate = s.quorumStates[0].quorate
 		s.view.Ring, s.view.Quorate = ev.ring, quorate
@@ -148,9 +146,8 @@ func (s *sequencer) ring(ev ringChange) bool {
 	return true
 }
 
-// change delivers a View of another membership. Messages that it cuts in two
-// are dropped by all, and sent again by their senders: so a newcomer gets
-// them whole, or gets nothing that the others did not.
+// change delivers a View with the new membership. All nodes drop partially received messages, and their
+// senders resend them. A new member thus receives exactly the same complete messages as the others.
 func (s *sequencer) change() {
 	var cut []uint64
 	if a := s.partial[s.local]; a != nil {
@@ -215,7 +212,7 @@ func (s *sequencer) part(from process, h header, body []byte) {
 	}
 	a := s.partial[from]
 	if a == nil || a.number != h.number || a.next != h.index || len(a.data)+len(body) > cap(a.data) {
-		delete(s.partial, from) // the rest of a message that a View cut
+		delete(s.partial, from) // the rest of a message that a view change interrupted
 		return
 	}
 	a.data = append(a.data, body...)

@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// silences measures for how long no packet has arrived from each node. The measurement runs all
-// the time, so a dead node's silence is proven by the time that the token expires.
+// silences measures how long no packet has arrived from each node. The measurement runs continuously, so a
+// dead node is already known to be unreachable when the token times out.
 type silences struct {
 	mu    sync.Mutex
 	nodes map[cluster.NodeID]silence
@@ -18,12 +18,12 @@ type silences struct {
 
 type silence struct {
 	packets  uint64
-	at       time.Time // of the latest sample
+	at       time.Time // time of the latest sample
 	observed time.Duration
 }
 
-// sample takes a node's packet counter and returns for how long the node has been silent. The time
-// between two samples does not count if it exceeds maxGap: this host or its corosync may have paused.
+// sample records a node's packet counter and returns how long the node has sent nothing. The time between
+// two samples does not count if it exceeds maxGap: this host or its corosync may have paused.
 func (s *silences) sample(node cluster.NodeID, packets uint64, now time.Time, maxGap time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -55,15 +55,15 @@ func (c *Corosync) watchSilence(ctx context.Context) {
 			if n.ID == set.Local {
 				continue
 			}
-			if packets, err := counters.read(n); err == nil { // a missing sample proves no silence
+			if packets, err := counters.read(n); err == nil { // a failed read does not prove that the node sent nothing
 				c.silences.sample(n.ID, packets, time.Now(), t.Sample+t.Ping)
 			}
 		}
 	}
 }
 
-// ReachedRecently is like Reaches, but also counts the silence before the call. It answers at once
-// if the node has sent nothing for timing.Timeouts.Probe.
+// ReachedRecently is like Reaches, but also counts the time without packets before the call. It returns
+// immediately if the node has sent nothing for timing.Timeouts.Probe.
 func (c *Corosync) ReachedRecently(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error) {
 	return c.reaches(ctx, node, true)
 }

@@ -11,14 +11,13 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// MaxMessage bounds a message, bytes.
+// MaxMessage is the maximum size of a message, in bytes.
 const MaxMessage = 64 << 20
 
 // errClosed is the error of a send on a closed channel.
 var errClosed = errors.New("the cluster connection is closed")
 
-// SingleNode is the channel of a cluster with one node: always quorate, alone, and
-// without corosync.
+// SingleNode is the channel of a one-node cluster. It is always quorate and does not use corosync.
 type SingleNode struct {
 	local cluster.NodeID
 	queue *queue[cluster.Delivery]
@@ -27,11 +26,11 @@ type SingleNode struct {
 	wg    sync.WaitGroup
 
 	mu    sync.Mutex
-	votes int // this node's
+	votes int // this node's votes
 }
 
-// NewSingleNode returns the channel of the one node local. Its first delivery is a
-// View of the node alone, its own messages follow.
+// NewSingleNode returns the channel for a cluster whose only node is local. The first delivery is a View
+// with that node, followed by the node's own messages.
 func NewSingleNode(local cluster.NodeID) *SingleNode {
 	s := &SingleNode{local: local, queue: newQueue[cluster.Delivery](), stop: make(chan struct{}), votes: 1}
 	alone := cluster.NodeIDs{local}
@@ -42,10 +41,10 @@ func NewSingleNode(local cluster.NodeID) *SingleNode {
 	return s
 }
 
-// Local is this node.
+// Local returns this node's ID.
 func (s *SingleNode) Local() cluster.NodeID { return s.local }
 
-// Send delivers a copy of data, after all that was sent before.
+// Send delivers a copy of data to this node, in the order of the calls.
 func (s *SingleNode) Send(ctx context.Context, data []byte) error {
 	if err := tooBig(data); err != nil {
 		return err
@@ -62,13 +61,14 @@ func (s *SingleNode) Send(ctx context.Context, data []byte) error {
 	return nil
 }
 
-// Deliveries is closed by Close.
+// Deliveries returns the stream of views and messages. Close closes it.
 func (s *SingleNode) Deliveries() <-chan cluster.Delivery { return s.queue.out }
 
-// Err is nil: nothing but Close ends this channel.
+// Err always returns nil, because only Close can close this channel.
 func (s *SingleNode) Err() error { return nil }
 
-// Reload refuses settings of more than this node: a second one needs corosync.
+// Reload applies this node's votes. It rejects a configuration with any other node, which would need
+// corosync.
 func (s *SingleNode) Reload(_ context.Context, set RingConfig) error {
 	if len(set.Nodes) != 1 || set.Nodes[0].ID != s.local {
 		return fmt.Errorf("this single-node cluster runs without corosync: restart cmand to form a cluster of %d nodes", len(set.Nodes))
@@ -76,7 +76,7 @@ func (s *SingleNode) Reload(_ context.Context, set RingConfig) error {
 	return s.SetVotes(context.Background(), s.local, set.Nodes[0].Votes)
 }
 
-// NeedsRestart refuses what Reload does.
+// NeedsRestart returns a message if Reload would reject the configuration.
 func (s *SingleNode) NeedsRestart(_ context.Context, set RingConfig) []string {
 	switch {
 	case len(set.Nodes) != 1:
@@ -87,7 +87,7 @@ func (s *SingleNode) NeedsRestart(_ context.Context, set RingConfig) []string {
 	return nil
 }
 
-// Votes are this node's: whatever they are, they are enough.
+// Votes returns a tally of this node's votes, which is always quorate.
 func (s *SingleNode) Votes(context.Context) (cluster.Tally, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -95,8 +95,8 @@ func (s *SingleNode) Votes(context.Context) (cluster.Tally, error) {
 		Nodes: map[cluster.NodeID]int{s.local: s.votes}}, nil
 }
 
-// SetExpected takes what is so already, and refuses all else with a
-// syscall.EINVAL: a node alone expects its own votes.
+// SetExpected returns syscall.EINVAL unless n equals this node's votes: a single node always expects its
+// own votes.
 func (s *SingleNode) SetExpected(_ context.Context, n int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,7 +106,7 @@ func (s *SingleNode) SetExpected(_ context.Context, n int) error {
 	return nil
 }
 
-// SetVotes changes this node's votes. Another node is a syscall.ENOENT.
+// SetVotes changes this node's votes. It returns syscall.ENOENT for any other node.
 func (s *SingleNode) SetVotes(_ context.Context, node cluster.NodeID, votes int) error {
 	switch {
 	case node != s.local:
@@ -120,12 +120,12 @@ func (s *SingleNode) SetVotes(_ context.Context, node cluster.NodeID, votes int)
 	return nil
 }
 
-// Kill refuses: there is no other node, and no corosync that could end.
+// Kill always fails, because there is no corosync to kill.
 func (s *SingleNode) Kill(_ context.Context, node cluster.NodeID) error {
 	return fmt.Errorf("cannot kill node %d: this single-node cluster runs without corosync: %w", node, syscall.EINVAL)
 }
 
-// Close ends the channel; what was not received yet is lost.
+// Close closes the channel. Deliveries that have not been received yet are lost.
 func (s *SingleNode) Close(context.Context) error {
 	s.once.Do(func() { close(s.stop) })
 	s.wg.Wait()

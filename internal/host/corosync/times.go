@@ -8,9 +8,9 @@ import (
 	"fangnetz/internal/model/timing"
 )
 
-// consensus is how long to wait for agreement on a new ring, 0 for
-// corosync's 1.2 times the token. Two nodes need much less (cman, "Cluster
-// id, multicast address, ports, node ids and names").
+// consensus returns how long to wait for agreement on a new membership, or 0 for corosync's default of 1.2
+// times the token timeout. Two nodes need much less (cman, "Cluster id, multicast address, ports, node ids
+// and names").
 func (s RingConfig) consensus() time.Duration {
 	if s.Consensus > 0 || len(s.Nodes) != 2 || s.Token == 0 {
 		return s.Consensus
@@ -24,19 +24,21 @@ func (s RingConfig) timeouts() timing.Timeouts {
 		Device: max(s.Device.Timeout, s.Device.SyncTimeout)})
 }
 
-// defaultToken is corosync's (corosync.conf(5)).
+// defaultToken is corosync's default token timeout (corosync.conf(5)).
 const defaultToken = 3 * time.Second
 
 // minSilence is the shortest link timeout. It spans two ticks of knet, so that one lost
 // ping does not take a link down.
 const minSilence = 480 * time.Millisecond
 
-// pings is how often knet asks on each link, and after which silence it gives
-// the link up: a twenty-fifth of the token, and four of them when another link
-// can take over. Without one, giving it up only costs time: a link comes back
-// two answers and some tenths of a second after the network has, and the token
-// goes over it only then. With corosync's own half and quarter of the token, a
-// network or a host that stops for half a token costs the ring.
+// pings returns knet's ping interval and the time without a reply after which knet marks a link down. The
+// interval is 1/25 of the token timeout. With two links, a link goes down after four intervals, so that
+// the other can take over.
+//
+// A single link stays up for the whole token timeout, because marking it down only delays recovery. A link
+// needs two replies and a few tenths of a second to come back, and carries no token until then. With
+// corosync's defaults (a quarter and a half of the token timeout), a network or host that pauses for half
+// the token timeout breaks the membership.
 func (s RingConfig) pings() (interval, silence time.Duration) {
 	token := cmp.Or(s.Token, defaultToken)
 	interval, silence = s.timeouts().Ping, max(token, minSilence)
@@ -46,11 +48,10 @@ func (s RingConfig) pings() (interval, silence time.Duration) {
 	return interval, silence
 }
 
-// retransmits is how often a token that may be lost is sent again before it
-// counts as lost, 0 for corosync's, 4. With those the last comes so late or so
-// early that an interruption of seven tenths of the token costs the ring
-// whatever the links do; cman had 4 too, and before that 20. corosync wants 30
-// ms between them.
+// retransmits returns how many times a token is resent before it counts as lost, or 0 for corosync's
+// default of 4. With 4, the retransmissions are so far apart that an interruption of 0.7 times the token
+// timeout breaks the membership, whatever the link state. cman also used 4, and 20 in earlier versions.
+// corosync requires at least 30 ms between retransmissions.
 func (s RingConfig) retransmits() int {
 	given := slices.ContainsFunc(s.Totem, func(o Option) bool {
 		return o.Key == "token_retransmits_before_loss_const" || o.Key == "token_retransmit"

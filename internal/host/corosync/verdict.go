@@ -5,9 +5,10 @@ import (
 	"time"
 )
 
-// votequorum counts a quorum device only on the nodes that hold its vote, so the members of one
-// ring can get different verdicts. Replicas need the same one. A ring therefore counts the device
-// if any member holds its vote, and the first verdict that is multicast in it applies to all.
+// A verdict is votequorum's decision on whether a membership is quorate. votequorum counts a quorum device
+// only on the nodes that hold its vote, so members can get different verdicts. The replicated state needs
+// the same verdict everywhere. A membership therefore counts the device if any member holds its vote, and
+// the first verdict that is multicast in it applies to all members.
 
 // votePoll is how often a node without quorum checks whether another member holds the vote.
 const votePoll = time.Second
@@ -15,7 +16,7 @@ const votePoll = time.Second
 // localVerdict is votequorum's verdict on this node.
 type localVerdict struct {
 	quorumState
-	awaited bool // the view of a new ring waits for it
+	awaited bool // the view of a new membership is waiting for this verdict
 }
 
 // announce implements sequencer.announce.
@@ -29,7 +30,7 @@ func (c *Corosync) announce(v quorumState) bool {
 
 // multicastVerdicts sends this node's verdicts until the channel ends.
 func (c *Corosync) multicastVerdicts(ctx context.Context) {
-	send := func(v quorumState) { _ = c.multicast(ctx, v.header(), nil) } // fails only at the end
+	send := func(v quorumState) { _ = c.multicast(ctx, v.header(), nil) } // fails only once the channel is closed
 	changes := make(chan quorumState)
 	defer close(changes)
 	c.wg.Go(func() { debounceQuorumLoss(changes, lossDelay, send) })
@@ -49,7 +50,7 @@ func (c *Corosync) multicastVerdicts(ctx context.Context) {
 		}
 		v := local.quorumState
 		if set := c.ringConfig(); !v.quorate && set.hasDevice() {
-			v.quorate, _ = answer(ctx, c, func() (bool, error) { return quorateWithSharedVote(set.Nodes) }) // no answer is no vote
+			v.quorate, _ = answer(ctx, c, func() (bool, error) { return quorateWithSharedVote(set.Nodes) }) // an error counts as no vote
 			poll = time.After(votePoll)
 		}
 		if local.awaited {

@@ -6,8 +6,8 @@ import "C"
 
 import "fangnetz/internal/model/cluster"
 
-// votequorum is one connection for one question; the library wants none of its
-// callbacks.
+// votequorum opens a votequorum connection, runs ask on it and closes it. No callbacks are registered,
+// because the library requires none.
 func votequorum(ask func(h C.votequorum_handle_t) C.cs_error_t) error {
 	var h C.votequorum_handle_t
 	var none C.votequorum_callbacks_t
@@ -18,7 +18,7 @@ func votequorum(ask func(h C.votequorum_handle_t) C.cs_error_t) error {
 	return asError(ask(h))
 }
 
-// votes asks for the arithmetic, and for the votes of these nodes.
+// votes returns votequorum's tally, including the votes of each of the given nodes.
 func votes(local cluster.NodeID, nodes []Node) (v cluster.Tally, err error) {
 	v.Nodes = map[cluster.NodeID]int{}
 	err = votequorum(func(h C.votequorum_handle_t) C.cs_error_t {
@@ -33,7 +33,7 @@ func votes(local cluster.NodeID, nodes []Node) (v cluster.Tally, err error) {
 			switch e := C.votequorum_getinfo(h, C.uint(n.ID), &info); e {
 			case C.CS_OK:
 				v.Nodes[n.ID] = int(info.node_votes)
-			case C.CS_ERR_NOT_EXIST: // never seen
+			case C.CS_ERR_NOT_EXIST: // the node has never been a member
 			default:
 				return e
 			}
@@ -51,7 +51,8 @@ func setVotes(node cluster.NodeID, n int) error {
 	return votequorum(func(h C.votequorum_handle_t) C.cs_error_t { return C.votequorum_setvotes(h, C.uint(node), C.uint(n)) })
 }
 
-// quorateWithSharedVote reports whether the ring has quorum with a device vote that any member holds.
+// quorateWithSharedVote reports whether the membership is quorate when the quorum device's vote is
+// counted, whichever member holds it.
 func quorateWithSharedVote(nodes []Node) (bool, error) {
 	var members, device, needed int
 	err := votequorum(func(h C.votequorum_handle_t) C.cs_error_t {

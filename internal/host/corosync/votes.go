@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Votes says how corosync counts now.
+// Votes returns corosync's current vote tally and link states.
 func (c *Corosync) Votes(ctx context.Context) (cluster.Tally, error) {
 	nodes := c.ringConfig().Nodes
 	v, err := answer(ctx, c, func() (cluster.Tally, error) { return votes(c.Local(), nodes) })
@@ -32,13 +32,12 @@ func (c *Corosync) Votes(ctx context.Context) (cluster.Tally, error) {
 	return v, nil
 }
 
-// SetExpected changes on how many votes the quorum is reckoned, on all members
-// of the ring, until a reload; [RingConfig.ExpectedByHand] makes a reload keep it. The
-// error is a syscall.EINVAL when votequorum refuses n: with it the members
-// would have fewer votes than the quorum.
+// SetExpected sets the expected votes, from which quorum is calculated, on all members. The value lasts
+// until a reload, unless [RingConfig.ExpectedByHand] preserves it. SetExpected returns syscall.EINVAL if
+// votequorum rejects n because the members would have too few votes for quorum.
 func (c *Corosync) SetExpected(ctx context.Context, n int) error {
 	err := error(syscall.EINVAL)
-	if n > 0 { // 0 is a word of corosync's own
+	if n > 0 { // 0 has a special meaning to corosync
 		_, err = answer(ctx, c, func() (struct{}, error) { return struct{}{}, setExpected(n) })
 	}
 	if err != nil {
@@ -47,9 +46,8 @@ func (c *Corosync) SetExpected(ctx context.Context, n int) error {
 	return nil
 }
 
-// SetVotes changes a node's votes, on all members of the ring, until a reload.
-// The error is a syscall.EINVAL when votequorum refuses so many, and a
-// syscall.ENOENT when the node was never in the ring.
+// SetVotes changes a node's votes on all members until the next reload. It returns syscall.EINVAL if
+// votequorum rejects the value, and syscall.ENOENT if the node has never been a member.
 func (c *Corosync) SetVotes(ctx context.Context, node cluster.NodeID, votes int) error {
 	err := error(syscall.EINVAL)
 	if votes >= 0 {
@@ -61,9 +59,8 @@ func (c *Corosync) SetVotes(ctx context.Context, node cluster.NodeID, votes int)
 	return nil
 }
 
-// Kill has a member's corosync end at once (corosync-cfgtool(8)); the others
-// see the node die, not leave. The error is a syscall.EINVAL when the node is
-// not in the ring.
+// Kill makes a member's corosync exit immediately (corosync-cfgtool(8)). The other nodes see a failure,
+// not a clean departure. Kill returns syscall.EINVAL if the node is not a member.
 func (c *Corosync) Kill(ctx context.Context, node cluster.NodeID) error {
 	inRing, _, err := c.Reaches(ctx, node)
 	if err == nil && !inRing {
@@ -78,11 +75,10 @@ func (c *Corosync) Kill(ctx context.Context, node cluster.NodeID) error {
 	return nil
 }
 
-// Reaches tells whether a node is in this node's ring, and whether it is heard
-// now: a packet comes from it, on any link, within four of knet's pings, which is
-// how long the answer about a silent one takes (timing.Timeouts.Probe). Other
-// transports do not report that: there heard equals inRing. A node that the
-// settings do not have is neither.
+// Reaches reports whether a node is in this node's membership (inRing) and whether it is reachable
+// (heard). A node is reachable if a packet arrives from it on any link within four knet ping intervals
+// (timing.Timeouts.Probe), so the call takes that long for an unreachable node. With transports other than
+// knet, heard equals inRing. Both are false for a node that is not configured.
 func (c *Corosync) Reaches(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error) {
 	return c.reaches(ctx, node, false)
 }
@@ -115,12 +111,12 @@ func (c *Corosync) reaches(ctx context.Context, node cluster.NodeID, countPast b
 	}
 }
 
-// queryTimeout bounds a question to corosync.
+// queryTimeout is the timeout for a query to corosync.
 const queryTimeout = 30 * time.Second
 
-// answer asks corosync, one question at a time, for 30 s at most. The libraries wait
-// for an answer without end. A question that takes longer is left behind, and the next
-// ones wait for its end, each for as long as its own time allows.
+// answer runs one corosync query at a time, with a timeout of queryTimeout, because the libraries would
+// wait forever. A query that times out keeps running in the background. Later queries wait for it to
+// finish, each until its own timeout.
 func answer[T any](ctx context.Context, c *Corosync, ask func() (T, error)) (value T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()

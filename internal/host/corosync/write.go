@@ -13,12 +13,11 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// corosyncConf is corosync.conf for s with these addresses: one key per line, a
-// closing bracket alone on its line, as corosync's parser wants it
-// (corosync.conf(5)). hostname is this host's.
+// corosyncConf generates corosync.conf for s with the given addresses. As corosync's parser requires, each
+// key and each closing brace is on its own line (corosync.conf(5)). hostname is the name of this host.
 //
-// Nodes without an address are left out. Their votes still count as expected:
-// otherwise this ring could be quorate beside another one that has those nodes.
+// Nodes without an address are omitted, but their votes are still expected. Otherwise this membership and
+// another one that contains those nodes could both be quorate.
 func (s RingConfig) corosyncConf(at Addresses, hostname, keyFile, logging string) ([]byte, error) {
 	if err := s.check(); err != nil {
 		return nil, err
@@ -45,12 +44,12 @@ func (s RingConfig) corosyncConf(at Addresses, hostname, keyFile, logging string
 	return b.Bytes(), nil
 }
 
-// sections writes corosync.conf, a section for each method.
+// sections builds corosync.conf. It has one method for each section.
 type sections struct{ bytes.Buffer }
 
 func (b *sections) line(format string, args ...any) { fmt.Fprintf(b, format+"\n", args...) }
 
-// millis writes a duration, unless it is zero: then corosync's own counts.
+// millis writes a duration in milliseconds. It omits a zero duration, so that corosync's default applies.
 func (b *sections) millis(key string, d time.Duration) {
 	if d > 0 {
 		b.line("\t%s: %d", key, d.Milliseconds())
@@ -64,7 +63,7 @@ func (b *sections) totem(s RingConfig, l located, six bool, keyFile string) {
 	b.line("\tcluster_name: %s", s.Name)
 	b.line("\ttransport: %s", transport)
 	b.millis("token", s.Token)
-	b.line("\ttoken_coefficient: 0") // the token that cluster.conf gives is the token
+	b.line("\ttoken_coefficient: 0") // do not scale the configured token timeout by the node count
 	b.millis("consensus", s.consensus())
 	if n := s.retransmits(); n > 0 {
 		b.line("\ttoken_retransmits_before_loss_const: %d", n)
@@ -96,7 +95,7 @@ func (b *sections) totem(s RingConfig, l located, six bool, keyFile string) {
 	b.line("}")
 }
 
-// link writes the interface section of one of the ring's links.
+// link writes the interface section of one link.
 func (b *sections) link(s RingConfig, link int, six bool) {
 	transport := s.transport()
 	b.line("\tinterface {")
@@ -124,7 +123,7 @@ func (b *sections) link(s RingConfig, link int, six bool) {
 	b.line("\t}")
 }
 
-// quorum writes what votequorum counts by; whole: all nodes are listed.
+// quorum writes the votequorum settings. whole means that the node list includes all nodes.
 func (b *sections) quorum(s RingConfig, whole bool) {
 	b.line("quorum {")
 	b.line("\tprovider: corosync_votequorum")
@@ -133,9 +132,9 @@ func (b *sections) quorum(s RingConfig, whole bool) {
 		b.line("\texpected_votes: %d", max(s.ExpectedVotes, s.votes()+s.Device.Votes))
 		b.device(s.Device, s.deviceVotes())
 	case s.TwoNode && whole:
-		// votequorum would otherwise wait for both nodes at the start, where
-		// cman's lone node came up and fenced its peer. It takes two_node
-		// only with the two votes that it counts itself.
+		// wait_for_all is disabled below, because two_node would otherwise make votequorum wait for both
+		// nodes at startup. With cman, a lone node started and fenced its peer. votequorum accepts
+		// two_node only with the two expected votes that it derives from the node list.
 		b.line("\ttwo_node: 1")
 	case !whole && (s.TwoNode || expected == 0):
 		b.line("\texpected_votes: %d", s.votes())
@@ -153,7 +152,7 @@ func (b *sections) nodelist(s RingConfig, l located, at Addresses, hostname stri
 		b.line("\t\tnodeid: %d", n.ID)
 		name := s.nodeName(n, hostname)
 		b.line("\t\tname: %s", name)
-		if name != n.Name { // fence_scsi takes the number before "name" in any key for the node's place
+		if name != n.Name { // fence_scsi reads the number in any key that ends in "name" as the node's list index
 			b.line("\t\talias%d_name: %s", place, n.Name)
 		}
 		b.line("\t\tquorum_votes: %d", n.Votes)
@@ -165,9 +164,9 @@ func (b *sections) nodelist(s RingConfig, l located, at Addresses, hostname stri
 	b.line("}")
 }
 
-// nodeName is a node's name in corosync.conf. corosync finds its own node by that
-// when it is the host's name; else it asks for the name of each address of the
-// host, and stands still until the resolver has answered.
+// nodeName returns a node's name in corosync.conf. For the local node it prefers the host name, which lets
+// corosync identify its own entry directly. Otherwise corosync does a reverse lookup of each local address
+// and blocks until the resolver responds.
 func (s RingConfig) nodeName(n Node, hostname string) string {
 	taken := slices.ContainsFunc(s.Nodes, func(o Node) bool { return o.ID != n.ID && o.Name == hostname })
 	if n.ID != s.Local || taken || !isWord(hostname) {
@@ -184,16 +183,16 @@ func (s RingConfig) votes() (sum int) {
 	return sum
 }
 
-// The logging section of a corosync that runs, and of one that only looks at
-// its file.
+// logTo returns the logging section for a corosync daemon that logs to file. logNowhere is the section for
+// a corosync that only validates its configuration.
 func logTo(file string) string {
 	return fmt.Sprintf("\tto_stderr: no\n\tto_syslog: no\n\tto_logfile: yes\n\tlogfile: %s\n\ttimestamp: on\n", file)
 }
 
 const logNowhere = "\tto_stderr: yes\n\tto_syslog: no\n\tto_logfile: no\n"
 
-// multicast is cman's default address for a cluster id (cman, "Cluster id,
-// multicast address, ports, node ids and names").
+// multicast returns cman's default multicast address for a cluster id (cman, "Cluster id, multicast
+// address, ports, node ids and names").
 func multicast(id uint32, six bool) string {
 	if six {
 		return fmt.Sprintf("ff15::%x", id)
@@ -201,17 +200,16 @@ func multicast(id uint32, six bool) string {
 	return fmt.Sprintf("239.192.%d.%d", id>>8&0xff, id%255)
 }
 
-// Bounds of corosync's key, bytes.
+// Size limits of the corosync authentication key, in bytes.
 const (
 	minKey = 128
 	maxKey = 4096
 )
 
-// authkey is the key of the ring. cman took the cluster name when it was given no
-// file, and so does this suite: it keeps two clusters on one network apart, and
-// does not keep out an attacker that knows the name. A name, and a file that is
-// shorter than corosync wants, is stretched: block n is SHA-256 of n and the
-// secret.
+// authkey returns the corosync authentication key. Without a key file, Fangnetz uses the cluster name as
+// the secret, as cman did. That separates two clusters on one network, but does not stop an attacker who
+// knows the name. A secret shorter than minKey is stretched: block n of the key is the SHA-256 hash of n
+// and the secret.
 func (s RingConfig) authkey() ([]byte, error) {
 	secret := []byte(s.Name)
 	if s.KeyFile != "" {
@@ -234,8 +232,8 @@ func (s RingConfig) authkey() ([]byte, error) {
 	return key, nil
 }
 
-// writeIfChanged has the file hold data, in one step; it is not touched when it
-// does already. changed reports whether it was.
+// writeIfChanged atomically replaces the file with data, unless it already has that content. changed
+// reports whether the content differed.
 func writeIfChanged(name string, data []byte, mode os.FileMode) (changed bool, err error) {
 	if was, err := os.ReadFile(name); err == nil && bytes.Equal(was, data) {
 		return false, nil
