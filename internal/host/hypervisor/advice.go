@@ -9,10 +9,9 @@ import (
 	"strings"
 )
 
-// Advice returns what this host's settings leave to chance, a sentence each:
-// without a lock manager nothing but QEMU's own image locks keeps two hosts
-// from one disk, and libvirt-guests would handle machines that the cluster
-// manages. etc is /etc.
+// Advice returns one warning for each risky libvirt setting on this host. Without a lock manager, only
+// QEMU's image locks keep two hosts from using the same disk. An enabled libvirt-guests service would act
+// on VMs that the cluster manages. etc is the path of /etc.
 func Advice(etc string) []string {
 	var advice []string
 	switch lock, err := LockManager(etc); {
@@ -27,7 +26,8 @@ func Advice(etc string) []string {
 	return advice
 }
 
-// LockManager returns the lock_manager that qemu.conf sets; empty: none. etc is /etc.
+// LockManager returns the lock_manager setting in qemu.conf, or "" if there is none. etc is the path of
+// /etc.
 func LockManager(etc string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(etc, "libvirt/qemu.conf"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -46,10 +46,9 @@ func LockManager(etc string) (string, error) {
 	return lock, nil
 }
 
-// LibvirtGuests tells whether that service starts with the host, a unit that
-// some target wants or a link of the older init, and may start machines then. When
-// the host stops, cmand has ended its own before (contrib/systemd): what is left is
-// that service's.
+// LibvirtGuests reports whether the libvirt-guests service runs at boot and may start VMs. where is the
+// systemd or SysV init link that enables it. The service's behavior at shutdown does not matter, because
+// cmand stops the cluster's VMs first (contrib/systemd).
 func LibvirtGuests(etc string) (on bool, where string) {
 	if !startsGuests(etc) {
 		return false, ""
@@ -65,12 +64,12 @@ func LibvirtGuests(etc string) (on bool, where string) {
 	return false, ""
 }
 
-// startsGuests reads ON_BOOT: start unless it is given, and on Debian, which has
-// its settings in default/, ignore.
+// startsGuests reports whether libvirt-guests has ON_BOOT=start. That is the default, except on Debian,
+// which keeps the settings in /etc/default and defaults to ignore.
 func startsGuests(etc string) bool {
 	debian, err := os.ReadFile(filepath.Join(etc, "default/libvirt-guests"))
 	starts := err != nil
-	others, _ := os.ReadFile(filepath.Join(etc, "sysconfig/libvirt-guests")) // mostly there is one of them
+	others, _ := os.ReadFile(filepath.Join(etc, "sysconfig/libvirt-guests")) // usually only one file exists
 	for line := range strings.Lines(string(debian) + "\n" + string(others)) {
 		if value, ok := strings.CutPrefix(strings.TrimSpace(line), "ON_BOOT="); ok {
 			starts = strings.Trim(value, `"'`) == "start"

@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	statusTimeout = 10 * time.Second // the vm agent's
-	deepTimeout   = 20 * time.Second // the same at depth 10
-	refusalPause  = time.Hour        // before autostart is switched off again that stayed on
+	statusTimeout = 10 * time.Second // default of the RHCS vm agent
+	deepTimeout   = 20 * time.Second // default of the RHCS vm agent at check depth 10
+	refusalPause  = time.Hour        // delay before retrying a failed attempt to disable autostart
 )
 
-// stopReasons puts libvirt's reasons for "shut off" in other words.
+// stopReasons maps libvirt's reasons for "shut off" to explanations for the administrator.
 var stopReasons = map[string]string{
 	"shutdown":      "the guest shut itself down",
 	"crashed":       "the QEMU process died",
@@ -32,18 +32,15 @@ var stopReasons = map[string]string{
 	"daemon":        "libvirtd could not reconnect to the VM after a restart",
 }
 
-// Check looks at the machine of svc (rgmanager, "Virtual machines: actions").
-// It counts as running while libvirt calls it running, idle or paused, for
-// whatever reason it is paused: a QEMU is there and has its disks open. It
-// does not when it is shut off or unknown, crashed (its QEMU may have been
-// kept), suspended by its guest, or still "in shutdown" at the end of
-// svc.VM.StatusTimeout.
+// Check returns the health of the VM of svc (rgmanager, "Virtual machines: actions"). The VM counts as
+// running while libvirt reports it as running, idle or paused for any reason, because a QEMU then exists
+// and has the disks open. It counts as not running if it is shut off, unknown to libvirt, crashed (even if
+// its QEMU was preserved), suspended by its guest, or still "in shutdown" after svc.VM.StatusTimeout.
 //
-// With deep set the status_program must succeed too, within
-// svc.VM.DeepTimeout, unless the VM was paused on purpose. Any other pause is a fault, and
-// so is a QEMU process whose end libvirtd does not confirm.
+// If deep is set, the status_program must also succeed within svc.VM.DeepTimeout, unless the VM was paused
+// on purpose. Any other pause is a fault. So is a QEMU exit that libvirtd has not confirmed.
 //
-// An error means that there was no answer: it says nothing about the machine.
+// An error means that the check got no result. It implies nothing about the state of the VM.
 func (h *Host) Check(ctx context.Context, svc conf.Service, deep bool) (cluster.Health, error) {
 	health, err := h.check(ctx, svc, deep)
 	if err != nil {
@@ -98,9 +95,9 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 // qemuGone is conn.qemuGone for the libvirtd that the VM belongs to.
 func (h *Host) qemuGone(name string) bool { return h.at(name)[0].qemuGone(name) }
 
-// awaitShutdown looks for the machine and waits for the end of a shutdown: a guest
-// that has shut down, whose QEMU has not ended or restarts. After QEMU has ended, libvirtd
-// gets only a short time to notice that.
+// awaitShutdown looks up the VM and waits while it is "in shutdown", that is, while the guest has shut
+// down but its QEMU has not yet exited or restarted. Once QEMU has exited, libvirtd gets only
+// limits.cleanup to notice that.
 func (h *Host) awaitShutdown(ctx context.Context, svc conf.Service) (cluster.VM, *conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, orDefault(svc.VM.StatusTimeout, statusTimeout))
 	defer cancel()
@@ -124,11 +121,11 @@ func (h *Host) awaitShutdown(ctx context.Context, svc conf.Service) (cluster.VM,
 	}
 }
 
-// disableAutostarts does disableAutostart for all machines of the configuration.
+// disableAutostarts calls disableAutostart for each configured VM that has autostart enabled.
 func (h *Host) disableAutostarts(ctx context.Context, at *conn) {
 	machines, err := at.list(ctx, libvirt.CONNECT_LIST_DOMAINS_AUTOSTART)
 	if err != nil {
-		return // the next list will do
+		return // the next List tries again
 	}
 	h.mu.Lock()
 	managed := h.managed
@@ -140,8 +137,8 @@ func (h *Host) disableAutostarts(ctx context.Context, at *conn) {
 	}
 }
 
-// disableAutostart switches autostart off. What libvirtd would start at boot the
-// cluster may have started elsewhere. When that fails it is tried again after refusalPause.
+// disableAutostart disables libvirt's autostart for a VM. Otherwise libvirtd could start at boot a VM that
+// the cluster has started on another node. After a failure, it does nothing for refusalPause.
 func (h *Host) disableAutostart(ctx context.Context, at *conn, name string) {
 	if last, refused := h.refused.Load(name); refused && time.Since(last.(time.Time)) < refusalPause {
 		return
@@ -157,14 +154,14 @@ func (h *Host) disableAutostart(ctx context.Context, at *conn, name string) {
 		h.note(name, "disabled libvirt autostart, because the cluster starts this VM")
 		return nil
 	})
-	if err != nil && !errors.Is(ctx.Err(), context.Canceled) { // then it was not refused
+	if err != nil && !errors.Is(ctx.Err(), context.Canceled) { // a cancellation is not a failure
 		h.refused.Store(name, time.Now())
 		h.note(name, "cannot disable libvirt autostart: "+err.Error())
 	}
 }
 
-// stopDetail says what became of a machine that does not run, in libvirt's words
-// and plain ones. A VM that libvirt has forgotten ended as Watch heard.
+// stopDetail describes why a VM is not running: libvirt's state and reason, followed by an explanation.
+// For a VM that libvirt has forgotten, it uses the reason that Watch recorded.
 func (h *Host) stopDetail(name string, m cluster.VM) string {
 	state, reason := m.State, m.Reason
 	if state == "" {
@@ -183,7 +180,7 @@ func (h *Host) stopDetail(name string, m cluster.VM) string {
 	return words
 }
 
-// recordStop keeps libvirt's reason for the end of a machine that it forgets.
+// recordStop saves the reason why a VM stopped, because libvirt forgets a transient VM when it stops.
 func (h *Host) recordStop(name, reason string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

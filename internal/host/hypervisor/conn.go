@@ -12,28 +12,28 @@ import (
 )
 
 const (
-	maxCalls        = 32 // each holds a thread while libvirtd hangs
-	maxMonitorCalls = 2  // each holds a worker of libvirtd while a QEMU hangs
+	maxCalls        = 32 // concurrent calls; each holds a thread while libvirtd hangs
+	maxMonitorCalls = 2  // concurrent QEMU queries; each holds a libvirtd worker while QEMU hangs
 	maxIdle         = 4  // connections kept for later calls
 )
 
-// limits are the times that libvirt, and what a migration runs through, get.
+// limits holds the timeouts and intervals for libvirt calls and migrations.
 type limits struct {
-	ask     time.Duration // for a question: what runs, in which state
-	monitor time.Duration // for an optional question to QEMU
-	storage time.Duration // for a system call on the files of a VM
-	cleanup time.Duration // for libvirtd to notice the end of a QEMU
-	again   time.Duration // from one question to the next
-	button  time.Duration // between shutdown requests; some guests take a quick second press as a cancellation
-	destroy time.Duration // for the end of a QEMU; libvirt itself gives up after some 25 s
-	job     time.Duration // from one look at a migration to the next
-	prepare time.Duration // for the target to prepare for a migration: with AppArmor that takes seconds, on a busy host a minute
+	ask     time.Duration // timeout for a simple query, such as a VM's state
+	monitor time.Duration // timeout for an optional query to QEMU
+	storage time.Duration // timeout for a system call on the files of a VM
+	cleanup time.Duration // time for libvirtd to notice that a QEMU has exited
+	again   time.Duration // interval between repeated queries
+	button  time.Duration // interval between shutdown requests; a quick repeat makes some guests cancel
+	destroy time.Duration // timeout for killing a QEMU; libvirt's own is about 25 s
+	job     time.Duration // interval between polls of a migration
+	prepare time.Duration // timeout for the target's setup: seconds with AppArmor, a minute if busy
 	stall   time.Duration // a migration without progress for this long is aborted
-	abort   time.Duration // from AbortJob to the end of the migration
-	resolve time.Duration // to learn afterwards which node has the VM
-	clean   time.Duration // to remove the target's socket
-	leave   time.Duration // for all of the last three once the caller has given up
-	login   time.Duration // for which an SSH connection waits for the next migration
+	abort   time.Duration // timeout from AbortJob to the end of the migration
+	resolve time.Duration // timeout for determining which node has the VM after a migration
+	clean   time.Duration // timeout for removing the target's socket
+	leave   time.Duration // total time for abort, resolve and clean after the caller has canceled
+	login   time.Duration // how long an idle SSH connection is kept for the next migration
 }
 
 var defaultLimits = limits{ask: 10 * time.Second, storage: 10 * time.Second, monitor: 2 * time.Second, cleanup: 2 * time.Second,
@@ -41,31 +41,30 @@ var defaultLimits = limits{ask: 10 * time.Second, storage: 10 * time.Second, mon
 	prepare: 2 * time.Minute, stall: 30 * time.Second, abort: 60 * time.Second, resolve: 30 * time.Second, clean: 5 * time.Second, leave: 800 * time.Millisecond,
 	login: 2 * time.Second}
 
-// conn is what a host knows of one libvirtd. Its methods may be called from
-// several goroutines at once.
+// conn is the connection pool for one libvirtd. Its methods are safe for concurrent use.
 //
-// Each call has a connection to itself, without keepalive: libvirt's client
-// before 10.3 crashes the process when a second thread wakes up the one that
-// waits for an answer (CVE-2024-4418), be it for a call or to send a ping.
+// Each call gets a connection of its own, without keepalive. libvirt's client before 10.3 crashes the
+// process when a second thread, making a call or sending a ping, wakes up a thread that is waiting for a
+// reply (CVE-2024-4418).
 type conn struct {
 	uri    string
 	limits limits
-	calls  chan struct{} // one slot for each libvirt call under way
+	calls  chan struct{} // semaphore with one slot for each libvirt call in progress
 
-	// reusesSlots frees the slot of a call when its caller gives up. It is for calls that hang
-	// with their storage: the VMs of one file server must not take all slots.
+	// reusesSlots frees a call's slot as soon as its context ends. It is set for calls that can hang on
+	// storage, so that the VMs on one hung file server cannot take all slots.
 	reusesSlots bool
 
 	// state has its own call slots, for calls that also read files and can hang with the storage.
 	state *conn
-	// monitor has its own call slots, for questions that libvirtd passes on to QEMU.
+	// monitor has its own call slots, for queries that libvirtd passes on to QEMU.
 	monitor *conn
-	pidDir  string // where libvirtd keeps the PID files of its QEMUs; empty: unknown
+	pidDir  string // directory of the QEMU PID files; empty if unknown
 
-	asked gate // by VM name, or "" for all VMs
+	asked gate // allows one query at a time per VM name; the key "" is for lists of all VMs
 
 	mu     sync.Mutex
-	idle   []*link // open, and in no call
+	idle   []*link // open connections that no call is using
 	closed bool
 }
 
@@ -79,8 +78,7 @@ func newConn(uri string, l limits) *conn {
 	return c
 }
 
-// Close gives up the connections. Calls under way end by their own contexts;
-// later ones fail.
+// Close closes the connections. Calls in progress continue until their contexts end. Later calls fail.
 func (c *conn) Close() {
 	c.mu.Lock()
 	c.closed = true
@@ -92,7 +90,7 @@ func (c *conn) Close() {
 	}
 }
 
-// drop parts with the idle connections.
+// drop closes the idle connections in the background.
 func (c *conn) drop() {
 	c.mu.Lock()
 	idle := c.idle
@@ -106,11 +104,11 @@ func (c *conn) drop() {
 // link is one connection to libvirtd.
 type link struct {
 	*libvirt.Connect
-	events int // callback id; -1: none
+	events int // ID of the lifecycle callback, or -1 if none is registered
 }
 
-// close closes the connection. A callback holds a reference to it, so it has
-// to go first. Both ask libvirtd, which may hang.
+// close closes the connection. It deregisters the callback first, because the callback holds a reference
+// to the connection. Both steps call libvirtd and may hang.
 func (l *link) close() {
 	if l.events >= 0 {
 		l.DomainEventDeregister(l.events)
@@ -118,9 +116,8 @@ func (l *link) close() {
 	l.Close()
 }
 
-// startEvents starts libvirt's event loop, of which a process has one. It
-// must run before the first connection is opened, for lifecycle events and to
-// notice the end of a libvirtd, and it never ends.
+// startEvents starts libvirt's process-wide event loop, which runs forever. The loop must be running
+// before the first connection is opened. It delivers lifecycle events and detects when libvirtd exits.
 var startEvents = sync.OnceValue(func() error {
 	if err := libvirt.EventRegisterDefaultImpl(); err != nil {
 		return err
@@ -132,18 +129,18 @@ var startEvents = sync.OnceValue(func() error {
 	return nil
 })
 
-// answer is what came of a call.
+// answer is the result of a call.
 type answer[T any] struct {
 	v   T
 	err error
 }
 
-// do runs f with a connection to libvirtd, for at most limit (0: as long as ctx lives).
-// libvirt's calls cannot be interrupted: one that hangs is left behind, and may still
-// take effect. f gets the limited context, and must look at it before each call that
-// changes something: what was given up must not be begun later.
+// do runs f with a connection to libvirtd. It waits until ctx ends or limit expires; 0 means no limit.
+// libvirt calls cannot be interrupted, so a call that hangs is abandoned and may still take effect. f
+// receives the context with the limit applied. It must check that context before each call that changes
+// something, so that an abandoned operation does not begin later.
 //
-// The error is an unanswered when libvirtd's answer is unknown.
+// The error has the type unanswered if libvirtd's reply is unknown.
 func do[T any](ctx context.Context, c *conn, limit time.Duration, f func(context.Context, *link) (T, error)) (T, error) {
 	if limit > 0 {
 		var cancel context.CancelFunc
@@ -158,7 +155,7 @@ func do[T any](ctx context.Context, c *conn, limit time.Duration, f func(context
 	return await(ctx, c, returned)
 }
 
-// await waits for a call's answer, for as long as ctx lives.
+// await waits for the result of a call until ctx ends.
 func await[T any](ctx context.Context, c *conn, returned <-chan answer[T]) (v T, err error) {
 	select {
 	case a := <-returned:
@@ -168,14 +165,15 @@ func await[T any](ctx context.Context, c *conn, returned <-chan answer[T]) (v T,
 	}
 }
 
-// query is do for a question about the machine called name, or about all when that is
-// empty. The next one waits until it has really returned: libvirtd holds a machine locked
-// that it starts from a disk that hangs, and the questions about it would take all calls.
+// query is like do, for a read-only request about the named VM, or about all VMs if name is empty. The
+// next query for the same name waits until this libvirt call has returned, even if it was abandoned.
+// libvirtd keeps a VM locked while starting it from a hung disk, and queries about that VM would otherwise
+// take all call slots.
 func query[T any](ctx context.Context, c *conn, name string, f func(context.Context, *link) (T, error)) (v T, err error) {
 	return queryWithin(ctx, c, c.limits.ask, name, f)
 }
 
-// queryWithin is query with another timeout.
+// queryWithin is like query, with the given timeout.
 func queryWithin[T any](ctx context.Context, c *conn, limit time.Duration, name string, f func(context.Context, *link) (T, error)) (v T, err error) {
 	ctx, cancel := withLimit(ctx, limit)
 	defer cancel()
@@ -200,8 +198,8 @@ func queryWithin[T any](ctx context.Context, c *conn, limit time.Duration, name 
 	return await(ctx, c, answered)
 }
 
-// begin is do that does not wait for f: its answer comes when the call has
-// really returned.
+// begin is like do but does not wait for f. The channel receives the result when f returns, even if ctx
+// has ended before that.
 func begin[T any](ctx context.Context, c *conn, f func(context.Context, *link) (T, error)) (<-chan answer[T], error) {
 	select {
 	case c.calls <- struct{}{}:
@@ -241,8 +239,8 @@ func use[T any](ctx context.Context, c *conn, f func(context.Context, *link) (T,
 	return v, unwrapLibvirt(err)
 }
 
-// recovered runs f and turns a panic into an error: a bug in what is
-// done with one machine must not end the process, and with it the node.
+// recovered runs f and converts a panic into an error. A bug in the handling of one VM must not crash
+// cmand and take the node down with it.
 func recovered(f func()) (err error) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -253,8 +251,8 @@ func recovered(f func()) (err error) {
 	return nil
 }
 
-// unanswered is an error that leaves open what libvirtd would have said, and
-// whether it has done what it was told.
+// unanswered is the error for a request that got no reply from libvirtd. The request may or may not have
+// been executed.
 type unanswered struct{ error }
 
 func (u unanswered) Unwrap() error { return u.error }
@@ -264,7 +262,7 @@ func isUnanswered(err error) bool {
 	return ok
 }
 
-// timeoutError is the error of a caller whose context has ended.
+// timeoutError returns the error for a call whose context has ended.
 func (c *conn) timeoutError(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return fmt.Errorf("stopped waiting for libvirtd at %s: %w", c.uri, context.Cause(ctx))
@@ -276,7 +274,7 @@ func (c *conn) notResponding(cause error) error {
 	return unanswered{fmt.Errorf("libvirtd at %s is not responding: %w", c.uri, cause)}
 }
 
-// take returns an idle connection, a new one when there is none.
+// take returns an idle connection, or opens a new one if there is none.
 func (c *conn) take() (*link, error) {
 	for {
 		c.mu.Lock()
@@ -307,7 +305,7 @@ func (c *conn) take() (*link, error) {
 	return &link{Connect: conn, events: -1}, nil
 }
 
-// put ends a use of l, which may serve another call.
+// put returns l to the pool, or closes it if it is broken or not needed.
 func (c *conn) put(l *link) {
 	keep := l.lives()
 	c.mu.Lock()
@@ -327,7 +325,7 @@ func (l *link) lives() bool {
 	return err == nil && alive
 }
 
-// unwrapLibvirt turns libvirt's error into one that prints as virsh prints it.
+// unwrapLibvirt converts a libvirt error to a fault, which prints the same text as virsh.
 func unwrapLibvirt(err error) error {
 	if v, ok := err.(libvirt.Error); ok {
 		return fault{v.Code, v.Message}

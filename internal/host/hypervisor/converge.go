@@ -9,27 +9,28 @@ import (
 
 const (
 	initialDowntime = 300 * time.Millisecond // QEMU's default
-	firstRaise      = 500 * time.Millisecond // later steps double it
+	firstRaise      = 500 * time.Millisecond // first increase of the downtime; later steps double it
 
-	// QEMU raises the throttle every second pass. With its own steps, 20% and 10%, the
-	// maximum takes 18 passes; with these it takes 10.
+	// QEMU raises the CPU throttle every second pass over the guest's memory. With its default steps of
+	// 20% and 10%, it reaches the maximum after 18 passes. With these steps it needs 10.
 	throttleInitial   = 30
 	throttleIncrement = 20
 
-	minRound     = time.Second // QEMU measures the dirty rate no more often
-	futileRounds = 5           // in a row, after which the migration is given up
+	minRound     = time.Second // QEMU measures the dirty rate at most this often
+	futileRounds = 5           // consecutive rounds without progress that abort the migration
 )
 
-// convergence decides how a live migration deals with a guest that keeps changing its memory.
-// It judges rounds: one or more passes, after the first, that last at least minRound.
+// convergence decides how a live migration deals with a guest that keeps changing its memory. It evaluates
+// progress in rounds. A round consists of one or more passes over the memory, excluding the first pass,
+// and lasts at least minRound.
 type convergence struct {
-	limit    time.Duration // of downtime
-	downtime time.Duration // the pause that is allowed now
+	limit    time.Duration // maximum downtime
+	downtime time.Duration // currently allowed downtime
 
-	began    time.Time        // of the round
-	start    cluster.Progress // at that time
+	began    time.Time        // when the current round began
+	start    cluster.Progress // progress when the current round began
 	least    uint64           // remaining bytes after the last round that reduced them
-	throttle int              // the highest so far
+	throttle int              // highest CPU throttle so far, in percent
 	futile   int
 }
 
@@ -37,7 +38,8 @@ func newConvergence(limit time.Duration) *convergence {
 	return &convergence{limit: limit, downtime: min(initialDowntime, limit)}
 }
 
-// observe takes a reading and may raise c.downtime. An error means that the migration cannot finish.
+// observe processes a progress sample and may raise c.downtime. An error means that the migration cannot
+// finish.
 func (c *convergence) observe(now time.Time, p cluster.Progress) error {
 	// The pass counter counts bitmap synchronizations, which can also happen within a pass.
 	copied := p.Processed >= c.start.Processed+c.start.Remaining/2

@@ -17,16 +17,16 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// maxDefinition is more than any definition takes: what is longer is an image.
+// maxDefinition is the size limit of a definition file, in bytes. A larger file is probably a disk image.
 const maxDefinition = 4 << 20
 
-// source is what a machine is started from.
+// source is the definition from which a VM is started.
 type source struct {
-	xml       string // empty: what libvirt has here under its name
-	uuid      string // empty: libvirt knows, or makes one up
-	transient bool   // from a file: it is created, not defined
-	file      string // that file
-	modified  int64  // the time of that file, in milliseconds since the epoch
+	xml       string // if empty, libvirt's local definition with the VM's name is used
+	uuid      string // if empty, libvirt uses the existing UUID or generates one
+	transient bool   // xml came from a file, so the domain is created without being defined
+	file      string // path of that file
+	modified  int64  // its modification time, in milliseconds since the epoch
 	record    vmrecord.Record
 	devices   map[string]string // see bypassPools
 }
@@ -62,9 +62,9 @@ func namesLibvirtFile(svc conf.Service) bool {
 	})
 }
 
-// sourceOf returns what svc is started from: the first that exists of the
-// xmlfile, a file in path, the definition given. A file that is there and
-// cannot be read is an error: another definition might be another machine.
+// sourceOf returns the definition from which to start svc. It uses the first of these that exists: the
+// xmlfile, a file in one of the path directories, and the given XML. A file that exists but cannot be read
+// is an error, because a fallback definition might describe a different VM.
 func (h *Host) sourceOf(ctx context.Context, svc conf.Service, given string) (source, error) {
 	s, err := h.fileSource(ctx, svc)
 	if err != nil {
@@ -87,8 +87,8 @@ func (h *Host) sourceOf(ctx context.Context, svc conf.Service, given string) (so
 	return s, nil
 }
 
-// readDefinition returns the text of the file that svc is to be created from;
-// empty when there is none (rgmanager, "Virtual machines: actions").
+// readDefinition returns the text of the file from which svc is created, or "" if there is none
+// (rgmanager, "Virtual machines: actions").
 func readDefinition(svc conf.Service) (string, error) {
 	s, err := findSource(svc)
 	return s.xml, err
@@ -99,7 +99,7 @@ func (h *Host) fileSource(ctx context.Context, svc conf.Service) (source, error)
 	return onStorage(ctx, h, svc.FullName()+" "+svc.VM.XMLFile+" "+svc.VM.Path, func() (source, error) { return findSource(svc) })
 }
 
-// findSource is readDefinition that also returns the name of the file.
+// findSource is like readDefinition but also returns the file's name and modification time.
 func findSource(svc conf.Service) (source, error) {
 	if svc.VM.XMLFile != "" {
 		return fromFile(svc.VM.XMLFile)
@@ -113,7 +113,7 @@ func findSource(svc conf.Service) (source, error) {
 		}
 		for _, file := range []string{filepath.Join(dir, svc.Name), filepath.Join(dir, svc.Name+".xml")} {
 			if st, err := os.Stat(file); err == nil && st.IsDir() {
-				continue // of its images, perhaps
+				continue // possibly a directory of the VM's disk images
 			}
 			if s, err := fromFile(file); s.xml != "" || err != nil {
 				return s, err
@@ -123,8 +123,8 @@ func findSource(svc conf.Service) (source, error) {
 	return source{}, nil
 }
 
-// readXML returns the text of file in UTF-8, without what says that it was in another
-// encoding; empty when there is no such file.
+// readXML returns the text of file in UTF-8, without the byte order mark and the XML declaration, which
+// might name another encoding. It returns "" if the file does not exist.
 func readXML(file string) (string, error) {
 	f, err := os.Open(file)
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
@@ -153,8 +153,8 @@ func readXML(file string) (string, error) {
 	return text, nil
 }
 
-// withDeadline runs f, which looks at files and may hang where their server does:
-// when ctx ends it is left behind.
+// withDeadline runs f, which accesses files and may hang if their server does. It abandons f when ctx
+// ends.
 func withDeadline[T any](ctx context.Context, f func() (T, error)) (T, error) {
 	v, err := wait.Call(ctx, func(context.Context) (T, error) { return f() })
 	if err != nil && errors.Is(err, context.Cause(ctx)) {

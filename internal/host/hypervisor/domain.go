@@ -11,7 +11,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// list returns all machines that this libvirtd knows, or those that which selects.
+// list returns the VMs of this libvirtd that match the flags in which. 0 selects all VMs.
 func (c *conn) list(ctx context.Context, which libvirt.ConnectListAllDomainsFlags) ([]cluster.VM, error) {
 	machines, err := query(ctx, c, "", func(_ context.Context, l *link) ([]cluster.VM, error) {
 		doms, err := l.ListAllDomains(which)
@@ -47,7 +47,8 @@ func (c *conn) list(ctx context.Context, which libvirt.ConnectListAllDomainsFlag
 	return machines, nil
 }
 
-// transientUUIDs returns the domains that have no definition, with one call to libvirtd.
+// transientUUIDs returns the UUIDs of the domains without a persistent definition. It makes one call to
+// libvirtd.
 func transientUUIDs(l *link) (map[string]bool, error) {
 	domains, err := l.ListAllDomains(libvirt.CONNECT_LIST_DOMAINS_TRANSIENT)
 	uuids := map[string]bool{}
@@ -59,8 +60,8 @@ func transientUUIDs(l *link) (map[string]bool, error) {
 	return uuids, err
 }
 
-// lookup returns the machine called name, and whether this libvirtd knows
-// it. It reports false only when libvirtd says so itself.
+// lookup returns the named VM. found is false without an error only if libvirtd replies that there is no
+// such domain.
 func (c *conn) lookup(ctx context.Context, name string) (m cluster.VM, found bool, err error) {
 	m, err = query(ctx, c, name, withDomain(name, read))
 	switch {
@@ -72,13 +73,12 @@ func (c *conn) lookup(ctx context.Context, name string) (m cluster.VM, found boo
 	return m, true, nil
 }
 
-// onDomain runs f, which makes one call, on the domain called name, in the
-// way of do.
+// onDomain is like do, but passes the named domain to f. f should make a single libvirt call.
 func onDomain[T any](ctx context.Context, c *conn, limit time.Duration, name string, f func(*libvirt.Domain) (T, error)) (T, error) {
 	return do(ctx, c, limit, withDomain(name, f))
 }
 
-// withDomain is f for a connection.
+// withDomain returns a function for do or query that looks up the named domain and passes it to f.
 func withDomain[T any](name string, f func(*libvirt.Domain) (T, error)) func(context.Context, *link) (T, error) {
 	return func(ctx context.Context, l *link) (v T, err error) {
 		d, err := l.LookupDomainByName(name)
@@ -93,7 +93,7 @@ func withDomain[T any](name string, f func(*libvirt.Domain) (T, error)) func(con
 	}
 }
 
-// act is onDomain for a call without an answer.
+// act is like onDomain, for a function that returns only an error.
 func act(ctx context.Context, c *conn, limit time.Duration, name string, f func(*libvirt.Domain) error) error {
 	_, err := onDomain(ctx, c, limit, name, func(d *libvirt.Domain) (struct{}, error) { return struct{}{}, f(d) })
 	return err
@@ -109,7 +109,7 @@ func read(d *libvirt.Domain) (cluster.VM, error) {
 	return m, err
 }
 
-// readState is read without Defined. A running domain costs one call to libvirtd.
+// readState is like read but does not set Defined. For a running domain it makes one call to libvirtd.
 func readState(d *libvirt.Domain) (cluster.VM, error) {
 	var m cluster.VM
 	var err error
@@ -124,8 +124,8 @@ func readState(d *libvirt.Domain) (cluster.VM, error) {
 		return m, err
 	}
 	m.State, m.Reason = stateWord(state), reasonWord(state, reason)
-	// A crashed domain may or may not have been kept: active means that a
-	// QEMU is there.
+	// The QEMU of a crashed domain may or may not have been preserved. IsActive reports whether one
+	// exists.
 	if m.Running = state == libvirt.DOMAIN_RUNNING; !m.Running {
 		m.Running, err = d.IsActive()
 	}
@@ -142,7 +142,7 @@ func persistentXML(d *libvirt.Domain) (string, error) {
 	return d.GetXMLDesc(libvirt.DOMAIN_XML_INACTIVE | libvirt.DOMAIN_XML_SECURE)
 }
 
-// isNoDomain reports whether libvirtd said that there is no such domain.
+// isNoDomain reports whether libvirtd replied that there is no such domain.
 func isNoDomain(err error) bool { return hasCode(err, libvirt.ERR_NO_DOMAIN) }
 
 func hasCode(err error, code libvirt.ErrorNumber) bool {

@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// What `cmand doctor` asks about a host, beside what a running one notices.
+// This file holds the checks that `cmand doctor` runs in addition to those of a running cmand.
 
 // FileDefinition returns the file that svc is created from. Its text is empty if there is none.
 func FileDefinition(svc conf.Service) (vmrecord.XMLFile, error) {
@@ -17,8 +17,8 @@ func FileDefinition(svc conf.Service) (vmrecord.XMLFile, error) {
 	return s.xmlFile(), err
 }
 
-// CheckPeer goes the way that a migration of each machine to node would go, up to
-// libvirtd there.
+// CheckPeer tests the route that a migration of each VM to node would take: it logs in over SSH and
+// connects to libvirtd there. If no VMs are configured, it tests only the login.
 func CheckPeer(ctx context.Context, dialer *ssh.Dialer, c *conf.Config, node string) error {
 	var all []ssh.Destination
 	for _, svc := range c.Services {

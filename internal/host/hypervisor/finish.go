@@ -6,25 +6,24 @@ import (
 	"sync/atomic"
 )
 
-// libvirt's remote protocol: each call begins with its length, the program,
-// its version and the procedure, four bytes each, big endian.
+// In libvirt's remote protocol, each call begins with four big-endian 32-bit fields: length, program,
+// version and procedure.
 const (
 	rpcHeader  = 16
 	rpcProgram = 0x20008086
-	rpcFinish  = 306 // REMOTE_PROC_DOMAIN_MIGRATE_FINISH3_PARAMS: the target is to resume the guest
+	rpcFinish  = 306 // REMOTE_PROC_DOMAIN_MIGRATE_FINISH3_PARAMS, which resumes the guest on the target
 )
 
-// finishSniffer is a connection to the target's libvirtd that notices when the
-// target is told to resume the guest. From then on the guest may run
-// there, whatever the source believes: when the answer is lost the source's
-// libvirtd takes the migration for failed.
+// finishSniffer wraps a connection to the target's libvirtd and detects the call that resumes the guest
+// there. After that call, the guest may be running on the target even if the source reports a failure, as
+// the source's libvirtd does when the reply is lost.
 type finishSniffer struct {
 	net.Conn
 	finishSent *atomic.Bool
-	discarded  *atomic.Bool // that call told the target to discard the guest instead; may be nil
+	discarded  *atomic.Bool // set if the finish call discards the guest instead; may be nil
 	inFinish   bool
-	head       []byte // of the call being written
-	rest       int    // bytes of it to come
+	head       []byte // header bytes of the call being written
+	rest       int    // bytes of that call that remain to be written
 }
 
 func (w *finishSniffer) Write(p []byte) (int, error) {
@@ -52,7 +51,7 @@ func (w *finishSniffer) Write(p []byte) (int, error) {
 	return w.Conn.Write(p)
 }
 
-// CloseWrite passes on the end of what is written.
+// CloseWrite closes the write side of the underlying connection, if it supports that.
 func (w *finishSniffer) CloseWrite() error {
 	if half, ok := w.Conn.(interface{ CloseWrite() error }); ok {
 		return half.CloseWrite()

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// gate admits one call per key. A call that hangs cannot be interrupted, so without the gate
-// every repetition would cost another thread, here and in libvirtd.
+// gate allows one call at a time per key. A call that hangs cannot be interrupted, so without the gate
+// every retry would occupy another thread, both in this process and in libvirtd.
 type gate struct{ calls sync.Map }
 
 type admitted struct {
@@ -16,8 +16,8 @@ type admitted struct {
 	returned chan struct{}
 }
 
-// enter waits until the previous call has left. It fails at once if that call is older than
-// overdue, so that one hung VM does not delay the work on others.
+// enter waits until the previous call with this key has called leave. It fails as soon as that call is
+// older than overdue, so that one hung VM does not delay the work on others.
 func (g *gate) enter(ctx context.Context, key string, overdue time.Duration) (leave func(), err error) {
 	for {
 		own := admitted{time.Now(), make(chan struct{})}
@@ -36,7 +36,7 @@ func (g *gate) enter(ctx context.Context, key string, overdue time.Duration) (le
 	}
 }
 
-// errOverdue is the timeout of a call that has to wait for one that hangs.
+// errOverdue is the timeout error for a call that is blocked behind a hung one.
 type errOverdue time.Duration
 
 func (e errOverdue) Error() string {

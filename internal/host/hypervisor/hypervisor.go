@@ -1,15 +1,12 @@
-// Package hypervisor lists, starts, checks, stops and live-migrates virtual
-// machines through libvirt, in place of the vm resource agent (rgmanager,
-// "Virtual machines: attributes", "Virtual machines: actions"). A migration
-// travels inside this process's own SSH connection: nothing listens on TCP.
+// Package hypervisor lists, starts, checks, stops and live-migrates VMs through libvirt. It replaces the
+// RHCS vm resource agent (rgmanager, "Virtual machines: attributes", "Virtual machines: actions"). A
+// migration is tunneled through this process's own SSH connection, so nothing listens on TCP.
 //
-// It reports and never decides. A libvirtd that is down or hangs gives an
-// error, never "not running": a caller that took the one for the other would
-// start a machine twice. The same goes for a definition that is there and
-// cannot be read.
+// The package reports state and makes no placement decisions. If libvirtd is down or hangs, the result is
+// an error and never "not running", because a caller that confused the two could start a VM twice.
+// Likewise, a definition that exists but cannot be read is an error.
 //
-// Not here: when to start what (package rgmanager), and killing machines whose libvirtd
-// is gone (package watchdog).
+// Package rgmanager decides when to start which VM. Package watchdog kills VMs without libvirtd.
 package hypervisor
 
 import (
@@ -27,23 +24,22 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// Options says where libvirt and its peers are. The zero value suits cmand.
+// Options configures how to reach libvirt and the other nodes. The zero value gives cmand's defaults.
 type Options struct {
 	Node      string      // this node's name in cluster.conf
-	URI       string      // what hypervisor_uri="auto" means; empty: conf.DefaultURI
-	SocketDir string      // absolute, the same on all nodes; empty: DefaultSocketDir
-	StateDir  string      // cmand's state directory; empty: /var/lib/cmand
-	SSH       *ssh.Dialer // how the other nodes are reached; nil: as the running user does
-	// Note gets what was done to a VM beyond what was asked for, and
-	// what was not done; nil: it is not reported. Several goroutines call it.
+	URI       string      // URI for hypervisor_uri="auto"; default conf.DefaultURI
+	SocketDir string      // absolute path, the same on all nodes; default DefaultSocketDir
+	StateDir  string      // cmand's state directory; default /var/lib/cmand
+	SSH       *ssh.Dialer // connects to other nodes; nil uses the current user's SSH settings
+	// Note receives messages about additional steps taken on a VM, and about steps that were skipped or
+	// failed. It may be nil. It is called from several goroutines.
 	Note func(machine, text string)
 }
 
-// Host is the hypervisor of one node: one libvirtd, or several where
-// machines differ in hypervisor_uri. Its methods may be called from several
-// goroutines at once.
+// Host is the hypervisor of one node. It uses one libvirtd, or several if VMs have different
+// hypervisor_uri values. Its methods are safe for concurrent use.
 type Host struct {
-	uri        string // what auto means
+	uri        string // URI for hypervisor_uri="auto"
 	socketDir  string
 	stateDir   string
 	node       string
@@ -56,9 +52,9 @@ type Host struct {
 	logins     logins
 	limits     limits
 	note       func(machine, text string)
-	startNotes sync.Map // by VM name: the set of texts that were noted since its last successful start
+	startNotes sync.Map // by VM name: the set of messages noted since its last successful start
 	diskErrors sync.Map // cluster.Health by name, of VMs that an I/O error has paused
-	refused    sync.Map // machine whose autostart could not be switched off: when
+	refused    sync.Map // by VM name: the time at which disabling autostart last failed
 
 	checkPowerOff func(ctx context.Context, service string) error        // may be nil
 	poweredOff    func(ctx context.Context, service string, cause error) // see OnPowerOff; may be nil
@@ -66,17 +62,17 @@ type Host struct {
 	checkTarget   TargetCheck                                            // may be nil
 
 	mu      sync.Mutex
-	managed map[string]bool // by the configuration
+	managed map[string]bool // names of the configured VMs
 	peers   []string        // names of the other nodes
 	conns   []*conn
-	places  map[string][]*conn // where a VM is, or was since this process started; its present place first
-	stopped map[string]string  // libvirt's reason for the end of machines that it has forgotten
-	late    map[string]int     // starts of a machine that were given up, and that libvirt has not answered yet
+	places  map[string][]*conn // by VM name: its current libvirtd, then any earlier ones
+	stopped map[string]string  // by VM name: why a VM that libvirt has forgotten stopped
+	late    map[string]int     // by VM name: number of abandoned start calls that are still pending
 	closed  bool
 }
 
-// Open returns the host described by o. It does not connect: each call does
-// when there is no connection, so that libvirtd may start later, or be restarted.
+// Open returns the host described by o. It does not connect. Each call connects when necessary, so
+// libvirtd may start later or be restarted.
 func Open(o Options) *Host {
 	h := newHost(o.URI)
 	h.node = o.Node
@@ -103,15 +99,15 @@ func newHost(uri string) *Host {
 		volumes: volumeState{shell: storage.LocalShell}, places: map[string][]*conn{}, stopped: map[string]string{}, late: map[string]int{}}
 }
 
-// Configure says which machines there are, so that List and Watch look
-// wherever one of them may be. A place that a machine had before is looked at
-// as well, as long as this process lives.
+// Configure sets the managed VMs, so that List and Watch cover every libvirtd that may have one of them.
+// If a VM's hypervisor_uri changes, its previous libvirtd is also checked for the lifetime of this
+// process.
 func (h *Host) Configure(c *conf.Config) {
 	managed := map[string]bool{}
 	for _, svc := range c.Services {
 		if svc.VM != nil {
 			managed[svc.Name] = true
-			h.place(svc) // what is wrong with it is said when it is started
+			h.place(svc) // an error is reported when the VM is started
 		}
 	}
 	h.mu.Lock()
@@ -124,7 +120,7 @@ func (h *Host) Configure(c *conf.Config) {
 	}
 }
 
-// place returns the libvirtd that a machine belongs to.
+// place returns the libvirtd that is configured for a VM, and records it in h.places.
 func (h *Host) place(svc conf.Service) (*conn, error) {
 	uri, err := svc.VM.ConnectURI(h.uri)
 	if err != nil {
@@ -138,7 +134,7 @@ func (h *Host) place(svc conf.Service) (*conn, error) {
 	return c, nil
 }
 
-// conn returns the one for uri; h.mu is held.
+// conn returns the connection pool for uri, creating it if necessary. The caller holds h.mu.
 func (h *Host) conn(uri string) *conn {
 	for _, c := range h.conns {
 		if c.uri == uri {
@@ -151,7 +147,7 @@ func (h *Host) conn(uri string) *conn {
 	return c
 }
 
-// all returns every libvirtd in use, the default one when none is.
+// all returns every libvirtd in use, or the default one if none is in use.
 func (h *Host) all() []*conn {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -161,8 +157,8 @@ func (h *Host) all() []*conn {
 	return slices.Clone(h.conns)
 }
 
-// at returns where the machine called name may be, its own place first; a
-// name that was never configured may be anywhere.
+// at returns the libvirtds that may have the named VM, starting with the configured one. For a name that
+// was never configured, it returns all of them.
 func (h *Host) at(name string) []*conn {
 	h.mu.Lock()
 	places := h.places[name]
@@ -173,8 +169,8 @@ func (h *Host) at(name string) []*conn {
 	return places
 }
 
-// Close gives up the connections to libvirtd and to other nodes. Calls under way end by their
-// own contexts; later ones fail.
+// Close closes the connections to libvirtd and to other nodes. Calls in progress continue until their
+// contexts end. Later calls fail.
 func (h *Host) Close() {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -185,13 +181,12 @@ func (h *Host) Close() {
 	}
 }
 
-// List returns all machines of this host, running or defined, in no
-// particular order; of several with one name, one that runs. Autostart is switched off for
-// machines of the configuration, running or not.
+// List returns all running or defined VMs on this host, in no particular order. If several have the same
+// name, it prefers a running one. It also disables autostart for all configured VMs.
 func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 	var list []cluster.VM
 	seen := map[string]int{} // index in list
-	late := h.lateStarts()   // before libvirt is asked
+	late := h.lateStarts()   // must be read before querying libvirt
 	for _, c := range h.all() {
 		machines, err := c.list(ctx, 0)
 		if err != nil {
@@ -200,7 +195,7 @@ func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 		h.disableAutostarts(ctx, c)
 		for _, m := range machines {
 			if !slices.Contains(h.at(m.Name), c) {
-				continue // not managed there
+				continue // the VM is configured for another libvirtd
 			}
 			i, twice := seen[m.Name]
 			switch {
@@ -221,14 +216,14 @@ func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 	return list, nil
 }
 
-// VM returns the machine called name, and whether this host knows it.
-// It reports false only when libvirtd says so itself.
+// VM returns the named VM. found is false without an error only if libvirtd replies that there is no such
+// domain.
 func (h *Host) VM(ctx context.Context, name string) (m cluster.VM, found bool, err error) {
 	m, c, err := h.look(ctx, name)
 	return m, c != nil, err
 }
 
-// look is VM that also says where it found the machine; nil: nowhere.
+// look is like VM, but returns the libvirtd that has the VM, or nil if none has it.
 func (h *Host) look(ctx context.Context, name string) (m cluster.VM, at *conn, err error) {
 	for _, c := range h.at(name) {
 		o, found, oerr := h.lookup(ctx, c, name)
@@ -236,7 +231,7 @@ func (h *Host) look(ctx context.Context, name string) (m cluster.VM, at *conn, e
 		case oerr != nil:
 			err = errors.Join(err, oerr)
 		case found && o.Running:
-			return o, c, nil // whatever the others would say
+			return o, c, nil // errors from the other libvirtds do not matter
 		case found && at == nil:
 			m, at = o, c
 		}
@@ -247,10 +242,10 @@ func (h *Host) look(ctx context.Context, name string) (m cluster.VM, at *conn, e
 	return m, at, nil
 }
 
-// lookup asks one libvirtd for a machine. While a start that was given up may
-// still be carried out it is unknown whether the VM runs.
+// lookup looks up a VM in one libvirtd. If the VM is not running but an abandoned start call is still
+// pending, its state is unknown and lookup returns an error.
 func (h *Host) lookup(ctx context.Context, c *conn, name string) (m cluster.VM, found bool, err error) {
-	late := h.lateStarts() // before libvirt is asked
+	late := h.lateStarts() // must be read before querying libvirt
 	m, found, err = c.lookup(ctx, name)
 	if err == nil && !m.Running && late[name] > 0 {
 		return cluster.VM{}, false, errLate(name)
@@ -262,15 +257,14 @@ func errLate(name string) error {
 	return unanswered{fmt.Errorf("libvirtd has not yet completed an earlier request to start VM %q", name)}
 }
 
-// lateStarts are the machines that may yet be started by a call that was
-// given up.
+// lateStarts returns, by VM name, the number of abandoned calls that may still start the VM.
 func (h *Host) lateStarts() map[string]int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return maps.Clone(h.late)
 }
 
-// leave abandons a call that may start the VM called name.
+// leave abandons a call that may start the named VM. The call is counted in h.late until it returns.
 func (h *Host) leave(name string, returned <-chan answer[struct{}]) {
 	h.mu.Lock()
 	h.late[name]++

@@ -27,8 +27,8 @@ func imagesOf(definition string, recorded []vmrecord.Disk) []domxml.Disk {
 	return images
 }
 
-// withHeaderImages adds the data files and backing files that only the qcow2 headers of images
-// name. It does not read the added images, which may have to be activated first.
+// withHeaderImages adds the data files and backing files that are named only in the qcow2 headers of
+// images. It does not read the added images, which may have to be activated first.
 func (h *Host) withHeaderImages(ctx context.Context, images []domxml.Disk) []domxml.Disk {
 	add := func(d domxml.Disk) {
 		if filepath.IsAbs(d.Path()) && !slices.ContainsFunc(images, func(o domxml.Disk) bool { return o.Path() == d.Path() }) {
@@ -50,7 +50,8 @@ func (h *Host) withHeaderImages(ctx context.Context, images []domxml.Disk) []dom
 	return images
 }
 
-// onStorage runs f, which accesses the files that key stands for, with a timeout.
+// onStorage runs f with a timeout. key identifies the files that f accesses, and only one call per key
+// runs at a time.
 func onStorage[T any](ctx context.Context, h *Host, key string, f func() (T, error)) (v T, err error) {
 	ctx, cancel := withLimit(ctx, h.limits.storage)
 	defer cancel()

@@ -20,10 +20,10 @@ func (h *Host) Inventory(svc conf.Service) (readiness.Libvirt, error) {
 	return inventory{c}, err
 }
 
-// inventory implements readiness.Libvirt. The check limits the time of its calls.
+// inventory implements readiness.Libvirt. The readiness check sets the timeouts of its calls.
 type inventory struct{ c *conn }
 
-// inquire is do, with libvirt's definite refusals translated into readiness.Unmet.
+// inquire is like do, but translates libvirt's definite negative replies into readiness.Unmet errors.
 func inquire[T any](ctx context.Context, i inventory, f func(*link) (T, error)) (T, error) {
 	v, err := do(ctx, i.c, 0, func(_ context.Context, l *link) (T, error) { return f(l) })
 	if refusal, ok := errors.AsType[fault](err); ok {
@@ -39,11 +39,12 @@ func inquire[T any](ctx context.Context, i inventory, f func(*link) (T, error)) 
 	return v, err
 }
 
-// inquiries admits one question per domain. It outlives a Host, because every check opens its own.
+// inquiries allows one query at a time per domain. It is global because each readiness check opens its own
+// Host.
 var inquiries gate
 
-// inquireDomain is onDomain for a periodic question. While libvirtd holds a domain locked on
-// storage that hangs, each further lookup would occupy one of its workers.
+// inquireDomain is like onDomain, for a periodic query. It allows one at a time per domain: while libvirtd
+// keeps a domain locked on hung storage, each further lookup would occupy one of its workers.
 func inquireDomain[T any](ctx context.Context, i inventory, vm string, f func(*libvirt.Domain) (T, error)) (T, error) {
 	return do(ctx, i.c, 0, func(ctx context.Context, l *link) (none T, _ error) {
 		leave, err := inquiries.enter(ctx, i.c.uri+" "+vm, i.c.limits.ask)
@@ -175,9 +176,9 @@ func (i inventory) Secret(ctx context.Context, ref domxml.Secret) error {
 	return err
 }
 
-// secretHasValue looks at the names of libvirt's files first, because the API does not
-// reveal whether a private secret has a value. A persistent secret is stored as UUID.xml,
-// with its value in a second file. A private ephemeral secret is assumed to have one.
+// secretHasValue reports whether a secret has a value. It checks the names of libvirt's files first,
+// because the API does not reveal that for a private secret. A persistent secret is stored as UUID.xml,
+// with its value in a second file. A private ephemeral secret is assumed to have a value.
 func secretHasValue(s *libvirt.Secret) (bool, error) {
 	uuid, err := s.GetUUIDString()
 	if err != nil {
@@ -208,8 +209,8 @@ func (i inventory) CompareCPU(ctx context.Context, p readiness.Platform, cpu str
 	return err
 }
 
-// Disconnect is Close for a process that is about to exit. It waits briefly for the idle
-// connections to close, because libvirtd logs an error for each one that just breaks.
+// Disconnect is like Close, for a process that is about to exit. It waits briefly for the idle connections
+// to close, because libvirtd logs an error for each one that is not closed cleanly.
 func (h *Host) Disconnect() {
 	defer h.Close()
 	ctx, cancel := context.WithTimeout(context.Background(), 500*time.Millisecond)

@@ -54,7 +54,7 @@ func blockingJob(ctx context.Context, c *conn, vm string) (string, error) {
 
 func blockJob(d *libvirt.Domain, vm string, disks []domxml.Disk) string {
 	for _, disk := range disks {
-		// libvirt refuses the question for disks that cannot have a job.
+		// libvirt rejects the query for disks that cannot have a job.
 		if info, err := d.GetBlockJobInfo(disk.Target.Dev, 0); err == nil && info != nil && blockJobs[info.Type] != "" {
 			return fmt.Sprintf("a block %s job is running on disk %s; complete it, or end it with 'virsh blockjob %s %[2]s --abort'",
 				blockJobs[info.Type], disk.Target.Dev, vm)

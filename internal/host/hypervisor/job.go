@@ -13,20 +13,20 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// job is one migration under way in libvirt.
+// job is one migration in progress in libvirt.
 type job struct {
 	*conn
 	name     string
 	progress func(cluster.Progress)
-	sent     *atomic.Uint64 // bytes of memory that the tunnel has taken
+	sent     *atomic.Uint64 // bytes of guest memory written to the tunnel
 	policy   *convergence
-	applied  time.Duration // the policy's downtime that QEMU has
-	claimed  atomic.Bool   // by the call before it is sent, or by the caller that cancels it
+	applied  time.Duration // the downtime limit last set in QEMU
+	claimed  atomic.Bool   // set by whichever comes first: starting the migration or canceling it
 }
 
-// run has libvirt do the migration and returns when it has ended. It aborts
-// it when ctx ends, nothing moves any more or it cannot converge; then the error says why. When
-// libvirt does not end it even then, ended is false and it may yet succeed.
+// run starts the migration in libvirt and waits for it to end. It aborts the migration if ctx ends,
+// progress stalls, or the migration cannot converge; the error then gives the reason. If the abort has no
+// effect, ended is false and the migration may still succeed. after is the context for the abort.
 func (j *job) run(ctx, after context.Context, uri string, flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) (ended bool, err error) {
 	call, giveUp := context.WithCancel(context.WithoutCancel(ctx))
 	defer giveUp()
@@ -50,9 +50,9 @@ func (j *job) run(ctx, after context.Context, uri string, flags libvirt.DomainMi
 	defer tick.Stop()
 	var last cluster.Progress
 	var sent uint64
-	moved, stall := time.Now(), j.limits.prepare // until the first byte
+	moved, stall := time.Now(), j.limits.prepare // applies until the first byte is sent
 	if kib, err := onDomain(ctx, j.conn, j.limits.ask, j.name, (*libvirt.Domain).GetMaxMemory); err == nil {
-		stall += time.Duration(kib>>20) * time.Second // the target clears huge pages first, a GiB in a second
+		stall += time.Duration(kib>>20) * time.Second // the target first zeroes huge pages, at about 1 GiB/s
 	}
 	for {
 		select {
@@ -81,8 +81,8 @@ func (j *job) run(ctx, after context.Context, uri string, flags libvirt.DomainMi
 	}
 }
 
-// poll delivers the job's statistics until ctx ends. It waits for each answer, because
-// abandoned calls would occupy all workers of a slow libvirtd.
+// poll sends the job's statistics to readings until ctx ends. It waits for each reply without a timeout,
+// because abandoned calls would occupy all workers of a slow libvirtd.
 func (j *job) poll(ctx context.Context, readings chan<- cluster.Progress) {
 	for wait.Sleep(ctx, j.limits.job) == nil {
 		if info, err := j.stats(ctx, j.conn, 0, 0); err == nil && info.Type != libvirt.DOMAIN_JOB_NONE {
@@ -94,8 +94,8 @@ func (j *job) poll(ctx context.Context, readings chan<- cluster.Progress) {
 	}
 }
 
-// converge applies the policy to a reading. A failed adjustment is repeated with the next
-// one. A higher value from virsh migrate-setmaxdowntime stays.
+// converge passes a progress sample to the policy and sets the resulting downtime limit in QEMU. If that
+// fails, it is retried with the next sample. A higher value from virsh migrate-setmaxdowntime is kept.
 func (j *job) converge(ctx context.Context, p cluster.Progress) error {
 	if err := j.policy.observe(time.Now(), p); err != nil || j.policy.downtime <= max(j.applied, initialDowntime) {
 		return err
@@ -113,8 +113,8 @@ func (j *job) converge(ctx context.Context, p cluster.Progress) error {
 	return nil
 }
 
-// abort has libvirt cancel the migration, waits for its end, and returns why.
-// A call that does not end is left behind.
+// abort asks libvirt to cancel the migration, waits for it to end, and returns why as the error. If the
+// migration call does not return in time, it is abandoned and ended is false.
 func (j *job) abort(ctx context.Context, why error, done <-chan error) (ended bool, _ error) {
 	ctx, cancel := withLimit(ctx, j.limits.abort)
 	defer cancel()
@@ -148,8 +148,8 @@ func (j *job) stats(ctx context.Context, c *conn, limit time.Duration, flags lib
 	})
 }
 
-// report sends the last progress, which the target knows after the end, and
-// switches autostart off there, where an older definition may have it on.
+// report sends the final progress, which it reads from the target after the migration. It also disables
+// autostart on the target, where an older definition may have it enabled.
 func (j *job) report(ctx context.Context, there *conn) {
 	info, err := j.stats(ctx, there, time.Second, libvirt.DOMAIN_JOB_STATS_COMPLETED|libvirt.DOMAIN_JOB_STATS_KEEP_COMPLETED)
 	if err == nil && j.progress != nil {
@@ -158,7 +158,7 @@ func (j *job) report(ctx context.Context, there *conn) {
 	act(ctx, there, j.limits.ask, j.name, func(d *libvirt.Domain) error { return d.SetAutostart(false) })
 }
 
-// reading translates libvirt's statistics.
+// reading converts libvirt's job statistics to a cluster.Progress.
 func reading(i libvirt.DomainJobInfo) cluster.Progress {
 	return cluster.Progress{
 		Total:     i.DataTotal,

@@ -8,9 +8,9 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// logins keeps the SSH connections of finished migrations for a moment, so that a drain does not
-// log in once for each VM. A connection serves one migration at a time: concurrent migrations
-// must not share a window, a cipher and an sshd process.
+// logins briefly keeps the SSH connections of finished migrations, so that draining a node does not need
+// one login per VM. A connection serves one migration at a time: concurrent migrations must not share a
+// flow-control window, a cipher and an sshd process.
 type logins struct {
 	mu   sync.Mutex
 	idle []*login

@@ -7,13 +7,12 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// target says where the machine of svc is sent when it migrates to node.
+// target returns the SSH destination for migrating a VM to node.
 //
-// migration_mapping gives a node another name. A node that it does not list
-// keeps its own; the vm agent took the mapping's first entry then, which no
-// ssh could reach. migration_uri (qemu+ssh://%s/system) may add user and
-// port, and libvirt's keyfile and no_verify; its transport does not matter, the
-// machine always travels through SSH.
+// migration_mapping maps a node to another host name. A node that is not listed keeps its own name. (The
+// RHCS vm agent used the mapping's first entry in that case, which ssh could not reach.) migration_uri
+// (qemu+ssh://%s/system) may add a user, a port, and libvirt's keyfile and no_verify parameters. Its
+// transport is ignored, because migrations always use SSH.
 func target(vm *conf.VM, node string) (ssh.Destination, error) {
 	to := ssh.Destination{Host: mapped(vm.Mapping, node)}
 	u, err := vm.PeerURI(to.Host)

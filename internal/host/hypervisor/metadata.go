@@ -109,9 +109,9 @@ func deleteMetadata(d *libvirt.Domain, m vmrecord.Metadata) error {
 	return nil
 }
 
-// pendingMetadata is a file with metadata that belongs to a domain and is not in libvirt: the
-// domain does not exist yet, it is being migrated, or libvirt has rejected the entries. Pending
-// entries stay in the VM's record, and survive a crash of cmand.
+// pendingMetadata is the file format for snapshot and checkpoint metadata that belongs to a domain but is
+// not in libvirt. That happens if the domain does not exist yet, is being migrated, or libvirt has
+// rejected the entries. Pending entries stay in the VM's record and survive a crash of cmand.
 type pendingMetadata struct {
 	Format int
 	UUID   string
@@ -173,8 +173,8 @@ func (h *Host) completeMetadata(d *libvirt.Domain, m cluster.VM) (vmrecord.Metad
 	return union(pending, present), err
 }
 
-// definePending is completeMetadata at the end of a start or a failed migration. A failure is
-// harmless, because the next ReadState tries again.
+// definePending runs completeMetadata after a start or a failed migration. A failure is harmless, because
+// the next ReadState tries again.
 func (h *Host) definePending(ctx context.Context, c *conn, name string) {
 	onState(ctx, c, name, func(ctx context.Context, l *link) (vmrecord.Metadata, error) {
 		if _, err := os.Stat(h.pendingFile(name)); err != nil {
@@ -190,9 +190,10 @@ func (h *Host) definePending(ctx context.Context, c *conn, name string) {
 	})
 }
 
-// detachMetadata prepares a migration: libvirt refuses to migrate a domain with snapshots, and
-// does not transfer checkpoints. The caller must call reattach, also after an error, which
-// defines them where the VM then is.
+// detachMetadata saves a domain's metadata as pending and removes its snapshot metadata from libvirt.
+// libvirt refuses to migrate a domain with snapshots, and does not transfer checkpoints. The caller must
+// call reattach afterwards, even after an error. reattach defines the metadata on the node that has the
+// VM.
 func (h *Host) detachMetadata(ctx context.Context, here, there *conn, m cluster.VM) (reattach func(ctx context.Context, arrived bool), err error) {
 	h.migrating.Store(m.Name, true)
 	all, err := onState(ctx, here, m.Name, withDomain(m.Name, func(d *libvirt.Domain) (vmrecord.Metadata, error) {

@@ -18,24 +18,24 @@ import (
 )
 
 const (
-	migrateTimeout = 600 * time.Second // the vm agent's
+	migrateTimeout = 600 * time.Second // default of the RHCS vm agent
 )
 
-// Migrate moves the machine of svc to node, a clusternode's name, without
-// stopping it; with migrate="pause" the guest is paused meanwhile. It returns
-// nil only when the machine runs there and no QEMU of it is left here. Every
-// error is a *MigrateError that says where the machine is.
+// Migrate moves the VM of svc to the named cluster node without stopping it. With migrate="pause", the
+// guest is paused during the transfer. Migrate returns nil only if the VM is running on the target and its
+// local QEMU has exited. Every error is a *MigrateError, which reports where the VM is.
 //
-// It is libvirt's managed peer-to-peer migration, both connections carried by
-// cmand's own SSH connection. Cancelling ctx aborts it; so does a migration that
-// transfers nothing for 30 s, or not the first byte within two minutes, or
-// cannot converge, or exceeds a configured svc.VM.MigrateTimeout.
-// When ctx is cancelled, and has not timed out, it returns within a second; after
-// cluster.ErrMigrationAborted it waits for a switchover in progress. If it is not
-// known then where the machine is, that is Uncertain, and libvirt loses the target.
+// It uses libvirt's managed peer-to-peer migration and tunnels the control and data connections through
+// cmand's own SSH connection. The migration is aborted if ctx is canceled, if the first byte is not sent
+// within two minutes, if nothing is transferred for 30 s, if it cannot converge, or if it exceeds an
+// explicitly configured svc.VM.MigrateTimeout.
 //
-// progress is called at once, four times a second, and at the end with the time that
-// the guest was paused; it may be nil.
+// If ctx is canceled (as opposed to timing out), Migrate returns within a second. If the cause is
+// cluster.ErrMigrationAborted, it waits for a switchover in progress. If the VM's location is still
+// unknown after that, the outcome is Uncertain, and libvirt loses its connection to the target.
+//
+// progress may be nil. It is called at the start, four times a second, and at the end with the guest's
+// downtime.
 func (h *Host) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) error {
 	if svc.VM == nil {
 		return &MigrateError{svc.Name, node, NoMachine, fmt.Errorf("%s is not a virtual machine", svc.FullName())}
@@ -56,7 +56,7 @@ func (h *Host) Migrate(ctx context.Context, svc conf.Service, node string, progr
 	return nil
 }
 
-// migrate uses after for what must be done when ctx has ended.
+// migrate implements Migrate. after is the context for cleanup that must run even if ctx has ended.
 func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (Outcome, error) {
 	transfer := ctx
 	ctx, cancel := withLimit(ctx, orDefault(svc.VM.MigrateTimeout, migrateTimeout))
@@ -97,7 +97,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 		return StillHere, err
 	}
 	defer t.close(after, h.limits.clean)
-	// The target's libvirtd, asked through the same tunnel.
+	// there connects to the target's libvirtd through the same tunnel.
 	there := newConn("qemu+unix:///system?socket="+t.virt, h.limits)
 	defer there.Close()
 	if err := checkTargetFree(ctx, there, m); err != nil {
@@ -121,7 +121,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	t.reapTarget(there, m.Name)
 	ended, err := j.run(transfer, after, there.uri, withStreams(len(t.streams), flags, params), params)
 	switch {
-	case !ended && j.claimed.CompareAndSwap(false, true): // it will not begin any more
+	case !ended && j.claimed.CompareAndSwap(false, true): // the migration has not begun, and now cannot
 		return StillHere, err
 	case !ended:
 		return Uncertain, err
@@ -155,7 +155,7 @@ func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Se
 	if err := h.replicasOf(ctx, here, images).CheckMigration(ctx, node); err != nil {
 		return err
 	}
-	_ = cmp.Or(h.startPools(ctx, there, images), startNetworks(ctx, there, live)) // as for a start, a hook may help
+	_ = cmp.Or(h.startPools(ctx, there, images), startNetworks(ctx, there, live)) // errors are ignored: a hook may fix the cause
 	findVolumes(ctx, there, images)
 	if h.checkTarget == nil {
 		return nil
@@ -163,8 +163,8 @@ func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Se
 	return h.checkTarget(ctx, svc.FullName(), node, live)
 }
 
-// checkTargetFree makes sure that the target has no other machine of that name and
-// does not run this one.
+// checkTargetFree returns an error if the target has a different VM with the same name, or is already
+// running this one.
 func checkTargetFree(ctx context.Context, there *conn, m cluster.VM) error {
 	o, found, err := there.lookup(ctx, m.Name)
 	switch {
@@ -178,8 +178,7 @@ func checkTargetFree(ctx context.Context, there *conn, m cluster.VM) error {
 	return nil
 }
 
-// locateAfterMigration asks both nodes for the VM until the answer is final,
-// for a while.
+// locateAfterMigration queries both nodes for the VM until the result is final or limits.resolve expires.
 func (h *Host) locateAfterMigration(ctx context.Context, here, there *conn, m cluster.VM, finishSent *atomic.Bool) (arrived bool, outcome Outcome) {
 	ctx, cancel := context.WithTimeout(ctx, h.limits.resolve)
 	defer cancel()

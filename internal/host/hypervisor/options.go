@@ -8,8 +8,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// migrateFlags are the migrate_options without a number. Those with 0 ask for
-// what is done anyway.
+// migrateFlags maps the migrate_options that take no argument to libvirt flags. Options mapped to 0
+// request behavior that is already the default.
 var migrateFlags = map[string]libvirt.DomainMigrateFlags{
 	"--live":              0,
 	"--p2p":               0,
@@ -26,7 +26,7 @@ var migrateFlags = map[string]libvirt.DomainMigrateFlags{
 	"--suspend":           libvirt.MIGRATE_PAUSED,
 }
 
-// migrateNumbers are those with one.
+// migrateNumbers maps the migrate_options that take a number to functions that set the parameter.
 var migrateNumbers = map[string]func(p *libvirt.DomainMigrateParameters, n uint64){
 	"--bandwidth": func(p *libvirt.DomainMigrateParameters, n uint64) {
 		p.BandwidthSet, p.Bandwidth = true, n
@@ -45,9 +45,9 @@ var migrateNumbers = map[string]func(p *libvirt.DomainMigrateParameters, n uint6
 	},
 }
 
-// migration translates a vm's attributes for libvirt. A persistent domain
-// moves as a whole: afterwards it is defined on the target and not here.
-// tunnelled needs nothing: every migration travels through SSH.
+// migration translates a VM's attributes into libvirt's migration flags and parameters. If persistent is
+// set, the definition moves too: afterwards the domain is defined on the target and not on this node. The
+// tunnelled attribute needs no flag, because every migration uses SSH.
 func migration(vm *conf.VM, persistent bool) (libvirt.DomainMigrateFlags, *libvirt.DomainMigrateParameters, error) {
 	options, err := vm.MigrateFlags()
 	if err != nil {

@@ -6,16 +6,16 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Outcome says where a machine is after a migration that did not succeed.
+// Outcome describes where a VM is after a failed migration.
 type Outcome int
 
 const (
-	// Uncertain: it may be on either node, on both, or on none. It must not be
-	// started anywhere until an administrator or a fence has resolved it.
+	// Uncertain means that the VM may be on either node, on both, or on neither. It must not be started
+	// anywhere until an administrator or fencing has resolved that.
 	Uncertain  Outcome = iota
-	StillHere          // on the source as before, as far as this migration goes (the vm agent's exit status 150)
-	NotRunning         // it did not run here to begin with (7)
-	NoMachine          // libvirt does not know it here
+	StillHere          // the VM is still on the source (exit status 150 of the RHCS vm agent)
+	NotRunning         // the VM was not running on the source (exit status 7)
+	NoMachine          // libvirt on the source does not know the VM
 )
 
 func (o Outcome) String() string {
@@ -45,16 +45,15 @@ func (e *MigrateError) Error() string {
 
 func (e *MigrateError) Unwrap() error { return e.Err }
 
-// sighting is what one host said about the machine; err: it did not answer.
+// sighting is the state of the VM as reported by one host. err is set if the query failed.
 type sighting struct {
 	cluster.VM
 	found bool
 	err   error
 }
 
-// executing reports whether the guest is there, by this host's word, and not
-// just a QEMU that waits for the rest of a migration or for its end. Paused
-// for any reason but a migration is where the guest was before.
+// executing reports whether this host has the guest itself, and not just a QEMU that is waiting for a
+// migration to finish. A VM that is paused for a reason unrelated to migration counts as executing.
 func (s sighting) executing() bool {
 	if !s.Running {
 		return false
@@ -72,16 +71,15 @@ func (s sighting) executing() bool {
 	return true
 }
 
-// resolveMigration tells from what both hosts say where the machine is: arrived,
-// or an outcome. final is false when it is worth asking again: one of them did
-// not answer, or a QEMU is still being cleaned up. libvirt's migration must have
-// ended on the source. finishSent says that the target was told to resume the
-// guest, and may have done so.
+// resolveMigration determines from the reports of both hosts where the VM is. It returns either arrived or
+// an outcome. final is false if the caller should query again, because a host did not respond or a QEMU is
+// still being cleaned up. libvirt's migration call must already have returned on the source. finishSent
+// means that the target was asked to resume the guest, and may have done so.
 func resolveMigration(here, there sighting, finishSent bool) (arrived bool, outcome Outcome, final bool) {
 	switch {
 	case here.err != nil || there.err != nil:
-		// The source can vouch for itself: a guest that executes here has not
-		// been handed over, unless the answer to that was lost.
+		// The source's report alone can suffice: a guest that executes here has not been handed over,
+		// unless the finish call was sent and its reply was lost.
 		if here.err == nil && here.executing() && !finishSent {
 			return false, StillHere, true
 		}
@@ -93,7 +91,7 @@ func resolveMigration(here, there sighting, finishSent bool) (arrived bool, outc
 	case !here.Running && !there.Running:
 		return false, Uncertain, true
 	case here.executing() && !there.executing():
-		return false, StillHere, false // the target's QEMU has not ended yet
+		return false, StillHere, false // the target's QEMU has not exited yet
 	}
 	return false, Uncertain, false
 }

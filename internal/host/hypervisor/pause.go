@@ -71,8 +71,8 @@ func readDiskErrors(d *libvirt.Domain) (health cluster.Health, err error) {
 	return health, err
 }
 
-// requireIdleMonitor precedes a command to QEMU. A command that waits for another one occupies
-// one of libvirtd's workers for 30 s.
+// requireIdleMonitor returns an error if QEMU's monitor is busy. Call it before sending a command to QEMU:
+// a command that waits for another one occupies one of libvirtd's workers for 30 s.
 func requireIdleMonitor(d *libvirt.Domain) error {
 	info, err := d.GetControlInfo(0)
 	if err == nil && info.State != libvirt.DOMAIN_CONTROL_OK {

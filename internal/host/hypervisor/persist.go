@@ -9,22 +9,22 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// retryCall has libvirtd do something that changes a machine, and asks it again
-// for as long as ctx lives when it does not answer.
+// retryCall runs call, which changes a VM. If libvirtd does not reply, it retries until ctx ends.
 //
-// goal looks at the machine, before the first call and from then on. It returns true when
-// there is nothing left to do, an unanswered when libvirtd cannot tell, and any other
-// error when it is useless to try again; made says that a call has succeeded. call is
-// repeated only when the one before has returned without an answer, and goal has looked
-// since. Once the goal is reached, a call under way has a short time to end.
+// goal checks the VM's state, before the first call and periodically afterwards. Its argument made reports
+// whether a call has succeeded. goal returns true if nothing is left to do, an unanswered error if the
+// state is unknown, and any other error if retrying is pointless.
 //
-// pending is a call that was left behind, and may still take effect.
+// call is repeated only after the previous attempt has returned an unanswered or busy error and goal has
+// run again. Once the goal is reached, a call in progress gets a short time to return.
+//
+// If pending is not nil, a call was abandoned and may still take effect. pending receives its result.
 func retryCall(ctx context.Context, c *conn, goal func(made bool) (bool, error), call func(context.Context, *link) error) (pending <-chan answer[struct{}], err error) {
 	tick := time.NewTicker(c.limits.again)
 	defer tick.Stop()
 	var made bool
 	var heard time.Time // when libvirtd answered last
-	var since time.Time // when the goal was reached; zero: it is not
+	var since time.Time // when the goal was reached; zero while it is not
 	var last error
 	for {
 		reached, err := goal(made)
@@ -42,7 +42,7 @@ func retryCall(ctx context.Context, c *conn, goal func(made bool) (bool, error),
 			}
 		case !isUnanswered(err):
 			return pending, err
-		case ctx.Err() == nil || last == nil && time.Since(heard) > 2*c.limits.again: // else it had no time to answer
+		case ctx.Err() == nil || last == nil && time.Since(heard) > 2*c.limits.again: // skip errors caused only by ctx ending
 			last = err
 		}
 		select {
@@ -73,8 +73,8 @@ func retryCall(ctx context.Context, c *conn, goal func(made bool) (bool, error),
 	}
 }
 
-// timeoutCause is the error of an operation whose time is over; last: what libvirtd
-// said last, or nil.
+// timeoutCause returns the error for an operation whose context has ended. last is the most recent error
+// from libvirtd, or nil.
 func timeoutCause(ctx context.Context, last error) error {
 	why := context.Cause(ctx)
 	if last == nil || errors.Is(ctx.Err(), context.Canceled) {
@@ -83,7 +83,7 @@ func timeoutCause(ctx context.Context, last error) error {
 	return fmt.Errorf("%w: %w", why, last)
 }
 
-// retryQuery asks until libvirtd answers, for as long as ctx lives.
+// retryQuery calls ask at intervals of again until libvirtd replies or ctx ends.
 func retryQuery[T any](ctx context.Context, again time.Duration, ask func() (T, error)) (T, error) {
 	tick := time.NewTicker(again)
 	defer tick.Stop()
@@ -93,7 +93,7 @@ func retryQuery[T any](ctx context.Context, again time.Duration, ask func() (T, 
 		if err == nil || !isUnanswered(err) && ctx.Err() == nil {
 			return v, err
 		}
-		if last == nil || ctx.Err() == nil { // else it had no time to answer
+		if last == nil || ctx.Err() == nil { // prefer an earlier error to one caused by ctx ending
 			last = err
 		}
 		select {
@@ -104,9 +104,8 @@ func retryQuery[T any](ctx context.Context, again time.Duration, ask func() (T, 
 	}
 }
 
-// cleanupContext is a context for what must be done even when ctx has ended. It
-// ends shortly after that: the caller has given up, and is not to be kept
-// waiting.
+// cleanupContext returns a context for cleanup that must run even after ctx has ended. The new context
+// ends shortly after ctx, so that a caller that has canceled is not kept waiting.
 func (h *Host) cleanupContext(ctx context.Context) (context.Context, context.CancelFunc) {
 	out, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
@@ -122,7 +121,7 @@ func (h *Host) cleanupContext(ctx context.Context) (context.Context, context.Can
 	}
 }
 
-// withLimit is ctx for an operation that may take so long.
+// withLimit returns a context that times out after limit, with a cause that states the limit.
 func withLimit(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
 	return context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit.Round(time.Millisecond)))
 }

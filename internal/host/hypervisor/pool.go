@@ -59,14 +59,15 @@ func (h *Host) startPools(ctx context.Context, c *conn, images []domxml.Disk) (e
 	return err
 }
 
-// poolDevice returns the device path of a volume in a pool that this node bypasses, or the empty string.
+// poolDevice returns the device path of a volume whose libvirt pool this node bypasses (see
+// storage.Bypasses). For any other source it returns "".
 func (h *Host) poolDevice(l *link, s domxml.Source) string {
 	if s.Pool == "" || !storage.HasVolumes(h.volumes.root) {
 		return ""
 	}
 	pool, err := l.LookupStoragePoolByName(s.Pool)
 	if err != nil {
-		return "" // the start reports that
+		return "" // starting the VM reports the missing pool
 	}
 	defer pool.Free()
 	text, _ := pool.GetXMLDesc(0)
@@ -76,8 +77,8 @@ func (h *Host) poolDevice(l *link, s domxml.Source) string {
 	return ""
 }
 
-// bypassPools replaces the volumes of bypassed pools in images with their devices. It returns
-// those by the names that the images had.
+// bypassPools modifies images, replacing each volume of a bypassed pool with its device path. It returns
+// those paths, keyed by the original image names.
 func (h *Host) bypassPools(ctx context.Context, c *conn, images []domxml.Disk) map[string]string {
 	devices := map[string]string{}
 	for i, image := range images {
@@ -92,13 +93,13 @@ func (h *Host) bypassPools(ctx context.Context, c *conn, images []domxml.Disk) m
 	return devices
 }
 
-// nameVolumes gives the bypassed volumes of a running VM the names that they have in its definition,
-// so that its record can tell when a disk leaves one of them.
+// nameVolumes replaces the device paths of bypassed volumes in live with the pool and volume names in
+// configured. The VM's record can then detect when a disk has moved off such a volume.
 func (h *Host) nameVolumes(l *link, live, configured *domxml.Document) {
 	for _, defined := range configured.Images() {
 		for i := range live.Disks {
 			for d := &live.Disks[i]; d != nil; d = d.Backing {
-				sameName := filepath.Base(d.Source.Dev) == defined.Source.Volume // other pools are not asked, because they can hang
+				sameName := filepath.Base(d.Source.Dev) == defined.Source.Volume // avoids querying unrelated pools, which may hang
 				if sameName && d.Source.Dev == h.poolDevice(l, defined.Source) {
 					d.Source = defined.Source
 				}

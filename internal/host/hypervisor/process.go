@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// qemuGone reports whether the QEMU process of a VM has provably ended, and libvirtd has not
-// finished cleaning up after it. It does not contact libvirtd.
+// qemuGone reports whether the QEMU process of a VM has certainly exited while libvirtd has not finished
+// cleaning up after it. It does not contact libvirtd.
 func (c *conn) qemuGone(name string) bool {
 	if c.pidDir == "" {
 		return false
@@ -32,7 +32,8 @@ func (c *conn) qemuGone(name string) bool {
 	return unlocked && exited(pid)
 }
 
-// exited is true for a zombie, but not while a thread of the process waits in the kernel.
+// exited reports whether a process has exited. A zombie has exited, but a process with a thread still
+// blocked in the kernel has not.
 func exited(pid int) bool {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {

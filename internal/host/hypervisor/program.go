@@ -11,10 +11,9 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// askProgram runs the status_program of svc once, as a shell command in a
-// process group of its own, for svc.VM.DeepTimeout at most. The error holds
-// its exit status and the last line that it wrote; of its command line only
-// the program, the rest may hold a password.
+// askProgram runs the status_program of svc once, as a shell command in its own process group, with the
+// timeout svc.VM.DeepTimeout. The error contains the exit status and the last line of output. It names the
+// program but omits the arguments, which may contain a password.
 func askProgram(ctx context.Context, svc conf.Service) error {
 	limit := orDefault(svc.VM.DeepTimeout, deepTimeout)
 	ctx, cancel := context.WithTimeout(ctx, limit)
@@ -38,9 +37,10 @@ func askProgram(ctx context.Context, svc conf.Service) error {
 	return fmt.Errorf("status_program %q: %v", svc.VM.ProgramName(), err)
 }
 
-// programVariable carries the program to its shell: what is on a command line
-// is seen by every user of the host.
+// programVariable is the environment variable that passes the command to the shell. A command line would
+// be visible to every user on the host.
 const programVariable = "CMAND_STATUS_PROGRAM"
 
-// runProgram is the shell's command line. The program finds the variable no more.
+// runProgram is the shell script that runs the command. It unsets programVariable first, so that the
+// command does not inherit it.
 const runProgram = `program=$` + programVariable + `; unset ` + programVariable + `; eval "$program"`

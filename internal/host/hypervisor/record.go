@@ -21,7 +21,7 @@ import (
 // onState runs f, which reads or changes the state of one VM, with a timeout. Calls for the
 // same VM run one at a time, and do not hold up its status checks.
 func onState[T any](ctx context.Context, c *conn, name string, f func(context.Context, *link) (T, error)) (T, error) {
-	// If libvirtd does not answer for this VM, one waiting call is enough.
+	// Probe first: if libvirtd hangs on this VM, do not leave a second call waiting for it.
 	exists := withDomain(name, func(*libvirt.Domain) (none T, err error) { return none, nil })
 	if none, err := query(ctx, c, name, exists); isUnanswered(err) {
 		return none, err
@@ -85,7 +85,7 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 	})
 }
 
-// absent returns a recorded state as it is read from a node that lacks its files.
+// absent returns the state that a node without the files of recorded would report: only the path.
 func absent(recorded *vmrecord.State) *vmrecord.State {
 	if recorded == nil {
 		return nil
@@ -93,7 +93,8 @@ func absent(recorded *vmrecord.State) *vmrecord.State {
 	return &vmrecord.State{Path: recorded.Path}
 }
 
-// readDomain reads what libvirt's API offers. live is nil if the domain is not running.
+// readDomain reads the parts of a VM's state that libvirt's API provides. live is nil if the domain is not
+// running.
 func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmrecord.Record) (local vmrecord.Local, live *domxml.Document, err error) {
 	m, err := read(d)
 	if err != nil {
@@ -128,7 +129,7 @@ func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmr
 	if err != nil {
 		return local, nil, err
 	}
-	if live.ID == "" { // it has just stopped, and this is its definition
+	if live.ID == "" { // the domain has just stopped, so text is its inactive definition
 		local.Running = false
 		return local, nil, nil
 	}

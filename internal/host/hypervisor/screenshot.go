@@ -13,9 +13,11 @@ import (
 )
 
 const (
-	// screenshotQuery is one key for all domains, so hung guests cost libvirtd one worker in all.
+	// screenshotQuery is the query key shared by all domains, so that screenshots of hung guests occupy at
+	// most one libvirtd worker.
 	screenshotQuery = "/screenshot"
-	// maxScreenshot bounds the bytes that share the cluster network with ordered messages.
+	// maxScreenshot limits the size of an image, in bytes, because screenshots share the cluster network
+	// with ordered messages.
 	maxScreenshot = 256 << 10
 	maxPixels     = 4096 * 2304 // the guest chooses its resolution
 )
@@ -31,7 +33,7 @@ func (h *Host) Screenshot(ctx context.Context, name string) ([]byte, error) {
 	})
 }
 
-// streamReader is an io.Reader.
+// streamReader adapts a libvirt stream to io.Reader.
 type streamReader struct{ *libvirt.Stream }
 
 func (s streamReader) Read(p []byte) (int, error) { return s.Recv(p) }

@@ -45,8 +45,9 @@ func (h *Host) Guests(ctx context.Context) ([]cluster.Guest, error) {
 	return all, nil
 }
 
-// updateGuests replaces a listing that one locked domain holds up. It asks for each domain of the
-// last listing, and counts a silent one as running. It returns cause if none answers.
+// updateGuests is the fallback when one locked domain blocks the listing of all. It queries each domain of
+// the last listing separately, and counts a domain whose query fails as running. It returns cause if no
+// query succeeds.
 func updateGuests(ctx context.Context, c *conn, last []cluster.Guest, cause error) (guests []cluster.Guest, err error) {
 	ctx, cancel := withLimit(ctx, c.limits.monitor)
 	defer cancel()
@@ -70,7 +71,8 @@ func updateGuests(ctx context.Context, c *conn, last []cluster.Guest, cause erro
 	return guests, cause
 }
 
-// sizeQuery is no valid domain name, so a measurement that hangs holds up no other query.
+// sizeQuery is the query key for Guests. It is not a valid domain name, so a measurement that hangs blocks
+// no other query.
 const sizeQuery = "/sizes"
 
 func listGuests(_ context.Context, l *link) (guests []cluster.Guest, err error) {
@@ -88,8 +90,9 @@ func listGuests(_ context.Context, l *link) (guests []cluster.Guest, err error) 
 	return guests, err
 }
 
-// readGuest takes the larger of a running domain's present size, which a migration needs, and the
-// size in its definition, which a restart needs. The definition of a busy domain is skipped; see read.
+// readGuest returns a domain's name and size. For a running domain, it uses the larger of the current
+// size, which a migration needs, and the size in the definition, which a restart needs. The definition of
+// a busy domain is skipped; see read.
 func readGuest(d *libvirt.Domain) (g cluster.Guest, err error) {
 	if g.Name, err = d.GetName(); err != nil {
 		return g, err

@@ -16,13 +16,12 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// savedStateFile is the file that holds the saved state of svc: DIR/NAME, DIR being
-// the attribute snapshot; empty when there is none (rgmanager, "Virtual
-// machines: attributes").
+// savedStateFile returns the path of the saved memory state of svc: DIR/NAME, where DIR is the snapshot
+// attribute. It returns "" if that attribute is not set (rgmanager, "Virtual machines: attributes").
 //
-// While it is being written its name ends in .saving, while a machine is being
-// restored from it in .restoring: a state is never half there, and never
-// restored twice, whatever happens to this process. Beside it is a note of its disks.
+// The file has the suffix .saving while it is written, and .restoring while a VM is restored from it. Even
+// if this process crashes, a partial state is therefore never used, and no state is restored twice. A
+// second file next to it, the note, describes the disks (see noteFile).
 func savedStateFile(svc conf.Service) string {
 	if svc.VM.Snapshot == "" {
 		return ""
@@ -30,17 +29,16 @@ func savedStateFile(svc conf.Service) string {
 	return filepath.Join(svc.VM.Snapshot, svc.Name)
 }
 
-// noteFile is the file with what the disks of a saved state were like then.
+// noteFile returns the path of the note that records the stamp of each disk at the time of the save.
 func noteFile(state string) string { return state + ".disks" }
 
-// clockSkew is how much newer than a saved state its disks may be: two file
-// servers' clocks may differ.
+// clockSkew is how much newer than a saved state its disks may be, because the clocks of two file servers
+// may differ.
 const clockSkew = 10 * time.Second
 
-// restore starts the machine from its saved state, and removes that; restored
-// is false when there is none. After an error the file is where it was,
-// except when libvirtd gave no answer and may be reading it yet: then begun is
-// true.
+// restore starts the VM from its saved state and then removes the state file. restored is false if there
+// is no saved state. After an error, the file keeps its original name, unless libvirtd did not reply and
+// may still be reading it. In that case begun is true.
 func (h *Host) restore(ctx context.Context, c *conn, svc conf.Service, from source) (restored, begun bool, err error) {
 	file := savedStateFile(svc)
 	if file == "" {
@@ -85,12 +83,11 @@ func (h *Host) restore(ctx context.Context, c *conn, svc conf.Service, from sour
 	return false, left != file, fmt.Errorf("cannot restore the saved state, which is kept in %s: %w", left, err)
 }
 
-// removeSavedState removes a saved state that the machine was restored from, else
-// it puts it back where it was, unless the machine may have been. It says where
-// it is.
+// removeSavedState removes the saved state if the VM was restored from it. Otherwise it renames taken back
+// to file, unless the VM may be running. It returns the path at which the state remains.
 func (h *Host) removeSavedState(ctx context.Context, restored bool, name, file, taken string) (left string, err error) {
 	if restored {
-		os.Remove(noteFile(file)) // it counts for no other state
+		os.Remove(noteFile(file)) // a leftover note is harmless: it matches no other state
 		return "", os.Remove(taken)
 	}
 	if _, err := os.Stat(taken); errors.Is(err, os.ErrNotExist) {
@@ -130,10 +127,10 @@ func restore(ctx context.Context, l *link, name string, from source, saved time.
 	return l.DomainRestoreFlags(taken, "", 0)
 }
 
-// checkSavedState tells whether a state that was saved then, of the definition
-// text, is that machine's present one. What its disks went through since is not
-// in that memory, and it would write the old over the new. Without a note of them only
-// their times tell, and those of one that was brought back from a backup do not.
+// checkSavedState returns an error if a saved state does not belong to this VM or is stale. text is the
+// definition stored in the state, and saved is the time of the save. The saved memory knows nothing of
+// later changes to the disks, so the guest would overwrite new data with old. Without a note, only
+// modification times can be compared, and they do not reveal a disk that was restored from a backup.
 func checkSavedState(text, name, uuid string, saved time.Time, note string) error {
 	of, err := domxml.Parse(text)
 	switch {
@@ -148,7 +145,7 @@ func checkSavedState(text, name, uuid string, saved time.Time, note string) erro
 	}
 	for _, file := range files {
 		switch now, changed, err := stamp(file); {
-		case errors.Is(err, os.ErrNotExist): // QEMU says so
+		case errors.Is(err, os.ErrNotExist): // QEMU reports the missing disk
 		case err != nil:
 			return fmt.Errorf("cannot determine whether a disk has changed since the save: %w", err)
 		case note == "" && changed.After(saved.Add(clockSkew)), note != "" && !strings.Contains(note, now+" "+file+"\n"):
@@ -158,9 +155,9 @@ func checkSavedState(text, name, uuid string, saved time.Time, note string) erro
 	return nil
 }
 
-// stamp tells one state of a file from another: by its inode, size and time.
+// stamp identifies the current version of a file by its inode, size and modification time.
 func stamp(file string) (text string, changed time.Time, err error) {
-	if f, err := os.Open(file); err == nil { // an NFS client asks its server then
+	if f, err := os.Open(file); err == nil { // opening makes an NFS client refresh its cached attributes
 		f.Close()
 	}
 	st, err := os.Stat(file)
@@ -170,7 +167,8 @@ func stamp(file string) (text string, changed time.Time, err error) {
 	return fmt.Sprint(st.Sys().(*syscall.Stat_t).Ino, st.Size(), st.ModTime().UnixNano()), st.ModTime(), nil
 }
 
-// writeNote notes what a state that was just saved, and its disks, are like.
+// writeNote records the stamps of a newly saved state and of its disks. state is the current path of the
+// saved state, and file is its final path.
 func writeNote(state, file string, disks []string) error {
 	own, _, err := stamp(state)
 	note := own + "\n"
@@ -188,8 +186,8 @@ func writeNote(state, file string, disks []string) error {
 	return err
 }
 
-// readNote returns the note of a saved state; empty when there is none, or that of another,
-// as an earlier release leaves it.
+// readNote returns the note of a saved state. It returns "" if there is none, or if the note belongs to a
+// different state. That happens when an earlier release, which writes no notes, saved the state.
 func readNote(file string) string {
 	note, err := os.ReadFile(noteFile(file))
 	own, _, serr := stamp(file)
@@ -199,8 +197,9 @@ func readNote(file string) string {
 	return string(note)
 }
 
-// writable returns the image files that a machine writes to. The error names a disk that is no
-// file: nothing tells when that was written to, and old memory over a newer disk destroys it.
+// writable returns the image files that a VM writes to. It returns an error for a writable disk that is
+// not a file: changes to such a disk cannot be detected, and restoring old memory over a newer disk
+// corrupts the disk.
 func writable(text string) (files []string, err error) {
 	d, err := domxml.Parse(text)
 	if err != nil {
@@ -218,8 +217,8 @@ func writable(text string) (files []string, err error) {
 	return files, nil
 }
 
-// placeable reports whether a state that is saved to a file could be given its name: QEMU may
-// write where root may not.
+// placeable checks that this process can create and rename files next to file. QEMU may be able to write
+// the saved state to a directory in which root cannot rename it.
 func placeable(file string) error {
 	probe := file + ".probe"
 	f, err := os.OpenFile(probe, os.O_CREATE|os.O_WRONLY, 0o600)
@@ -233,8 +232,8 @@ func placeable(file string) error {
 	return os.Remove(probe + "~")
 }
 
-// save ends the machine and leaves its state in the folder snapshot. It takes
-// timeout at most. After an error the VM runs as before, if it is there.
+// save stops the VM and saves its state in the snapshot directory. The save is aborted after timeout.
+// After an error, the VM keeps running if it still exists.
 func (h *Host) save(ctx context.Context, c *conn, svc conf.Service, timeout time.Duration) error {
 	file := savedStateFile(svc)
 	part := file + ".saving"
@@ -264,9 +263,9 @@ func (h *Host) save(ctx context.Context, c *conn, svc conf.Service, timeout time
 	case err = <-done:
 	case <-limited.Done():
 		err = fmt.Errorf("timed out after %v", timeout)
-		again := time.NewTicker(50 * time.Millisecond) // what has not begun yet cannot be aborted
+		again := time.NewTicker(50 * time.Millisecond) // repeat the abort: it fails until the job has begun
 		defer again.Stop()
-		for late := time.After(h.limits.abort); late != nil; { // what is written already goes to the disk first
+		for late := time.After(h.limits.abort); late != nil; { // data already written is flushed first
 			act(call, c, h.limits.ask, svc.Name, (*libvirt.Domain).AbortJob)
 			select {
 			case derr := <-done:

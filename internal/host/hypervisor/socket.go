@@ -14,25 +14,24 @@ import (
 )
 
 const (
-	// DefaultSocketDir holds the sockets of running migrations. It lies in
-	// libvirt's own folder for QEMU, whose SELinux type it inherits, and is
-	// gone at reboot.
+	// DefaultSocketDir holds the sockets of running migrations. It is inside libvirt's runtime directory
+	// for QEMU, so it inherits that SELinux type and disappears at reboot.
 	DefaultSocketDir = "/run/libvirt/qemu/cmand"
 
 	// qemuDir belongs to the user and the group that libvirt runs QEMU as.
 	qemuDir = "/var/lib/libvirt/qemu"
 
-	// forIncoming stands between anything and the machine's name in the name
-	// of the one socket that libvirt's AppArmor profiles let every machine's
-	// QEMU make: /run/libvirt/**/*.tunnelmigrate.dest.NAME (virt-aa-helper).
+	// forIncoming precedes the VM's name in the name of a migration socket. libvirt's AppArmor profiles
+	// allow every VM's QEMU to create only sockets that match /run/libvirt/**/*.tunnelmigrate.dest.NAME
+	// (virt-aa-helper).
 	forIncoming = ".tunnelmigrate.dest."
 
 	maxSocketPath = 107 // unix(7), without the closing zero byte
 )
 
-// socketFolder is a shell script that makes dir on a target. Root and QEMU's
-// group make sockets in it; they cannot list it, nor remove each other's.
-// Several migrations can run the script at once.
+// socketFolder returns a shell script that creates dir on a migration target. Root and QEMU's group can
+// create sockets there. Group members cannot list the directory or remove each other's sockets. Several
+// migrations can run the script at once.
 func socketFolder(dir string) string {
 	return fmt.Sprintf("{ test -d %[1]s || mkdir -m 0700 %[1]s || test -d %[1]s; } && chgrp --reference=%[2]s %[1]s && chmod 1730 %[1]s", ssh.Quote(dir), qemuDir)
 }
@@ -49,10 +48,10 @@ func admitQEMU(socket string) error {
 	return errors.Join(os.Chown(dir, -1, int(qemu.Gid)), os.Chmod(dir, os.ModeSticky|0o730), os.Lchown(socket, int(qemu.Uid), int(qemu.Gid)))
 }
 
-// socketPaths returns where a migration of the machine called name has its
-// sockets: the one that leads to the target's libvirtd, and the one that leads
-// to its QEMU, which listens on the same path there. When name is too long
-// for AppArmor's form, only a QEMU that AppArmor does not confine can listen.
+// socketPaths returns the socket paths for a migration of the named VM. virt leads to the target's
+// libvirtd. mig leads to the target's QEMU, which listens on the same path there. If name is too long for
+// the pattern that AppArmor allows, mig gets a short name that works only for a QEMU not confined by
+// AppArmor.
 func socketPaths(dir, name string) (virt, mig string) {
 	base := filepath.Join(dir, rand.Text()[:4]) // differs from one migration to the next
 	virt, mig = base+".virt", base+forIncoming+name
@@ -62,16 +61,15 @@ func socketPaths(dir, name string) (virt, mig string) {
 	return virt, mig
 }
 
-// listen listens on path, so that a QEMU or virtqemud confined by SELinux may
-// connect: what counts is the label of the socket itself (libvirt, "Migration
-// using only UNIX sockets"; the label is the one that nbdkit and qemu-nbd are
-// given for the same purpose).
+// listen listens on path. Under SELinux, it labels the socket so that a confined QEMU or virtqemud may
+// connect. Access depends on the label of the socket itself, not of its file (libvirt, "Migration using
+// only UNIX sockets"). nbdkit and qemu-nbd are given the same label for this purpose.
 func listen(path string) (net.Listener, error) {
 	if _, err := os.Stat("/sys/fs/selinux/enforce"); err == nil {
 		const attr = "/proc/thread-self/attr/sockcreate"
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
-		if err := os.WriteFile(attr, []byte("system_u:object_r:svirt_socket_t:s0"), 0); err == nil { // else the policy has no such type
+		if err := os.WriteFile(attr, []byte("system_u:object_r:svirt_socket_t:s0"), 0); err == nil { // fails if the policy lacks this type
 			defer os.WriteFile(attr, nil, 0)
 		}
 	}

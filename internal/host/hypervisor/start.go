@@ -20,25 +20,24 @@ import (
 )
 
 const (
-	startTimeout    = 300 * time.Second // the vm agent's
-	programInterval = 5 * time.Second   // from one try of a status_program to the next
+	startTimeout    = 300 * time.Second // default of the RHCS vm agent
+	programInterval = 5 * time.Second   // interval between attempts of a status_program during a start
 )
 
-// Start starts the machine of svc and returns when libvirt says that it runs,
-// and its status_program succeeds; when it runs already nothing is done. In
-// this order the first that exists is used (rgmanager, "Virtual machines:
-// actions"): the saved state in the folder snapshot; the xmlfile, or a file in
-// path, created as a transient domain; definition, which becomes the
-// persistent one; the persistent definition on this host. A file of these
-// that exists and cannot be read is an error.
+// Start starts the VM of svc. It returns when libvirt reports the VM as running and its status_program has
+// succeeded. It does nothing if the VM is already running.
 //
-// Autostart is switched off for what has a persistent definition: libvirtd
-// must not start it at boot behind the cluster's back. A managed save image
-// is discarded, because its disks may have run elsewhere since.
+// Start uses the first of these sources that exists (rgmanager, "Virtual machines: actions"): the saved
+// state in the snapshot directory; the xmlfile or a file in a path directory, which is created as a
+// transient domain; the definition argument, which becomes the persistent definition; the persistent
+// definition on this host. A file that exists but cannot be read is an error.
 //
-// A domain of that name with another UUID than the definition's is an error,
-// running or not. A libvirtd that does not answer is asked again; Start takes
-// svc.VM.StartTimeout at most. Its error is a *StartError.
+// Autostart is disabled for a persistent domain, so that libvirtd does not start it at boot outside
+// cluster control. A managed save image is discarded, because the VM may have run on another node since
+// the save.
+//
+// It is an error if a domain with the same name but a different UUID exists, running or not. If libvirtd
+// does not reply, Start retries until svc.VM.StartTimeout expires. Every error is a *StartError.
 func (h *Host) Start(ctx context.Context, svc conf.Service, definition string) error {
 	return h.StartFrom(ctx, svc, vmrecord.Record{Definition: definition})
 }
@@ -58,7 +57,8 @@ func (h *Host) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.
 	return nil
 }
 
-// noteOnce is note for a text that every retry of a failing start would repeat.
+// noteOnce is like h.note, but suppresses a repeated text until the VM starts successfully. It is for
+// messages that every retry of a failing start would produce.
 func (h *Host) noteOnce(name, text string) {
 	noted, _ := h.startNotes.LoadOrStore(name, new(sync.Map))
 	if _, repeated := noted.(*sync.Map).LoadOrStore(text, true); !repeated {
@@ -69,9 +69,8 @@ func (h *Host) noteOnce(name, text string) {
 // StartError is the error of a start.
 type StartError struct {
 	VM string
-	// Begun says that the machine may run, now or later: it was there already,
-	// or libvirt was told to start it and has not said that this failed.
-	// Otherwise nothing was started.
+	// Begun means that the VM may be running or may still start: it was already running, or libvirt
+	// received the start request and has not reported a failure. If Begun is false, nothing was started.
 	Begun bool
 	Err   error
 }
@@ -81,17 +80,17 @@ func (e *StartError) Error() string {
 	return fmt.Sprintf("cannot start VM %q: %s", e.VM, strings.ReplaceAll(strings.TrimSpace(cause), "\n", "; "))
 }
 
-// qemuPreamble matches what precedes QEMU's own message: libvirt's words, a time, and a JSON
-// option. Without the time, repeated failures have the same text.
+// qemuPreamble matches what precedes QEMU's own message: libvirt's prefix, a timestamp, and a JSON option.
+// With the timestamp removed, repeated failures have the same text.
 var qemuPreamble = regexp.MustCompile(`(?:internal error: (?:process exited while connecting to monitor|(?i:qemu) unexpectedly closed the monitor(?: \(vm='[^']*'\))?): )?` +
 	`\d{4}-\d\d-\d\dT[\d:.]+Z \S+: (?:-\w+ \{.*?\}: )?`)
 
 func (e *StartError) Unwrap() error { return e.Err }
 
-// Is tells errors.Is of a start that has begun nothing.
+// Is makes the error match cluster.ErrUnstarted if nothing was started.
 func (e *StartError) Is(target error) bool { return target == cluster.ErrUnstarted && !e.Begun }
 
-// orDefault is a time-out as configured, or the vm agent's.
+// orDefault returns the configured timeout, or otherwise if none is configured.
 func orDefault(configured, otherwise time.Duration) time.Duration {
 	if configured > 0 {
 		return configured
@@ -126,7 +125,7 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	if m.Running {
 		return true, nil
 	}
-	h.recordStop(svc.Name, "") // the next end has a reason of its own
+	h.recordStop(svc.Name, "") // clear the reason for the previous stop
 	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(record.File.Detached, d.Image()) })
 	if from.devices = h.bypassPools(ctx, own, images); len(from.devices) > 0 {
 		from.xml = definition // startXML needs the text
@@ -179,8 +178,7 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	return true, h.awaitProgram(ctx, svc)
 }
 
-// startable looks at the machine before it is started. The error says why it
-// cannot be.
+// startable looks up the VM before a start. It returns an error if the VM cannot be started.
 func (h *Host) startable(ctx context.Context, own *conn, svc conf.Service, from source) (cluster.VM, error) {
 	m, at, err := h.look(ctx, svc.Name)
 	switch {
@@ -194,7 +192,7 @@ func (h *Host) startable(ctx context.Context, own *conn, svc conf.Service, from 
 	return m, nil
 }
 
-// create starts a domain that does not run.
+// create starts a domain that is not running.
 func (h *Host) create(ctx context.Context, l *link, name string, from source) error {
 	if from.transient {
 		text, err := h.startXML(l, name, from)
@@ -237,8 +235,8 @@ func createXML(ctx context.Context, l *link, text string) error {
 	return err
 }
 
-// define returns the persistent domain called name, as from has it, with
-// autostart off.
+// define returns the named persistent domain with autostart disabled. If from has XML, it defines the
+// domain from that XML first.
 func define(l *link, name string, from source) (d *libvirt.Domain, err error) {
 	if from.xml != "" {
 		d, err = l.DomainDefineXML(from.xml)
@@ -255,8 +253,7 @@ func define(l *link, name string, from source) (d *libvirt.Domain, err error) {
 	return d, nil
 }
 
-// awaitProgram runs the status_program until it succeeds, for as long as the
-// machine is there and the start may take.
+// awaitProgram repeats the status_program until it succeeds, the VM stops, or ctx ends.
 func (h *Host) awaitProgram(ctx context.Context, svc conf.Service) error {
 	tick := time.NewTicker(programInterval)
 	defer tick.Stop()

@@ -19,8 +19,7 @@ var (
 	}
 )
 
-// stateWord returns virsh's word for a state, "no state" for one it does not
-// know.
+// stateWord returns virsh's name for a state, or "no state" for an unknown value.
 func stateWord(s libvirt.DomainState) string {
 	if i := int(s); i >= 0 && i < len(stateWords) {
 		return stateWords[i]
@@ -28,8 +27,8 @@ func stateWord(s libvirt.DomainState) string {
 	return stateWords[0]
 }
 
-// reasonWord returns virsh's words for why a domain is in state s, "unknown"
-// for a reason it does not know.
+// reasonWord returns virsh's name for the reason why a domain is in state s, or "unknown" for an unknown
+// value.
 func reasonWord(s libvirt.DomainState, reason int) string {
 	if words := reasonWords[s]; reason >= 0 && reason < len(words) {
 		return words[reason]
@@ -37,6 +36,6 @@ func reasonWord(s libvirt.DomainState, reason int) string {
 	return "unknown"
 }
 
-// stoppedReason translates the detail of a "stopped" event, which counts the
-// same reasons as the state "shut off" but has no "unknown".
+// stoppedReason translates the detail of a "stopped" event. The details are the reasons of the state "shut
+// off" without the leading "unknown", so their numbers are lower by one.
 func stoppedReason(detail int) string { return reasonWord(libvirt.DOMAIN_SHUTOFF, detail+1) }

@@ -19,7 +19,7 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// Where libvirt's system QEMU driver keeps the state of its domains.
+// The directories in which libvirt's system QEMU driver keeps the state of its domains.
 const (
 	definitionDir = "/etc/libvirt/qemu"
 	statusDir     = "/run/libvirt/qemu" // rewritten at every change of a running domain
@@ -62,7 +62,8 @@ func tpmPath(domain domxml.Domain, uuid string) string {
 	return ""
 }
 
-// onSharedStorage also answers for a path that does not exist yet.
+// onSharedStorage reports whether path is on a shared file system. If path does not exist yet, its nearest
+// existing parent decides.
 func onSharedStorage(path string) bool {
 	var st unix.Statfs_t
 	for errors.Is(unix.Statfs(path, &st), unix.ENOENT) && path != filepath.Dir(path) {
@@ -87,8 +88,9 @@ func stateFileNames(path string) ([]string, error) {
 	return names, err
 }
 
-// readStateFiles reads a variable store or a TPM. It returns nil if there is nothing to
-// replicate, and a state without files if they are missing, or empty after a power failure.
+// readStateFiles reads a UEFI variable store or a TPM state. It returns nil if there is nothing to
+// replicate. It returns a state without files if the files are missing, or are empty after a power
+// failure.
 func readStateFiles(path string) (*vmrecord.State, error) {
 	if path == "" || onSharedStorage(path) {
 		return nil, nil
@@ -122,7 +124,7 @@ func readStateFiles(path string) (*vmrecord.State, error) {
 	return s, err
 }
 
-// readAndSync flushes the file that it reads. Neither QEMU nor swtpm does, and after a power
+// readAndSync reads a file and flushes it to disk. Neither QEMU nor swtpm flushes it, and after a power
 // failure the file must not be older than the record that was made from it.
 func readAndSync(path string) (data []byte, modified int64, err error) {
 	f, err := os.Open(path)
@@ -141,7 +143,8 @@ func readAndSync(path string) (data []byte, modified int64, err error) {
 	return data, info.ModTime().UnixMilli(), errors.Join(err, f.Sync())
 }
 
-// writeStateFiles installs a recorded state, unless this node already sees it.
+// writeStateFiles installs a recorded state, unless this node already has the same or a newer one, or
+// accesses it on shared storage.
 func writeStateFiles(s *vmrecord.State) error {
 	if !s.Exists() {
 		return nil
@@ -189,7 +192,7 @@ func removeStateFiles(s *vmrecord.State) (err error) {
 		}
 	}
 	if strings.HasPrefix(s.Path, swtpmDir+"/") {
-		unfinished, _ := filepath.Glob(filepath.Join(s.Path, "TMP*")) // after a power failure
+		unfinished, _ := filepath.Glob(filepath.Join(s.Path, "TMP*")) // left by a power failure
 		for _, path := range append(unfinished, filepath.Join(s.Path, ".lock"), s.Path, filepath.Dir(s.Path)) {
 			os.Remove(path)
 		}
@@ -197,7 +200,8 @@ func removeStateFiles(s *vmrecord.State) (err error) {
 	return err
 }
 
-// ownerNames returns names, because the IDs of system accounts differ between nodes.
+// ownerNames returns the user and group names for the IDs. Records store names, because the IDs of system
+// accounts differ between nodes.
 func ownerNames(uid, gid uint32) (owner, group string) {
 	if u, err := user.LookupId(fmt.Sprint(uid)); err == nil {
 		owner = u.Username

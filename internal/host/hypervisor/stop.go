@@ -16,17 +16,15 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-const stopTimeout = 120 * time.Second // the vm agent's
+const stopTimeout = 120 * time.Second // default of the RHCS vm agent
 
-// Stop shuts the machine of svc down and returns when no QEMU is left of it;
-// when it does not run nothing is done. A guest that is still there after
-// svc.VM.StopTimeout, or that cannot hear the request because it is not
-// executing, is destroyed, unless no_kill is set (rgmanager, "Virtual
-// machines: actions"). With snapshot set its state is saved instead; when that
-// fails it is shut down all the same. A libvirtd that does not answer is asked
-// again within these times.
+// Stop shuts down the VM of svc and returns when its QEMU has exited. It does nothing if the VM is not
+// running. Unless no_kill is set, the VM is destroyed if it is still running after svc.VM.StopTimeout, or
+// if its guest is not executing and so cannot receive the request (rgmanager, "Virtual machines:
+// actions"). If the snapshot attribute is set, Stop saves the VM's state instead, and falls back to a
+// shutdown if that fails. If libvirtd does not reply, Stop retries within these timeouts.
 //
-// After an error the machine must be taken for running.
+// After an error, the caller must assume that the VM is still running.
 func (h *Host) Stop(ctx context.Context, svc conf.Service) error {
 	if svc.VM == nil {
 		return fmt.Errorf("%s is not a virtual machine", svc.FullName())
@@ -54,7 +52,7 @@ func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
 			return context.Cause(ctx)
 		}
 		h.note(svc.Name, fmt.Sprintf("cannot save the VM's state to %s, shutting it down instead: %v", savedStateFile(svc), serr))
-		began = time.Now() // none of it is left
+		began = time.Now() // the shutdown gets a full timeout of its own
 		m, err = h.state(ctx, c, svc.Name, timeout)
 	}
 	switch {
@@ -80,7 +78,7 @@ func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
 		}
 	}
 	kill := h.limits.destroy
-	if isUnanswered(err) { // it has had all its time to answer
+	if isUnanswered(err) { // libvirtd has already failed to reply for the whole timeout
 		kill = min(kill, 2*h.limits.ask)
 	}
 	if derr := h.destroy(ctx, c, svc.Name, kill); derr != nil {
@@ -101,8 +99,8 @@ func (h *Host) BeforePowerOff(check func(ctx context.Context, service string) er
 // the graceful shutdown failed. It must be set before the first Stop.
 func (h *Host) OnPowerOff(f func(ctx context.Context, service string, cause error)) { h.poweredOff = f }
 
-// state asks until libvirtd tells, for as long as limit, or one question takes.
-// Nothing else is done before: a guest that could be shut down is not destroyed.
+// state queries the VM's state until libvirtd replies. The timeout is limit, but at least limits.ask. Stop
+// does nothing else first, so that it does not destroy a guest that could be shut down cleanly.
 func (h *Host) state(ctx context.Context, c *conn, name string, limit time.Duration) (cluster.VM, error) {
 	ctx, cancel := withLimit(ctx, max(limit, h.limits.ask))
 	defer cancel()
@@ -115,8 +113,8 @@ func (h *Host) state(ctx context.Context, c *conn, name string, limit time.Durat
 	})
 }
 
-// savable reports whether the state of a machine is worth saving: a crashed
-// guest would be restored crashed.
+// savable reports whether a VM in this state is worth saving. A crashed guest would be restored as
+// crashed.
 func savable(state string) bool { return state == "running" || state == "idle" || state == "paused" }
 
 // acceptsShutdown reports whether a guest in that state can act on a power button.
@@ -124,8 +122,8 @@ func acceptsShutdown(state string) bool {
 	return state == "running" || state == "idle" || state == "in shutdown"
 }
 
-// shutdown asks the guest to power off and waits until it is gone, or until
-// it is clear that it will not go.
+// shutdown asks the guest to power off. It waits until the VM has stopped, has entered a state in which it
+// cannot shut down, or limit expires.
 func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Duration) error {
 	ctx, cancel := withLimit(ctx, limit)
 	defer cancel()
@@ -160,7 +158,8 @@ func repeatShutdown(ctx context.Context, c *conn, request func(context.Context, 
 	}
 }
 
-// domainCall is a call for the domain called name, when there is one.
+// domainCall returns a function that runs f on the named domain. That function does nothing if the domain
+// does not exist.
 func domainCall(name string, f func(*libvirt.Domain) error) func(context.Context, *link) error {
 	return func(ctx context.Context, l *link) error {
 		d, err := l.LookupDomainByName(name)
@@ -168,7 +167,7 @@ func domainCall(name string, f func(*libvirt.Domain) error) func(context.Context
 			return nil
 		}
 		if err != nil {
-			return unanswered{unwrapLibvirt(err)} // to f
+			return unanswered{unwrapLibvirt(err)} // f has not run, so the call can be retried
 		}
 		defer d.Free()
 		if err := ctx.Err(); err != nil {
@@ -176,13 +175,13 @@ func domainCall(name string, f func(*libvirt.Domain) error) func(context.Context
 		}
 		err = f(d)
 		if hasCode(err, libvirt.ERR_OPERATION_TIMEOUT) || err != nil && strings.Contains(err.Error(), "Failed to terminate process") {
-			return busy{err} // something else holds the domain, or its QEMU waits for a disk
+			return busy{err} // another job has locked the domain, or its QEMU is blocked on a disk
 		}
 		return err
 	}
 }
 
-// busy is an error that passes: the call can be repeated.
+// busy is a transient error: the call can be retried.
 type busy struct{ error }
 
 func (b busy) Unwrap() error { return b.error }
@@ -200,9 +199,8 @@ func ignore(err error, codes ...libvirt.ErrorNumber) error {
 	return err
 }
 
-// Destroy ends the machine's QEMU at once, as pulling its plug does, and
-// returns when it is gone; when it does not run nothing is done. A libvirtd
-// that does not answer is asked again. It takes a minute at most.
+// Destroy kills the VM's QEMU immediately, like a power cut, and returns when the process has exited. It
+// does nothing if the VM is not running. If libvirtd does not reply, Destroy retries for up to a minute.
 func (h *Host) Destroy(ctx context.Context, name string) error {
 	for _, c := range h.at(name) {
 		if err := h.destroy(ctx, c, name, h.limits.destroy); err != nil {
@@ -228,7 +226,7 @@ func (h *Host) destroy(ctx context.Context, c *conn, name string, limit time.Dur
 		}
 		return false, nil
 	}, domainCall(name, func(d *libvirt.Domain) error {
-		return ignore(d.Destroy(), libvirt.ERR_NO_DOMAIN, libvirt.ERR_OPERATION_INVALID) // it has ended meanwhile
+		return ignore(d.Destroy(), libvirt.ERR_NO_DOMAIN, libvirt.ERR_OPERATION_INVALID) // the VM has already stopped
 	}))
 	return err
 }

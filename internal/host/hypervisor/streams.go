@@ -18,7 +18,7 @@ import (
 )
 
 const (
-	autoStreams    = 0 // the link's latency decides
+	autoStreams    = 0 // choose the number of streams from the link's latency
 	defaultStreams = 4
 
 	// longRoundTrip is the latency at which sshd's window of 2 MiB limits a stream to 500 MiB/s.
@@ -42,15 +42,15 @@ func (t *tunnel) openStreams(want int, dial func() (remote, error)) error {
 	}
 	err := concurrently(logins...)
 	t.streams = slices.DeleteFunc(streams, func(r remote) bool { return r == nil })
-	if err != nil && want != autoStreams { // the default makes do with the logins that succeeded
+	if err != nil && want != autoStreams { // in automatic mode, continue with the successful logins
 		return fmt.Errorf("cannot open %d parallel streams: %w", n, err)
 	}
 	return nil
 }
 
-// carry connects the nth connection on a socket, counted from 0, to the target.
-// QEMU opens its main channel first and then the parallel ones. Older versions tell them
-// apart only by that order, so the main channel must arrive before another one is dialled.
+// carry forwards the nth connection on a local socket, counted from 0, to the socket far on the target.
+// QEMU opens its main channel first and then the parallel ones. Older versions distinguish them only by
+// that order, so the main channel must be connected before another one is dialed.
 func (t *tunnel) carry(near net.Conn, far string, n int) {
 	memory := far == t.mig
 	if memory && n == 0 {
@@ -81,7 +81,7 @@ func (t *tunnel) carry(near net.Conn, far string, n int) {
 	}
 }
 
-// countingConn counts the bytes of each write as it begins.
+// countingConn adds the size of each write to sent before the write begins.
 type countingConn struct {
 	net.Conn
 	sent *atomic.Uint64
@@ -104,7 +104,7 @@ func (t *tunnel) sendStream(near net.Conn, via remote) {
 	defer near.Close()
 	stop := context.AfterFunc(t.ctx, func() { near.Close() })
 	defer stop()
-	c, err := via.Dial("unix", t.mig) // closed with via
+	c, err := via.Dial("unix", t.mig) // closed when via is closed
 	if err != nil {
 		t.fail(fmt.Errorf("cannot open a parallel stream: %w", err))
 	} else if ssh.Copy(countingConn{c, &t.sent}, near) == nil {
@@ -116,9 +116,9 @@ func (t *tunnel) sendStream(near net.Conn, via remote) {
 	ssh.Copy(io.Discard, near)
 }
 
-// reapTarget destroys the target's QEMU if it outlives a failed parallel migration. QEMU 7.2
-// can wait forever for a lost stream, and both libvirtds then wait for its monitor.
-// This is safe only after the source has cancelled, because the guest cannot resume there.
+// reapTarget destroys the target's QEMU if it outlives a failed parallel migration. QEMU 7.2 can wait
+// forever for a lost stream, and both libvirtds then wait for its monitor. reapTarget acts only after the
+// source has canceled the migration, because the guest can then never resume on the target.
 func (t *tunnel) reapTarget(there *conn, name string) {
 	if len(t.streams) == 0 {
 		return
@@ -139,7 +139,8 @@ func (t *tunnel) reapTarget(there *conn, name string) {
 	})
 }
 
-// concurrently waits for all steps and returns the first error in their order.
+// concurrently runs all steps in parallel and waits for them. It returns the first error in argument
+// order.
 func concurrently(steps ...func() error) error {
 	errs := make([]error, len(steps))
 	var wg sync.WaitGroup

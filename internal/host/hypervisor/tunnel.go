@@ -18,8 +18,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// libvirtSockets are the places where libvirtd, or the daemon for QEMU alone,
-// listens.
+// libvirtSockets are the paths on which libvirtd or the modular virtqemud may listen.
 var libvirtSockets = []string{
 	"/run/libvirt/libvirt-sock", "/run/libvirt/virtqemud-sock",
 	"/var/run/libvirt/libvirt-sock", "/var/run/libvirt/virtqemud-sock",
@@ -27,43 +26,42 @@ var libvirtSockets = []string{
 
 // remote is an SSH connection to a node.
 type remote interface {
-	Dial(network, address string) (net.Conn, error) // network "unix": a socket over there
-	Run(ctx context.Context, command string) error  // through the login shell
+	Dial(network, address string) (net.Conn, error) // network "unix" dials a socket on the remote node
+	Run(ctx context.Context, command string) error  // runs command in the remote login shell
 	Close() error
 }
 
-// acceptAgain is how long a socket rests that could not accept a connection.
+// acceptAgain is the delay before retrying after a failed Accept.
 const acceptAgain = 100 * time.Millisecond
 
-// tunnel carries one migration: two UNIX sockets on this host, each connected
-// through SSH to one on the target. It lives in this process. When the
-// process dies libvirt loses the target, cancels the migration, and the guest
-// continues here.
+// tunnel carries one migration. It forwards two local UNIX sockets through SSH to sockets on the target.
+// The tunnel runs inside this process. If the process dies, libvirt loses its connection to the target and
+// cancels the migration, and the guest keeps running on this node.
 type tunnel struct {
 	ssh        remote
-	keep       func()   // offers ssh to the next migration
+	keep       func()   // keeps the ssh connection for the next migration
 	streams    []remote // one for each parallel stream; none for a single stream
 	main       net.Conn // QEMU's first connection
-	arrived    bool     // the target's QEMU has removed its socket
-	libvirtd   string   // the target's libvirtd listens there
-	virt       string   // socket that leads to it
-	mig        string   // socket that leads to the target's QEMU, which listens on the same path there
+	arrived    bool     // the migration succeeded, so the target's QEMU has removed its socket
+	libvirtd   string   // path of libvirtd's socket on the target
+	virt       string   // local socket that leads to the target's libvirtd
+	mig        string   // local socket that leads to the target's QEMU, at the same path there
 	listeners  []net.Listener
 	wg         sync.WaitGroup
-	ctx        context.Context // ends with close
+	ctx        context.Context // canceled by close
 	cancel     context.CancelFunc
 	finishSent atomic.Bool   // the target may have resumed the guest
 	discarded  atomic.Bool   // the source has told the target that the migration failed
-	sent       atomic.Uint64 // bytes for the target's QEMU
+	sent       atomic.Uint64 // bytes sent to the target's QEMU
 	dropped    atomic.Bool   // a channel closed while data was being sent
 
 	mu    sync.Mutex
-	fault error // the first one
+	fault error // the first error in the tunnel
 }
 
-// openTunnel listens on both sockets for a migration of the machine called
-// name, and makes sure that the target has a libvirtd and the folder that its
-// QEMU listens in. after is for what must be done when ctx has ended.
+// openTunnel listens on both sockets for a migration of the named VM. It also checks that the target has a
+// libvirtd, and creates the directory in which the target's QEMU will listen. after is the context for
+// cleanup that must run even if ctx has ended.
 func (h *Host) openTunnel(ctx, after context.Context, to ssh.Destination, name string, streams int) (*tunnel, error) {
 	if err := os.Mkdir(h.socketDir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, fmt.Errorf("cannot create the migration socket directory: %w", err)
@@ -111,7 +109,8 @@ func (t *tunnel) reuse(ctx context.Context, kept remote, limit time.Duration) bo
 	return true
 }
 
-// firstSteps find libvirtd and create the socket directory through a new connection.
+// firstSteps returns the setup steps for a new SSH connection: finding libvirtd and creating the socket
+// directory.
 func (t *tunnel) firstSteps(ctx context.Context, socketDir string) []func() error {
 	return []func() error{
 		func() (err error) { t.libvirtd, err = findLibvirtd(ctx, t.ssh); return err },
@@ -133,7 +132,7 @@ func (t *tunnel) listen() error {
 	return admitQEMU(t.mig)
 }
 
-// findLibvirtd returns the first of libvirt's sockets that answers.
+// findLibvirtd returns the first of libvirtSockets that accepts a connection on the remote node.
 func findLibvirtd(ctx context.Context, r remote) (string, error) {
 	return wait.Call(ctx, func(context.Context) (path string, err error) {
 		if fault := recovered(func() { path, err = firstSocket(r) }); fault != nil {
@@ -143,7 +142,7 @@ func findLibvirtd(ctx context.Context, r remote) (string, error) {
 	})
 }
 
-// bourne is a command for any login shell that has script run by sh.
+// bourne returns a command that runs script with sh, whatever the login shell is.
 func bourne(script string) string { return "sh -c " + ssh.Quote(script) }
 
 func firstSocket(r remote) (string, error) {
@@ -158,7 +157,7 @@ func firstSocket(r remote) (string, error) {
 	return "", fmt.Errorf("cannot reach libvirtd at any of %v: %w", libvirtSockets, err)
 }
 
-// forward listens on path, and joins each connection with one to far.
+// forward listens on path and forwards each connection to the socket far on the target.
 func (t *tunnel) forward(path, far string) error {
 	os.Remove(path)
 	l, err := listen(path)
@@ -174,7 +173,7 @@ func (t *tunnel) forward(path, far string) error {
 	return nil
 }
 
-// accept joins connections until l is closed.
+// accept forwards connections until l is closed.
 func (t *tunnel) accept(l net.Listener, far string) {
 	for n := 0; ; {
 		near, err := l.Accept()
@@ -186,7 +185,7 @@ func (t *tunnel) accept(l net.Listener, far string) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		}
-		t.fail(fmt.Errorf("cannot accept a connection: %w", err)) // as when descriptors have run out
+		t.fail(fmt.Errorf("cannot accept a connection: %w", err)) // for example, out of file descriptors
 		if wait.Sleep(t.ctx, acceptAgain) != nil {
 			return
 		}
@@ -202,9 +201,8 @@ func (t *tunnel) begin(f func()) {
 	})
 }
 
-// join copies both ways until both ends have closed. Each direction is closed
-// on its own: the last bytes of one must not be lost because the other has
-// ended.
+// join copies data in both directions until both ends have closed. Each direction is closed separately, so
+// that the end of one does not discard the last bytes of the other.
 func (t *tunnel) join(near, c net.Conn) {
 	defer c.Close()
 	stop := context.AfterFunc(t.ctx, func() {
@@ -221,8 +219,8 @@ func (t *tunnel) join(near, c net.Conn) {
 	<-back
 }
 
-// pump copies until src ends and passes the end on. When dst takes no more,
-// src is closed as well: otherwise its writer would wait for ever.
+// pump copies src to dst and then closes the write side of dst. If the copy fails, it closes both
+// connections, because the sender on src would otherwise block forever.
 func (t *tunnel) pump(dst, src net.Conn) {
 	err := ssh.Copy(dst, src)
 	if errors.Is(err, io.EOF) {
@@ -251,15 +249,14 @@ func (t *tunnel) fail(err error) {
 	}
 }
 
-// cause returns the first thing that went wrong in the tunnel, or nil. libvirt
-// only sees that a connection ended.
+// cause returns the first error in the tunnel, or nil. libvirt itself sees only a closed connection.
 func (t *tunnel) cause() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.fault
 }
 
-// explain adds the tunnel's own faults to the error of a migration.
+// explain adds the tunnel's own errors and hints to the error of a migration.
 func (t *tunnel) explain(err error) error {
 	if err != nil && t.cause() != nil {
 		err = fmt.Errorf("%w (%w)", err, t.cause())
@@ -272,9 +269,8 @@ func (t *tunnel) explain(err error) error {
 	return err
 }
 
-// close ends the tunnel, which cuts a migration that has not ended. It leaves
-// no socket behind on either host, unless the target does not answer within
-// limit, or not before ctx ends.
+// close closes the tunnel, which interrupts an unfinished migration. It removes the sockets on both hosts.
+// The target's socket remains if the target does not respond before limit expires or ctx ends.
 func (t *tunnel) close(ctx context.Context, limit time.Duration) {
 	for _, l := range t.listeners {
 		l.Close() // removes the socket

@@ -16,7 +16,7 @@ import (
 
 const (
 	usageWindow = time.Second // between the two readings of the CPU times
-	usageQuery  = "/usage"    // no valid domain name, like sizeQuery
+	usageQuery  = "/usage"    // query key; like sizeQuery, not a valid domain name
 )
 
 // counters holds the counters of a host and its running domains. CPU times are in nanoseconds.
@@ -68,12 +68,12 @@ func readCounters(_ context.Context, l *link) (r counters, err error) {
 	if err != nil {
 		return r, err
 	}
-	r.busy = cpu.Kernel + cpu.User // the guests count as user time
+	r.busy = cpu.Kernel + cpu.User // guest CPU time is included in user time
 	r.memory = cluster.MiB((memory.Total - min(memory.Total, memory.Free+memory.Buffers+memory.Cached)) >> 10)
 	domains, err := l.ListAllDomains(libvirt.CONNECT_LIST_DOMAINS_ACTIVE)
 	for i := range domains {
 		name, _ := domains[i].GetName()
-		if info, err := domains[i].GetInfo(); err == nil { // otherwise it has just stopped
+		if info, err := domains[i].GetInfo(); err == nil { // fails if the domain has just stopped
 			r.guests[name] = info.CpuTime
 		}
 		domains[i].Free()

@@ -17,11 +17,11 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// LVM commands block while DLM waits for quorum or fencing.
+// volumeTimeout is the timeout for LVM commands, which block while DLM waits for quorum or fencing.
 const volumeTimeout = time.Minute
 
-// volumeState is what a Host knows about logical volumes in shared groups. None of it has to
-// survive a restart: a lock that is left behind is taken over by the next node that needs it.
+// volumeState is a Host's state for logical volumes in shared volume groups. None of it has to survive a
+// restart: a leftover lock is taken over by the next node that needs it.
 type volumeState struct {
 	root  string // prefix for storage.HasVolumes; empty except in tests
 	shell storage.Shell
@@ -31,8 +31,8 @@ type volumeState struct {
 // vmVolumes serializes the volume operations of one VM.
 type vmVolumes struct {
 	busy    chan struct{} // a mutex that guards devices
-	devices []blockDevice // last seen; libvirt forgets a transient VM when it crashes
-	held    atomic.Bool   // the locks are known to be those of a running VM
+	devices []blockDevice // last known devices; libvirt forgets a transient VM when it crashes
+	held    atomic.Bool   // this node is known to hold the locks that the running VM needs
 }
 
 // blockDevice is a disk or backing image that may be a logical volume.
@@ -58,7 +58,7 @@ func blockDevices(images []domxml.Disk) (devices []blockDevice) {
 	return devices
 }
 
-// of returns the state of a VM, or nil if this node has no shared groups.
+// of returns the volume state of a VM, or nil if this node has no shared volume groups.
 func (s *volumeState) of(name string) *vmVolumes {
 	if !storage.HasVolumes(s.root) {
 		return nil
@@ -78,7 +78,7 @@ func (vm *vmVolumes) lock(ctx context.Context) error {
 
 func (vm *vmVolumes) unlock() { <-vm.busy }
 
-// resolve returns those devices that are volumes of shared groups.
+// resolve returns the devices that are logical volumes in shared volume groups, each with its lock mode.
 func (s *volumeState) resolve(ctx context.Context, devices []blockDevice) ([]volumeUse, error) {
 	var paths []string
 	for _, d := range devices {
@@ -175,9 +175,9 @@ func (h *Host) devicesBeforeStop(ctx context.Context, name string) []blockDevice
 	return devices
 }
 
-// releaseVolumes deactivates the exclusive volumes of a stopped VM: those last seen, and more.
-// After wait it continues in the background. A failure does not fail the stop, because the VM
-// is off and the remaining lock is safe.
+// releaseVolumes deactivates the exclusive volumes of a stopped VM: its last known devices and those in
+// more. If that takes longer than wait, it continues in the background. A failure does not fail the stop,
+// because the VM is off and a leftover lock is safe.
 func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevice, wait time.Duration) {
 	vm := h.volumes.of(name)
 	if vm == nil {
@@ -209,8 +209,8 @@ func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevi
 	<-waiting.Done()
 }
 
-// shareVolumes activates a VM's volumes on both nodes of a live migration. The caller must
-// call unshare afterwards, even after an error. It returns the volumes to one node.
+// shareVolumes activates a VM's volumes on both nodes of a live migration. The caller must call unshare
+// afterwards, even after an error. unshare makes the volumes exclusive again on the node that has the VM.
 func (h *Host) shareVolumes(ctx context.Context, here *conn, to remote, name string) (unshare func(ctx context.Context, arrived bool), err error) {
 	unshare = func(context.Context, bool) {}
 	vm := h.volumes.of(name)
@@ -247,7 +247,7 @@ func (h *Host) shareVolumes(ctx context.Context, here *conn, to remote, name str
 		if u.mode == storage.Exclusive {
 			converted = append(converted, u.Volume)
 		}
-		if err := storage.CheckShareable(ctx, source, u.Volume); err != nil { // a pvmove or snapshot can begin until the lock is shared
+		if err := storage.CheckShareable(ctx, source, u.Volume); err != nil { // checked last: a pvmove or snapshot can begin until the lock is shared
 			return unshare, err
 		}
 		if err := errors.Join(target.Refresh(ctx, u.Volume), target.Activate(ctx, u.Volume, storage.Shared)); err != nil {
@@ -272,7 +272,8 @@ func remoteShell(r remote) storage.Shell {
 	return func(ctx context.Context, script string) (string, error) { return "", r.Run(ctx, bourne(script)) }
 }
 
-// peerShells reach the other nodes as a migration of the VM would.
+// peerShells returns a shell for each other node, by node name. Each connects as a migration of the VM
+// would.
 func (h *Host) peerShells(svc conf.Service) map[string]storage.Shell {
 	h.mu.Lock()
 	defer h.mu.Unlock()

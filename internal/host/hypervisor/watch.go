@@ -14,14 +14,12 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Watch calls f for every change of a machine's state on this host, with the
-// state that the machine has after it, until ctx ends; it returns ctx's cause.
-// The calls come one at a time, from one goroutine.
+// Watch calls f for every state change of a VM on this host, passing the new state. It runs until ctx ends
+// and then returns the context's cause. All calls come from one goroutine.
 //
-// An event with Refresh set and no machine says that changes may have been
-// missed: f's owner should List again. It comes after each connect to a
-// libvirtd, the first one too. While one is down Watch tries to connect every
-// second.
+// An event with Refresh set and no VM means that changes may have been missed, so the caller should call
+// List again. Such an event follows every connection to a libvirtd, including the first. While a libvirtd
+// is down, Watch tries to connect every second.
 func (h *Host) Watch(ctx context.Context, f func(cluster.VMEvent)) error {
 	events := make(chan cluster.VMEvent)
 	emit := func(ev cluster.VMEvent) {
@@ -48,7 +46,7 @@ func (h *Host) Watch(ctx context.Context, f func(cluster.VMEvent)) error {
 		select {
 		case ev := <-events:
 			f(ev)
-		case <-time.After(wait.Aligned(time.Second)): // a new configuration may have brought another libvirtd
+		case <-time.After(wait.Aligned(time.Second)): // a new configuration may have added a libvirtd
 		case <-ctx.Done():
 		}
 	}
@@ -57,23 +55,23 @@ func (h *Host) Watch(ctx context.Context, f func(cluster.VMEvent)) error {
 
 // watch delivers one libvirtd's events until ctx ends.
 func (h *Host) watch(ctx context.Context, c *conn, emit func(cluster.VMEvent)) {
-	slots := make(chan struct{}, 2) // connections that hang while they are opened
+	slots := make(chan struct{}, 2) // limits the connection attempts that can hang at once
 	for ctx.Err() == nil {
-		h.watchOnce(ctx, c, slots, emit) // whatever ended it, the answer is to connect again
+		h.watchOnce(ctx, c, slots, emit) // reconnect after any error
 		wait.Sleep(ctx, time.Second)
 	}
 }
 
-// change is one lifecycle event as libvirt's event loop hands it over. The
-// loop must not wait, so the machine is read later, elsewhere.
+// change is one lifecycle event from libvirt's event loop. That loop must not block, so the VM's state is
+// read later in another goroutine.
 type change struct {
 	name, uuid string
-	stopped    string // reason, when the domain stopped
+	stopped    string // the reason if the domain stopped; otherwise empty
 }
 
-// watchOnce delivers events until its connection is lost or ctx ends. The
-// connection is its own: a hanging call on another one does not hold up
-// events. It takes one of slots for its calls, which may outlast it.
+// watchOnce delivers events until its connection is lost or ctx ends. It uses a dedicated connection, so
+// that a hung call on another one does not delay events. Its libvirt call occupies one of slots, and may
+// continue after watchOnce has returned.
 func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, emit func(cluster.VMEvent)) error {
 	changes := make(chan change, 256)
 	var missed atomic.Bool
@@ -119,7 +117,7 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 			}
 		case ch := <-changes:
 			if !slices.Contains(h.at(ch.name), from) {
-				continue // not managed there
+				continue // the VM is configured for another libvirtd
 			}
 			previous, done := reading[ch.name], make(chan struct{})
 			reading[ch.name] = done
@@ -138,13 +136,13 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 	}
 }
 
-// afterChange reads the VM of an event.
+// afterChange returns the current state of the VM that an event refers to.
 func (h *Host) afterChange(ctx context.Context, ch change) (cluster.VM, error) {
 	m, found, err := h.VM(ctx, ch.name)
 	if err != nil || found {
 		return m, err
 	}
-	if ch.stopped != "" { // a transient domain leaves nothing but the event
+	if ch.stopped != "" { // libvirt forgets a stopped transient domain, so save the reason
 		h.recordStop(ch.name, ch.stopped)
 	}
 	return cluster.VM{Name: ch.name, UUID: ch.uuid, State: stateWord(libvirt.DOMAIN_SHUTOFF), Reason: ch.stopped}, nil

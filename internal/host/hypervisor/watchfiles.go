@@ -18,7 +18,7 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// notifyDelay collects a burst of writes into one notification.
+// notifyDelay is the delay that merges a burst of writes into one notification.
 const notifyDelay = 200 * time.Millisecond
 
 // stateFiles detects changes for which libvirt sends no event: snapshots, checkpoints, and
@@ -33,7 +33,7 @@ type stateFiles struct {
 	watcher *fsnotify.Watcher   // nil unless watch is running
 }
 
-// track watches the files of a VM, including its variable store and TPM if these are local.
+// track watches the files of a VM, including its UEFI variable store and TPM state if these are local.
 func (f *stateFiles) track(name string, devices ...string) {
 	paths := []string{filepath.Join(definitionDir, name+".xml"), filepath.Join(statusDir, name+".xml"),
 		filepath.Join(snapshotDir, name), filepath.Join(checkpointDir, name)}
@@ -56,9 +56,9 @@ func (f *stateFiles) track(name string, devices ...string) {
 		return
 	}
 	for _, path := range paths {
-		watcher.Add(path) // fails until it exists; its parent or the next start reports that
+		watcher.Add(path) // fails if path does not exist yet; its parent's watch or the next start covers that
 		if dir := filepath.Dir(path); strings.Contains(dir, "/libvirt/qemu") {
-			watcher.Add(dir) // not other directories: they may contain busy disk images
+			watcher.Add(dir) // only libvirt's directories: others may contain busy disk images
 		}
 	}
 }
