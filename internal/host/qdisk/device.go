@@ -31,7 +31,7 @@ type Contents struct {
 
 // Open opens a block device or a file with the given flags of os.OpenFile.
 func Open(path string, flags int) (*Device, error) {
-	// O_NONBLOCK keeps a drive without a medium from waiting for one.
+	// O_NONBLOCK keeps the open from blocking on a drive that has no medium.
 	f, err := os.OpenFile(path, flags|unix.O_DIRECT|unix.O_DSYNC|unix.O_NONBLOCK, 0)
 	if errors.Is(err, unix.EINVAL) {
 		return nil, fmt.Errorf("%s does not support direct I/O; expected a block device", path)
@@ -78,7 +78,7 @@ func (d *Device) Read() (c Contents, err error) {
 	return c, nil
 }
 
-// WriteBlock returns when the block of b.Node is on stable storage.
+// WriteBlock writes the block of b.Node and returns once it is on stable storage.
 func (d *Device) WriteBlock(b Block) error { return d.write(int(b.Node), b.encode) }
 
 // Format resets all blocks. It writes the header last, so that a partial result has no label.

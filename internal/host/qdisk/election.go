@@ -15,11 +15,11 @@ type Settings struct {
 	conf.QuorumDisk
 	Cluster     string
 	Local       cluster.NodeID
-	NodeVotes   map[cluster.NodeID]int // of all configured nodes
+	NodeVotes   map[cluster.NodeID]int // votes of every configured node
 	Incarnation uint64                 // differs for each boot of the host
 }
 
-// Verdict is what to tell votequorum about the current ring.
+// Verdict is the answer to give votequorum for the current corosync membership (the ring).
 type Verdict int
 
 // The verdicts. While the verdict is Undecided, corosync delays the new membership.
@@ -31,9 +31,9 @@ const (
 
 // Score is the result of the heuristics.
 type Score struct {
-	Known  bool // every heuristic has answered
-	Points int  // of the heuristics that are up
-	Latest int  // of those whose latest run succeeded
+	Known  bool // every heuristic has completed at least one run
+	Points int  // total score of the heuristics that are up
+	Latest int  // total score of the heuristics whose latest run succeeded
 }
 
 // Cycle is one heartbeat: a write of the node's own block, then a read of all blocks.
@@ -43,11 +43,12 @@ type Cycle struct {
 	Read       Contents
 }
 
-// Election holds one node's view of the disk and decides whether it votes. It does no I/O and
-// reads no clock: all times are arguments, taken from the host's boot clock.
+// Election holds one node's view of the disk and decides whether the node casts the disk's votes. A node
+// first claims the votes in its block, and holds them once it has found no rival claim. Election does no
+// I/O and reads no clock: all times are arguments, taken from the host's boot clock.
 type Election struct {
 	set   Settings
-	nodes Set // configured
+	nodes Set // all configured nodes
 	peers [Slots + 1]peer
 	log   []string
 
@@ -64,7 +65,7 @@ type Election struct {
 	firstRead, lastRead time.Duration
 
 	claim, holding, master bool          // holding and master imply claim
-	renewed                time.Duration // start of the lease, which claim needs
+	renewed                time.Duration // start of the lease; the claim expires VoteTimeout later
 	masterSeen             time.Duration
 	contested              string // why this partition outranked a rival in the current ring
 	reason                 string // why there is no claim
@@ -72,7 +73,7 @@ type Election struct {
 	stamp                  cluster.Stamp
 
 	ahead      Set           // nodes that have begun an epoch in a ring without this node
-	yieldUntil time.Duration // no claim is raised before
+	yieldUntil time.Duration // this node makes no claim before this time
 }
 
 // NewElection returns the state of a node that has not read the disk yet.
@@ -121,20 +122,21 @@ func (e *Election) SetScore(now time.Duration, s Score) (downgraded bool) {
 func (e *Election) fit() bool   { return e.score.Known && e.score.Points >= e.set.MinScore }
 func (e *Election) unfit() bool { return e.score.Known && !e.fit() }
 
-// Withdraw gives up the votes. The caller must tell votequorum before it writes the next block.
+// Withdraw gives up the claim and the votes. The caller must inform votequorum before it writes the next
+// block.
 func (e *Election) Withdraw(reason string) {
 	e.claim, e.holding, e.master, e.reason = false, false, false, reason
 }
 
-// yield withdraws for a token timeout. That is long enough for cmand to see the loss of quorum,
-// and for another partition to claim the votes.
+// yield withdraws and makes no new claim for one token timeout. That is long enough for cmand to see the
+// loss of quorum, and for another partition to claim the votes.
 func (e *Election) yield(now time.Duration, reason string) {
 	e.Withdraw(reason)
 	e.ahead, e.yieldUntil = 0, now+e.set.SyncTimeout
 }
 
-// Outdated tells the election that this node waits for newer state. It then leaves the votes to
-// any working node outside its ring.
+// Outdated records that this node's cluster state is outdated and that cmand is waiting for a node with
+// newer state. This node then yields the votes if any node outside its ring has a disk heartbeat.
 func (e *Election) Outdated(now time.Duration) {
 	if others := e.visible() &^ e.ring.Members; e.claim && others != 0 {
 		e.yield(now, fmt.Sprintf("this node waits for newer state, and leaves the votes to %s", nodeList(others)))
@@ -150,7 +152,7 @@ func (e *Election) expireLease(now time.Duration) {
 // RaiseStamp includes the stamp in all later blocks, unless a later one is known.
 func (e *Election) RaiseStamp(stamp cluster.Stamp) { e.stamp = e.stamp.Merge(stamp) }
 
-// Stamp is the latest stamp that this node has read or was given.
+// Stamp returns the latest stamp that this node has read or was given.
 func (e *Election) Stamp() cluster.Stamp { return e.stamp }
 
 func (e *Election) clusterSum() uint32 { return crc32.ChecksumIEEE([]byte(e.set.Cluster)) }
@@ -179,7 +181,7 @@ func (e *Election) state() State {
 	return Running
 }
 
-// Complete applies a successful cycle. It returns the members that this node is to evict.
+// Complete applies a successful cycle. It returns the members that this node must evict.
 func (e *Election) Complete(c Cycle) (evict Set) {
 	if e.stalled(c.End) {
 		e.turnSince = c.End
@@ -204,7 +206,8 @@ func (e *Election) Complete(c Cycle) (evict Set) {
 	return 0
 }
 
-// resume continues the lease of a process that ran earlier in this boot.
+// resume handles the first read of the disk. If an earlier qdiskd process in this boot had a claim, it
+// continues that claim and its lease.
 func (e *Election) resume(c Cycle) {
 	own := e.peers[e.set.Local].Block
 	e.started, e.firstRead, e.masterSeen, e.beat = true, c.Start, c.Start, own.Beat
@@ -215,9 +218,9 @@ func (e *Election) resume(c Cycle) {
 	}
 }
 
-// tryClaim raises the claim unless another partition has one.
+// tryClaim claims the votes unless another partition has a claim.
 func (e *Election) tryClaim(now time.Duration) {
-	// A node that boots gives the others time to join before it takes the votes alone.
+	// A booting node gives the others time to join before it takes the votes by itself.
 	joined := e.nodes&^e.ring.Members == 0 || e.claimants(e.ring.Members) != 0
 	// A node that wakes from a freeze still has its old ring. corosync would queue a vote cast
 	// in that ring, and replay it in the next.
@@ -234,8 +237,9 @@ func (e *Election) tryClaim(now time.Duration) {
 	}
 }
 
-// contend runs after the claim was written. Of two nodes that both write and then read, at
-// least one sees the other's claim, so they cannot both find that there are no rivals.
+// contend decides whether this node gets the votes, after its claim has been written. Of two nodes that
+// both write and then read, at least one sees the other's claim, so they cannot both find that there are
+// no rivals.
 func (e *Election) contend(now time.Duration) {
 	if missed := e.ahead & e.departed; missed != 0 {
 		e.yield(now, nodeList(missed)+" ran the cluster without this node")
@@ -263,8 +267,9 @@ func (e *Election) rivals(now time.Duration) (rivals Set) {
 	impatient := e.claim && now-e.turnSince >= e.set.SyncTimeout/2
 	for _, id := range (e.nodes &^ e.ring.Members).IDs() {
 		p := &e.peers[id]
-		// A node must publish a ring without this one before it can vote in it. Until then,
-		// waiting for it only lets the better partition win.
+		// A rival can vote without this node only after it has published a ring that excludes this node.
+		// Until then, waiting for the rival is not needed for safety. It only lets the better partition
+		// win.
 		mayVote := !p.Ring.Members.Has(e.set.Local) && p.silent <= e.voteLifetime()
 		alive := p.silent <= e.silence()
 		if p.Claim && (mayVote || alive && !impatient) || p.corrupt && now <= p.doubt {
@@ -274,25 +279,27 @@ func (e *Election) rivals(now time.Duration) (rivals Set) {
 	return rivals
 }
 
-// voteLifetime is how long a vote can outlast the last heartbeat: the lease, then votequorum's timeout.
+// voteLifetime returns how long a vote can outlast the last heartbeat: the lease, followed by votequorum's
+// timeout.
 func (e *Election) voteLifetime() time.Duration { return 2*e.set.VoteTimeout + e.set.Interval }
 
-// silence is how long a node goes without a heartbeat before a split is decided without it. It
-// has passed by the time corosync reports that the node is dead.
+// silence returns how long a node may go without a heartbeat before a split is decided without it. This
+// time has passed when corosync reports that the node is dead.
 func (e *Election) silence() time.Duration {
 	return min(e.set.Timeout+e.set.Interval, e.set.SyncTimeout-e.set.Interval)
 }
 
-// claimants returns those of the nodes that have a heartbeat and a claim.
+// claimants returns the subset of nodes that have a heartbeat and a claim.
 func (e *Election) claimants(nodes Set) Set {
 	return nodes & e.where(func(p *peer) bool { return p.Claim && p.silent <= e.silence() })
 }
 
-// outranks compares two partitions by their blocks, and says what the winner has.
+// outranks reports whether the partition ours ranks above theirs, according to their blocks. The string
+// names the winner's advantage.
 func (e *Election) outranks(ours, theirs Set) (bool, string) {
 	anyOf := func(s Set) int { return int(min(s, 1)) }
 	holding := e.where(func(p *peer) bool {
-		return p.Holding && (p.Ring.Members&ours == 0 || p.Ring.Members&theirs == 0) // not in the ring before the split
+		return p.Holding && (p.Ring.Members&ours == 0 || p.Ring.Members&theirs == 0) // ignore votes from before the split
 	})
 	passing := e.where(func(p *peer) bool { return !p.Failing })
 	masters := e.where(func(p *peer) bool { return p.State == Master })
@@ -336,7 +343,7 @@ func (e *Election) electMaster(now time.Duration) {
 	}
 }
 
-// masterID returns the lowest live node whose block says Master, or 0.
+// masterID returns the lowest ID among the live claimants in state Master, or 0 if there is none.
 func (e *Election) masterID() cluster.NodeID {
 	if ids := e.claimants(e.where(func(p *peer) bool { return p.State == Master })).IDs(); len(ids) > 0 {
 		return ids[0]
@@ -362,13 +369,13 @@ func (e *Election) Decide(now time.Duration) Verdict {
 	return NoVote
 }
 
-// stalled reports whether the disk has not answered for half a token timeout.
+// stalled reports whether no disk cycle has succeeded for half a token timeout.
 func (e *Election) stalled(now time.Duration) bool {
 	return e.started && now-e.renewed > e.set.SyncTimeout/2
 }
 
-// outlastsStall reports whether the verdict waits for a stalled disk, because "no vote" would stop
-// the services of this ring. The lease and votequorum's sync_timeout bound the wait.
+// outlastsStall reports whether the verdict should wait for a stalled disk, because "no vote" would stop
+// the services in this ring. The lease and votequorum's sync_timeout limit the wait.
 func (e *Election) outlastsStall(now time.Duration) bool {
 	needsDisk := 2*e.votes(e.ring.Members) <= e.votes(e.nodes)+e.set.Votes
 	hadItsTurn := !e.stalled(now) && now-e.turnSince >= e.set.SyncTimeout*3/4

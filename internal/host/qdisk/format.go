@@ -1,5 +1,6 @@
-// Package qdisk implements the quorum disk: the on-disk format of RHCS, direct I/O, and the
-// rules that give its votes to one partition. Package qdiskd runs them. See README.md.
+// Package qdisk implements the quorum disk: the on-disk format of RHCS, direct I/O, and the election that
+// gives the disk's votes to one partition. Package qdiskd is the process that runs the election. See
+// README.md.
 package qdisk
 
 import (
@@ -41,7 +42,7 @@ type Header struct {
 	Label      string
 	Host       string
 	Created    int64 // Unix seconds
-	SectorSize int   // 0: not recorded, as in early RHEL 5
+	SectorSize int   // 0 if not recorded, as in early RHEL 5
 }
 
 // State is a node's role. The numbers and names are those of RHCS.
@@ -66,7 +67,7 @@ func (s State) String() string {
 // Set is a set of nodes, with bit N-1 for node N.
 type Set uint16
 
-// SetOf returns the set of those nodes that have a block.
+// SetOf returns the set of the given nodes. It ignores IDs that have no block on the disk.
 func SetOf(ids ...cluster.NodeID) (s Set) {
 	for _, id := range ids {
 		if id >= 1 && id <= Slots {
@@ -111,13 +112,13 @@ type Block struct {
 // Extension is the part of a block that RHCS neither reads nor writes. It is stored big-endian,
 // in this order. Later formats may only append fields.
 type Extension struct {
-	Format        uint16 // 0: the block has no extension
+	Format        uint16 // 0 means that the block has no extension
 	Claim         bool   // the node wants the votes for Ring
-	Holding       bool   // it has them
-	Failing       bool   // the latest runs of its heuristics add up to an insufficient score
+	Holding       bool   // the node has won the votes
+	Failing       bool   // the latest runs of the node's heuristics give an insufficient score
 	Ring          Ring
 	Beat          uint64        // changes with every write
-	Renewed       time.Duration // start of its lease, on its own boot clock
+	Renewed       time.Duration // start of the node's lease, on its own boot clock
 	Interval      time.Duration
 	Cluster       uint32 // CRC-32 of the name of the cluster that Epoch belongs to
 	cluster.Stamp        // format 1 ends after Epoch
@@ -138,8 +139,8 @@ type nodeRecord struct {
 	State, _           State
 	_, Score, MaxScore uint16
 	Average, Last      timeval
-	Incarnation        [8]byte  // in host order
-	_                  [24]byte // the bids and masks of RHCS
+	Incarnation        [8]byte  // in host byte order
+	_                  [24]byte // bid and mask fields of RHCS; unused
 }
 
 type timeval struct{ Seconds, Microseconds uint32 }
@@ -152,7 +153,8 @@ func (t timeval) duration() time.Duration {
 	return time.Duration(t.Seconds)*time.Second + time.Duration(t.Microseconds)*time.Microsecond
 }
 
-// putFrame writes a big-endian record behind its little-endian frame into zeroed memory.
+// putFrame writes a little-endian frame header with checksums, followed by the big-endian record. The
+// destination must be zeroed.
 func putFrame(to []byte, record any, written int64) {
 	n, _ := binary.Encode(to[frameSize:], binary.BigEndian, record) // all records have a fixed size and fit
 	le := binary.LittleEndian
@@ -179,7 +181,7 @@ func readFrame(from []byte, record any) error {
 	}
 	data := from[frameSize : frameSize+length]
 	if _, isExtension := record.(*Extension); isExtension {
-		data = slices.Concat(data, make([]byte, 8)) // Missed, which format 1 lacks
+		data = slices.Concat(data, make([]byte, 8)) // pad for Stamp.Missed, which format 1 lacks
 	}
 	_, err := binary.Decode(data, binary.BigEndian, record)
 	return err
@@ -226,7 +228,7 @@ func decodeBlock(from []byte, node cluster.NodeID) (Block, error) {
 	}
 	b := Block{Node: node, Writer: cluster.NodeID(r.Writer), State: r.State, Time: r.Time, Incarnation: binary.NativeEndian.Uint64(r.Incarnation[:]),
 		Score: r.Score, MaxScore: r.MaxScore, Average: r.Average.duration(), Last: r.Last.duration()}
-	// RHCS always writes a MaxScore of 0, and may leave anything behind its record.
+	// RHCS always writes a MaxScore of 0, and may leave arbitrary data after its record.
 	if b.MaxScore == 0 {
 		return b, nil
 	}

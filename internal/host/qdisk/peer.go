@@ -7,10 +7,10 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// peer is what a node has observed of one block, its own included.
+// peer is what this node has observed of one node's block. This node's own block has a peer too.
 type peer struct {
 	Block                 // the last valid contents
-	corrupt bool          // in the last read
+	corrupt bool          // the block was corrupt in the last read
 	changed time.Duration // end of the read that first showed Block
 	silent  time.Duration // how long Block is known to have stayed the same
 	doubt   time.Duration // until when a corrupt block may hide a claim
@@ -23,7 +23,7 @@ func (e *Election) observe(c Cycle) (down Set) {
 		p, b, err := &e.peers[id], c.Read.Blocks[id], c.Read.Corrupt[id]
 		if err != nil && !p.corrupt && e.nodes.Has(id) {
 			e.logf("The block of node %d is corrupt and counts as a missed heartbeat: %v", id, err)
-			// Another node may have won the votes while this one was not claiming or reading.
+			// Wait longer if this node was not claiming or reading: another node may have won the votes.
 			if p.doubt = c.End + e.voteLifetime(); e.claim && c.End-e.lastRead <= 2*e.set.Interval {
 				p.doubt = c.End + e.silence()
 			}
@@ -47,7 +47,7 @@ func (e *Election) observe(c Cycle) (down Set) {
 			e.logChange(p.Block, b)
 			*p = peer{Block: b, changed: c.End, beats: p.beats + 1}
 		default:
-			// Time in which this node could not read is not held against the others.
+			// Time during which this node could not read the disk does not count as a peer's silence.
 			p.silent += min(c.Start-max(e.lastRead, p.changed), 2*e.set.Interval)
 			if p.silent <= e.set.Timeout+e.set.Interval {
 				continue

@@ -19,21 +19,22 @@ const scanTimeout = 3 * time.Second
 
 // Scanner searches the block devices for quorum disks.
 type Scanner struct {
-	Root string // contains dev and sys; empty means /
+	Root string // directory that contains dev and sys; empty means /
 
-	timeout time.Duration // 0: scanTimeout
+	timeout time.Duration // 0 means scanTimeout
 	reading sync.Map      // numbers of devices with a read in flight; later scans skip them
 }
 
 // Found is one block device with a quorum disk header.
 type Found struct {
-	Paths      []string // all its names, the most stable first
+	Paths      []string // all paths of the device, the most stable first
 	SectorSize int
 	Contents
 	rank int // lower is preferred
 }
 
-// Scan reads all devices concurrently. Multipath devices precede their paths in the result.
+// Scan reads all block devices concurrently and returns the quorum disks. A multipath device precedes its
+// component paths in the result.
 func (s *Scanner) Scan() []Found {
 	devices := s.devices()
 	results, pending := make(chan *Found, len(devices)), 0
@@ -83,7 +84,7 @@ func (s *Scanner) devices() map[uint64][]string {
 	_ = filepath.WalkDir(s.Root+"/dev", func(path string, entry fs.DirEntry, err error) error {
 		var st unix.Stat_t
 		switch {
-		case err != nil || unix.Stat(path, &st) != nil: // it has just been removed
+		case err != nil || unix.Stat(path, &st) != nil: // the entry has just been removed
 		case entry.IsDir() && st.Mode&unix.S_IWOTH != 0: // any user can create links in /dev/shm
 			return fs.SkipDir
 		case st.Mode&unix.S_IFMT != unix.S_IFBLK:
@@ -112,7 +113,7 @@ func (s *Scanner) probe(number uint64, paths []string) *Found {
 	if holders, _ := os.ReadDir(sys + "holders"); len(holders) > 0 {
 		f.rank = 2
 	} else if slaves, _ := os.ReadDir(sys + "slaves"); len(slaves) == 0 {
-		f.rank = 1 // a plain disk, or a partition of one path
+		f.rank = 1 // a plain disk, or a partition on a single path
 	}
 	return f
 }

@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// recordDecision notes why this partition has the votes after nodes have left, or why not.
+// recordDecision records whether this partition has the votes after nodes have left, and why.
 func (e *Election) recordDecision() {
 	d := &cluster.SplitDecision{Ring: e.ring.Seq, Members: e.ring.Members.IDs(), Won: e.holding, Reason: e.problem()}
 	if d.Won {
@@ -33,14 +33,14 @@ func (e *Election) whyBeaten(p *peer) string {
 	case p.Claim:
 		return "did not contest the votes in time"
 	}
-	// It saw the split first and withdrew.
+	// The other node saw the split first and withdrew.
 	if won, why := e.outranks(e.claimants(e.ring.Members)|SetOf(e.set.Local), e.departed); won {
 		return "yielded because this partition " + why
 	}
 	return "does not claim the votes"
 }
 
-// problem says why the node does not vote.
+// problem returns the reason why this node does not vote, or "" if it does.
 func (e *Election) problem() string {
 	switch {
 	case e.holding:
@@ -55,7 +55,7 @@ func (e *Election) visible() Set {
 	return e.where(func(p *peer) bool { return p.State >= Running && p.beats >= e.set.TKOUp })
 }
 
-// Status returns the fields that the election knows.
+// Status returns the parts of the quorum device's status that the election knows.
 func (e *Election) Status() cluster.QuorumDevice {
 	return cluster.QuorumDevice{Kind: cluster.DeviceDisk, Votes: e.set.Votes, Problem: e.problem(), Decision: e.decision,
 		Disk: &cluster.DiskStatus{State: e.state().String(), Master: e.masterID(), Visible: e.visible().IDs(),
@@ -87,7 +87,7 @@ func (e *Election) StatusFile(at time.Time) string {
 	return b.String() + "\n"
 }
 
-// nodeList is "node 1" or "nodes 1 2".
+// nodeList formats a set as "node 1" or "nodes 1 2".
 func nodeList(s Set) string {
 	text := "node"
 	if len(s.IDs()) > 1 {
