@@ -14,7 +14,8 @@ import (
 // rescanInterval limits how often all devices are searched for a missing label.
 const rescanInterval = 5 * time.Second
 
-// uptime is a clock that all processes of one boot share, and that runs during a suspend.
+// uptime returns CLOCK_BOOTTIME, which all processes of one boot share and which advances during a
+// suspend.
 func uptime() time.Duration {
 	var t unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) // cannot fail
@@ -24,7 +25,7 @@ func uptime() time.Duration {
 // diskAccess performs heartbeats, one at a time, and reopens the disk after an error.
 type diskAccess struct {
 	label, path string
-	device      *qdisk.Device // nil: closed
+	device      *qdisk.Device // nil while closed
 	scanner     qdisk.Scanner
 	scanned     time.Time
 	scanErr     error
@@ -44,7 +45,8 @@ func newDiskAccess(q *conf.QuorumDisk) *diskAccess {
 	return &diskAccess{path: q.Device}
 }
 
-// open never accepts a device without the right header, because heartbeats would destroy its data.
+// open finds and opens the disk. It rejects a device without the right header, because heartbeats would
+// destroy its data.
 func (a *diskAccess) open() (err error) {
 	if a.label != "" && time.Since(a.scanned) >= rescanInterval {
 		var path string
@@ -105,7 +107,7 @@ func (a *diskAccess) exchange(own *qdisk.Block) (c qdisk.Contents, err error) {
 	return c, err
 }
 
-// Check reports whether the configured disk can be opened and read within the timeout.
+// Check returns an error unless the configured disk can be opened and read within the timeout.
 func Check(q *conf.QuorumDisk, timeout time.Duration) error {
 	result := make(chan error, 1)
 	go func() {

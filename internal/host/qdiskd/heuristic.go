@@ -16,7 +16,7 @@ import (
 // heuristicResult is the outcome of one run.
 type heuristicResult struct {
 	index int
-	err   error // context.DeadlineExceeded: it timed out
+	err   error // context.DeadlineExceeded if the run timed out
 }
 
 // runHeuristic runs one heuristic periodically until ctx ends.
@@ -55,7 +55,7 @@ func newScoreboard(q *conf.QuorumDisk) scoreboard {
 	return scoreboard{q, make([]cluster.HeuristicStatus, len(q.Heuristics))}
 }
 
-// record applies a result and returns a message for the log, if it is news.
+// record applies a result. It returns a log message, or "" if there is nothing new to report.
 func (b scoreboard) record(r heuristicResult) string {
 	s, tko := &b.states[r.index], b.conf.Heuristics[r.index].TKO
 	before := *s

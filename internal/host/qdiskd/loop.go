@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// contentionInterval replaces the interval while a new membership waits for the verdict.
+	// contentionInterval is the heartbeat interval while a new membership waits for the verdict.
 	contentionInterval = 50 * time.Millisecond
-	// logoutTimeout bounds the last write.
+	// logoutTimeout is the timeout for the final write at shutdown.
 	logoutTimeout = 2 * time.Second
 )
 
-// drivers connect the loop to the outside.
+// drivers connect the event loop to corosync, the disk, cmand and the host.
 type drivers struct {
 	rings      <-chan qdisk.Ring
 	requests   <-chan request
@@ -29,14 +29,14 @@ type drivers struct {
 	unregister func()
 	beat       func(own *qdisk.Block) heartbeat // may block indefinitely
 	now        func() time.Duration
-	outdated   func() bool // the settings have changed
+	outdated   func() bool // reports whether the settings file has changed
 	reset      func(reason string)
 	evict      func(cluster.NodeID)
 	standIn    standIn
 }
 
-// loop owns the election. It never waits for the disk: at most one heartbeat is in flight, in
-// a goroutine, and the lease expires without it.
+// loop is the event loop, which owns the election. It never waits for the disk: at most one heartbeat is
+// in flight, in a separate goroutine. The lease expires even if that heartbeat hangs.
 type loop struct {
 	drivers
 	set      qdisk.Settings
@@ -46,16 +46,16 @@ type loop struct {
 	ring     qdisk.Ring
 	voting   bool
 	since    time.Time
-	problem  string // as last logged
+	problem  string // the problem that was logged last
 
 	heartbeats       chan heartbeat
 	due, inFlight    bool
-	began            time.Duration // the heartbeat in flight
-	succeeded        time.Duration // the last successful one; 0: none, or a reset was requested since
+	began            time.Duration // start of the latest heartbeat
+	succeeded        time.Duration // end of the last successful heartbeat; 0 if none, or after a reset request
 	last             heartbeat
 	average          time.Duration
-	errors, failures int       // in total, and consecutive
-	queued, waiting  []request // for the next heartbeat, and for the one in flight
+	errors, failures int       // failed heartbeats: total and consecutive
+	queued, waiting  []request // requests that wait for the next heartbeat, and for the one in flight
 	statusTexts      chan string
 }
 
@@ -132,7 +132,7 @@ func (l *loop) serve(ctx context.Context, results <-chan heuristicResult) error 
 	}
 }
 
-// vote passes the verdict to votequorum, if there is one.
+// vote passes the verdict to votequorum, unless it is Undecided.
 func (l *loop) vote() (decided bool, err error) {
 	verdict := l.election.Decide(l.now())
 	l.standIn.observe(len(l.ring.Members.IDs()), l.succeeded != 0, verdict == qdisk.Vote)
@@ -153,7 +153,7 @@ func (l *loop) vote() (decided bool, err error) {
 	return decided, err
 }
 
-// standsIn reports whether the node casts the vote of a disk that has never worked.
+// standsIn reports whether the node casts the vote in place of a disk that has never worked (see standIn).
 func (l *loop) standsIn() bool { return l.standIn.unused && l.standIn.paired && l.errors > 0 }
 
 func (l *loop) tick() {
@@ -162,7 +162,7 @@ func (l *loop) tick() {
 	if l.set.StatusFile != "" {
 		select {
 		case l.statusTexts <- l.election.StatusFile(time.Now()):
-		default: // its file system hangs
+		default: // skip this update: the status file's file system hangs
 		}
 	}
 }
@@ -196,7 +196,7 @@ func (l *loop) handle(r request) {
 		l.election.Outdated(l.now())
 	}
 	switch {
-	case !r.Sync || l.standsIn(): // a missing disk holds no epoch
+	case !r.Sync || l.standsIn(): // an unused disk stores no epoch
 		r.reply <- reply{Status: l.status()}
 	case l.hung():
 		r.reply <- reply{Error: l.ioProblem()}
@@ -231,7 +231,7 @@ func (l *loop) finishHeartbeat(h heartbeat) {
 		for _, node := range l.election.Complete(h.Cycle).IDs() {
 			go l.evict(node)
 		}
-		l.due = l.due || l.election.Contending() != contending // other nodes may be waiting for this news
+		l.due = l.due || l.election.Contending() != contending // other nodes may be waiting for this change
 		if h.Wrote == nil {
 			l.queued, l.waiting, l.due = append(l.queued, l.waiting...), nil, true
 		}

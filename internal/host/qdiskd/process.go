@@ -1,6 +1,6 @@
-// Package qdiskd is the quorum disk process, and its supervision by cmand. The process runs the
-// heuristics and the heartbeat, and passes the verdicts of package qdisk to votequorum. It uses
-// no cluster messages, and keeps running while cmand restarts.
+// Package qdiskd implements the quorum disk process and its supervision by cmand. The process runs the
+// heuristics and the disk heartbeat, and passes the verdicts of package qdisk to votequorum. It uses no
+// cluster messages, and keeps running while cmand restarts.
 package qdiskd
 
 import (
@@ -30,22 +30,22 @@ func (d RunDir) settings() string { return filepath.Join(string(d), "qdiskd.json
 func (d RunDir) socket() string   { return filepath.Join(string(d), "qdiskd.sock") }
 func (d RunDir) paired() string   { return filepath.Join(string(d), "qdiskd.paired") }
 
-// Daemon describes the process.
+// Daemon returns the name, lock file and log file of the process.
 func (d RunDir) Daemon() proc.Daemon {
 	return proc.Daemon{Name: "qdiskd", LockFile: filepath.Join(string(d), "qdiskd.lock"), LogFile: LogFile}
 }
 
-// settingsFile is written by cmand. When it changes, the process exits without giving up its
-// vote, and its successor resumes from the disk.
+// settingsFile is the configuration that cmand writes for the process. When it changes, the process exits
+// without giving up its vote, and the next process resumes from the state on the disk.
 type settingsFile struct {
 	Format   int
 	Release  string // makes an upgraded cmand replace the process
-	UsedMark string // exists once this node has used a quorum disk
+	UsedMark string // path of a file that exists once this node has used a quorum disk
 	qdisk.Settings
 }
 
-// Run is the process. It gives up the vote and returns when ctx ends or corosync exits. It calls
-// reset when cluster.conf demands a reboot, and calls evict to remove a member.
+// Run is the main function of the process. It gives up the vote and returns when ctx ends or corosync
+// exits. It calls reset when cluster.conf demands a reboot, and calls evict to remove a member.
 func Run(ctx context.Context, dir RunDir, log *slog.Logger, reset func(reason string), evict func(cluster.NodeID)) error {
 	if err := dir.Daemon().Lock(); err != nil {
 		return err
@@ -84,7 +84,7 @@ func Run(ctx context.Context, dir RunDir, log *slog.Logger, reset func(reason st
 	}).run(ctx)
 }
 
-// Evict has corosync remove a member, which the cluster then fences.
+// Evict makes corosync remove a member, which the cluster then fences.
 func Evict(ctx context.Context, node cluster.NodeID) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

@@ -13,14 +13,14 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// requestTimeout bounds a request on both ends of the socket.
+// requestTimeout is the timeout for a request, on both ends of the socket.
 const requestTimeout = 5 * time.Second
 
-// A connection carries one request and one reply, as JSON.
+// request is a message from cmand. A connection carries one request and one reply, as JSON.
 type request struct {
 	Sync          bool // reply after a heartbeat that started later than the request
-	cluster.Stamp      // to be stored
-	// Outdated is set while cmand waits for newer state.
+	cluster.Stamp      // stamp to store on the disk
+	// Outdated is set while cmand waits for a node with newer cluster state.
 	Outdated bool `json:",omitempty"`
 
 	reply chan reply
@@ -32,7 +32,7 @@ type reply struct {
 	Error string
 }
 
-// listen creates the socket for root alone. The caller must hold the daemon's lock.
+// listen creates the socket, accessible only to root. The caller must hold the daemon's lock.
 func listen(path string) (net.Listener, error) {
 	_ = os.Remove(path) // left by a process that was killed
 	l, err := net.Listen("unix", path)
@@ -42,7 +42,7 @@ func listen(path string) (net.Listener, error) {
 	return l, os.Chmod(path, 0o600)
 }
 
-// accept passes requests on until l is closed.
+// accept serves connections, forwarding their requests, until l is closed.
 func accept(l net.Listener, requests chan<- request) {
 	for {
 		conn, err := l.Accept()
@@ -68,7 +68,7 @@ func answer(conn net.Conn, requests chan<- request) {
 	}
 	select {
 	case a := <-r.reply:
-		_ = json.NewEncoder(conn).Encode(a) // the client may have given up
+		_ = json.NewEncoder(conn).Encode(a) // the client may have timed out
 	case <-timeout:
 	}
 }

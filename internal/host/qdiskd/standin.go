@@ -8,22 +8,23 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// standIn keeps the failover of a two_node pair whose <quorumd> names a disk that never worked.
-// Each node then casts the disk's vote itself, so both sides of a split have quorum and fencing
-// decides, as with two_node. Nodes that disagree about the disk are therefore safe too.
+// standIn preserves failover in a two_node cluster whose <quorumd> names a disk that has never worked.
+// Each node then casts the disk's vote itself, so both sides of a split have quorum and fencing decides,
+// as with two_node. This is safe even if the nodes disagree about whether the disk works.
 type standIn struct {
-	unused bool // cluster.conf allows it, and this node has never used a quorum disk
-	// paired: both nodes have been members since this one joined. Otherwise a node that was fenced
-	// could boot, fence the survivor, and run on old state.
+	unused bool // cluster.conf allows standing in, and this node has never used a quorum disk
+	// paired means that both nodes have been members at the same time since this node joined. Without this
+	// condition, a fenced node could boot, fence the survivor, and run on old state.
 	paired bool
 	marks  marks
 	log    *slog.Logger
 }
 
-// marks are the files that keep the fields of a standIn for later processes.
+// marks holds the paths of the marker files that preserve a standIn's state across process restarts.
 type marks struct{ used, paired string }
 
-// loadStandIn takes only a file that is certainly absent as proof that the disk is unused.
+// loadStandIn restores the state from the marker files. The disk counts as unused only if its marker
+// certainly does not exist, not if checking for it fails.
 func loadStandIn(allowed bool, m marks, logFile string, log *slog.Logger) standIn {
 	if !allowed {
 		return standIn{}
@@ -39,7 +40,7 @@ func loadStandIn(allowed bool, m marks, logFile string, log *slog.Logger) standI
 	return s
 }
 
-// note writes a mark in the background, because the loop must not wait for the system disk.
+// note writes a marker file in the background, because the event loop must not wait for the system disk.
 func (s standIn) note(file string) {
 	go func() {
 		if err := atomicfile.WriteFile(file, []byte("format 1\n"), 0o644); err != nil {
@@ -48,15 +49,17 @@ func (s standIn) note(file string) {
 	}()
 }
 
-// loggedUse looks for the only trace of a working disk that release 0.3 left on a node.
+// loggedUse reports whether the log shows that the disk has worked. Release 0.3 left no other record of
+// that on a node.
 func loggedUse(logFile string) bool {
-	text, _ := os.ReadFile(logFile) // no log, no trace
+	text, _ := os.ReadFile(logFile) // a missing log counts as empty
 	rotated, _ := os.ReadFile(logFile + ".1")
 	return bytes.Contains(append(rotated, text...), []byte("the quorum disk is available"))
 }
 
-// observe takes the size of the ring, and whether the disk works and whether it votes for this node.
-// A disk that appears while the node is alone takes over only with its vote, so that quorum has no gap.
+// observe updates the state from the number of members, whether the disk works, and whether this node
+// holds its vote. If the disk starts to work while this node is the only member, standing in ends only
+// once the node holds the real vote, so that quorum is not interrupted.
 func (s *standIn) observe(members int, works, votes bool) {
 	switch {
 	case !s.unused:

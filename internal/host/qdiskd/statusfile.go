@@ -19,7 +19,8 @@ func writeStatusFile(path string, texts <-chan string, log *slog.Logger) {
 	}
 }
 
-// overwrite never leaves the file empty. It follows no link, because the file is often in /tmp.
+// overwrite replaces the file's contents without ever leaving it empty. It does not follow a symbolic
+// link, because the file is often in /tmp.
 func overwrite(path, text string) error {
 	if path == "-" {
 		_, err := os.Stdout.WriteString(text)

@@ -23,23 +23,23 @@ import (
 // restartInterval is the minimum time between two starts of the process.
 const restartInterval = time.Second
 
-// Supervisor is cmand's side: it keeps the process running while cluster.conf has a quorum disk.
+// Supervisor runs in cmand and keeps the qdiskd process running while cluster.conf has a quorum disk.
 type Supervisor struct {
 	Dir      RunDir
 	StateDir string
-	Command  []string // calls Run
+	Command  []string // command line of a program that calls Run
 	Local    cluster.NodeID
 	Boot     string // identifies this boot of the host
 	Release  string
 	Log      *slog.Logger
 
 	conf  atomic.Pointer[conf.QuorumDisk]
-	stamp atomic.Value // the last cluster.Stamp to store; every request repeats it for a restarted process
+	stamp atomic.Value // latest cluster.Stamp; sent with every request in case qdiskd has restarted
 
 	outdated atomic.Bool
 
 	mu     sync.Mutex
-	detach func() // ends the supervision; nil: there is none
+	detach func() // stops the supervision; nil while not supervising
 }
 
 // Configure starts, adopts, reconfigures or stops the process, as c requires.
@@ -52,7 +52,7 @@ func (s *Supervisor) Configure(c *conf.Config) error {
 	for _, n := range c.Nodes {
 		set.NodeVotes[n.ID] = n.Votes
 	}
-	text, _ := json.Marshal(settingsFile{1, s.Release, filepath.Join(s.StateDir, "qdisk.used"), set}) // plain values
+	text, _ := json.Marshal(settingsFile{1, s.Release, filepath.Join(s.StateDir, "qdisk.used"), set}) // cannot fail for these types
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := errors.Join(atomicfile.WriteFile(s.Dir.settings(), text, 0o600), os.MkdirAll(filepath.Dir(LogFile), 0o755)); err != nil {
@@ -82,7 +82,7 @@ func (s *Supervisor) supervise(ctx context.Context) {
 	}
 }
 
-// runOnce waits for a running process to exit, then starts one and waits for that.
+// runOnce waits for any running process to exit, then starts a new one and waits for it to exit.
 func (s *Supervisor) runOnce(ctx context.Context) error {
 	daemon := s.Dir.Daemon()
 	if err := daemon.Wait(ctx); err != nil {
@@ -96,7 +96,7 @@ func (s *Supervisor) runOnce(ctx context.Context) error {
 	case <-child.Done():
 		return fmt.Errorf("%s: %s", child.Outcome(), child.LastLogLine(""))
 	case <-ctx.Done():
-		return stopWith(child.Stop) // it may not have its lock yet
+		return stopWith(child.Stop) // stop it directly: it may not hold its lock file yet
 	}
 }
 
@@ -106,7 +106,7 @@ func stopWith(stop func(context.Context) error) error {
 	return stop(ctx)
 }
 
-// Stop ends the process, which gives up its vote. A cmand that only restarts does not call it.
+// Stop stops the process, which gives up its vote. cmand does not call Stop when it only restarts.
 func (s *Supervisor) Stop() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -118,7 +118,8 @@ func (s *Supervisor) Stop() error {
 	return stopWith(s.Dir.Daemon().Stop)
 }
 
-// ask waits for a process that is being started.
+// ask sends a request to the process. It retries for up to requestTimeout, in case the process is
+// starting.
 func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -134,7 +135,7 @@ func (s *Supervisor) ask(ctx context.Context, sync bool) (reply, error) {
 	}
 }
 
-// Status returns nil if no quorum disk is configured.
+// Status returns the status of the quorum disk, or nil if none is configured.
 func (s *Supervisor) Status(ctx context.Context) *cluster.QuorumDevice {
 	q := s.conf.Load()
 	if q == nil {
@@ -157,12 +158,14 @@ func (s *Supervisor) Epoch(ctx context.Context) (cluster.Stamp, error) {
 	return a.Stamp, err
 }
 
-// StoreEpoch returns when the stamp is on the disk. After an error, a later heartbeat writes it.
+// StoreEpoch writes the stamp to the disk and waits for the write. After an error, a later heartbeat
+// writes it.
 func (s *Supervisor) StoreEpoch(ctx context.Context, stamp cluster.Stamp) error {
 	s.stamp.Store(stamp)
 	_, err := s.ask(ctx, true)
 	return err
 }
 
-// SetOutdated says whether cmand waits for newer state. The next request passes it on.
+// SetOutdated records whether cmand is waiting for a node with newer cluster state. The next request
+// passes that on to the process.
 func (s *Supervisor) SetOutdated(outdated bool) { s.outdated.Store(outdated) }

@@ -50,10 +50,11 @@ import (
 	"fangnetz/internal/host/qdisk"
 )
 
-// errDisconnected means that corosync has exited, and with it this node's vote.
+// errDisconnected means that corosync has exited, so this node's vote is gone.
 var errDisconnected = errors.New("the connection to corosync was lost")
 
-// votequorum is the registration as corosync's quorum device. It outlives the process.
+// votequorum is this node's registration as corosync's quorum device. The registration outlives the
+// process.
 type votequorum struct {
 	handle C.votequorum_handle_t
 	rings  chan qdisk.Ring // closed when corosync exits
@@ -80,19 +81,21 @@ func (v *votequorum) dispatch() {
 		if ring.members != 0 {
 			current = qdisk.Ring{Leader: uint32(ring.id.nodeid), Seq: uint64(ring.id.seq), Members: qdisk.Set(ring.members)}
 		}
-		// Other notifications repeat the ring. The resulting poll corrects a replayed vote at once.
+		// Resend the current ring after any other notification. The resulting poll immediately corrects a
+		// stale vote that corosync has replayed.
 		if current.Members != 0 {
 			v.rings <- current
 		}
 	}
 }
 
-// poll blocks while corosync hangs. That stops the heartbeat, as it should.
+// poll tells votequorum whether the device votes in the given ring. It blocks while corosync hangs, which
+// deliberately stops the disk heartbeat.
 func (v *votequorum) poll(ring qdisk.Ring, cast bool) error {
 	id := C.votequorum_ring_id_t{nodeid: C.uint32_t(ring.Leader), seq: C.uint64_t(ring.Seq)}
 	for {
 		switch e := C.device_poll(v.handle, C.bool(cast), id); e {
-		case C.CS_OK, C.CS_ERR_MESSAGE_ERROR: // the latter: a newer ring is waiting for its own verdict
+		case C.CS_OK, C.CS_ERR_MESSAGE_ERROR: // MESSAGE_ERROR: a newer ring is waiting for its own verdict
 			return nil
 		case C.CS_ERR_TRY_AGAIN:
 			if cast {
