@@ -40,14 +40,14 @@ type Supervisor struct {
 
 	mu       sync.Mutex
 	settings conf.Arbiter
-	stop     func() // ends the supervision and the process; nil without an arbiter
+	stop     func() // stops the supervision and the process; nil without an arbiter
 	status   atomic.Pointer[cluster.QuorumDevice]
 	outdated atomic.Bool
 }
 
 var errOutdated = errors.New("this node waits for newer state, and leaves the vote to the other nodes")
 
-// Check reports what this host lacks to use an arbiter.
+// Check returns an error if this host lacks the program or the certificate needed to use an arbiter.
 func Check(a conf.Arbiter) error {
 	if _, err := exec.LookPath(program); err != nil {
 		return errors.New("the arbiter requires corosync-qdevice; install the package of that name")
@@ -58,7 +58,8 @@ func Check(a conf.Arbiter) error {
 	return nil
 }
 
-// Configure follows cluster.conf, after corosync has loaded it. nil stops corosync-qdevice.
+// Configure starts, restarts or stops corosync-qdevice to match a. A nil a stops it. Call Configure after
+// corosync has loaded the same configuration.
 func (s *Supervisor) Configure(a *conf.Arbiter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -80,10 +81,11 @@ func (s *Supervisor) Configure(a *conf.Arbiter) {
 	wg.Go(func() { s.supervise(ctx, *a) })
 }
 
-// Status returns the latest state without waiting; nil if there is no arbiter.
+// Status returns the latest status without blocking, or nil if there is no arbiter.
 func (s *Supervisor) Status() *cluster.QuorumDevice { return s.status.Load() }
 
-// SetOutdated stops corosync-qdevice while cmand waits for newer state.
+// SetOutdated records whether cmand is waiting for a node with newer cluster state. corosync-qdevice is
+// stopped during that wait, which leaves the vote to the other nodes.
 func (s *Supervisor) SetOutdated(outdated bool) { s.outdated.Store(outdated) }
 
 func (s *Supervisor) supervise(ctx context.Context, a conf.Arbiter) {
@@ -94,7 +96,7 @@ func (s *Supervisor) supervise(ctx context.Context, a conf.Arbiter) {
 		}
 	}
 	defer terminate()
-	if started, _ := os.ReadFile(settingsFile); string(started) != fmt.Sprintln(a) { // it reads most settings only once
+	if started, _ := os.ReadFile(settingsFile); string(started) != fmt.Sprintln(a) { // settings apply at start
 		terminate()
 	}
 	seen := observer{settings: a}
@@ -111,7 +113,7 @@ func (s *Supervisor) supervise(ctx context.Context, a conf.Arbiter) {
 			return
 		}
 		s.status.Store(seen.observe(output, err, time.Now()))
-		if err == nil && !seen.connected && changedSince(database, settingsFile) { // it has no vote to lose
+		if err == nil && !seen.connected && changedSince(database, settingsFile) { // no vote is lost
 			s.Log.Info("restarting " + program + " to load its new certificate")
 			terminate()
 			p = process{settings: a}
@@ -140,7 +142,7 @@ func changedSince(dir, stamp string) bool {
 	})
 }
 
-// process restarts corosync-qdevice with a growing delay.
+// process starts corosync-qdevice, and restarts it with exponential backoff.
 type process struct {
 	settings  conf.Arbiter
 	child     *proc.Child // nil until this cmand has started one
@@ -148,7 +150,8 @@ type process struct {
 	backoff   time.Duration
 }
 
-// ensure returns nil if corosync-qdevice is running. Otherwise it says why not, and starts it when due.
+// ensure returns nil if corosync-qdevice is running. Otherwise it returns the reason, and starts the
+// process if the backoff has expired.
 func (p *process) ensure() error {
 	if pid, err := qdevice.PID(); err != nil || pid != 0 {
 		return err

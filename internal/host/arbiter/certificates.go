@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// The certificate tools of corosync-qdevice and corosync-qnetd fix these paths.
+// These paths are hard-coded in the certificate tools of corosync-qdevice and corosync-qnetd.
 const (
 	certutil       = "corosync-qdevice-net-certutil"
 	database       = "/etc/corosync/qdevice/net/nssdb"
@@ -28,8 +28,9 @@ const issuedFile = database + "/issued-for"
 // stepTimeout leaves time to type an SSH password.
 const stepTimeout = 5 * time.Minute
 
-// SetUp has the arbiter on host sign a certificate for a cluster, and installs it on this node
-// and on the others. It logs in as root over SSH. A certificate from the same arbiter is kept.
+// SetUp obtains a certificate for the cluster from the arbiter on host, and installs it on this node and
+// on the nodes in others. It logs in as root over SSH. An existing certificate from the same arbiter is
+// kept.
 func SetUp(ctx context.Context, out io.Writer, clusterName, host string, others []string) error {
 	if _, err := exec.LookPath(certutil); err != nil {
 		return fmt.Errorf("%s not found: install the corosync-qdevice package on every node", certutil)
@@ -108,7 +109,7 @@ func issue(ctx context.Context, clusterName, host string, ca []byte) error {
 	if err := importCertificate(ctx, "-M", "cluster.crt", signed); err != nil {
 		return err
 	}
-	_, err = run(ctx, nil, "certutil", "-L", "-d", database, "-n", "Cluster Cert") // the scripts exit with 0 after most failures
+	_, err = run(ctx, nil, "certutil", "-L", "-d", database, "-n", "Cluster Cert") // verify: the scripts exit with 0 after most failures
 	return err
 }
 
@@ -125,7 +126,8 @@ func remote(ctx context.Context, host string, input []byte, script string) ([]by
 	return run(ctx, input, "ssh", "-l", "root", "-o", "ConnectTimeout=20", "--", host, "set -e; "+script)
 }
 
-// run keeps the command in the foreground process group, where ssh can ask for a password.
+// run runs a command and returns its output. The command stays in the foreground process group, so that
+// ssh can ask for a password.
 func run(ctx context.Context, input []byte, argv ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()

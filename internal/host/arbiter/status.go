@@ -30,8 +30,8 @@ func queryStatus(ctx context.Context) (string, error) {
 type observer struct {
 	settings  conf.Arbiter
 	since     int64
-	connected bool            // to corosync-qnetd
-	members   cluster.NodeIDs // at the arbiter's latest answer
+	connected bool            // corosync-qdevice is connected to corosync-qnetd
+	members   cluster.NodeIDs // the membership at the arbiter's latest reply
 	decision  *cluster.SplitDecision
 }
 
