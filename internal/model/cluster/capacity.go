@@ -38,7 +38,7 @@ type Guest struct {
 	Size
 }
 
-// Capacity is the size of a node and what is allocated on it.
+// Capacity holds the size of a node and the resources allocated on it.
 type Capacity struct {
 	Host Size `json:"host"`
 	// Usable is the memory for VMs, after the host reserve and overcommit.

@@ -2,47 +2,47 @@ package cluster
 
 import "fmt"
 
-// RingID identifies one membership of the ring. Two nodes that report the
-// same RingID have the same members in it.
+// RingID identifies one corosync membership (a ring). Two nodes that report the same RingID see the same
+// set of nodes.
 type RingID struct {
-	Node NodeID `json:"node"` // the representative that formed it
-	Seq  uint64 `json:"seq"`  // rises with every ring
+	Node NodeID `json:"node"` // the corosync representative, which formed the membership
+	Seq  uint64 `json:"seq"`  // increases with every new membership
 }
 
 func (r RingID) String() string { return fmt.Sprintf("%d.%x", r.Node, r.Seq) }
 
-// Delivery is one thing that the ordered channel delivers: a View or a
-// Message, never both. All nodes of a view see the same deliveries in the
-// same order.
+// Delivery is one item from the ordered channel, the totally ordered message stream between the cmand
+// processes. It holds either a View or a Message, never both. All members of a view receive the same
+// deliveries in the same order.
 type Delivery struct {
 	View    *View
 	Message *Message
 }
 
-// View is a membership of the channel together with the quorum verdict of the
-// ring that it stands on.
+// View is the membership of the ordered channel, together with the quorum state of the underlying corosync
+// membership.
 type View struct {
 	Ring    RingID
-	Online  NodeIDs     // nodes in the ring, whether their cmand is up or not
-	Members NodeIDs     // nodes whose cmand is joined to the channel
-	Left    []Departure // since the view before, sorted by node
-	Joined  NodeIDs     // not in the view that this node saw before
-	Quorate bool        // votequorum's verdict on the ring
+	Online  NodeIDs     // nodes in the corosync membership, whether or not their cmand is running
+	Members NodeIDs     // nodes whose cmand has joined the channel
+	Left    []Departure // members that left since the previous view, sorted by node
+	Joined  NodeIDs     // members that were not in this node's previous view
+	Quorate bool        // whether votequorum considers the corosync membership quorate
 }
 
-// Departure says why a node is no longer a member.
+// Departure records that a node left the channel, and why.
 type Departure struct {
 	Node   NodeID
 	Reason Reason
 }
 
-// Reason tells a clean departure from a lost one.
+// Reason distinguishes a clean departure from a failure.
 type Reason int
 
 const (
-	LeftCleanly Reason = iota + 1 // closed its channel
-	ProcessDied                   // its cmand ended without leaving the channel; its corosync is still in the ring
-	NodeDown                      // lost from the ring
+	LeftCleanly Reason = iota + 1 // the node closed its channel
+	ProcessDied                   // its cmand exited without leaving the channel; its corosync is still online
+	NodeDown                      // the node dropped out of the corosync membership
 )
 
 func (r Reason) String() string {
@@ -52,5 +52,5 @@ func (r Reason) String() string {
 // Message is one ordered message.
 type Message struct {
 	From NodeID // the member that sent it
-	Data []byte // as sent; the receiver may keep it
+	Data []byte // the payload; the receiver may retain the slice
 }

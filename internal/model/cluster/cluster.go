@@ -1,7 +1,7 @@
-// Package cluster holds the nouns that every part of Fangnetz shares, and the
-// exact words that Red Hat Cluster Suite had for them: node ids, service
-// states and flags, request results, the status that clustat prints, and what
-// the ordered channel between the nodes delivers. It decides nothing.
+// Package cluster defines the data types that all parts of Fangnetz share: node IDs, service states and
+// flags, request results, the status that clustat prints, and the deliveries of the ordered channel
+// between the nodes. It also holds the exact texts that Red Hat Cluster Suite (RHCS) printed for them. It
+// contains no decision logic.
 package cluster
 
 import (
@@ -9,16 +9,16 @@ import (
 	"strconv"
 )
 
-// NodeID is a clusternode's nodeid. 0 is no node; for clustat it is also the
-// id of a quorum device.
+// NodeID is the nodeid of a clusternode. 0 means no node; clustat also shows 0 as the ID of a quorum
+// device.
 type NodeID uint32
 
 func (id NodeID) String() string { return strconv.FormatUint(uint64(id), 10) }
 
-// NeedsFullStop ends the words about what a ring reads only when it is formed.
+// NeedsFullStop is the end of every message about a setting that corosync reads only at startup.
 const NeedsFullStop = "takes effect only when all nodes have been stopped: stop the cluster, copy the file to every node, then start the cluster"
 
-// NodeIDs is a set of nodes, sorted, without repetition.
+// NodeIDs is a sorted set of node IDs.
 type NodeIDs []NodeID
 
 // Has reports whether id is in the set.
@@ -36,7 +36,7 @@ func (s NodeIDs) With(id NodeID) NodeIDs {
 	return slices.Insert(slices.Clone(s), i, id)
 }
 
-// Without returns the set with id taken out; s is not changed.
+// Without returns the set with id removed; s is not changed.
 func (s NodeIDs) Without(id NodeID) NodeIDs {
 	i, ok := slices.BinarySearch(s, id)
 	if !ok {

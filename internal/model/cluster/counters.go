@@ -1,24 +1,24 @@
 package cluster
 
-// Counters is what a node's cmand has counted since it started, and how it keeps up. It
-// travels as the answer to GET /v1/counters.
+// Counters holds the operation counts and latency figures of one cmand process since it started. It is the
+// response to GET /v1/counters.
 type Counters struct {
-	Since int64   `json:"since"` // when it started, seconds since the epoch
-	Done  []Count `json:"done"`  // sorted by its fields, from the first on
+	Since int64   `json:"since"` // start time of cmand, in Unix seconds
+	Done  []Count `json:"done"`  // sorted by the fields of Count, in declaration order
 
-	Decisions    int     `json:"decisions"`        // on messages of the ring
-	DecisionTime float64 `json:"decision_seconds"` // of all of them
-	// HistoryLag is how long the oldest entry of the history waits to be written to the
-	// disk, milliseconds.
+	Decisions    int     `json:"decisions"`        // number of deliveries from corosync that were processed
+	DecisionTime float64 `json:"decision_seconds"` // total time spent processing them
+	// HistoryLag is how long the oldest unwritten history entry has been waiting to be written to disk, in
+	// milliseconds.
 	HistoryLag int64 `json:"history_lag_ms"`
 }
 
-// Count is how often one thing was done, as in the history.
+// Count is the number of history entries with the same operation, service, node and result.
 type Count struct {
 	What    string  `json:"what"`
 	Service string  `json:"service,omitempty"`
-	Node    NodeID  `json:"node,omitempty"` // fence: the victim
+	Node    NodeID  `json:"node,omitempty"` // for fencing, the fenced node
 	Result  Result  `json:"result"`
 	Number  int     `json:"number"`
-	Seconds float64 `json:"seconds"` // that it took in all
+	Seconds float64 `json:"seconds"` // total duration of these operations
 }

@@ -5,17 +5,17 @@ import (
 	"strings"
 )
 
-// FenceDomain is the group of nodes that fence each other, as fence_tool
-// shows it: the members whose cmand is up.
+// FenceDomain is the group of nodes that fence each other, as fence_tool shows it. It consists of the
+// nodes whose cmand is running.
 type FenceDomain struct {
 	Members NodeIDs
-	Victims NodeIDs // to be fenced
-	Now     NodeID  // the victim that is being fenced; 0: none
-	Master  NodeID  // the lowest member; 0: there is none
-	Wait    string  // none, quorum or fencing
+	Victims NodeIDs // nodes that must be fenced
+	Now     NodeID  // the victim that is being fenced; 0 if none
+	Master  NodeID  // the member with the lowest ID; 0 if there are no members
+	Wait    string  // what the domain waits for: "none", "quorum" or "fencing"
 }
 
-// FenceDomain is the fence domain of a status.
+// FenceDomain derives the fence domain from the status.
 func (s Status) FenceDomain() FenceDomain {
 	d := FenceDomain{Wait: "none"}
 	for _, m := range s.Members {
@@ -41,14 +41,13 @@ func (s Status) FenceDomain() FenceDomain {
 	return d
 }
 
-// List is what fence_tool ls prints, without the empty line at its end (cman,
-// "fence_tool").
+// List returns the output of fence_tool ls, without the final empty line (cman, "fence_tool").
 func (d FenceDomain) List() string {
 	return fmt.Sprintf("fence domain\nmember count  %d\nvictim count  %d\nvictim now    %d\nmaster nodeid %d\nwait state    %s\nmembers       %s\n",
 		len(d.Members), len(d.Victims), d.Now, d.Master, d.Wait, d.Members.each())
 }
 
-// each puts a blank behind each id.
+// each formats the IDs with a space after each one.
 func (s NodeIDs) each() string {
 	var b strings.Builder
 	for _, id := range s {

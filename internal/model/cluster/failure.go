@@ -2,18 +2,18 @@ package cluster
 
 import "errors"
 
-// ResourceFailure is what has failed of a service, and what was said about it.
+// ResourceFailure describes a failed operation on one resource of a service.
 type ResourceFailure struct {
-	Resource  string `json:"resource"`       // type:name; the service itself where no resource is known
-	Operation string `json:"operation"`      // that its agent was to carry out: start, status, stop, ...
-	Code      int    `json:"code"`           // exit status of the agent; -1: it has none
-	Output    string `json:"output"`         // the last lines that it wrote, without secrets, or why there are none
-	Node      NodeID `json:"node,omitempty"` // where
+	Resource  string `json:"resource"`       // type:name, or the service if the resource is unknown
+	Operation string `json:"operation"`      // the agent operation: start, status, stop, ...
+	Code      int    `json:"code"`           // exit status of the agent; -1 if there is none
+	Output    string `json:"output"`         // last output lines with secrets redacted, or why there is no output
+	Node      NodeID `json:"node,omitempty"` // the node on which it failed
 	At        int64  `json:"at,omitempty"`   // milliseconds since the epoch
 }
 
-// FailureOf returns what an error says of a resource; where it says nothing, it is
-// the service whose operation has failed. It is nil for nil.
+// FailureOf returns the ResourceFailure that err carries. If err carries none, the failure is attributed
+// to the given service and operation. It returns nil if err is nil.
 func FailureOf(err error, service, operation string) *ResourceFailure {
 	if err == nil {
 		return nil

@@ -6,8 +6,8 @@ import (
 	"unicode"
 )
 
-// FenceCause picks the cause out of a fence agent's output: its first logged error, or else its
-// last line, which in a Python traceback is the exception.
+// FenceCause extracts the cause of a failure from a fence agent's output. It returns the first logged
+// error, or else the last line, which in a Python traceback is the exception.
 func FenceCause(output string) string {
 	if _, logged, ok := strings.Cut(output, "ERROR:"); ok {
 		output, _, _ = strings.Cut(strings.TrimPrefix(strings.TrimSpace(logged), "root:"), "\n")
@@ -16,7 +16,7 @@ func FenceCause(output string) string {
 	return output[strings.LastIndexByte(output, '\n')+1:]
 }
 
-// DeviceFailure names a fence device and the cause in its agent's output.
+// DeviceFailure returns "device: cause", with the cause taken from the fence agent's output.
 func DeviceFailure(device, output string) string {
 	cause := []rune(strings.TrimPrefix(FenceCause(output), "Failed: "))
 	if len(cause) > 1 && unicode.IsLower(cause[1]) { // an acronym keeps its case

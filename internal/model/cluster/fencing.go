@@ -2,23 +2,22 @@ package cluster
 
 import "errors"
 
-// ErrManual says that a fence method waits for a person: fence_ack_manual.
+// ErrManual reports that a fence method is waiting for an administrator to run fence_ack_manual.
 var ErrManual = errors.New("waiting for fence_ack_manual")
 
-// ErrUnstarted is for a start that failed before anything was begun, as when
-// libvirt never answered: there is nothing to be cleaned up.
+// ErrUnstarted reports that a start failed before it had any effect, for example because libvirt never
+// responded. No cleanup is needed.
 var ErrUnstarted = errors.New("nothing was started")
 
-// ErrCutOff says that the node which was to fence another has itself been cut
-// off from its storage.
+// ErrCutOff reports that the node that was to fence another node has itself been fabric-fenced.
 var ErrCutOff = errors.New("this node has been cut off from its storage")
 
-// Attempt is one run of a fence agent, or the reason why it was not run.
+// Attempt records one run of a fence agent, or the reason why the agent was not run.
 type Attempt struct {
-	Method string `json:"method,omitempty"` // name in cluster.conf; empty: unfencing
+	Method string `json:"method,omitempty"` // name in cluster.conf; empty for unfencing
 	Device string `json:"device"`
 	Agent  string `json:"agent,omitempty"` // empty when the device is not defined
-	By     NodeID `json:"by,omitempty"`    // the member that ran it
-	At     int64  `json:"at,omitempty"`    // its end, milliseconds since the epoch
-	Error  string `json:"error,omitempty"` // its last words without secrets; empty: it reported success
+	By     NodeID `json:"by,omitempty"`    // the member that ran the agent
+	At     int64  `json:"at,omitempty"`    // end time, in milliseconds since the epoch
+	Error  string `json:"error,omitempty"` // the agent's last output with secrets redacted; empty on success
 }

@@ -2,25 +2,24 @@ package cluster
 
 // Severities of a [Finding].
 const (
-	FoundError   = "error"   // something does not work, or will not when it is needed
-	FoundWarning = "warning" // it works, until something else fails
-	FoundAdvice  = "advice"  // nothing is wrong, yet it could be better
+	FoundError   = "error"   // something does not work, or will fail when it is needed
+	FoundWarning = "warning" // works until something else fails
+	FoundAdvice  = "advice"  // nothing is wrong, but an improvement is possible
 )
 
-// Finding is one thing that `cmand doctor` has to say about a node.
+// Finding is one result that `cmand doctor` reports.
 type Finding struct {
 	Severity string `json:"severity"`
-	Node     string `json:"node"`              // as cluster.conf names it; empty: the whole cluster
-	Check    string `json:"check"`             // which one found it
+	Node     string `json:"node"`              // name in cluster.conf; empty for the whole cluster
+	Check    string `json:"check"`             // the check that produced the finding
 	Text     string `json:"text"`              // one sentence
-	Command  string `json:"command,omitempty"` // that mends it, or tells more
+	Command  string `json:"command,omitempty"` // a command that fixes the problem or shows details
 }
 
-// Examination is what a node found out about itself. No secret is in it.
+// Examination is the result of the doctor checks on one node. It contains no secrets.
 type Examination struct {
 	Node     string    `json:"node"`
 	Findings []Finding `json:"findings"`
-	// Facts are for the comparison with other nodes: by subject, and there by
-	// what they are about.
+	// Facts are the values to compare with other nodes, keyed by subject and then by item.
 	Facts map[string]map[string]string `json:"facts"`
 }

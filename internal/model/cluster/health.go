@@ -6,18 +6,19 @@ import "slices"
 type Need struct {
 	Kind NeedKind
 	Name string `json:",omitempty"`
-	// ReadOnly marks the mount of a VM that has no writable disk there, but perhaps an ISO image,
-	// a backing file or a shared directory. A read-only mount meets such a need.
+	// ReadOnly marks a mount on which the VM has no writable disk, only for example an ISO image, a
+	// backing file or a shared directory. A read-only mount meets such a need.
 	ReadOnly bool `json:",omitempty"`
 }
 
 // Object returns the need without ReadOnly, so that it identifies only what is needed.
 func (n Need) Object() Need { return Need{Kind: n.Kind, Name: n.Name} }
 
-// NeedKind classifies a Need. Package readiness has further kinds, which no decision tells apart.
+// NeedKind classifies a Need. Package readiness defines more kinds, which the resource manager treats
+// alike.
 type NeedKind string
 
-// The kinds of needs that decisions tell apart.
+// The kinds of needs that the resource manager distinguishes.
 const (
 	NeedMount      NeedKind = "mount"       // a file system, by its mount point
 	NeedDevice     NeedKind = "device"      // a block device, or the group that it belongs to
@@ -50,7 +51,7 @@ const (
 	Unchecked        Severity = "unchecked" // no check exists for this kind of need
 )
 
-// Replicated reports whether decisions depend on problems of this severity.
+// Replicated reports whether problems of this severity are replicated, because decisions depend on them.
 func (s Severity) Replicated() bool {
 	return s == Hung || s == Failing || s == Blocker || s == StartBlocker || s == Unshared
 }
@@ -59,8 +60,8 @@ func (s Severity) Replicated() bool {
 type Problem struct {
 	Need     Need
 	Severity Severity
-	Text     string   // names the object, but neither the VM nor the node; no rule reads it
-	Services []string `json:",omitempty"` // the affected VMs, sorted; empty: all VMs
+	Text     string   // names the object, but neither the VM nor the node; for display only
+	Services []string `json:",omitempty"` // the affected VMs, sorted; empty means all VMs
 }
 
 // Affects reports whether the problem concerns a VM.
@@ -76,14 +77,15 @@ type NodeHealth struct {
 	Hooks bool `json:",omitempty"`
 }
 
-// Equal reports whether two reports say the same.
+// Equal reports whether two reports are identical.
 func (h NodeHealth) Equal(other NodeHealth) bool {
 	return h.Hooks == other.Hooks && slices.EqualFunc(h.Problems, other.Problems, func(a, b Problem) bool {
 		return a.Need == b.Need && a.Severity == b.Severity && a.Text == b.Text && slices.Equal(a.Services, b.Services)
 	})
 }
 
-// Fault says why a VM that libvirt has started does not work. The empty value means that it does.
+// Fault is the reason why a VM that libvirt has started does not work. The empty value means that the VM
+// works.
 type Fault string
 
 // The faults of a started VM.
@@ -91,6 +93,6 @@ const (
 	FaultIO       Fault = "io"       // paused by an I/O error
 	FaultFull     Fault = "full"     // paused because its storage is full
 	FaultWatchdog Fault = "watchdog" // paused by its watchdog device
-	FaultPaused   Fault = "paused"   // paused for another reason that nobody asked for
+	FaultPaused   Fault = "paused"   // paused unexpectedly for any other reason
 	FaultDead     Fault = "dead"     // its QEMU process is gone, and libvirtd has not confirmed that
 )

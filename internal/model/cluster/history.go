@@ -2,27 +2,27 @@ package cluster
 
 import "strings"
 
-// Entry is one thing that was done, or refused, or failed: a line of clustat
-// --history.
+// Entry records one operation that completed, failed or was refused. It is one line of clustat --history.
 type Entry struct {
-	Began   int64  `json:"began"` // milliseconds since the epoch, as Ended
+	Began   int64  `json:"began"` // Began and Ended are in milliseconds since the epoch
 	Ended   int64  `json:"ended"`
-	Service string `json:"service,omitempty"` // full name; empty: a matter of a node or of the cluster
-	// What was done: a verb of clusvcadm, or another of the words that clustat(8) lists.
+	Service string `json:"service,omitempty"` // full name; empty if the entry concerns a node or the cluster
+	// What is the operation: a clusvcadm verb, or one of the other terms that clustat(8) lists.
 	What   string `json:"what"`
-	By     string `json:"by,omitempty"` // the user and node that asked for it, e.g. root@node1; empty: cmand itself
+	By     string `json:"by,omitempty"` // the requesting user and node, e.g. root@node1; empty if cmand initiated it
 	From   NodeID `json:"from,omitempty"`
-	To     NodeID `json:"to,omitempty"` // fence: the victim
+	To     NodeID `json:"to,omitempty"` // for fencing, the fenced node
 	Result Result `json:"result"`
-	Reason string `json:"reason,omitempty"` // why it was done, and what went wrong
-	// NodeName is the name that To had, in an entry about a node. It outlasts the node's removal.
+	Reason string `json:"reason,omitempty"` // why the operation ran, and what went wrong
+	// NodeName is the name of node To, in an entry about a node. It stays available after the node is
+	// removed from the cluster.
 	NodeName string `json:"node_name,omitempty"`
-	// Failure is what has failed meanwhile of a service, the latest; nil: nothing.
+	// Failure is the latest resource failure of the service during the operation, or nil.
 	Failure *ResourceFailure `json:"failure,omitempty"`
 }
 
-// FencedBy is the original's word for what fenced the node that a fence entry is about:
-// agent, external for fence_node, or override for an administrator's word.
+// FencedBy returns the RHCS term for how the node of a fence entry was fenced: "agent", "external" for
+// fence_node, or "override" for an administrator's acknowledgement.
 func (e Entry) FencedBy() string {
 	switch {
 	case e.By == "":
@@ -33,18 +33,18 @@ func (e Entry) FencedBy() string {
 	return "override"
 }
 
-// Candidate is what speaks for and against running a service on a node.
+// Candidate rates a node as a target for a service.
 type Candidate struct {
 	Node   NodeID `json:"node"`
 	Score  string `json:"score"`            // illegal, good, better, best (rgmanager, "Failover domains and choice of node")
-	Reason string `json:"reason,omitempty"` // why it is not better, or why it is not possible
+	Reason string `json:"reason,omitempty"` // why the score is not higher, or why the node is ineligible
 }
 
-// DryRun is what a request would lead to, if all goes well.
+// DryRun is the predicted outcome of a request, assuming that nothing fails.
 type DryRun struct {
-	Steps      []string    `json:"steps"` // in order, for people: what would be done where
+	Steps      []string    `json:"steps"` // descriptions of the planned steps and their nodes, in order
 	Candidates []Candidate `json:"candidates,omitempty"`
-	Problem    string      `json:"problem,omitempty"`   // what stands against it, in words
+	Problem    string      `json:"problem,omitempty"`   // why the request cannot be carried out
 	Warnings   []string    `json:"warnings,omitempty"`  // from the readiness check; they do not affect the result
 	NotReady   bool        `json:"not_ready,omitempty"` // a step is predicted to fail; the real request would still try it
 }

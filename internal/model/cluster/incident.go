@@ -12,8 +12,8 @@ type IncidentKind string
 // The kinds of incidents. Only IncidentDown states that the service is not running.
 const (
 	IncidentDown     IncidentKind = "down"
-	IncidentBlocked  IncidentKind = "blocked"  // it may still be running on a node that does not report
-	IncidentFailed   IncidentKind = "failed"   // it failed to stop
+	IncidentBlocked  IncidentKind = "blocked"  // the service may still be running on a node that does not report
+	IncidentFailed   IncidentKind = "failed"   // the service failed to stop
 	IncidentImpaired IncidentKind = "impaired" // a VM is paused, restarts in a loop, or has lost its storage or network
 	IncidentDegraded IncidentKind = "degraded" // a non-critical resource failed
 )

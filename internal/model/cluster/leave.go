@@ -5,10 +5,11 @@ import (
 	"strings"
 )
 
-// StoppingNotice explains Manager.Stopping.
+// StoppingNotice is the message for administrators while Manager.Stopping is set.
 const StoppingNotice = "the cluster is stopping its services, because a planned stop of nodes ends its quorum"
 
-// LeaveNotice says which services stop if cmand is stopped on a node. It is empty if none does.
+// LeaveNotice returns a message that lists the services that will stop if cmand is stopped on node id. It
+// returns "" if no service will stop.
 func (st Status) LeaveNotice(id NodeID) string {
 	needed, alone := false, true
 	for _, m := range st.Members {
@@ -34,8 +35,8 @@ func (st Status) LeaveNotice(id NodeID) string {
 	return fmt.Sprintf("These services will be stopped on %s, and restarted on another node where possible: %s", node, list)
 }
 
-// StopAllNotice says which services stop with the whole cluster, which guests do not, and which nodes
-// the stop does not reach. Each sentence ends its line.
+// StopAllNotice returns a message that lists the services that stop with the whole cluster, the guests
+// that keep running, and the nodes that the stop does not reach. Each list is one newline-terminated line.
 func (st Status) StopAllNotice() (notice string) {
 	var stopped, left, unfenced, absent []string
 	for _, s := range st.Services {

@@ -5,10 +5,10 @@ import (
 	"time"
 )
 
-// ErrMigrationAborted is the cause with which an administrator cancels a migration.
+// ErrMigrationAborted is the cancellation cause of a migration that an administrator has aborted.
 var ErrMigrationAborted = errors.New("aborted")
 
-// Progress is one reading of a running migration.
+// Progress is one sample of the statistics of a running migration.
 type Progress struct {
 	Total     uint64  `json:"total"`                // bytes
 	Processed uint64  `json:"processed"`            // bytes
@@ -16,7 +16,7 @@ type Progress struct {
 	Rate      float64 `json:"rate"`                 // bytes per second
 	Downtime  float64 `json:"downtime"`             // seconds the guest was or will be paused
 	DirtyRate float64 `json:"dirty_rate,omitempty"` // bytes per second that the guest changes; known from the second pass
-	Pass      uint64  `json:"pass,omitempty"`       // over the guest's memory, from 1
+	Pass      uint64  `json:"pass,omitempty"`       // number of the current pass over the guest's memory, starting at 1
 	Throttle  int     `json:"throttle,omitempty"`   // percent of the guest's CPU time that auto-converge withholds
 }
 

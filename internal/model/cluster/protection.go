@@ -32,7 +32,7 @@ type RiskKind string
 const (
 	RiskQuorum     RiskKind = "quorum"
 	RiskFencing    RiskKind = "fencing"
-	RiskSuspended  RiskKind = "suspended" // by a freeze, the lock or maintenance mode
+	RiskSuspended  RiskKind = "suspended" // failover is suspended by a freeze, the lock or maintenance mode
 	RiskMemory     RiskKind = "memory"
 	RiskOvercommit RiskKind = "overcommit" // the default policy starts the VM although it does not fit
 	RiskUnshared   RiskKind = "unshared"   // the VM restarts on another copy of a local disk
@@ -66,7 +66,7 @@ func (p Protection) Unprotected() []string {
 	return slices.Compact(names)
 }
 
-// Summary answers in one sentence whether every service is protected.
+// Summary returns one sentence that states whether every service is protected.
 func (p Protection) Summary() string {
 	switch {
 	case len(p.Risks) > 0:

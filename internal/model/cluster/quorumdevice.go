@@ -11,10 +11,10 @@ type QuorumDevice struct {
 	Kind     string         `json:"kind"`
 	Name     string         `json:"name"`
 	Votes    int            `json:"votes"`             // as configured
-	Running  bool           `json:"running"`           // its local process responds
-	Voting   bool           `json:"voting"`            // this node counts its votes
-	Since    int64          `json:"since"`             // when it registered, in Unix seconds; 0: it has not
-	Problem  string         `json:"problem,omitempty"` // why it does not vote, or is about to stop voting
+	Running  bool           `json:"running"`           // the device's daemon on this node responds
+	Voting   bool           `json:"voting"`            // this node counts the device's votes
+	Since    int64          `json:"since"`             // when the device registered, in Unix seconds; 0 if it has not
+	Problem  string         `json:"problem,omitempty"` // why the device does not vote, or is about to stop voting
 	Decision *SplitDecision `json:"decision,omitempty"`
 	Disk     *DiskStatus    `json:"disk,omitempty"`
 }
@@ -29,9 +29,9 @@ type SplitDecision struct {
 
 // DiskStatus is the part of QuorumDevice that only a quorum disk has.
 type DiskStatus struct {
-	Path       string            `json:"path"`    // empty: not found
+	Path       string            `json:"path"`    // empty if the disk was not found
 	State      string            `json:"state"`   // None, Initializing, Running or Master
-	Master     NodeID            `json:"master"`  // 0: none
+	Master     NodeID            `json:"master"`  // 0 if there is no master
 	Visible    NodeIDs           `json:"visible"` // nodes with a heartbeat and a sufficient score
 	Score      int               `json:"score"`
 	MinScore   int               `json:"min_score"`
@@ -39,7 +39,8 @@ type DiskStatus struct {
 	Heuristics []HeuristicStatus `json:"heuristics,omitempty"` // in the order of cluster.conf
 	Latency    int64             `json:"latency_ms"`           // I/O time of the last heartbeat
 	Errors     int               `json:"errors"`               // failed heartbeats since the process started
-	Unused     bool              `json:"unused,omitempty"`     // it has never worked, and the node casts its vote as two_node would
+	// Unused is set if the disk has never worked, so that the node votes as with two_node.
+	Unused bool `json:"unused,omitempty"`
 }
 
 // HeuristicStatus is the state of one <heuristic>. It omits the program, which may hold secrets.

@@ -1,7 +1,6 @@
 package cluster
 
-// Release is a release of Red Hat Cluster Suite whose forms and words a
-// command takes on.
+// Release is a release of Red Hat Cluster Suite whose output formats and messages a command emulates.
 type Release int
 
 const (
@@ -10,8 +9,8 @@ const (
 	Release2                   // the 2.x line of July 2008: RHEL 5
 )
 
-// ReleaseOf reads RHCS_COMPAT, which names a release of RHEL: `6.0`, `5` or `5.2`.
-// Anything else is 3.1.8.
+// ReleaseOf parses the value of RHCS_COMPAT, which names a RHEL release: `6.0`, `5` or `5.2`. Any other
+// value selects 3.1.8.
 func ReleaseOf(compat string) Release {
 	switch compat {
 	case "6.0":
@@ -22,8 +21,8 @@ func ReleaseOf(compat string) Release {
 	return Release318
 }
 
-// Words are result's in release r, which knew fewer of them the older it is
-// (clusvcadm, "Result line and result codes").
+// Words returns the text that release r printed for result. Older releases knew fewer results and printed
+// "Unknown" for the others (clusvcadm, "Result line and result codes").
 func (r Release) Words(result Result) string {
 	last := Warning
 	switch r {

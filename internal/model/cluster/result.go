@@ -1,32 +1,32 @@
 package cluster
 
-// Result answers a request, with rgmanager's codes. 0 is success, negative
-// values are refusals and failures (clusvcadm, "Result line and result codes").
+// Result is the outcome of a request, as an rgmanager result code. 0 is success, and negative values are
+// refusals and failures (clusvcadm, "Result line and result codes").
 type Result int
 
 const (
 	Success           Result = 0
 	Yes               Result = 1
 	No                Result = 2
-	Failure           Result = -1  // start or stop failed, or not allowed here
-	Aborted           Result = -2  // its stop failed; it is "failed" now
-	Forward           Result = -3  // not mastered locally
+	Failure           Result = -1  // the start or stop failed, or is not allowed on this node
+	Aborted           Result = -2  // the service failed to stop and is in state Failed
+	Forward           Result = -3  // another node is responsible for the service
 	NoService         Result = -4  // unknown name
-	Deadlock          Result = -5  // a relocation of it is in progress
-	TryAgain          Result = -6  // locked, or in a state of passage
-	DependencyRule    Result = -7  // depend not met, exclusive conflict, domain
-	InvalidOperation  Result = -8  // not possible in this state or for this type
+	Deadlock          Result = -5  // the service is being relocated
+	TryAgain          Result = -6  // services are locked, or the service is in a transitional state
+	DependencyRule    Result = -7  // unmet dependency, exclusive conflict or failover domain rule
+	InvalidOperation  Result = -8  // not possible in the service's state or for its type
 	NoQuorum          Result = -9  //
-	AlreadyRunning    Result = -10 // exit status 0
+	AlreadyRunning    Result = -10 // clusvcadm exits with status 0
 	FrozenService     Result = -11 //
 	TargetDead        Result = -12 //
 	FencePending      Result = -13 //
 	ScriptError       Result = -14 //
 	NotRunnable       Result = -15 //
 	ExclusiveConflict Result = -16 //
-	RunsOnOriginal    Result = -17 // relocation or migration failed, runs at home
-	Denied            Result = -18 // the caller has not the right
-	Warning           Result = -19 // disabled, but something was left behind
+	RunsOnOriginal    Result = -17 // relocation or migration failed; the service runs on its original owner
+	Denied            Result = -18 // the caller lacks permission
+	Warning           Result = -19 // completed with a problem, such as a disable that left something behind
 )
 
 var resultWords = map[Result]string{
@@ -54,7 +54,7 @@ var resultWords = map[Result]string{
 	Warning:           "Warning; see system logs",
 }
 
-// String is the text that clusvcadm prints; "Unknown" for any other number.
+// String returns the text that clusvcadm prints, or "Unknown" for an undefined result.
 func (r Result) String() string {
 	if s, ok := resultWords[r]; ok {
 		return s
@@ -62,7 +62,7 @@ func (r Result) String() string {
 	return "Unknown"
 }
 
-// ExitStatus is what clusvcadm returns to the shell, 0 to 255.
+// ExitStatus returns the exit status of clusvcadm for the result, 0 to 255.
 func (r Result) ExitStatus() int {
 	if r == AlreadyRunning {
 		return 0

@@ -11,10 +11,10 @@ const (
 	Starting                         // being started on the owner
 	Started                          // runs on the owner
 	Stopping                         // being stopped on the owner
-	Failed                           // its stop failed: only disable helps
-	Uninitialized                    // never evaluated yet
+	Failed                           // failed to stop; only a disable clears this state
+	Uninitialized                    // not evaluated yet
 	Checking                         // not used
-	Recoverable                      // failed, or its node did: being stopped or fenced
+	Recoverable                      // the service or its node failed; a stop or fencing is in progress
 	Recovering                       // known to be stopped, about to be restarted
 	Disabled                         // off until enabled
 	Migrating                        // RHEL 5 only
@@ -23,7 +23,7 @@ const (
 var stateWords = [...]string{"stopped", "starting", "started", "stopping", "failed", "uninitialized",
 	"checking", "recoverable", "recovering", "disabled", "migrating"}
 
-// String is the word that clustat prints; "Unknown" for any other number.
+// String returns the name that clustat prints, or "Unknown" for an undefined state.
 func (s State) String() string {
 	if i := int(s - Stopped); i >= 0 && i < len(stateWords) {
 		return stateWords[i]
@@ -35,7 +35,7 @@ func (s State) String() string {
 type Flags uint32
 
 const (
-	Frozen  Flags = 1 << iota // clusvcadm -Z: nothing is done to it
+	Frozen  Flags = 1 << iota // clusvcadm -Z: monitoring and failover are suspended
 	Partial                   // a non-critical resource is stopped
 )
 

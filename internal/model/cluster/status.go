@@ -2,26 +2,27 @@ package cluster
 
 import "slices"
 
-// Status is all that clustat shows, as one node's cmand sees it. It travels
-// as the answer to GET /v1/status.
+// Status is everything that clustat shows, as one node's cmand sees it. It is the response to GET
+// /v1/status.
 type Status struct {
-	Cluster  Info      `json:"cluster"`
-	Local    NodeID    `json:"local"`
-	Quorate  bool      `json:"quorate"`
-	Members  []Member  `json:"members"`  // in cluster.conf's order, then what else the ring knows; nil: no list to be had
-	Services []Service `json:"services"` // in cluster.conf's order
+	Cluster Info   `json:"cluster"`
+	Local   NodeID `json:"local"`
+	Quorate bool   `json:"quorate"`
+	// Members lists the nodes in cluster.conf order, followed by other nodes that corosync knows. It is
+	// nil if no list is available.
+	Members  []Member  `json:"members"`
+	Services []Service `json:"services"` // in cluster.conf order
 
-	// Age is how long ago the node last heard itself through the ring,
-	// milliseconds: the status is of that time. It is some seconds while all
-	// is well; when it is too long Manager refuses with TryAgain.
+	// Age is the age of the status in milliseconds: the time since this node last received one of its own
+	// messages through corosync. A few seconds are normal. If the status is too old, the refusals in
+	// Manager are TryAgain.
 	Age int64 `json:"age"`
 
-	// ConfigReadable is false when cmand runs with a configuration that it
-	// could not read again; clustat then lists members as the ring knows them.
+	// ConfigReadable is false if cmand could not reread the configuration that it runs with. clustat then
+	// lists the members that corosync knows.
 	ConfigReadable bool `json:"config_readable"`
-	// Manager says whether the resource manager answers. Refusals are
-	// Success when it does; NoQuorum, Denied, or TryAgain when the picture is too
-	// old, when it does not.
+	// Manager reports whether the resource manager accepts queries. If it does, both refusal fields are
+	// Success. Otherwise they are NoQuorum, Denied, or TryAgain if the status is too old.
 	Manager Manager `json:"manager"`
 	// Fencing lists the nodes that are being fenced, sorted by id.
 	Fencing []Fencing `json:"fencing,omitempty"`
@@ -31,15 +32,15 @@ type Status struct {
 	Device *QuorumDevice `json:"quorum_device,omitempty"`
 }
 
-// Info names the cluster.
+// Info identifies the cluster.
 type Info struct {
 	Name          string `json:"name"`
-	ID            uint32 `json:"id"`         // cluster id, from the name (cman, "Cluster id")
-	Generation    uint64 `json:"generation"` // sequence number of the current ring
+	ID            uint32 `json:"id"`         // cluster ID, derived from the name (cman, "Cluster id")
+	Generation    uint64 `json:"generation"` // sequence number of the current corosync membership
 	ConfigVersion int    `json:"config_version"`
 }
 
-// Manager is the resource manager's readiness.
+// Manager is the state of the resource manager.
 type Manager struct {
 	Running        bool   `json:"running"`
 	ServiceRefusal Result `json:"service_refusal"`
@@ -47,13 +48,13 @@ type Manager struct {
 	Locked         bool   `json:"locked,omitempty"` // clusvcadm -l: nothing is started
 	// Maintenance is set by clusvcadm --maintenance.
 	Maintenance Maintenance `json:"maintenance,omitempty"`
-	// Stopping: nodes are leaving, and the others would have no quorum without them.
+	// Stopping is set while nodes are leaving and the remaining nodes would have no quorum without them.
 	Stopping bool `json:"stopping,omitempty"`
-	// MixedReleases: a member runs an older release than this node.
+	// MixedReleases is set if a member runs an older release than this node.
 	MixedReleases bool `json:"mixed_releases,omitempty"`
 }
 
-// NodeName returns a member's name, or unknown.
+// NodeName returns the name of node id, or the argument unknown if the node is not listed.
 func (st Status) NodeName(id NodeID, unknown string) string {
 	for _, m := range st.Members {
 		if m.ID == id && !m.QuorumDevice {
@@ -71,7 +72,7 @@ func (st Status) Member(id NodeID) Member {
 	return Member{}
 }
 
-// Service returns the service of that full name. One that is not there has only its name.
+// Service returns the service with the given full name. If there is none, only Name is set in the result.
 func (st Status) Service(name string) Service {
 	if i := slices.IndexFunc(st.Services, func(s Service) bool { return s.Name == name }); i >= 0 {
 		return st.Services[i]
@@ -84,16 +85,18 @@ type Member struct {
 	Name         string `json:"name"`
 	ID           NodeID `json:"id"`
 	Configured   bool   `json:"configured"`             // in cluster.conf
-	Known        bool   `json:"known"`                  // the ring knows or knew it
-	Online       bool   `json:"online"`                 // in the ring now
+	Known        bool   `json:"known"`                  // corosync knows the node, or knew it earlier
+	Online       bool   `json:"online"`                 // in the current corosync membership
 	Local        bool   `json:"local"`                  //
-	Manager      bool   `json:"manager"`                // its cmand is up
+	Manager      bool   `json:"manager"`                // the node's cmand is running
 	Master       bool   `json:"master"`                 // event master (central processing)
 	QuorumDevice bool   `json:"quorum_device"`          //
 	Drained      bool   `json:"drained,omitempty"`      // clusvcadm --drain: nothing is started there
-	ClockOffset  *int64 `json:"clock_offset,omitempty"` // its clock less most members' clocks, ms; nil: not known
-	Problem      string `json:"problem,omitempty"`      // why it is given nothing though its cmand is up, such as a failed unfencing
-	// NeededForQuorum: the other members would stop their services if this one left.
+	ClockOffset  *int64 `json:"clock_offset,omitempty"` // offset from the clock of most members, in ms; nil if unknown
+	// Problem explains why the node gets no services although its cmand is running, such as failed
+	// unfencing.
+	Problem string `json:"problem,omitempty"`
+	// NeededForQuorum is set if the other members would stop their services when this one left.
 	NeededForQuorum bool `json:"needed_for_quorum,omitempty"`
 	// Storage is nil if the node uses no shared storage or its cmand is down.
 	Storage *Storage `json:"storage,omitempty"`
@@ -103,24 +106,24 @@ type Member struct {
 
 // Service is one line of clustat's service table.
 type Service struct {
-	Name           string `json:"name"`  // with its type: vm:web
-	State          State  `json:"state"` // number
+	Name           string `json:"name"`  // including the type, e.g. vm:web
+	State          State  `json:"state"` // encoded as a number
 	Flags          Flags  `json:"flags"`
-	Owner          NodeID `json:"owner"`      // 0: none
-	LastOwner      NodeID `json:"last_owner"` // 0: none
+	Owner          NodeID `json:"owner"`      // 0 if none
+	LastOwner      NodeID `json:"last_owner"` // 0 if none
 	Restarts       int    `json:"restarts"`
-	LastTransition int64  `json:"last_transition"` // seconds since the epoch, 0: never
-	// Failure is the latest since it was last started for another reason than a
-	// recovery; nil: none.
+	LastTransition int64  `json:"last_transition"` // seconds since the epoch; 0 means never
+	// Failure is the latest failure of the service, or nil. A start clears it, unless the start is a
+	// recovery or a retry.
 	Failure     *ResourceFailure `json:"failure,omitempty"`
-	Manual      bool             `json:"manual,omitempty"`       // its autostart is 0
-	MaxRestarts int              `json:"max_restarts,omitempty"` // on one node, before it is relocated; 0: no limit
+	Manual      bool             `json:"manual,omitempty"`       // autostart is 0
+	MaxRestarts int              `json:"max_restarts,omitempty"` // restarts in place before relocation; 0 is unlimited
 	// Incident is set while the service should run and is not known to be running completely.
 	Incident *Incident `json:"incident,omitempty"`
 	// Record is the replication status of a VM's record; nil if there is none.
 	Record *RecordStatus `json:"record,omitempty"`
-	// DuplicateOn is set when the VM was seen on several nodes at once: on all
-	// of these. Until that is cleared it is neither started nor migrated.
+	// DuplicateOn lists the nodes on which the VM was found active at the same time (split brain). Until
+	// the condition is cleared, the VM is neither started nor migrated.
 	DuplicateOn NodeIDs `json:"seen,omitempty"`
 	// NoFailoverTarget is set for a started VM that no other node could start now. It is
 	// never set if cluster.conf allows the VM on one node only.
@@ -149,12 +152,11 @@ type NotReady struct {
 // Fencing is one node that is waiting to be fenced or being fenced.
 type Fencing struct {
 	Node      NodeID `json:"node"`
-	By        NodeID `json:"by"`       // the member that does it; 0: waiting
+	By        NodeID `json:"by"`       // the member that is fencing the node; 0 while waiting
 	Since     int64  `json:"since"`    // seconds since the epoch
-	Attempts  int    `json:"attempts"` // finished, all failed
+	Attempts  int    `json:"attempts"` // number of completed attempts, all of which failed
 	LastError string `json:"last_error,omitempty"`
-	// Tried are the attempts of the latest round, in their order, across methods
-	// and members.
+	// Tried lists the attempts of the latest round in chronological order, across all methods and members.
 	Tried []Attempt `json:"tried,omitempty"`
 }
 

@@ -1,15 +1,15 @@
 package cluster
 
-// Tally is the count of votes, as the ring itself makes it.
+// Tally is the vote count as corosync reports it.
 type Tally struct {
 	Expected int  // votes of all nodes
-	Total    int  // of the nodes in the ring and the quorum device
-	Quorum   int  // votes needed
+	Total    int  // votes of the online nodes and the quorum device
+	Quorum   int  // votes needed for quorum
 	Quorate  bool //
-	TwoNode  bool // two nodes, of which one is enough
-	// Nodes are the votes of the nodes that the ring has seen; nil: not known.
+	TwoNode  bool // two_node mode: one of the two nodes is enough for quorum
+	// Nodes holds the votes of each node that corosync has seen. It is nil if they are unknown.
 	Nodes map[NodeID]int
-	// Links says of other nodes whether this one hears them, on each link; those of which
-	// the ring does not say it are missing.
+	// Links reports, for each other node and each link, whether this node can reach that node. Nodes for
+	// which corosync reports no link status are omitted.
 	Links map[NodeID][]bool
 }

@@ -1,7 +1,7 @@
 package cluster
 
-// Verb is what an administrator asks of a service, of a node or of the whole
-// cluster: the action of a clusvcadm option (clusvcadm, "Options").
+// Verb is an operation that an administrator requests for a service, a node or the whole cluster. Each
+// verb corresponds to a clusvcadm option (clusvcadm, "Options").
 type Verb string
 
 const (
@@ -14,10 +14,10 @@ const (
 	Freeze     Verb = "freeze"
 	Unfreeze   Verb = "unfreeze"
 	Convalesce Verb = "convalesce"
-	Lock       Verb = "lock"    // the whole cluster, no service
-	Unlock     Verb = "unlock"  // the whole cluster, no service
-	Drain      Verb = "drain"   // a node: its services move away, none is started there
-	Undrain    Verb = "undrain" // a node: it is used again, and its services move back
+	Lock       Verb = "lock"    // applies to the whole cluster
+	Unlock     Verb = "unlock"  // applies to the whole cluster
+	Drain      Verb = "drain"   // moves all services off a node and prevents starts on it
+	Undrain    Verb = "undrain" // returns a node to service; its services move back
 
 	MaintenanceOn  Verb = "maintenance-on"
 	MaintenanceOff Verb = "maintenance-off"
@@ -38,7 +38,7 @@ const (
 type VerbInfo struct {
 	Verb   Verb
 	Scope  Scope
-	Option string // of clusvcadm
+	Option string // the clusvcadm option
 	Target bool   // the service verb accepts a destination node
 	Help   string
 }

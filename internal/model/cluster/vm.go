@@ -4,39 +4,40 @@ package cluster
 type VM struct {
 	Name    string `json:"name"`
 	UUID    string `json:"uuid"`
-	Running bool   `json:"running"` // a QEMU process exists for it: running, paused, blocked, crashed but kept
+	Running bool   `json:"running"` // a QEMU process exists: running, paused, blocked, or crashed and preserved
 	State   string `json:"state"`   // as virsh domstate prints it: running, idle, paused, in shutdown, shut off, crashed, pmsuspended
 	Reason  string `json:"reason"`  // as virsh domstate --reason prints it, e.g. booted, migrated, shutdown, crashed, I/O error
 	// Defined is false for a transient domain.
 	Defined bool `json:"defined,omitempty"`
-	// Revision changes whenever the VM's state on this node may have changed. Only listings set it.
+	// Revision changes whenever the VM's state on this node may have changed. It is set only when VMs are
+	// listed.
 	Revision uint64 `json:"-"`
 }
 
-// VMEvent says that a machine's state changed on this node. It carries
-// the state after the change.
+// VMEvent reports that the state of a VM changed on this node. It carries the new state.
 type VMEvent struct {
 	VM      VM
-	Refresh bool // no machine: changes may have been missed, list them all again
-	// FilesOnly reports a change in the VM's files. VM has only its name.
+	Refresh bool // changes may have been missed, so all VMs must be listed again; VM is empty
+	// FilesOnly is set if only the VM's files have changed. VM then holds only the name.
 	FilesOnly bool
 }
 
-// Health is what a status check found out about a machine, or a service.
+// Health is the result of a status check of a VM or a service.
 type Health struct {
-	OK bool // it is there: leave it alone
-	// Detail says why it is not OK; with OK, what an administrator should see
-	// to nevertheless, e.g. "paused, I/O error". It begins with libvirt's words
-	// for the state and its reason. Empty: all is well.
+	OK bool // the VM or service is active and needs no recovery
+	// Detail explains why OK is false. If OK is true, it describes a condition that still needs an
+	// administrator's attention, e.g. "paused, I/O error". It begins with libvirt's terms for the state
+	// and its reason. It is empty if there is no problem.
 	Detail string
 	// Fault is set for a VM that exists but does not work. Detail describes it.
 	Fault Fault
-	// ProgramFailed: the VM runs, and is not OK only because its status_program failed.
+	// ProgramFailed is set if the VM is running and OK is false only because its status_program failed.
 	ProgramFailed bool
-	// Failure is what has failed when it is not OK, or has just become Partial; nil: Detail says it.
+	// Failure identifies the failed resource if OK is false or the service has just become Partial. If it
+	// is nil, Detail describes the failure.
 	Failure *ResourceFailure
-	// Partial says that resources of a service were given up that are not critical.
+	// Partial is set if non-critical resources of the service have failed and remain stopped.
 	Partial bool
-	// FailedResources names those resources, separated by commas.
+	// FailedResources names the failed non-critical resources, separated by commas.
 	FailedResources string
 }

@@ -5,10 +5,10 @@ import "cmp"
 // RecordVersion identifies one generation of a VM record (package vmrecord). The zero
 // value means that there is no record.
 type RecordVersion struct {
-	// Term increases when the record gets another Holder, and with the first work of each quorum.
-	// It is 0 until the VM first runs or is edited.
-	// It outranks Generation, because a node that is about to be fenced can still produce
-	// generations that the survivors never see.
+	// Term increases when the record gets another Holder, and with the first change under each new quorum
+	// that shows the VM to be in use. It is 0 until the VM first runs or is edited. It takes precedence
+	// over Generation, because a node that is about to be fenced can still produce generations that the
+	// surviving nodes never see.
 	Term       uint64 `json:",omitempty"`
 	Generation uint64
 	Hash       string
@@ -41,14 +41,14 @@ type RecordStatus struct {
 // Current reports whether every member has stored the current state of the VM.
 func (s RecordStatus) Current() bool { return len(s.Behind) == 0 && s.Problem == "" }
 
-// RecordRole says what one node may do with the record of a VM.
+// RecordRole describes what one node may do with the record of a VM.
 type RecordRole struct {
-	Version   RecordVersion // the newest
+	Version   RecordVersion // the newest version in the cluster
 	Holder    bool          // the VM runs on the node, or was last run or edited there
 	SoleOwner bool          // the VM may be running on the node and on no other
 	Editable  bool          // an edit on any node takes effect
 	Quiet     bool          // no operation on the VM is in progress
 	Disabled  bool          // the service is disabled
-	// HolderAbsent is set for a disabled VM whose newest generation is from no member.
+	// HolderAbsent is set for a disabled VM if the holder of its newest generation is not a member.
 	HolderAbsent bool
 }
