@@ -8,15 +8,14 @@ import (
 	"github.com/beevik/etree"
 )
 
-// shortToken is the least token that a host with something to do does not miss
-// now and then.
+// shortToken is the shortest token timeout that a busy host meets reliably.
 const shortToken = time.Second
 
-// LongFenceDelay is the longest plausible delay of fencing. More suggests a wrong unit.
+// LongFenceDelay is the longest plausible fencing delay. A larger value suggests a wrong unit.
 const LongFenceDelay = 10 * time.Minute
 
-// Advice returns what works as it is written and could be better, by place, and
-// what a machine asks for and will not get.
+// Advice returns suggestions and warnings for settings that are valid but could be improved, and warnings
+// for VM settings that will be refused. The result is sorted by position.
 func (d *Document) Advice() Faults {
 	c, _ := d.Config()
 	r := &reader{d: d}
@@ -74,8 +73,8 @@ func (d *Document) Advice() Faults {
 	return r.faults
 }
 
-// FaultAt returns a fault at the first element of that name whose attribute is
-// value; without such an element it has no place.
+// FaultAt returns a fault located at the first element with the given name whose attribute key equals
+// value. If there is no such element, the fault has no position.
 func (d *Document) FaultAt(severity Severity, element, key, value, message string) Fault {
 	d.indexOnce.Do(func() {
 		d.index = map[[3]string]*etree.Element{}
@@ -91,11 +90,11 @@ func (d *Document) FaultAt(severity Severity, element, key, value, message strin
 	return Fault{File: d.file, Severity: severity, Message: message}
 }
 
-// Root is the outermost element, to be read and not changed.
+// Root returns the root element. The caller must not modify it.
 func (d *Document) Root() Element { return Element{&Editor{tree: d.tree}, d.root()} }
 
-// Fault returns a fault at an element's attribute, or at the element itself when
-// key is empty or not there.
+// Fault returns a fault located at attribute key of an element, or at the element itself if key is empty
+// or missing.
 func (d *Document) Fault(severity Severity, at Element, key, message string) Fault {
 	r := &reader{d: d}
 	r.fault(severity, at.e, key, "%s", message)

@@ -32,7 +32,8 @@ var arbiterRule = Rule{Element: "arbiter", In: "cluster", Meaning: "A network ar
 		{"tls", YesNo, "", "yes", "Require TLS with certificates on both sides. cmand arbiter-setup creates them.", Extension},
 	}}
 
-// minArbiterTimeout gives the shortest heartbeat that corosync-qnetd accepts, one second.
+// minArbiterTimeout is the timeout that yields the shortest heartbeat that corosync-qnetd accepts, one
+// second.
 const minArbiterTimeout = 1250 * time.Millisecond
 
 // ValidHost reports whether text is a host name or an IP address.
@@ -49,7 +50,7 @@ func (r *reader) arbiter(root *etree.Element, c *Config) {
 	if e == nil {
 		return
 	}
-	// corosync-qnetd drops a silent node after 1.2 timeouts, which is before the token expires.
+	// corosync-qnetd drops an unreachable node after 1.2 times Timeout, which is before the token expires.
 	a := &Arbiter{Port: 5403, Algorithm: "ffsplit", TieBreaker: "lowest", TLS: true, Votes: 1, Timeout: max(c.Totem.Token*3/4, minArbiterTimeout)}
 	r.text(e, "host", &a.Host)
 	r.number(e, "port", &a.Port)

@@ -9,10 +9,10 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Beside returns what there is to say about the file as the successor of the
-// configuration that is in force: what is in the way of an update, and what that does to
-// each service, a warning where one is removed or restarted. changes are those between
-// the two; st is the cluster's status: without one services are left out.
+// Beside checks d as an update of the active configuration, running. It returns the faults that block the
+// update, and one fault per service change that describes its effect: a warning if the service is removed
+// or restarted, otherwise advice. changes are the differences between the two configurations. st is the
+// cluster status; if it is nil, service changes are omitted.
 func (d *Document) Beside(running *Document, changes []Change, st *cluster.Status) Faults {
 	var faults Faults
 	say := func(severity Severity, element, key, value, format string, args ...any) {
@@ -45,8 +45,9 @@ func (d *Document) Beside(running *Document, changes []Change, st *cluster.Statu
 	return faults
 }
 
-// Consequences returns a function that says what a change does to its service, as that is now.
-// The text is empty if the change is about no service. after is the configuration with the changes.
+// Consequences returns a function that describes the effect of a change on its service, given the
+// service's state in st. The description is empty if the change concerns no service. after is the
+// configuration that includes the changes.
 func Consequences(after *Config, st cluster.Status) func(Change) string {
 	configured, states := after.ServicesByName(), make(map[string]cluster.Service, len(st.Services))
 	for _, s := range st.Services {
@@ -109,7 +110,7 @@ func (c Change) consequence(s *Service, now cluster.Service, st cluster.Status) 
 	return ""
 }
 
-// runs reports whether a service in that state may run on its owner.
+// runs reports whether a service in state s may be running on its owner.
 func runs(s cluster.State) bool {
 	switch s {
 	case cluster.Stopped, cluster.Disabled, cluster.Uninitialized, cluster.Recovering:

@@ -7,8 +7,8 @@ import (
 	"unicode/utf8"
 )
 
-// characterClass describes a character that is invisible or resembles an ASCII one, as
-// text pasted from a PDF or web page contains. It returns "" for any other.
+// characterClass classifies a character that is invisible or resembles an ASCII character. Such characters
+// are common in text pasted from a PDF or web page. It returns "" for any other character.
 func characterClass(c rune) string {
 	switch {
 	case c >= ' ' && c <= '~':
@@ -67,7 +67,7 @@ func characterHint(src string, off int) string {
 	ahead, _, _ := strings.Cut(src[off:min(off+reach, len(src))], "\n")
 	behind := strings.TrimPrefix(src[max(off-reach, 0):off], "\uFEFF")
 	behind = behind[strings.LastIndexByte(behind, '\n')+1:]
-	near := strings.Map(func(c rune) rune { return max(c, ' ') }, ahead+" "+behind) // control characters have their own error
+	near := strings.Map(func(c rune) rune { return max(c, ' ') }, ahead+" "+behind) // control characters are reported separately
 	if found := Misleading(near); found != "" {
 		return "; the line contains " + found
 	}

@@ -8,16 +8,15 @@ import (
 	"strings"
 )
 
-// maxVotes is the most a node may have (cluster.conf, "clusternodes,
-// clusternode, altname").
+// maxVotes is the maximum number of votes of a node (cluster.conf, "clusternodes, clusternode, altname").
 const maxVotes = 255
 
-// transports are the values of <cman transport>; empty: not given.
+// transports are the valid values of <cman transport>. "" means that the attribute is not set.
 var transports = []string{"", "udp", "udpb", "udpu", "rdma"}
 
-// ClusterID derives the cluster id from the name: with hash by the FNV way
-// that the RHEL 6 packages use, else by shift and add as RHEL 5 did (cman,
-// "Cluster id, multicast address, ports, node ids and names").
+// ClusterID derives the cluster ID from the cluster name. If hash is set, it uses the FNV hash of the RHEL
+// 6 packages; otherwise it uses the shift-and-add method of RHEL 5
+// (cman, "Cluster id, multicast address, ports, node ids and names").
 func ClusterID(name string, hash bool) uint32 {
 	if hash {
 		h := fnv.New32a()
@@ -31,9 +30,9 @@ func ClusterID(name string, hash bool) uint32 {
 	return id & 0xffff
 }
 
-// MulticastAddr is the address that the cluster id stands for when <multicast>
-// names none; a second ring uses id+1 (same section). The remainder is by
-// 255, as in the original.
+// MulticastAddr returns the default multicast address for a cluster ID, which applies if <multicast> sets
+// none. A second link uses id+1. The last IPv4 byte is id modulo 255, not 256, as in RHCS. The source is
+// the section cited at ClusterID.
 func MulticastAddr(id uint32, ipv6 bool) netip.Addr {
 	if ipv6 {
 		return netip.AddrFrom16([16]byte{0: 0xff, 1: 0x15,
@@ -42,10 +41,10 @@ func MulticastAddr(id uint32, ipv6 bool) netip.Addr {
 	return netip.AddrFrom4([4]byte{239, 192, byte(id >> 8), byte(id % 255)})
 }
 
-// LocalNode returns the node that a host is, or nil (same section, "Which
-// clusternode am I"). hostname is uname's. addrs holds further names of the
-// host in the order in which they are to be tried: the names that its
-// addresses resolve to, then the addresses themselves as text.
+// LocalNode returns the clusternode that corresponds to a host, or nil. It follows "Which clusternode am
+// I" in the section cited at ClusterID. hostname is the name that uname reports. addrs holds further names
+// of the host in the order in which to try them: first the names that its addresses resolve to, then the
+// addresses themselves as text.
 func (c *Config) LocalNode(hostname string, addrs []string) *Node {
 	short, _, _ := strings.Cut(hostname, ".")
 	for _, name := range []string{hostname, short} {
@@ -74,9 +73,9 @@ func (c *Config) LocalNode(hostname string, addrs []string) *Node {
 	return nil
 }
 
-// Runnable returns why no node can start from the file, nil when one can. The
-// words are those that cman_tool join prints (cman, "Start-up checks and
-// their texts"). A file that is pushed to a cluster must pass too.
+// Runnable returns an error if no node can start with this configuration. The messages are those that
+// cman_tool join prints (cman, "Start-up checks and their texts"). A file that is pushed to a cluster must
+// also pass this check.
 func (c *Config) Runnable() error {
 	switch {
 	case c.Name == "":
@@ -111,7 +110,7 @@ func (c *Config) Runnable() error {
 	return nil
 }
 
-// cmanError makes an error of the original's text, capitals and all.
+// cmanError returns an error with the exact RHCS text, including its capitalization.
 func cmanError(format string, args ...any) error {
 	return fmt.Errorf(format, args...)
 }

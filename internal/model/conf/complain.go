@@ -10,9 +10,9 @@ import (
 	"golang.org/x/text/encoding"
 )
 
-// Complaints are the lines with which libxml2 2.9.14, the reader under the
-// original, refuses the text of file; err is Parse's, printed
-// where libxml2's is not known.
+// Complaints returns the error messages that libxml2 2.9.14, the XML parser of RHCS, prints for the text
+// of file. err is the error from Parse. Its text is returned instead if the libxml2 messages are not
+// known.
 func Complaints(file string, text []byte, err error) string {
 	if bytes.IndexByte(text[:min(4, len(text))], 0) >= 0 { // UTF-16 or UTF-32
 		text = Portable(text)
@@ -28,20 +28,19 @@ func Complaints(file string, text []byte, err error) string {
 	return x.out.String()
 }
 
-// xmlReader goes through a text as libxml2 does and complains where it does.
-// After a complaint it continues as libxml2 does, which is what makes the lines
-// that follow. It builds nothing.
+// xmlReader emulates libxml2's parser in order to report the same errors. It also recovers from each error
+// as libxml2 does, because the recovery determines the subsequent messages. It builds no tree.
 type xmlReader struct {
 	file   string
 	src    string
 	pos    int
-	base   int // what is before it is not shown
+	base   int // text before this offset is not shown in messages
 	line   int
-	open   []xmlTag // from the outermost
+	open   []xmlTag // the open elements, outermost first
 	out    strings.Builder
-	latin1 bool // a byte that is not UTF-8 was complained of
+	latin1 bool // invalid UTF-8 was reported, so the rest is read as ISO-8859-1
 	halted bool
-	count  int // of complaints
+	count  int // number of messages so far
 }
 
 type xmlTag struct {
@@ -71,7 +70,7 @@ func (x *xmlReader) blanks() bool {
 	return x.pos > from
 }
 
-// complain prints a message with the line it is about and a mark below.
+// complain prints an error message, the source line, and a caret under the current position.
 func (x *xmlReader) complain(format string, args ...any) { x.print("error", format, args...) }
 
 func (x *xmlReader) print(level, format string, args ...any) {
@@ -108,8 +107,8 @@ func (x *xmlReader) print(level, format string, args ...any) {
 	x.out.WriteString("^\n")
 }
 
-// char is the width of the character at pos, 0 at the end. Text that is not
-// UTF-8 is complained of once, and is ISO-8859-1 from there on.
+// char returns the character at pos and its width in bytes; the width is 0 at the end of the text. Invalid
+// UTF-8 is reported once, and the rest of the text is then read as ISO-8859-1.
 func (x *xmlReader) char() (rune, int) {
 	b := x.peek(0)
 	switch {
@@ -120,7 +119,7 @@ func (x *xmlReader) char() (rune, int) {
 	}
 	r, n := utf8.DecodeRuneInString(x.src[x.pos:])
 	if r == utf8.RuneError && n == 1 {
-		if len(x.src)-x.pos < 4 { // libxml2 waits for more
+		if len(x.src)-x.pos < 4 { // libxml2 waits for more input
 			return 0, 0
 		}
 		x.latin1 = true
@@ -172,10 +171,10 @@ func (x *xmlReader) document() {
 	}
 }
 
-// externalID is what may follow the name of a document type.
+// externalID matches the external ID that may follow the name in a DOCTYPE.
 var externalID = regexp.MustCompile(`^(SYSTEM|PUBLIC\s+("[^"]*"|'[^']*'))\s+("[^"]*"|'[^']*')`)
 
-// doctype reads a document type. What stands in its brackets is passed over.
+// doctype reads a DOCTYPE declaration. It skips the internal subset in brackets.
 func (x *xmlReader) doctype() {
 	x.skip(len("<!DOCTYPE"))
 	x.blanks()
@@ -195,7 +194,8 @@ func (x *xmlReader) doctype() {
 	x.skip(min(1, len(x.src)-x.pos))
 }
 
-// What is read of the values in an XML declaration; a version needs the dot.
+// These patterns match the part of each XML declaration value that libxml2 consumes. A version without a
+// dot matches, but is then reported as malformed.
 var (
 	versionValue    = regexp.MustCompile(`^[0-9](\.[0-9]*)?`)
 	encodingValue   = regexp.MustCompile(`^[A-Za-z][\w.-]*`)
@@ -230,14 +230,14 @@ func (x *xmlReader) declaration() bool {
 	return true
 }
 
-// needBlank complains unless the declaration ends here or a blank follows.
+// needBlank reports an error unless the declaration ends here or white space follows.
 func (x *xmlReader) needBlank() {
 	if !x.at("?>") && strings.IndexByte(" \t\r\n", x.peek(0)) < 0 {
 		x.complain("Blank needed here")
 	}
 }
 
-// declared reads `word="value"` and reports whether it was there, whole.
+// declared reads `word="value"`. closed reports whether it was present and complete.
 func (x *xmlReader) declared(word string, form *regexp.Regexp) (value string, closed bool) {
 	x.blanks()
 	if !x.at(word) {
@@ -274,21 +274,22 @@ func (x *xmlReader) declared(word string, form *regexp.Regexp) (value string, cl
 	return value, true
 }
 
-// decode reads on in that encoding, and reports whether it can.
+// decode switches to the named encoding for the rest of the text, and reports whether that encoding is
+// supported.
 func (x *xmlReader) decode(name string) bool {
 	from, err := Encoding(name)
 	if err != nil {
 		x.complain("Unsupported encoding %s", name)
 		return false
 	}
-	if from != encoding.Nop { // read, and shown, as UTF-8 from here on
+	if from != encoding.Nop { // convert the rest to UTF-8, for parsing and for display
 		rest, _ := from.NewDecoder().String(x.src[x.pos:]) // invalid bytes are replaced
 		x.src, x.base = x.src[:x.pos]+rest, x.pos
 	}
 	return true
 }
 
-// misc passes over blanks, comments and instructions.
+// misc skips white space, comments and processing instructions.
 func (x *xmlReader) misc() {
 	for {
 		x.blanks()

@@ -66,7 +66,7 @@ func (x *xmlReader) text() {
 			return
 		case x.at("]]>"):
 			here := x.pos
-			x.pos = from // the mark is at the beginning of the text
+			x.pos = from // the caret points to the start of the text
 			x.complain("Sequence ']]>' not allowed in content")
 			x.pos = here
 			x.skip(1)
@@ -80,7 +80,7 @@ func (x *xmlReader) text() {
 	}
 }
 
-// startTag reports whether an element is open now.
+// startTag reads a start tag and reports whether it left an element open.
 func (x *xmlReader) startTag() bool {
 	line := x.line
 	x.skip(1)
@@ -126,7 +126,7 @@ func (x *xmlReader) startTag() bool {
 	return false
 }
 
-// attribute reports false when there was no attribute to read.
+// attribute reads one attribute and returns its name. It reports false if there was no attribute to read.
 func (x *xmlReader) attribute() (string, bool) {
 	key := x.name()
 	if key == "" {
@@ -260,7 +260,7 @@ func (x *xmlReader) comment() {
 	}
 }
 
-// isControl reports whether XML has no such character.
+// isControl reports whether r is a control character that XML does not allow.
 func isControl(r rune) bool { return r < ' ' && r != '\t' && r != '\n' && r != '\r' }
 
 func (x *xmlReader) instruction() {

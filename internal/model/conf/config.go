@@ -7,59 +7,59 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Config is what cluster.conf says, with the defaults filled in. It is
-// read-only: a change goes through Document and a new Parse.
+// Config is the content of cluster.conf with the defaults filled in. It is read-only: to change the
+// configuration, edit the text and call Parse again.
 type Config struct {
-	Name    string // of the cluster, at most 15 characters for a node to start
-	Version int    // config_version: each update raises it
-	Alias   string // another name, for people; nothing refers to it
+	Name    string // cluster name; a node starts only if it has at most 15 characters
+	Version int    // config_version; each update increases it
+	Alias   string // descriptive name; nothing refers to it
 
-	ClusterID     uint32 // explicit, or from the name (cman, "Cluster id")
-	TwoNode       bool   // one vote is a quorum; only with two nodes of one vote each
-	ExpectedVotes int    // 0: sum of the nodes' votes
-	Transport     string // udp, udpb, udpu, rdma; empty: not given
-	Broadcast     bool   // false
-	Multicast     string // address; empty: not given, see MulticastAddr
-	TTL           int    // of multicast packets, 1
-	Port          int    // UDP, 5405
-	AltPort       int    // UDP, of the second link; 0: as Port
-	KeyFile       string // empty: that of ccs_tool genkey, else the cluster name is the key
-	AdminGroup    string // whose members may configure, as root may; empty: none; not in the original
+	ClusterID     uint32 // explicit, or derived from the name (cman, "Cluster id")
+	TwoNode       bool   // one vote is a quorum; requires two nodes with one vote each
+	ExpectedVotes int    // 0 means the sum of the nodes' votes
+	Transport     string // udp, udpb, udpu or rdma; empty if not set
+	Broadcast     bool   // default false
+	Multicast     string // multicast address; empty if not set, see MulticastAddr
+	TTL           int    // TTL of multicast packets; default 1
+	Port          int    // UDP port; default 5405
+	AltPort       int    // UDP port of the second link; 0 means the same as Port
+	KeyFile       string // if empty, the key from ccs_tool genkey is used, or else the cluster name
+	AdminGroup    string // group whose members may configure the cluster like root; empty if none; not in RHCS
 
 	Totem Totem
 	DLM   DLM
 
-	Arbiter    *Arbiter // nil: none
-	StaleState string   // wait or warn; empty: the default, see WaitsIfStale
+	Arbiter    *Arbiter // nil if there is none
+	StaleState string   // wait or warn; empty means the default, see WaitsIfStale
 
-	QuorumDisk *QuorumDisk `json:",omitempty"` // nil: none
+	QuorumDisk *QuorumDisk `json:",omitempty"` // nil if there is none
 
 	Nodes        []Node // in file order
 	FenceDevices []FenceDevice
 	FenceDaemon  FenceDaemon
 
 	CentralProcessing  bool           // enables soft dependencies
-	Logs               map[string]Log // by daemon, where they differ from the defaults; see Log
+	Logs               map[string]Log // keyed by daemon; holds only non-default settings, see Log
 	Domains            []FailoverDomain
-	Services           []Service     // vm and service, in file order
-	StatusPollInterval time.Duration // 10 s
+	Services           []Service     // <vm> and <service> elements, in file order
+	StatusPollInterval time.Duration // default 10 s
 	Limits             Limits
 	Placement          Placement
 
-	// InquorateTimeout is how long after its quorum was lost a node may have a
-	// machine running before it resets itself; 60 s. Not in the original: <rm
-	// inquorate_timeout>.
+	// InquorateTimeout is <rm inquorate_timeout>, a Fangnetz extension. A node that still runs a VM this
+	// long after losing quorum resets itself. The default is 60 s.
 	InquorateTimeout time.Duration
 
 	// RememberState keeps enable, disable, freeze, drain and lock across a cold start.
 	RememberState bool
-	// ShutdownPolicy says what becomes of a node's services when its host is shut
-	// down or rebooted, and ShutdownTimeout how long they may migrate away; stop and
-	// 300 s. Not in the original: <rm shutdown_policy shutdown_timeout>.
+	// ShutdownPolicy determines what happens to a node's services when its host shuts down or reboots; the
+	// default is stop. ShutdownTimeout limits the time for migrating them away; the default is 300 s. Both
+	// are Fangnetz extensions: <rm shutdown_policy shutdown_timeout>.
 	ShutdownPolicy  string
 	ShutdownTimeout time.Duration
 
-	// FaultTimeout is <rm fault_timeout>, the default of VM.FaultTimeout. Decisions use the VM's value.
+	// FaultTimeout is <rm fault_timeout>, the default of VM.FaultTimeout. The resource manager uses only
+	// the VM's value.
 	FaultTimeout time.Duration
 	// FaultFencing allows fencing a node whose storage hangs, or whose QEMU cannot be destroyed.
 	FaultFencing bool
@@ -71,44 +71,44 @@ type Config struct {
 	// ImplicitIDs is set if no node has a nodeid, so that they are numbered in file order.
 	ImplicitIDs bool
 
-	Secrets *Secrets // to be hidden from people; never nil
+	Secrets *Secrets // values to redact from all output; never nil
 }
 
-// Limits say how many operations a node may have under way at a time. Not in the
-// original: <rm max_starts max_stops max_migrations>.
+// Limits are the maximum numbers of concurrent operations per node. They are a Fangnetz extension: <rm
+// max_starts max_stops max_migrations>.
 type Limits struct {
-	Starts     int // 4
-	Stops      int // 8
-	Migrations int // 2; a migration counts at both ends
+	Starts     int // default 4
+	Stops      int // default 8
+	Migrations int // default 2; a migration counts on both the source and the target
 
 	MigrationsSet bool // cluster.conf has max_migrations
 }
 
 // Totem holds corosync's own settings.
 type Totem struct {
-	Token     time.Duration // 10 s
-	Consensus time.Duration // 0: corosync's
-	SecAuth   bool          // true
-	NetMTU    int           // bytes that the network carries in a packet; 0: found out
-	RRPMode   string        // of two links: passive or active; empty: not given, or none
-	Extra     []Attr        // other numbers that corosync is to have, checked, in the order of totemNumbers
+	Token     time.Duration // default 10 s
+	Consensus time.Duration // 0 means corosync's default
+	SecAuth   bool          // default true
+	NetMTU    int           // MTU of the cluster network in bytes; 0 means automatic discovery
+	RRPMode   string        // use of two links: passive or active; empty if not set or "none"
+	Extra     []Attr        // other validated numeric settings for corosync, in the order of totemNumbers
 }
 
-// What Config.ShutdownPolicy may be.
+// The values of Config.ShutdownPolicy.
 const (
-	ShutdownStop    = "stop"    // they are stopped, and start elsewhere
-	ShutdownMigrate = "migrate" // they migrate, and come back; what cannot is stopped
-	ShutdownFreeze  = "freeze"  // they are stopped, and wait for the node to be back
+	ShutdownStop    = "stop"    // services are stopped and then started on other nodes
+	ShutdownMigrate = "migrate" // services migrate and later return; those that cannot are stopped
+	ShutdownFreeze  = "freeze"  // services are stopped and wait for the node to return
 )
 
 // Node is one <clusternode>.
 type Node struct {
 	Name     string
-	ID       cluster.NodeID // 0: missing or not a positive number
-	Votes    int            // 1
-	AltNames []string       // <altname>: one address for each further link
+	ID       cluster.NodeID // 0 if missing or not a positive number
+	Votes    int            // default 1
+	AltNames []string       // <altname>: one address for each additional link
 	Fence    []FenceMethod  // in the order in which they are tried
-	Unfence  []Device       // run when the node starts, all of them
+	Unfence  []Device       // all are run when the node starts
 }
 
 // FenceMethod is one <method>: all its devices must succeed.
@@ -117,11 +117,11 @@ type FenceMethod struct {
 	Devices []Device
 }
 
-// Device is one <device> line: an agent run with the fencedevice's attributes
-// and its own.
+// Device is one <device> element: a call of a fence agent with the attributes of both the <device> and its
+// <fencedevice>.
 type Device struct {
-	Name  string // of the FenceDevice
-	Attrs []Attr // all but name, in file order
+	Name  string // name of the FenceDevice
+	Attrs []Attr // all attributes except name, in file order
 	// Implied marks an unfence device that the file does not list.
 	Implied bool `json:",omitempty"`
 }
@@ -130,7 +130,7 @@ type Device struct {
 type FenceDevice struct {
 	Name  string
 	Agent string // program, e.g. fence_ipmilan
-	Attrs []Attr // all but name, agent included, in file order
+	Attrs []Attr // all attributes except name, including agent, in file order
 }
 
 // Attr is one attribute as written.
@@ -138,29 +138,29 @@ type Attr struct{ Key, Value string }
 
 // FenceDaemon is <fence_daemon>.
 type FenceDaemon struct {
-	PostJoinDelay time.Duration // 6 s
-	PostFailDelay time.Duration // 0
-	OverrideTime  time.Duration // 3 s: pause between rounds of attempts
+	PostJoinDelay time.Duration // default 6 s
+	PostFailDelay time.Duration // default 0
+	OverrideTime  time.Duration // pause between rounds of attempts; default 3 s
 	OverridePath  string        // named pipe that fence_ack_manual writes to
 	CleanStart    bool          // no startup fencing
 	SkipUndefined bool          // no startup fencing of a node without a method
-	AgentTimeout  time.Duration // 120 s: one run of an agent, its own delays come on top; not in the original
+	AgentTimeout  time.Duration // limit on one agent run, plus the agent's own delays; default 120 s; not in RHCS
 	NoMonitor     bool          // monitor_devices="0"
 }
 
 // FailoverDomain is one <failoverdomain>.
 type FailoverDomain struct {
-	Name       string         // compared without case
-	Ordered    bool           // the member of the least Priority is the best
-	Restricted bool           // no other node may run the service
+	Name       string         // case-insensitive
+	Ordered    bool           // the member with the lowest Priority value is preferred
+	Restricted bool           // only members of the domain may run the service
 	NoFailback bool           // a running service does not move to a better node that joins
-	Members    []DomainMember // in file order; a repeated node ends the list
+	Members    []DomainMember // in file order; a duplicate node and all later entries are dropped
 }
 
 // DomainMember is one <failoverdomainnode>.
 type DomainMember struct {
-	Node     string // a clusternode's name, exactly
-	Priority int    // 1 (best) to 100; 0: missing or out of range, better than 1
+	Node     string // the exact name of a clusternode
+	Priority int    // 1 (highest) to 100; 0 if missing or out of range, which ranks above 1
 }
 
 // Service is a top-level <vm> or <service> of <rm>.
@@ -168,65 +168,68 @@ type Service struct {
 	Type string // "vm" or "service"
 	Name string // without the type
 
-	Domain        string        // empty: none
-	Autostart     bool          // true
-	Exclusive     int           // from 1: it shares its node with no other service; 0: not
-	Recovery      string        // restart, relocate, disable or restart-disable, as written; empty: restart
-	MaxRestarts   int           // in place within RestartExpire, before it is relocated; 0: no limit
-	RestartExpire time.Duration // a restart counts for so long; 0: for ever
-	Depend        string        // full name
-	DependMode    string        // hard
-	Priority      int           // of several that wait for a busy node, the lowest goes first
+	Domain        string        // failover domain; empty if none
+	Autostart     bool          // default true
+	Exclusive     int           // if positive, the service shares its node with no other service
+	Recovery      string        // restart, relocate, disable or restart-disable, as written; empty means restart
+	MaxRestarts   int           // restarts in place within RestartExpire before relocation; 0 means no limit
+	RestartExpire time.Duration // how long a restart counts toward MaxRestarts; 0 means forever
+	Depend        string        // full name of the service that this one depends on
+	DependMode    string        // hard (the default) or soft
+	Priority      int           // among services that wait for a busy node, the lowest value goes first
 
-	// AntiAffinity is left out of snapshots, which hold only removed services.
+	// AntiAffinity is omitted from the replicated state, which holds a Service only after it has been
+	// removed from cluster.conf.
 	AntiAffinity AntiAffinity `json:"-"`
 
-	Children bool // has child resources: cannot be migrated
+	Children bool // the service has child resources, so it cannot be migrated
 	VM       *VM  // for type vm only
-	// Machines are the names of those inside a service, as they are written.
+	// Machines are the names of the VMs nested in the service, as written in the file.
 	Machines []string `json:",omitempty"`
-	// Resources are what must not be on two nodes at once, itself included, by type and
-	// each of name, address and device that is written: service:db, ip:10.0.0.5, fs:data,
-	// fs:/dev/sdb1, vm:inner.
+	// Resources identifies everything in the service that must not be active on two nodes at once,
+	// including the service itself. Each name, address and device attribute yields one type:value entry,
+	// such as service:db, ip:10.0.0.5, fs:data, fs:/dev/sdb1 or vm:inner.
 	Resources []string `json:",omitempty"`
 }
 
-// FullName is the name with its type: vm:web.
+// FullName returns the name prefixed with the type, such as vm:web.
 func (s Service) FullName() string { return s.Type + ":" + s.Name }
 
 // VM holds the attributes of the vm resource agent (rgmanager, "Virtual
 // machines: attributes").
 type VM struct {
-	XMLFile        string        // libvirt's XML, from which it is created as a transient domain
-	Path           string        // folders to search for such a file, with colons between them
-	Snapshot       string        // folder: a stop saves the VM there, a start restores it
+	XMLFile        string        // libvirt XML file from which the VM is created as a transient domain
+	Path           string        // colon-separated directories to search for the XML file
+	Snapshot       string        // directory to which a stop saves the VM, and from which a start restores it
 	Migrate        string        // live or pause
 	MigrateOptions string        // options of virsh migrate(1), see MigrateFlags
-	Tunnelled      bool          // without effect: each migration goes through SSH
+	Tunnelled      bool          // has no effect: every migration goes through SSH
 	Mapping        string        // migration_mapping, as written
 	UseVirsh       string        // as written; anything but 1 or empty makes a start fail
-	StatusProgram  string        // shell command that must succeed for a start and a deep check; empty: none
+	StatusProgram  string        // shell command that must succeed for a start and a deep check; optional
 	Hypervisor     string        // auto, qemu, xen
-	HypervisorURI  string        // auto: qemu:///system
-	MigrationURI   string        // auto
+	HypervisorURI  string        // default auto, which means qemu:///system
+	MigrationURI   string        // default auto
 	NoKill         bool          // a guest that does not shut down in time is not destroyed
-	StartTimeout   time.Duration // 300 s
-	StopTimeout    time.Duration // 120 s
-	MigrateTimeout time.Duration // 600 s
-	StatusInterval time.Duration // 30 s; a status check at depth 0
-	StatusTimeout  time.Duration // 10 s
-	DeepInterval   time.Duration // 60 s; the same at depth 10
-	DeepTimeout    time.Duration // 20 s
+	StartTimeout   time.Duration // default 300 s
+	StopTimeout    time.Duration // default 120 s
+	MigrateTimeout time.Duration // default 600 s
+	StatusInterval time.Duration // interval of the status check at depth 0; default 30 s
+	StatusTimeout  time.Duration // default 10 s
+	DeepInterval   time.Duration // interval of the status check at depth 10; default 60 s
+	DeepTimeout    time.Duration // default 20 s
 
-	// The replicated state omits these fields: it holds only removed VMs, which never migrate or recover.
+	// The replicated state omits the following fields. It holds a VM only after the VM has been removed
+	// from cluster.conf, and such a VM is never migrated or recovered.
 
-	MigrateTimeoutSet bool          `json:"-"` // otherwise MigrateTimeout limits only the preparation
-	MaxDowntime       time.Duration `json:"-"` // migrate_max_downtime; 0: DefaultMaxDowntime
+	MigrateTimeoutSet bool          `json:"-"` // if false, MigrateTimeout limits only the preparation
+	MaxDowntime       time.Duration `json:"-"` // migrate_max_downtime; 0 means DefaultMaxDowntime
 	NoAutoConverge    bool          `json:"-"` // migrate_auto_converge="no"
-	FaultTimeout      time.Duration `json:"-"` // fault_timeout, or that of <rm>; 0: off
+	FaultTimeout      time.Duration `json:"-"` // fault_timeout of the VM, or else of <rm>; 0 means off
 }
 
-// NodeName returns a node's name, for people: node3 if it is not configured.
+// NodeName returns a node's name for display. For an ID that is not configured, it returns a placeholder
+// such as "node3".
 func (c *Config) NodeName(id cluster.NodeID) string {
 	if n := c.NodeByID(id); n != nil {
 		return n.Name
@@ -254,8 +257,8 @@ func (c *Config) NodeByName(name string) *Node {
 	return nil
 }
 
-// ServicesByName indexes the services by full name, for a caller that needs many. Like Service, it
-// prefers the first of two with one name.
+// ServicesByName indexes the services by full name, for callers that do many lookups. Like Service, it
+// uses the first of two services with the same name.
 func (c *Config) ServicesByName() map[string]*Service {
 	index := make(map[string]*Service, len(c.Services))
 	for i := len(c.Services) - 1; i >= 0; i-- {
@@ -267,7 +270,8 @@ func (c *Config) ServicesByName() map[string]*Service {
 // Service returns the service of that full name, or nil.
 func (c *Config) Service(full string) *Service {
 	for i := range c.Services {
-		if s := &c.Services[i]; strings.HasSuffix(full, s.Name) && s.FullName() == full { // most differ there already
+		// The suffix test rejects most names without building the full name.
+		if s := &c.Services[i]; strings.HasSuffix(full, s.Name) && s.FullName() == full {
 			return &c.Services[i]
 		}
 	}

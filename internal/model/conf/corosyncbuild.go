@@ -5,8 +5,9 @@ import (
 	"strings"
 )
 
-// UnsupportedBy says why a corosync cannot run this configuration, or returns "". version is the
-// output of corosync -v. Default builds after 3.1.10 lack unencrypted traffic, udp and udpu.
+// UnsupportedBy returns the reason why a corosync build cannot run this configuration, or "" if it can.
+// version is the output of corosync -v. Default builds after 3.1.10 lack unencrypted traffic, udp and
+// udpu.
 func (c *Config) UnsupportedBy(version string) string {
 	const remedy = `; remove secauth from <totem> and restart all nodes`
 	features := strings.Fields(version)

@@ -2,27 +2,28 @@ package conf
 
 import "time"
 
-// settings is one of each thing that cluster.conf may describe in part.
+// settings holds a template for each kind of object whose attributes cluster.conf may omit.
 type settings struct {
 	config   Config
 	node     Node
-	services map[string]Service // by type: vm and service; <resource-defaults> changes them
+	services map[string]Service // keyed by type, vm or service; <resource-defaults> changes them
 }
 
-// defaults returns what holds where cluster.conf is silent.
+// defaults returns the values that apply if cluster.conf does not set them. The comments cite the source
+// of each value.
 func defaults() settings {
 	return settings{
 		config: Config{
 			TTL:  1,    // cluster.conf, "cman, multicast, altmulticast, uidgid"
-			Port: 5405, // same
+			Port: 5405, // same source
 			Totem: Totem{
 				Token:   10 * time.Second, // cluster.conf, "totem"; consensus is left to corosync 3
-				SecAuth: true,             // same
+				SecAuth: true,             // same source
 			},
 			FenceDaemon: FenceDaemon{
 				PostJoinDelay: 6 * time.Second,                    // cluster.conf, "fence_daemon, fence_xvmd"
-				PostFailDelay: 0,                                  // same
-				OverrideTime:  3 * time.Second,                    // same
+				PostFailDelay: 0,                                  // same source
+				OverrideTime:  3 * time.Second,                    // same source
 				OverridePath:  "/var/run/cluster/fenced_override", // cman, "fence_ack_manual"
 				CleanStart:    false,                              // cluster.conf, "fence_daemon, fence_xvmd"
 				SkipUndefined: false,                              // fencing-quorum, "fenced: details not in cman.md"

@@ -8,16 +8,15 @@ import (
 	"github.com/beevik/etree"
 )
 
-// Change is one difference between two configurations. It never tells the
-// value of what may be a secret.
+// Change is one difference between two configurations. It never includes a value that may be a secret.
 type Change struct {
 	Subject string // "cman", "node node1", "vm:web"
 	Text    string // "added", "removed", "domain first -> second"
-	Service string // full name, if it is about a service
-	Effect  Effect // on that service
+	Service string // full name, if the change concerns a service
+	Effect  Effect // effect on that service
 }
 
-// String is `node node4 added` or `vm:web: domain first -> second`.
+// String returns a text such as `node node4 added` or `vm:web: domain first -> second`.
 func (c Change) String() string {
 	if c.Text == "added" || c.Text == "removed" {
 		return c.Subject + " " + c.Text
@@ -25,20 +24,21 @@ func (c Change) String() string {
 	return c.Subject + ": " + c.Text
 }
 
-// Effect is what a change does to a service.
+// Effect classifies the effect of a change on a service.
 type Effect int
 
 const (
-	Added         Effect = iota + 1 // it appears
-	Removed                         // it is stopped, unless it is frozen
-	Immediate                       // a matter of policy: the service keeps running
-	NextStart                       // it keeps running, and changes when it is started again
-	NextMigration                   // it keeps running, and changes when it is migrated
-	Parts                           // some of its resources are restarted
-	Whole                           // all of them are
+	Added         Effect = iota + 1 // the service is new
+	Removed                         // the service is stopped, unless it is frozen
+	Immediate                       // a policy change that applies at once; the service keeps running
+	NextStart                       // the service keeps running; the change applies at its next start
+	NextMigration                   // the service keeps running; the change applies at its next migration
+	Parts                           // some resources of the service are restarted
+	Whole                           // the whole service is restarted
 )
 
-// effects are those of a machine's attributes, but for policies.
+// effects maps service properties to the effect of changing them. Properties that are not listed are
+// policies and have the effect Immediate.
 var effects = map[string]Effect{
 	"xmlfile": NextStart, "path": NextStart, "snapshot": NextStart, "use_virsh": NextStart, "hypervisor": NextStart, "hypervisor_uri": NextStart,
 	"resources": Parts,
@@ -46,10 +46,10 @@ var effects = map[string]Effect{
 	"migration_uri": NextMigration, "migrate_max_downtime": NextMigration, "migrate_auto_converge": NextMigration,
 }
 
-// Diff returns what is different in after, with the defaults filled in: what
-// is written otherwise and means the same is none. The version is left out.
-// What is not read is named, without its contents. Which resources of a service change,
-// and that some of its attributes restart it, resource.Diff adds.
+// Diff returns the differences between two configurations. It compares them with the defaults filled in,
+// so equivalent spellings are not a difference. It ignores config_version. For settings that Fangnetz does
+// not read, it reports the name but not the content. resource.Diff adds which resources of a service
+// change, and which attribute changes restart the service.
 func Diff(before, after *Document) []Change {
 	old, young := before.summaries(), after.summaries()
 	index := func(of []summary) map[string]*summary {
@@ -82,10 +82,10 @@ func Diff(before, after *Document) []Change {
 	return changes
 }
 
-// summary is one thing in a configuration, in words that can be compared.
+// summary describes one object of a configuration as a list of comparable properties.
 type summary struct {
 	subject    string
-	service    string // full name, of a service
+	service    string // full name, if the object is a service
 	properties []property
 }
 
@@ -96,10 +96,10 @@ func (o summary) effect(e Effect) Effect {
 	return e
 }
 
-// property is one property.
+// property is one key and value of a summary.
 type property struct {
 	key, value string
-	hidden     string // compared as well, and never shown
+	hidden     string // a value that is also compared, but never shown
 }
 
 func find(words []property, key string) *property {
@@ -109,7 +109,7 @@ func find(words []property, key string) *property {
 	return nil
 }
 
-// keys are those of both, in the order of b, then of a.
+// keys returns the distinct keys of a and b, with those of b first.
 func keys(a, b []property) []string {
 	var all []string
 	for _, w := range slices.Concat(b, a) {
@@ -120,7 +120,7 @@ func keys(a, b []property) []string {
 	return all
 }
 
-// change tells how a property changed; empty: not at all.
+// change describes how a property changed. It returns "" if the property is unchanged.
 func change(key string, was, is *property) string {
 	was, is = cmp.Or(was, &property{}), cmp.Or(is, &property{})
 	switch {
@@ -136,8 +136,7 @@ func change(key string, was, is *property) string {
 	return key + " changed"
 }
 
-// canonical is an element without comments, indentation and the order of its
-// attributes.
+// canonical serializes an element for comparison, ignoring comments, indentation and attribute order.
 func canonical(e *etree.Element) string {
 	var b strings.Builder
 	b.WriteString("<" + e.FullTag())

@@ -15,7 +15,7 @@ type DLM struct {
 	// Wanted is set if the file has <dlm>, <clvmd>, <gfs_controld> or a GFS2 <clusterfs>.
 	Wanted     bool
 	SCTP       bool
-	Options    []Attr // numbers other than the default, with the names of dlm.conf(5)
+	Options    []Attr // numeric settings that differ from the default, named as in dlm.conf(5)
 	Lockspaces []Lockspace
 	// CLVMDScript and GFS2Script are set if a <script> resource runs that init script.
 	CLVMDScript, GFS2Script bool

@@ -1,19 +1,19 @@
-// Package conf reads cluster.conf, checks it and writes it
-// (cluster.conf reference, all sections).
+// Package conf parses, validates and edits cluster.conf (cluster.conf reference, all sections).
 //
-// Three functions, three kinds of mistake:
+// Validation has three levels.
 //
-//   - Parse refuses what is not well-formed XML with the root element
-//     <cluster>, naming every place that is wrong, not only the first.
-//   - Document.Check lists what is wrong with a well-formed file. Errors are
-//     what the original let pass and what then failed when it mattered most;
-//     such a file must not be pushed or started from. The rest are warnings:
-//     the original took such files, and so does this suite.
-//   - Config.Runnable says, in cman's words, why no node can start from a file
-//     (cman, "Start-up checks and their texts").
+// Parse rejects text that is not well-formed XML with the root element <cluster>. It reports every error,
+// not only the first.
 //
-// Document.Config always gives a usable Config, faults or not: where a thing
-// is given twice the first counts, where a number is missing the default does.
+// Document.Check lists the faults of a well-formed file. Errors are mistakes that RHCS accepted but that
+// caused failures later, at a critical moment. A file with errors must not be pushed or used to start a
+// node. Warnings are mistakes that both RHCS and Fangnetz accept.
+//
+// Config.Runnable reports, with cman's messages, why no node can start with a file
+// (cman, "Start-up checks and their texts").
+//
+// Document.Config always returns a usable Config, even if the file has faults. Of two duplicates the first
+// is used, and a missing number gets its default.
 package conf
 
 import (
@@ -27,26 +27,24 @@ import (
 	"github.com/beevik/etree"
 )
 
-// Document is a cluster.conf as written: comments, order, unknown elements
-// and all. Unedited, its Bytes are those given to Parse.
+// Document is a parsed cluster.conf that preserves comments, order and unknown elements. Bytes returns the
+// exact text that was passed to Parse.
 type Document struct {
 	file  string
 	text  []byte
 	tree  *etree.Document
 	lines lines
-	tags  map[*etree.Element]*tag // places of the elements that Parse saw
+	tags  map[*etree.Element]*tag // source positions of the parsed elements
 
 	indexOnce sync.Once
-	index     map[[3]string]*etree.Element // for FaultAt: by element, attribute and value
+	index     map[[3]string]*etree.Element // for FaultAt; keyed by element name, attribute and value
 }
 
-// Parse reads the text of a cluster.conf; name is how faults call the file.
-// The error is of type Faults and lists all that is not well-formed, and with
-// it the errors that Check would find (a fence device misspelled), as far as
-// the broken text shows them.
+// Parse parses the text of a cluster.conf. name is the file name to use in faults. The error has type
+// Faults and lists every syntax error. It also includes the errors that Check would find, such as a
+// misspelled fence device, as far as the malformed text reveals them.
 //
-// Decode determines the encoding. A DTD is passed
-// over; entities that it may define are not.
+// Decode determines the encoding. A DTD is skipped, so references to entities that it defines are errors.
 func Parse(name string, text []byte) (*Document, error) {
 	src, fault := Decode(name, text)
 	if fault != nil {
@@ -87,11 +85,11 @@ func Parse(name string, text []byte) (*Document, error) {
 	return d, nil
 }
 
-// blanks is what XML makes of line breaks and tabs that stand in an attribute.
+// blanks replaces line breaks and tabs with spaces, as XML requires inside attribute values.
 var blanks = strings.NewReplacer("\r\n", " ", "\r", " ", "\n", " ", "\t", " ")
 
-// unwrap puts blanks there: Go's reader leaves the line breaks. Those that are written as
-// references stay.
+// unwrap applies blanks to all attribute values, because Go's XML decoder does not. Line breaks that are
+// written as character references are preserved.
 func unwrap(src string, tags []tag) string {
 	var b strings.Builder
 	last := 0
@@ -110,11 +108,11 @@ func unwrap(src string, tags []tag) string {
 	return b.String()
 }
 
-// Bytes is the file's text.
+// Bytes returns a copy of the file's text.
 func (d *Document) Bytes() []byte { return bytes.Clone(d.text) }
 
-// WithVersion is the file's text with another config_version and no other
-// change; one that has none gets it as first attribute.
+// WithVersion returns the file's text with config_version set to version and nothing else changed. If the
+// attribute is missing, it is added as the first attribute.
 func (d *Document) WithVersion(version int) []byte {
 	src := d.lines.text
 	t := d.tags[d.root()]
@@ -128,14 +126,14 @@ func (d *Document) WithVersion(version int) []byte {
 			text = fmt.Sprintf(`%s="%d"%s`, src[:a.off+len(a.key)], version, rest[value+1+end+1:])
 		}
 	}
-	from, _ := detect(d.text) // Parse has decoded it
+	from, _ := detect(d.text) // cannot fail, because Parse has decoded the text
 	return encode(from, []byte(text))
 }
 
-// File is the name given to Parse.
+// File returns the file name that was passed to Parse.
 func (d *Document) File() string { return d.file }
 
-// Check returns all faults of the file, errors and warnings, by place.
+// Check returns all errors and warnings for the file, sorted by position.
 func (d *Document) Check() Faults {
 	_, faults := d.Config()
 	return faults
@@ -148,7 +146,8 @@ func (d *Document) root() *etree.Element {
 	return d.tree.Root()
 }
 
-// place matches the elements with the tags, both in document order.
+// place pairs each element of the tree with its scanned tag, in document order. It reports whether the two
+// sequences match.
 func (d *Document) place(tags []tag) bool {
 	d.tags = make(map[*etree.Element]*tag, len(tags))
 	var walk func(e *etree.Element) bool
@@ -169,8 +168,8 @@ func (d *Document) place(tags []tag) bool {
 	return root != nil && walk(root) && len(d.tags) == len(tags)
 }
 
-// partialTree makes a tree of the tags of a broken text, good enough to look for
-// what else is wrong with it.
+// partialTree builds an approximate tree from the tags of a malformed text, so that Check can find further
+// faults.
 func (d *Document) partialTree(tags []tag) {
 	entities := strings.NewReplacer("&lt;", "<", "&gt;", ">", "&quot;", `"`, "&apos;", "'", "&amp;", "&")
 	d.tree = etree.NewDocument()
@@ -191,8 +190,8 @@ func (d *Document) partialTree(tags []tag) {
 	}
 }
 
-// unreadable makes a fault of the XML reader's error; the scanner finds
-// nearly all that it could complain of, with a better place.
+// unreadable converts an error of the XML decoder to a Fault. This is a fallback: the scanner finds nearly
+// all such errors first, with a more precise position.
 func (d *Document) unreadable(err error) Fault {
 	f := Fault{File: d.file, Line: 1, Column: 1, Message: err.Error() + ": expected well-formed XML"}
 	if syntax, ok := errors.AsType[*xml.SyntaxError](err); ok {

@@ -11,18 +11,17 @@ import (
 	"github.com/beevik/etree"
 )
 
-// Editor is a cluster.conf being edited: its comments, order, unknown elements,
-// entities and encoding stay (ccs_tool, "Common rules of the editing
-// commands"). Unlike Parse, Edit also takes another root element than
-// <cluster> and the entities that a DTD in the file defines: the original
-// edited such files.
+// Editor is a cluster.conf that is being edited. It preserves comments, order, unknown elements, entities
+// and the encoding (ccs_tool, "Common rules of the editing commands"). Unlike Parse, Edit accepts a root
+// element other than <cluster>, and entities that the file's DTD defines, because RHCS could edit such
+// files.
 type Editor struct {
 	tree     *etree.Document
 	entities entities
 }
 
-// Edit reads the text of a cluster.conf for editing; name is how faults call
-// the file. The error is of type Faults and lists all that is not well-formed.
+// Edit parses the text of a cluster.conf for editing. name is the file name to use in faults. The error
+// has type Faults and lists every syntax error.
 func Edit(name string, text []byte) (*Editor, error) {
 	src, fault := Decode(name, text)
 	if fault != nil {
@@ -62,7 +61,7 @@ func Edit(name string, text []byte) (*Editor, error) {
 	return d, nil
 }
 
-// New starts a configuration with nothing in it but the root element.
+// New returns an Editor for a configuration that has only a root element.
 func New(root string, attrs ...Attr) *Editor {
 	d := &Editor{tree: etree.NewDocument()}
 	e := Element{d, d.tree.CreateElement(root)}
@@ -72,11 +71,10 @@ func New(root string, attrs ...Attr) *Editor {
 	return d
 }
 
-// Root is the outermost element.
+// Root returns the root element.
 func (d *Editor) Root() Element { return Element{d, d.tree.Root()} }
 
-// Tree is the root element with all that is below it, the file's own entities
-// replaced by their values. It is a copy.
+// Tree returns a deep copy of the root element, with the entities that the file defines expanded.
 func (d *Editor) Tree() *etree.Element {
 	root := d.tree.Root().Copy()
 	var expand func(e *etree.Element)
@@ -97,8 +95,8 @@ func (d *Editor) Tree() *etree.Element {
 	return root
 }
 
-// Bump raises config_version by one, as every edit does, and reports whether
-// there is one to raise. What is not a number counts as 0.
+// Bump increments config_version, as every edit must, and reports whether the attribute exists. A
+// non-numeric value counts as 0.
 func (d *Editor) Bump() bool {
 	old, ok := d.Root().Attr("config_version")
 	if ok {
@@ -107,8 +105,7 @@ func (d *Editor) Bump() bool {
 	return ok
 }
 
-// ValidValue reports whether s can stand in an attribute: it is UTF-8, of
-// characters that XML has.
+// ValidValue reports whether s is a valid attribute value: UTF-8 with only characters that XML allows.
 func ValidValue(s string) bool {
 	return utf8.ValidString(s) && !strings.Contains(s, entityMark) &&
 		!strings.ContainsFunc(s, func(c rune) bool {
@@ -118,8 +115,8 @@ func ValidValue(s string) bool {
 
 var writableName = regexp.MustCompile(`^[A-Za-z_][\w.-]*$`)
 
-// ValidName reports whether s can be the name of an attribute; names with
-// letters other than English ones are none that an agent has.
+// ValidName reports whether s is a valid attribute name. It accepts only ASCII names, because no agent has
+// a parameter with other letters.
 func ValidName(s string) bool { return writableName.MatchString(s) && s != "xmlns" }
 
 // Element is one element of a file in an Editor.
@@ -128,7 +125,7 @@ type Element struct {
 	e *etree.Element
 }
 
-// Attr is the value of an attribute, and whether it is there.
+// Attr returns the value of an attribute and reports whether the attribute exists.
 func (e Element) Attr(key string) (string, bool) {
 	if a := e.e.SelectAttr(key); a != nil && a.FullKey() == key {
 		return e.d.entities.expand(a.Value), true
@@ -136,7 +133,7 @@ func (e Element) Attr(key string) (string, bool) {
 	return "", false
 }
 
-// Attrs are all attributes, in file order.
+// Attrs returns all attributes in file order.
 func (e Element) Attrs() []Attr {
 	var attrs []Attr
 	for _, a := range e.e.Attr {
@@ -145,7 +142,7 @@ func (e Element) Attrs() []Attr {
 	return attrs
 }
 
-// Set gives an attribute a value, in its place or after all others. Key and
+// Set sets an attribute. An existing attribute keeps its position, and a new one is appended. key and
 // value must pass ValidName and ValidValue.
 func (e Element) Set(key, value string) {
 	if a := e.e.SelectAttr(key); a != nil && a.FullKey() == key {
@@ -155,15 +152,15 @@ func (e Element) Set(key, value string) {
 	e.e.Attr = append(e.e.Attr, etree.Attr{Key: key, Value: value})
 }
 
-// Unset takes an attribute away.
+// Unset removes an attribute.
 func (e Element) Unset(key string) {
 	e.e.Attr = slices.DeleteFunc(e.e.Attr, func(a etree.Attr) bool { return a.FullKey() == key })
 }
 
-// Text is what stands in the element before its first child element.
+// Text returns the element's text before its first child element.
 func (e Element) Text() string { return e.d.entities.expand(e.e.Text()) }
 
-// All are the child elements of that name, in file order.
+// All returns the child elements with the given name, in file order.
 func (e Element) All(name string) []Element {
 	var all []Element
 	for c := range e.e.ChildElementsSeq() {
@@ -174,8 +171,8 @@ func (e Element) All(name string) []Element {
 	return all
 }
 
-// First is the first child element of that name, and whether there is one. Each further
-// name leads to the first child of that element in turn.
+// First follows a path of element names, taking the first matching child at each level. It reports whether
+// the whole path exists.
 func (e Element) First(path ...string) (Element, bool) {
 	for _, name := range path {
 		all := e.All(name)
@@ -187,7 +184,7 @@ func (e Element) First(path ...string) (Element, bool) {
 	return e, true
 }
 
-// Find is the first child element of that name whose attribute key is value.
+// Find returns the first child element with the given name whose attribute key equals value.
 func (e Element) Find(name, key, value string) (Element, bool) {
 	all := e.All(name)
 	i := slices.IndexFunc(all, func(c Element) bool {
@@ -209,12 +206,12 @@ func (e Element) Add(name string, attrs ...Attr) Element {
 	return c
 }
 
-// Remove takes the element out of its parent; the blanks around it stay.
+// Remove removes the element from its parent. The surrounding white space is kept.
 func (e Element) Remove() {
 	parent := e.e.Parent()
 	i := e.e.Index()
 	parent.RemoveChildAt(i)
-	// Texts that meet now are one.
+	// Merge the text nodes that the removal has made adjacent.
 	if i > 0 && i < len(parent.Child) {
 		before, ok1 := parent.Child[i-1].(*etree.CharData)
 		after, ok2 := parent.Child[i].(*etree.CharData)
@@ -226,7 +223,7 @@ func (e Element) Remove() {
 	}
 }
 
-// Bytes is the text of the file, in its encoding.
+// Bytes returns the text of the file in the file's encoding.
 func (d *Editor) Bytes() []byte {
 	var b bytes.Buffer
 	w := &writer{w: &b, charset: d.charset()}
@@ -239,8 +236,7 @@ func (d *Editor) Bytes() []byte {
 	return encode(to, b.Bytes())
 }
 
-// KnownAttr reports whether the grammar has an attribute of that name in the
-// element.
+// KnownAttr reports whether the grammar allows attribute key in the named element.
 func KnownAttr(element, key string) bool {
 	r := rule(element)
 	return r != nil && r.knows(key)
@@ -254,10 +250,10 @@ func (e Element) Walk(visit func(Element)) {
 	}
 }
 
-// Name is the element's name.
+// Name returns the element's name.
 func (e Element) Name() string { return e.e.FullTag() }
 
-// Elements are all child elements, in file order.
+// Elements returns all child elements in file order.
 func (e Element) Elements() []Element {
 	var all []Element
 	for c := range e.e.ChildElementsSeq() {

@@ -5,21 +5,20 @@ import (
 	"strings"
 )
 
-// entityMark stands before and after the name of an entity of the file's own
-// while the text is in memory. It is the last character there is, and no
-// text.
+// entityMark delimits the name of a DTD-defined entity while the text is in memory. It is the highest
+// Unicode code point, a noncharacter that does not occur in text.
 const entityMark = "\U0010FFFF"
 
-// markNumber is that character by its number.
+// markNumber matches a numeric character reference to entityMark.
 var markNumber = regexp.MustCompile(`&#(0*1114111|x0*10[Ff]{4});`)
 
 // entities maps the names of entities that the file's DTD defines to their
 // values.
 type entities map[string]string
 
-// expand puts the entities' values in the place of the marked names.
+// expand replaces each marked entity name with the entity's value.
 func (es entities) expand(s string) string {
-	for range 8 { // an entity may stand in another's value, but not endlessly
+	for range 8 { // entities can be nested; the limit prevents endless expansion
 		before, rest, ok := strings.Cut(s, entityMark)
 		if !ok {
 			break
@@ -30,21 +29,21 @@ func (es entities) expand(s string) string {
 	return strings.ReplaceAll(s, entityMark, "")
 }
 
-// prepared is a text made ready for the XML reader.
+// prepared is a text that has been preprocessed for the XML decoder.
 type prepared struct {
 	text     string
 	entities entities
-	doctype  string // between <! and >
-	strange  bool   // there is a DOCTYPE that is not understood, or a second one
+	doctype  string // the DOCTYPE text between <! and >
+	strange  bool   // the DOCTYPE cannot be parsed, or there is more than one
 }
 
-// part is what may stand in the DTD inside a file.
+// part matches one item of an internal DTD subset.
 const part = `(?:<!--(?s:.*?)-->|<\?(?s:.*?)\?>|<!(?:ENTITY|ELEMENT|ATTLIST|NOTATION)\s(?:"[^"]*"|'[^']*'|[^"'<>])*>|%[\w.:-]+;)`
 
 var dtdPart = regexp.MustCompile(part)
 
-// doctypeForm is a DOCTYPE: the name with what the DTD is called elsewhere,
-// and the [ and parts of the DTD inside the file.
+// doctypeForm matches a DOCTYPE. Group 1 is the name and the optional external ID. Group 2 is the internal
+// subset, including its opening bracket.
 var doctypeForm = regexp.MustCompile(`^<!DOCTYPE\s+([A-Za-z_][\w.:-]*(?:\s+SYSTEM\s+` + literal + `|\s+PUBLIC\s+` + literal + `\s+` + literal + `)?)\s*` +
 	`(?:(\[(?:\s*` + part + `)*)\s*\]\s*)?>$`)
 
@@ -52,9 +51,9 @@ const literal = `(?:"[^"]*"|'[^']*')`
 
 var entityDecl = regexp.MustCompile(`^<!ENTITY\s+([\w.:-]+)\s+(` + literal + `)\s*>$`)
 
-// prepare marks references to the file's own entities, and makes blanks of
-// line breaks and tabs inside attributes, as an XML reader must but Go's does
-// not. The DOCTYPE is as libxml2 writes it: one declaration a line.
+// prepare marks the references to entities that the file defines. It also replaces line breaks and tabs in
+// attribute values with spaces, which XML requires but Go's decoder does not do. The DOCTYPE is formatted
+// as libxml2 writes it, with one declaration per line.
 func prepare(src string) prepared {
 	p := prepared{entities: entities{}}
 	var b strings.Builder
@@ -93,8 +92,8 @@ func prepare(src string) prepared {
 	return p
 }
 
-// after is the offset behind the first end at or after from;
-// the scanner has reported an end that is missing.
+// after returns the offset just past the first occurrence of end at or after from. If end is missing, it
+// returns len(src); the scanner reports that error.
 func after(src, end string, from int) int {
 	i := strings.Index(src[from:], end)
 	if i < 0 {
@@ -103,8 +102,8 @@ func after(src, end string, from int) int {
 	return from + i + len(end)
 }
 
-// tagEnd is where the tag at the beginning of src ends. A quote counts only
-// behind an equals sign: elsewhere it is a mistake.
+// tagEnd returns the end offset of the tag at the start of src. A quote opens a value only after an equals
+// sign; anywhere else it is a syntax error.
 func tagEnd(src string) int {
 	var quote, last byte
 	for i := 1; i < len(src); i++ {
@@ -128,7 +127,7 @@ func tagEnd(src string) int {
 	return len(src)
 }
 
-// tag copies a tag, its attributes' values made ready.
+// tag copies a tag to b, normalizing white space and marking entities in its attribute values.
 func (p *prepared) tag(b *strings.Builder, tag string) {
 	for {
 		i := strings.IndexAny(tag, `"'`)
@@ -142,7 +141,7 @@ func (p *prepared) tag(b *strings.Builder, tag string) {
 		end += i + 1
 		b.WriteString(tag[:i])
 		value := tag[i:end]
-		if !strings.Contains(value, "<") { // else a quote is missing, and the lines are needed
+		if !strings.Contains(value, "<") { // a < implies a missing quote; keep the line numbers for that error
 			value = blanks.Replace(value)
 		}
 		b.WriteString(p.mark(value))
@@ -154,7 +153,7 @@ func (p *prepared) tag(b *strings.Builder, tag string) {
 
 var ownReference = regexp.MustCompile(`&([\w.:-]+);`)
 
-// mark makes marks of the references to the file's own entities.
+// mark replaces each reference to an entity that the file defines with the name between two entityMarks.
 func (p *prepared) mark(s string) string {
 	if len(p.entities) == 0 {
 		return s
@@ -167,25 +166,25 @@ func (p *prepared) mark(s string) string {
 	})
 }
 
-// doctypeEnd is where the DOCTYPE at the beginning of src ends.
+// doctypeEnd returns the end offset of the DOCTYPE at the start of src.
 func doctypeEnd(src string) int {
 	s := &scanner{src: src}
 	s.doctype()
 	return s.pos
 }
 
-// readDoctype takes the entities of a <!DOCTYPE …> and returns what stands
-// between <! and >, empty when it is not understood.
+// readDoctype records the entities that a <!DOCTYPE …> defines. It returns the normalized text between <!
+// and >, or "" if the DOCTYPE cannot be parsed.
 func (p *prepared) readDoctype(text string) string {
 	for _, part := range dtdPart.FindAllString(text, -1) {
 		m := entityDecl.FindStringSubmatch(part)
 		if m == nil {
 			continue
 		}
-		if _, ok := p.entities[m[1]]; !ok { // the first counts
+		if _, ok := p.entities[m[1]]; !ok { // the first definition wins
 			value := m[2][1 : len(m[2])-1]
-			p.entities[m[1]] = ""            // an entity does not hold itself
-			p.entities[m[1]] = p.mark(value) // those before it may stand in it
+			p.entities[m[1]] = ""            // a self-reference must not be expanded
+			p.entities[m[1]] = p.mark(value) // the value may refer to earlier entities
 		}
 	}
 	m := doctypeForm.FindStringSubmatch(text)

@@ -8,27 +8,27 @@ import (
 	"github.com/beevik/etree"
 )
 
-// writer writes a tree as libxml2's formatting save does: an element that
-// holds text is written unchanged, with all that is in it; any other has each
-// child on a line of its own, two blanks deeper.
+// writer serializes a tree like libxml2's formatted output. An element that contains text is written
+// unchanged, including its descendants. In any other element, each child is written on its own line,
+// indented by two more spaces.
 type writer struct {
 	w       *bytes.Buffer
 	charset charset
 }
 
-// charset is what the characters of a file may be.
+// charset determines how the writer outputs non-ASCII characters.
 type charset int
 
 const (
-	undeclared charset = iota // other than ASCII as &#x..;
-	declared                  // all; encode deals with those that the encoding lacks
-	ascii                     // others as decimal numbers
+	undeclared charset = iota // as hexadecimal character references
+	declared                  // verbatim; encode handles those that the encoding lacks
+	ascii                     // as decimal character references
 )
 
 // deepest is the level beyond which libxml2 indents no further.
 const deepest = 30
 
-// charset is the one that the XML declaration names.
+// charset returns the charset for the encoding that the XML declaration names.
 func (d *Editor) charset() charset {
 	_, encoding, _ := d.declaration()
 	switch strings.ToUpper(encoding) {
@@ -40,7 +40,8 @@ func (d *Editor) charset() charset {
 	return declared
 }
 
-// declaration is what the file's XML declaration says, "" what it does not.
+// declaration returns the values of the file's XML declaration. version is always 1.0, and the other
+// values are "" if they are absent.
 func (d *Editor) declaration() (version, encoding, standalone string) {
 	version = "1.0"
 	for _, t := range d.tree.Child {
@@ -66,7 +67,7 @@ func (w *writer) document(tree *etree.Document) {
 	for _, t := range tree.Child {
 		switch t := t.(type) {
 		case *etree.CharData:
-			continue // outside the root, blanks belong to no element
+			continue // white space outside the root element is dropped
 		case *etree.ProcInst:
 			if t.Target == "xml" {
 				continue
@@ -109,7 +110,7 @@ func (w *writer) token(t etree.Token, level int, format bool) {
 
 func (w *writer) element(e *etree.Element, level int, format bool) {
 	w.raw("<" + e.FullTag())
-	for _, own := range []bool{true, false} { // libxml2 keeps namespaces apart
+	for _, own := range []bool{true, false} { // libxml2 writes namespace declarations first
 		for _, a := range e.Attr {
 			if own == (a.Space == "xmlns" || a.FullKey() == "xmlns") {
 				w.raw(" " + a.FullKey() + `="`)
@@ -143,7 +144,7 @@ func (w *writer) element(e *etree.Element, level int, format bool) {
 	w.raw("</" + e.FullTag() + ">")
 }
 
-// escaped writes text, or an attribute's value.
+// escaped writes text or an attribute value, escaping special characters.
 func (w *writer) escaped(s string, attr bool) {
 	for s != "" {
 		before, rest, ok := strings.Cut(s, entityMark)
@@ -174,14 +175,14 @@ func (w *writer) escaped(s string, attr bool) {
 	}
 }
 
-// raw writes what may not be escaped, in the file's encoding.
+// raw writes s without escaping markup characters.
 func (w *writer) raw(s string) {
 	for _, c := range s {
 		w.rune(c)
 	}
 }
 
-// rune writes a character in the file's encoding, by its number if that lacks it.
+// rune writes one character. In an ASCII file, a non-ASCII character becomes a character reference.
 func (w *writer) rune(c rune) {
 	if w.charset == ascii && c > 0x7F {
 		fmt.Fprintf(w.w, "&#%d;", c)

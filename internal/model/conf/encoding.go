@@ -53,8 +53,8 @@ func Encoding(name string) (encoding.Encoding, error) {
 
 var declaredEncoding = regexp.MustCompile(`^(\x{FEFF}?<\?xml\s[^>]*?encoding\s*=\s*["'])([A-Za-z][\w.-]*)(["'])`)
 
-// detect returns the encoding of a text. A signature overrides the declaration, which
-// editors do not update.
+// detect returns the encoding of a text. A signature overrides the XML declaration, because text editors
+// do not update the declaration when they convert a file.
 func detect(text []byte) (encoding.Encoding, error) {
 	for _, s := range signatures {
 		if bytes.HasPrefix(text, []byte(s.prefix)) {
@@ -97,7 +97,8 @@ func Decode(name string, text []byte) (string, *Fault) {
 	return src, nil
 }
 
-// encode converts UTF-8 to an encoding. Characters that it lacks become character references.
+// encode converts UTF-8 text to an encoding. Characters that the encoding lacks become character
+// references.
 func encode(to encoding.Encoding, text []byte) []byte {
 	text, _ = encoding.HTMLEscapeUnsupported(to.NewEncoder()).Bytes(text) // only unsupported characters fail
 	return text

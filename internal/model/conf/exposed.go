@@ -8,14 +8,14 @@ import (
 	"strings"
 )
 
-// PendingKeySuffix ends the name of a key that waits beside the key of the ring,
-// until all nodes have been stopped.
+// PendingKeySuffix is appended to the name of the corosync key file to name a pending key, which becomes
+// active after all nodes have been stopped.
 const PendingKeySuffix = "-new"
 
-// Exposure says in one line what the key of the ring does not keep out; empty:
-// it is in a file, or there is no ring. found is whether the host has a file that
-// ccs_tool genkey made, which counts where the configuration names none; waits, that
-// one waits beside it.
+// Exposure returns a one-line warning if cluster traffic is not protected by a secret key. It returns ""
+// if the key comes from a file or the cluster has a single node. found reports whether the host has a key
+// file from ccs_tool genkey, which is used if the configuration names none. waits reports whether a
+// pending key file exists.
 func (c *Config) Exposure(found, waits bool) string {
 	const exposed = "anyone on the cluster network who knows the name can join and control the cluster"
 	switch {
@@ -31,10 +31,9 @@ func (c *Config) Exposure(found, waits bool) string {
 	return "the corosync key is derived from the cluster name: " + exposed + "; run ccs_tool genkey to create a random key"
 }
 
-// Exposed says what of the files that an administrator wrote is open to users
-// that must not read it: the configuration at file, the key file that it
-// names, and the SSH keys below home. A file that cannot be looked at is not
-// reported. An empty file or home is not looked at.
+// Exposed returns a warning for each administrator-maintained file whose permissions are too open. It
+// checks the configuration at file, the key file that the configuration names, and the SSH keys below
+// home. It skips files that it cannot stat, and skips file or home if that argument is empty.
 func (c *Config) Exposed(file, home string) []string {
 	var found []string
 	look := func(path string, forbidden fs.FileMode, why, mode string) {
@@ -55,7 +54,7 @@ func (c *Config) Exposed(file, home string) []string {
 	if home == "" {
 		return found
 	}
-	keys, _ := filepath.Glob(filepath.Join(home, ".ssh", "id_*")) // the pattern is right
+	keys, _ := filepath.Glob(filepath.Join(home, ".ssh", "id_*")) // the pattern is valid
 	for _, key := range keys {
 		if !strings.HasSuffix(key, ".pub") {
 			look(key, 0o077, "anyone who can read it can log in to the other nodes", "0600")
@@ -65,5 +64,5 @@ func (c *Config) Exposed(file, home string) []string {
 	return found
 }
 
-// any reports whether there is a secret, short ones included.
+// any reports whether there is any secret, including one that is too short to redact.
 func (s *Secrets) any() bool { return s != nil && s.some }

@@ -7,40 +7,38 @@ import (
 	"strings"
 )
 
-// Severity says what a fault means for the file that has it.
+// Severity determines whether a file with a fault can be used.
 type Severity int
 
 const (
-	// Error: the file must not be pushed to the cluster, nor a node started
-	// from it.
+	// Error means that the file must not be pushed to the cluster or used to start a node.
 	Error Severity = iota
-	// Unpushable: the original took such a file, and it must not be pushed to
-	// the cluster. Whether a node whose file it is already can start from it
-	// is for [Config.Runnable] to say.
+	// Unpushable means that RHCS accepted such a file, but it must not be pushed to the cluster.
+	// [Config.Runnable] decides whether a node that already has the file can start.
 	Unpushable
-	// Warning: the original took such a file, and so does this suite; the thing
-	// named is ignored, or counts as the message says.
+	// Warning means that both RHCS and Fangnetz accept the file. The setting is ignored, or is interpreted
+	// as the message states.
 	Warning
-	// Advice: nothing is wrong, yet it could be better.
+	// Advice means that nothing is wrong, but an improvement is possible.
 	Advice
 )
 
-// String is the word for it; what cannot be pushed is an error.
+// String returns the name of the severity. Unpushable is shown as "error".
 func (s Severity) String() string {
 	return [...]string{"error", "error", "warning", "advice"}[s]
 }
 
-// Fault is one thing wrong in cluster.conf. It never quotes a secret: no
-// value but names, numbers and words of the grammar appear in Message.
+// Fault is one problem in cluster.conf. Message never quotes a secret: the only values in it are names,
+// numbers and keywords.
 type Fault struct {
 	File     string
-	Line     int // from 1; 0: a place that no file has (an element added since)
-	Column   int // from 1, in characters
+	Line     int // 1-based; 0 if there is no position, as for an element added after parsing
+	Column   int // 1-based, in characters
 	Message  string
 	Severity Severity
 }
 
-// Place is "cluster.conf:12:9".
+// Place returns the position, such as "cluster.conf:12:9".
 func (f Fault) Place() string {
 	if f.Line == 0 {
 		return f.File
@@ -48,8 +46,8 @@ func (f Fault) Place() string {
 	return fmt.Sprintf("%s:%d:%d", f.File, f.Line, f.Column)
 }
 
-// String is "cluster.conf:12:9: message", with "warning: " or "advice: " before
-// the message of what may be pushed.
+// String returns a text such as "cluster.conf:12:9: message". If the fault does not block a push,
+// "warning: " or "advice: " precedes the message.
 func (f Fault) String() string {
 	if f.Severity <= Unpushable {
 		return f.Place() + ": " + f.Message
@@ -57,10 +55,10 @@ func (f Fault) String() string {
 	return f.Place() + ": " + f.Severity.String() + ": " + f.Message
 }
 
-// Faults lists what is wrong with a file, by line and column.
+// Faults lists the problems of a file, sorted by line and column.
 type Faults []Fault
 
-// Error prints one fault per line, without a line break at the end.
+// Error returns one fault per line, without a final line break.
 func (fs Faults) Error() string {
 	lines := make([]string, len(fs))
 	for i, f := range fs {
@@ -80,8 +78,8 @@ func (fs Faults) Errors() Faults {
 	return errs
 }
 
-// Blocking returns what is in the way of pushing the file: Errors, and what
-// is Unpushable; nil when there is nothing.
+// Blocking returns the faults that prevent pushing the file, which are those of severity Error or
+// Unpushable. It returns nil if there are none.
 func (fs Faults) Blocking() Faults {
 	var all Faults
 	for _, f := range fs {
@@ -92,8 +90,8 @@ func (fs Faults) Blocking() Faults {
 	return all
 }
 
-// Since turns each blocking fault that the active configuration also has into a warning: an old
-// mistake must not block an unrelated update. A further occurrence of the same mistake is new.
+// Since downgrades to a warning each blocking fault that the active configuration also has, because an old
+// mistake must not block an unrelated update. An additional occurrence of the same mistake still blocks.
 func (fs Faults) Since(active Faults) Faults {
 	old := map[string]int{}
 	for _, f := range active.Blocking() {
@@ -109,10 +107,10 @@ func (fs Faults) Since(active Faults) Faults {
 	return fs
 }
 
-// Pushable reports whether nothing is in the way of pushing the file.
+// Pushable reports whether no fault prevents pushing the file.
 func (fs Faults) Pushable() bool { return len(fs.Blocking()) == 0 }
 
-// Sort puts faults in the order of their places.
+// Sort sorts the faults by position.
 func (fs Faults) Sort() {
 	slices.SortStableFunc(fs, func(a, b Fault) int {
 		return cmp.Or(cmp.Compare(a.Line, b.Line), cmp.Compare(a.Column, b.Column))

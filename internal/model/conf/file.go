@@ -10,12 +10,12 @@ import (
 	"syscall"
 )
 
-// ErrIrregular is the error of a file that is neither a regular one nor a folder.
+// ErrIrregular is the error for a path that is neither a regular file nor a directory.
 var ErrIrregular = errors.New("not a regular file")
 
-// ReadFile is os.ReadFile for cluster.conf: a FIFO would have the program wait for ever,
-// and a device may have no end. What the caller has opened, as a shell does for <(command),
-// is read whatever it is. Input above MaxSize fails with ErrTooLarge.
+// ReadFile is like os.ReadFile, but rejects special files: a FIFO could block forever, and a device may
+// never reach end of file. A descriptor that the parent process has opened, as a shell does for
+// <(command), is read regardless of its type. Input above MaxSize fails with ErrTooLarge.
 func ReadFile(path string) ([]byte, error) {
 	if strings.HasPrefix(path, "/dev/fd/") || path == "/dev/stdin" {
 		f, err := os.Open(path)
@@ -43,8 +43,8 @@ func ReadFile(path string) ([]byte, error) {
 	return Read(f)
 }
 
-// Unchanged refuses to go on with an edit when the file at path does not hold the text that
-// was read: cmand has a newer version, or an editor that knows no lock.
+// Unchanged returns an error if the file at path differs from text, which the caller read before editing.
+// That happens if cmand has installed a newer version, or if an editor has ignored the lock.
 func Unchanged(path string, text []byte) error {
 	if now, err := ReadFile(path); err == nil && !bytes.Equal(now, text) {
 		return fmt.Errorf("%s: another program changed the file; try again", path)
@@ -52,8 +52,8 @@ func Unchanged(path string, text []byte) error {
 	return nil
 }
 
-// Regular refuses a file that is neither a regular one nor a folder; the system has its own
-// words for that.
+// Regular returns an error if fi is neither a regular file nor a directory. A directory passes because
+// reading it fails with the operating system's own message.
 func Regular(path string, fi fs.FileInfo) error {
 	if fi.Mode().IsRegular() || fi.IsDir() {
 		return nil

@@ -7,7 +7,7 @@ import (
 	"github.com/beevik/etree"
 )
 
-// Kind is what an attribute's value may be.
+// Kind is the type of an attribute's value.
 type Kind string
 
 const (
@@ -19,17 +19,17 @@ const (
 	Path   Kind = "path"      // absolute
 )
 
-// Attribute is one attribute that is read.
+// Attribute describes one attribute that Fangnetz reads.
 type Attribute struct {
 	Name    string
-	Kind    Kind   // or the words that are allowed, with bars between them
-	Unit    string // of a number
-	Default string // as it would be written; empty: see Meaning
+	Kind    Kind   // a predefined Kind, or the allowed words separated by |
+	Unit    string // unit of a numeric value
+	Default string // in cluster.conf syntax; if empty, see Meaning
 	Meaning string // one sentence
 	Origin  Origin
 }
 
-// Origin tells which product introduced an attribute.
+// Origin identifies the product that introduced an attribute.
 type Origin int
 
 const (
@@ -37,20 +37,20 @@ const (
 	Extension               // only Fangnetz has it
 )
 
-// Rule says what may stand in an element.
+// Rule describes the attributes and children that an element may have.
 type Rule struct {
 	Element  string
-	In       string // the elements that it stands in, blank-separated
+	In       string // the allowed parent elements, space-separated
 	Meaning  string
-	Children string // blank-separated; * is anything
+	Children string // the allowed child elements, space-separated; * allows any
 	Attrs    []Attribute
-	Other    string // attributes that the original knew; they are kept, and not read; * is anything
+	Other    string // RHCS attributes that are preserved but ignored; * allows any
 }
 
-// Rules are the grammar: what the parser knows, and what cluster.conf(5) tells
-// (cluster.conf, sections 2 to 13; alias and type are what the graphical tools
-// wrote). An element is looked up by its name alone, for no name means two
-// things in what is looked at. Not to be changed.
+// Rules returns the grammar that the parser checks and cluster.conf(5) documents (cluster.conf, sections 2
+// to 13; alias and type are attributes that the graphical tools wrote). A rule is looked up by element
+// name only, because no name has two meanings among the checked elements. The caller must not modify the
+// result.
 func Rules() []Rule { return rules }
 
 var rules = slices.Concat(clusterRules, nodeRules, fenceRules, dlmRules, logRules, rmRules)
@@ -68,8 +68,8 @@ func (r *Rule) knows(key string) bool {
 	return hasWord(r.Other, key) || slices.ContainsFunc(r.Attrs, func(a Attribute) bool { return a.Name == key })
 }
 
-// warnUnknown warns of children and attributes that the grammar does not have.
-// They are kept, and not read.
+// warnUnknown warns about children and attributes that are not in the grammar. They are preserved but
+// ignored.
 func (r *reader) warnUnknown(e *etree.Element) {
 	g := rule(e.FullTag())
 	if g == nil {
@@ -90,7 +90,7 @@ func (r *reader) warnUnknown(e *etree.Element) {
 	}
 }
 
-// hasWord reports whether a list of words has one; * has all.
+// hasWord reports whether a space-separated list contains word. The list "*" contains every word.
 func hasWord(list, word string) bool {
 	if list == "*" {
 		return true

@@ -8,9 +8,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// RingTransport is how the nodes really talk: "udp" and "udpb" (multicast and
-// broadcast), "udpu", or "knet", which is corosync's own, and the only one with
-// encryption and second networks.
+// RingTransport returns the transport that corosync actually uses: "udp" (multicast), "udpb" (broadcast),
+// "udpu" (unicast) or "knet". knet is corosync's native transport, and the only one that supports
+// encryption and redundant links.
 func (c *Config) RingTransport() string {
 	for _, n := range c.Nodes {
 		if len(n.AltNames) > 0 {
@@ -25,7 +25,7 @@ func (c *Config) RingTransport() string {
 	}
 }
 
-// networks is how many there are between the nodes.
+// networks returns the number of links between the nodes.
 func (c *Config) networks() int {
 	n := 1
 	for _, node := range c.Nodes {
@@ -34,11 +34,10 @@ func (c *Config) networks() int {
 	return n
 }
 
-// NeedsFullStop returns what of the file a running cluster cannot follow, whose
-// configuration is now: corosync 3.1 reads that at its start, and where it does
-// not, the nodes lose each other while one after the other reads it. All else
-// of the ring it takes while it runs: nodes, votes, second networks, numbers of
-// totem.
+// NeedsFullStop returns a fault for each change from the active configuration, now, that a running cluster
+// cannot apply. corosync 3.1 either reads such a setting only at startup, or the nodes lose contact while
+// they reload it one by one. It applies all other changes online: nodes, votes, redundant links and
+// numeric totem settings.
 func (d *Document) NeedsFullStop(now *Config) Faults {
 	next, _ := d.Config()
 	r := &reader{d: d}
@@ -61,7 +60,7 @@ func (d *Document) NeedsFullStop(now *Config) Faults {
 	}
 	if len(now.Nodes) == 1 || len(next.Nodes) == 1 {
 		r.faults.Sort()
-		return r.faults // a node alone has no ring
+		return r.faults // a single-node cluster has no cluster network
 	}
 	transport := next.RingTransport()
 	differs("totem", "secauth", onOff(now.Totem.SecAuth), onOff(next.Totem.SecAuth))

@@ -27,10 +27,10 @@ func Read(r io.Reader) ([]byte, error) {
 	return text, err
 }
 
-// OverLimit reports whether a text exceeds one of the limits.
+// OverLimit reports whether a text exceeds MaxSize, maxDepth or maxAttributes.
 func OverLimit(text []byte) bool { return len(text) > MaxSize || scan(string(text)).overLimit }
 
-// exceed reports a limit and ends the scan.
+// exceed reports an exceeded limit and stops the scan.
 func (s *scanner) exceed(off int, format string, args ...any) {
 	s.flaw(off, format, args...)
 	s.pos, s.open, s.lost, s.overLimit = len(s.src), nil, true, true

@@ -6,7 +6,7 @@ import (
 	"unicode/utf8"
 )
 
-// lines turns byte offsets of a text into places.
+// lines converts byte offsets in a text to line and column numbers.
 type lines struct {
 	text   string
 	starts []int // offset of each line's first byte, ascending
@@ -25,8 +25,8 @@ func newLines(text string) lines {
 	}
 }
 
-// at returns the line and column of an offset, both from 1, the column in
-// characters. A byte order mark counts as none.
+// at returns the 1-based line and column of an offset. The column counts characters, excluding a byte
+// order mark.
 func (l lines) at(off int) (line, column int) {
 	line = sort.Search(len(l.starts), func(i int) bool { return l.starts[i] > off })
 	if l.ascii {

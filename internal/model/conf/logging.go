@@ -23,13 +23,13 @@ const (
 	LogDebug
 )
 
-// Names by syslog number.
+// The names of the syslog priorities and facilities, indexed by number.
 var (
 	priorities = strings.Fields("emerg alert crit err warning notice info debug")
 	facilities = strings.Split("kern,user,mail,daemon,auth,syslog,lpr,news,uucp,cron,authpriv,ftp,,,,,local0,local1,local2,local3,local4,local5,local6,local7", ",")
 )
 
-// ParsePriority returns the priority of that name, and whether there is one.
+// ParsePriority returns the priority with the given name and reports whether the name is valid.
 func ParsePriority(name string) (Priority, bool) {
 	name = strings.ToLower(name)
 	if standard, ok := map[string]string{"error": "err", "warn": "warning"}[name]; ok {
@@ -47,7 +47,7 @@ type Log struct {
 	ToSyslog, ToFile, Debug      bool
 	Facility                     int
 	SyslogPriority, FilePriority Priority
-	File                         string // empty: DAEMON.log in cmand's log directory
+	File                         string // if empty, DAEMON.log in cmand's log directory
 }
 
 var defaultLog = Log{ToSyslog: true, ToFile: true, Facility: slices.Index(facilities, "local4"), SyslogPriority: LogInfo, FilePriority: LogInfo}

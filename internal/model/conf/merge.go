@@ -8,9 +8,9 @@ import (
 	"github.com/beevik/etree"
 )
 
-// Merge makes in theirs the changes that lead from base to mine, so that two people who
-// edit at once lose nothing. Where both changed the same, mine counts, and conflicts say
-// what theirs was. config_version stays that of theirs.
+// Merge performs a three-way merge: it applies the changes from base to mine to theirs, so that concurrent
+// edits are not lost. If both sides changed the same item, mine wins, and conflicts describes the
+// overridden change. theirs keeps its config_version.
 func Merge(base, mine, theirs *Editor) (conflicts []string) {
 	version, _ := theirs.Root().Attr("config_version")
 	m := &merger{}
@@ -25,12 +25,13 @@ func (m *merger) conflict(e *etree.Element, text string, args ...any) {
 	m.conflicts = append(m.conflicts, label(e)+": "+fmt.Sprintf(text, args...))
 }
 
-// label is an element's kind and name, as people say it.
+// label returns an element's tag and identity for use in messages.
 func label(e *etree.Element) string {
 	return strings.TrimSpace(e.FullTag() + " " + identity(e))
 }
 
-// identity is what tells an element from its siblings of that kind; empty: nothing does.
+// identity returns the attribute value that distinguishes an element from siblings with the same tag, or
+// "" if there is none.
 func identity(e *etree.Element) string {
 	for _, key := range []string{"name", "ref", "address"} {
 		if v, ok := attr(e, key); ok {
@@ -40,13 +41,13 @@ func identity(e *etree.Element) string {
 	return ""
 }
 
-// element merges three states of one element into the last.
+// element merges the three versions of one element into theirs.
 func (m *merger) element(base, mine, theirs *etree.Element) {
 	was, is, other := image(base), image(mine), image(theirs)
 	switch {
 	case is == was || is == other:
 		return
-	case other == was: // all of mine: order and comments, too
+	case other == was: // only mine changed: copy it whole, including order and comments
 		theirs.Attr = slices.Clone(mine.Attr)
 		theirs.Child = nil
 		for _, c := range slices.Clone(mine.Copy().Child) {
@@ -60,7 +61,7 @@ func (m *merger) element(base, mine, theirs *etree.Element) {
 		switch {
 		case b != nil && t != nil:
 			m.element(b, c, t)
-		case b == nil && t != nil: // both added it
+		case b == nil && t != nil: // both sides added the element
 			m.element(etree.NewElement(c.Tag), c, t)
 		case b == nil:
 			m.insert(mine, theirs, c)
@@ -69,7 +70,8 @@ func (m *merger) element(base, mine, theirs *etree.Element) {
 			m.insert(mine, theirs, c)
 		}
 	}
-	for _, b := range slices.Backward(base.ChildElements()) { // the last first: the places of those before stay
+	// Iterate backward, so that a removal does not shift the siblings that remain to be matched.
+	for _, b := range slices.Backward(base.ChildElements()) {
 		t := counterpart(theirs, base, b)
 		if t == nil || counterpart(mine, base, b) != nil {
 			continue
@@ -101,7 +103,8 @@ func (m *merger) attributes(base, mine, theirs *etree.Element) {
 	}
 }
 
-// insert puts a copy of c, a child of mine, behind what it follows there.
+// insert adds a copy of c, a child of mine, to theirs. The copy follows the nearest preceding sibling of c
+// that theirs also has, or is appended if there is none.
 func (m *merger) insert(mine, theirs, c *etree.Element) {
 	at := len(theirs.Child)
 	before := mine.ChildElements()
@@ -114,8 +117,8 @@ func (m *merger) insert(mine, theirs, c *etree.Element) {
 	theirs.InsertChildAt(at, c.Copy())
 }
 
-// counterpart is the child of parent that is what c is among its siblings in own: of that
-// kind and identity, and the same one of several.
+// counterpart returns the child of parent that corresponds to c, a child of own, or nil. It matches by tag
+// and identity, and by position if several siblings share both.
 func counterpart(parent, own, c *etree.Element) *etree.Element {
 	alike := func(of *etree.Element) []*etree.Element {
 		return slices.DeleteFunc(of.ChildElements(), func(e *etree.Element) bool { return e.FullTag() != c.FullTag() || identity(e) != identity(c) })
@@ -127,7 +130,8 @@ func counterpart(parent, own, c *etree.Element) *etree.Element {
 	return all[i]
 }
 
-// image is an element with its comments, and without the blanks around them.
+// image serializes an element for comparison. It includes comments, and ignores surrounding white space,
+// attribute order and config_version.
 func image(e *etree.Element) string {
 	var b strings.Builder
 	b.WriteString("<" + e.FullTag())

@@ -8,31 +8,30 @@ import (
 	"strings"
 )
 
-// atoi reads a number as the C library's atoi does: white space, a sign and
-// digits; what follows is dropped, no digits count as 0. Numbers beyond 32
-// bits are held at the ends of that range.
+// atoi parses a number like the C library's atoi: optional white space, a sign and digits. Trailing text
+// is ignored, and a text without digits yields 0. The result is clamped to the 32-bit range.
 func atoi(s string) int { return int(strtol(s, 32)) }
 
-// Atoi reads a number as atoi(3) does on a machine whose long has 64 bits:
-// held at the ends of 64 bits and cut to 32.
+// Atoi parses a number like atoi(3) on a platform with a 64-bit long: the value is clamped to 64 bits and
+// then truncated to 32.
 func Atoi(s string) int { return int(int32(strtol(s, 64))) }
 
-// strtol is the number at the beginning of s, held at the ends of so many bits.
+// strtol returns the number at the start of s, clamped to a signed integer of the given size in bits.
 func strtol(s string, bits int) int64 {
 	s = strings.TrimLeft(s, " \t\n\v\f\r")
 	end := 0
 	for end < len(s) && (s[end] >= '0' && s[end] <= '9' || end == 0 && (s[0] == '+' || s[0] == '-')) {
 		end++
 	}
-	n, _ := strconv.ParseInt(s[:end], 10, bits) // 0 where there is none, an end where it is out of range
+	n, _ := strconv.ParseInt(s[:end], 10, bits) // returns 0 without digits, and the nearest limit on overflow
 	return n
 }
 
-// MaxVersion is the highest config_version that may come into force. Versions are read
-// by atoi: what lies beyond counts as the next one, above which there is none.
+// MaxVersion is the highest config_version that may become active. atoi clamps every larger version to
+// MaxVersion+1, which no later update could exceed.
 const MaxVersion = math.MaxInt32 - 1
 
-// CheckVersion refuses a config_version after which there could be no update.
+// CheckVersion returns an error if a config_version is too high to allow another update.
 func CheckVersion(text string) error {
 	if atoi(text) > MaxVersion {
 		return fmt.Errorf("config_version %q is too high to allow further updates: expected at most %d", text, MaxVersion)
@@ -40,8 +39,7 @@ func CheckVersion(text string) error {
 	return nil
 }
 
-// CheckRaise refuses to add one to a config_version where CheckVersion would refuse the
-// outcome.
+// CheckRaise returns an error if incrementing a config_version would exceed MaxVersion.
 func CheckRaise(old string) error {
 	if atoi(old) >= MaxVersion {
 		return fmt.Errorf("config_version %q cannot be raised: expected less than %d", old, MaxVersion)

@@ -2,14 +2,15 @@ package conf
 
 import "github.com/beevik/etree"
 
-// outlineAttributes name elements or influence quorum and placement. None holds a secret.
+// outlineAttributes are the attributes that name elements or influence quorum and placement. None holds a
+// secret.
 const outlineAttributes = "name ref address agent label config_version nodeid votes two_node expected_votes " +
 	"clean_start skip_undefined disabled max_starts max_stops max_migrations placement memory_reserve memory_overcommit " +
 	"ordered restricted nofailback priority domain autostart exclusive recovery max_restarts depend " +
 	"anti_affinity anti_affinity_strict fault_timeout fault_fencing failback_delay __independent_subtree SID InstanceName"
 
-// Outline returns the elements of the file with only those attributes, and without comments and
-// text. It is enough to show resource trees and to simulate a failover.
+// Outline returns the file reduced to its elements and the outlineAttributes, without comments or text.
+// That is enough to show resource trees and to simulate a failover.
 func (d *Document) Outline() (string, error) {
 	out := etree.NewDocument()
 	copyOutline(&out.Element, d.root())

@@ -8,32 +8,32 @@ import (
 	"strings"
 )
 
-// edited ends the name of the file that says which text ccs has left in cluster.conf, to
-// be pushed later: it has the SHA-256 of the text in hexadecimal digits, and the word
-// everywhere when ccs has left the text on all nodes.
+// edited is the suffix of the marker file for a pending edit, which is a text that ccs has written to
+// cluster.conf but not yet pushed. The marker holds the hexadecimal SHA-256 of the text, and the word
+// "everywhere" if ccs has written the text to all nodes.
 const edited = "-edited"
 
-// PendingEditFile is that file for the cluster.conf at path.
+// PendingEditFile returns the path of the pending-edit marker for the cluster.conf at path.
 func PendingEditFile(path string) string { return path + edited }
 
-// ReplacedEditFile is where an edit is kept that was in the cluster.conf at path when
-// another configuration took its place.
+// ReplacedEditFile returns the path at which a pending edit is saved when another configuration overwrites
+// the cluster.conf at path.
 func ReplacedEditFile(path string) string { return path + "-replaced" }
 
-// IsPendingEdit reports whether text, which is that of the cluster.conf at path, is an edit
-// that has not been activated.
+// IsPendingEdit reports whether text, the content of the cluster.conf at path, is an edit that has not
+// been activated.
 func IsPendingEdit(path string, text []byte) bool {
 	return slices.Contains(pendingEdit(path), fmt.Sprintf("%x", sha256.Sum256(text)))
 }
 
-// pendingEdit are the words of the PendingEditFile.
+// pendingEdit returns the space-separated fields of the PendingEditFile.
 func pendingEdit(path string) []string {
-	words, _ := os.ReadFile(PendingEditFile(path)) // without one there is no edit
+	words, _ := os.ReadFile(PendingEditFile(path)) // a missing marker means no pending edit
 	return strings.Fields(string(words))
 }
 
-// LostEdit returns the edit that waits in the cluster.conf at path, and in no other node's,
-// when next is about to take its place and means something else; else nil.
+// LostEdit returns the pending edit that would be lost by overwriting the cluster.conf at path with next.
+// It returns nil if there is no pending edit, if the edit is on all nodes, or if next is equivalent to it.
 func LostEdit(path string, next []byte) []byte {
 	text, err := ReadFile(path)
 	if err != nil || !IsPendingEdit(path, text) || slices.Contains(pendingEdit(path), "everywhere") {

@@ -60,8 +60,8 @@ func (r *reader) placement(rm *etree.Element) (p Placement) {
 	return p
 }
 
-// checkAntiAffinity warns about rules that have no effect or cannot be met. elements has the
-// element of each service.
+// checkAntiAffinity warns about rules that have no effect or cannot be met. elements maps the full name of
+// each service to its element.
 func (r *reader) checkAntiAffinity(c *Config, elements map[string]*etree.Element) {
 	members := map[string]int{}
 	for _, svc := range c.Services {

@@ -4,16 +4,13 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// The quorum is votequorum's (votequorum(5); cman, "Quorum arithmetic"). What a
-// ring expects is remembered by its members and not in the file: it starts as
-// [Config.Expected] says, rises with the votes of nodes that join, and never falls
-// when a node goes, cleanly or not. It falls by a new configuration, after
-// which it is what Expected says of that, and by cman_tool expected. A
-// newcomer takes over what a quorate ring expects; where no part was quorate
-// the highest counts.
+// Quorum is computed as in votequorum (votequorum(5); cman, "Quorum arithmetic"). The expected votes are
+// runtime state of the members, not a value in the file. They start at [Config.Expected] and rise with the
+// votes of nodes that join. They never fall when a node leaves or fails. Only cman_tool expected lowers
+// them, or a new configuration, which resets them to its Expected. A joining node adopts the value of a
+// quorate membership. If no merging partition was quorate, the highest value wins.
 
-// VotesOf is the sum of some nodes' votes; a node that the file does not have
-// has none.
+// VotesOf returns the total votes of the given nodes. A node that is not configured has no votes.
 func (c *Config) VotesOf(nodes cluster.NodeIDs) int {
 	sum := 0
 	for _, n := range c.Nodes {
@@ -24,7 +21,7 @@ func (c *Config) VotesOf(nodes cluster.NodeIDs) int {
 	return sum
 }
 
-// allVotes is the sum of all nodes' votes.
+// allVotes returns the total votes of all nodes.
 func (c *Config) allVotes() int {
 	sum := 0
 	for _, n := range c.Nodes {
@@ -33,10 +30,9 @@ func (c *Config) allVotes() int {
 	return sum
 }
 
-// Expected is how many votes a ring of these nodes expects when none of them
-// remembers another number: expected_votes, else all votes, and never
-// less than the nodes of the ring have. With two_node it is 2, where cman
-// showed 1.
+// Expected returns the initial expected votes of a membership, which apply if no member remembers another
+// value. The result is expected_votes, or else the total of all votes, and is never less than the members'
+// own votes. With two_node it is 2, although cman showed 1.
 func (c *Config) Expected(members cluster.NodeIDs) int {
 	expected := c.ExpectedVotes
 	if expected <= 0 || c.TwoNode {
@@ -45,9 +41,8 @@ func (c *Config) Expected(members cluster.NodeIDs) int {
 	return max(expected, c.VotesOf(members))
 }
 
-// ExpectedAfter is how many votes a ring of these nodes expects that before
-// expected so many, or was told to by cman_tool expected; 0 is nothing
-// remembered.
+// ExpectedAfter returns the expected votes of a membership, given the previous value or the value set with
+// cman_tool expected. before is 0 if there is no such value.
 func (c *Config) ExpectedAfter(members cluster.NodeIDs, before int) int {
 	if before <= 0 {
 		return c.Expected(members)
@@ -55,9 +50,8 @@ func (c *Config) ExpectedAfter(members cluster.NodeIDs, before int) int {
 	return max(before, c.VotesOf(members))
 }
 
-// Quorum is how many votes the members of a ring need that expects so many:
-// more than half of them. Where two_node is set and there are no more than two
-// members, one vote is enough.
+// Quorum returns the number of votes that the members need for quorum: more than half of the expected
+// votes. If two_node is set and there are at most two members, one vote is enough.
 func (c *Config) Quorum(members cluster.NodeIDs, expected int) int {
 	if c.TwoNode && len(members) <= 2 {
 		return 1
@@ -65,30 +59,31 @@ func (c *Config) Quorum(members cluster.NodeIDs, expected int) int {
 	return max(expected, c.VotesOf(members))/2 + 1
 }
 
-// Quorate tells whether a ring that expects so many votes has its quorum without a quorum device.
+// Quorate reports whether the members have quorum without a quorum device, given the expected votes.
 func (c *Config) Quorate(members cluster.NodeIDs, expected int) bool {
 	return c.VotesOf(members) >= c.Quorum(members, expected)
 }
 
-// Majority is the least that is more than half of all votes, the quorum device's included.
+// Majority returns the smallest majority of all votes, including those of the quorum device.
 func (c *Config) Majority() int { return (c.allVotes()+c.Device().Votes)/2 + 1 }
 
-// QuorumCounts reports whether the quorum of a ring of these nodes can be relied on. Where
-// expected_votes is too low the members of two rings can be quorate at a time; of two
-// majorities never. With two_node fencing decides.
+// QuorumCounts reports whether the quorum of a membership of these nodes can be trusted. If expected_votes
+// is too low, two partitions can be quorate at once, but they can never both hold a majority. With
+// two_node, fencing decides between the partitions.
 func (c *Config) QuorumCounts(nodes cluster.NodeIDs) bool {
 	return c.TwoNode || c.VotesOf(nodes) >= c.Majority() || c.Quorum(nil, c.Expected(nil)) >= c.Majority()
 }
 
-// Tally compares the votes of some nodes with the quorum of their ring.
+// Tally compares the votes of a set of nodes with the quorum that their membership needs.
 type Tally struct {
 	Nodes  int // the votes of the nodes
 	Device int // the votes of the quorum device, whether or not it casts them
 	Needed int
 }
 
-// Tally counts the votes of some nodes of a ring. byHand is the value of cman_tool expected, or 0.
-// Without that override, an expected_votes that is too low does not lower the quorum.
+// Tally counts the votes of nodes, a subset of the corosync membership ring. byHand is the value set with
+// cman_tool expected, or 0. Without that override, an expected_votes that is too low does not lower the
+// quorum.
 func (c *Config) Tally(nodes, ring cluster.NodeIDs, byHand int) Tally {
 	t := Tally{Nodes: c.VotesOf(nodes), Device: c.Device().Votes, Needed: c.Quorum(ring, c.ExpectedAfter(ring, byHand))}
 	if byHand == 0 && !c.QuorumCounts(nodes) {
@@ -97,7 +92,7 @@ func (c *Config) Tally(nodes, ring cluster.NodeIDs, byHand int) Tally {
 	return t
 }
 
-// Votes is the total if the quorum device votes for the nodes.
+// Votes returns the total, assuming that the quorum device votes for the nodes.
 func (t Tally) Votes() int { return t.Nodes + t.Device }
 
 // Enough reports whether the nodes have quorum if the quorum device votes for them.

@@ -15,7 +15,7 @@ const MaxDiskNodeID = 16
 
 const (
 	maxHeuristics = 10
-	maxCycles     = 3600 // bounds the counts of cycles, and the intervals in seconds
+	maxCycles     = 3600 // upper limit for cycle counts, and for intervals in seconds
 	maxScore      = 1000
 )
 
@@ -41,12 +41,12 @@ type QuorumDisk struct {
 	MinScore         int
 
 	MasterWins     bool // the master's partition also wins against a larger one
-	Reboot         bool // when the score becomes insufficient
+	Reboot         bool // reboot when the score becomes insufficient
 	AllowKill      bool // the master removes a member whose heartbeat has stopped
 	IOTimeout      bool // reboot after Timeout without successful I/O
 	Paranoid       bool // reboot if a cycle takes longer than Timeout
 	StopCman       bool // do not join if the disk is unusable
-	MaxErrorCycles int  // failed cycles after which the vote is given up; 0: VoteTimeout decides
+	MaxErrorCycles int  // failed cycles after which the vote is withdrawn; if 0, VoteTimeout decides
 	Scheduler      string
 	Priority       int
 }
@@ -59,10 +59,10 @@ type Heuristic struct {
 	TKO      int // consecutive failures after which it is down
 }
 
-// Name identifies the disk as cluster.conf does.
+// Name returns the disk's display name: its cman_label, label or device, whichever is set first.
 func (q *QuorumDisk) Name() string { return cmp.Or(q.CmanLabel, q.Label, q.Device) }
 
-// MaxScore is the score of a node on which all heuristics succeed; 1 if there are none.
+// MaxScore returns the score of a node on which all heuristics succeed, or 1 if there are no heuristics.
 func (q *QuorumDisk) MaxScore() int {
 	sum := 0
 	for _, h := range q.Heuristics {
@@ -82,7 +82,7 @@ func (r *reader) quorumDisk(root *etree.Element, c *Config) {
 	r.text(e, "label", &q.Label)
 	beyond := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.ID > MaxDiskNodeID })
 	switch {
-	case len(e.Attr) == 0 && len(e.ChildElements()) == 0: // what ccs --setquorumd leaves of a removed disk
+	case len(e.Attr) == 0 && len(e.ChildElements()) == 0: // ccs --setquorumd leaves this after removing a disk
 		r.warn(e, "", "empty quorumd is ignored")
 		return
 	case q.Device == "" && q.Label == "":
@@ -105,7 +105,7 @@ func (r *reader) quorumDisk(root *etree.Element, c *Config) {
 	c.QuorumDisk = q
 }
 
-// bounded returns a number from least to most, or fallback.
+// bounded returns the attribute's value if it is between least and most, and otherwise fallback.
 func (r *reader) bounded(e *etree.Element, key string, least, most, fallback int) int {
 	if n, ok := r.within(e, key, least, most); ok {
 		return n
@@ -133,8 +133,8 @@ func (r *reader) diskPolicies(e *etree.Element, q *QuorumDisk) {
 	}
 }
 
-// diskTimings follows RHEL 6, which refused tokens below 10 s. For those, the interval shrinks
-// with the token.
+// diskTimings computes the disk's timings as RHEL 6 did. RHEL 6 refused token timeouts below 10 s; for
+// those, the interval shrinks with the token.
 func (r *reader) diskTimings(e *etree.Element, q *QuorumDisk, token time.Duration) {
 	interval := min(time.Second, token/10)
 	if n, ok := r.within(e, "interval", 1, maxCycles); ok {
@@ -194,7 +194,8 @@ func (r *reader) heuristics(parent *etree.Element, q *QuorumDisk) {
 	}
 }
 
-// diskVotes also corrects the settings of <cman> with which both sides of a split would be quorate.
+// diskVotes reads the disk's votes. It also overrides <cman> settings that would make both sides of a
+// split quorate.
 func (r *reader) diskVotes(e *etree.Element, q *QuorumDisk, c *Config) {
 	q.Votes = r.bounded(e, "votes", 0, MaxDiskNodeID*maxVotes, len(c.Nodes)-1)
 	if _, given := attr(e, "votes"); !given && slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Votes != 1 }) {
@@ -221,8 +222,9 @@ func (r *reader) diskVotes(e *etree.Element, q *QuorumDisk, c *Config) {
 	}
 }
 
-// fencingDecidesSplit reports whether both nodes may have quorum. A node with quorum does not
-// reset itself for fence_watchdog, and one that unfences itself could undo its fencing.
+// fencingDecidesSplit reports whether fencing is safe if both nodes have quorum. It is not safe with
+// fence_watchdog, because a quorate node does not reset itself. It is also not safe with unfencing,
+// because a node could undo its own fencing.
 func (c *Config) fencingDecidesSplit() bool {
 	needsQuorum := func(d FenceDevice) bool {
 		return slices.Contains([]string{"fence_watchdog", "fence_scsi", "fence_mpath"}, path.Base(d.Agent))
@@ -230,7 +232,8 @@ func (c *Config) fencingDecidesSplit() bool {
 	return !slices.ContainsFunc(c.FenceDevices, needsQuorum) && !slices.ContainsFunc(c.Nodes, func(n Node) bool { return len(n.Unfence) > 0 })
 }
 
-// diskSummary describes <quorumd> for Diff. Programs are compared unseen, as they may hold secrets.
+// diskSummary describes <quorumd> for Diff. Heuristics are compared but not shown, because their programs
+// may hold secrets.
 func diskSummary(e *etree.Element) []summary {
 	if e == nil {
 		return nil

@@ -10,10 +10,11 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// QuorumDevice is what a quorum disk and an arbiter have in common. The zero value means neither.
+// QuorumDevice holds the settings that a quorum disk and an arbiter have in common. The zero value means
+// that the cluster has neither.
 type QuorumDevice struct {
 	Kind        string // cluster.DeviceDisk or cluster.DeviceArbiter
-	Identity    string // differs for another disk, arbiter or way to reach it
+	Identity    string // changes if the disk, the arbiter or the connection settings change
 	Votes       int
 	Timeout     time.Duration // how long the vote outlasts the device's last poll
 	SyncTimeout time.Duration // how long a new membership waits for the device's decision

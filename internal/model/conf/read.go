@@ -16,16 +16,16 @@ const maxName = 15
 // maxKnetID is the highest node ID that corosync's knet transport accepts.
 const maxKnetID = 65535
 
-// maxFence is how many methods of a node, and devices of a method, are used
+// maxFence is the maximum number of methods per node, and of devices per method
 // (cluster.conf, "fence, unfence, fencedevices").
 const maxFence = 8
 
-// Config returns what the file says, with the defaults filled in, and all that
-// is wrong with it by place. The Config is there whatever the faults.
+// Config returns the file's settings with the defaults filled in, and its faults sorted by position. The
+// Config is never nil, even if there are faults.
 //
-// Errors are: two nodes of one name or id; a device that names no fencedevice
-// while another one does (in a file where none does, fencing was never set up:
-// a warning); votes beyond 0 to 255; a transport that does not exist.
+// Faults of severity Error include a duplicate node name or ID, votes outside 0 to 255, an unknown
+// transport, and a device that matches no fencedevice. The last is only a warning if no device matches at
+// all, because fencing was then never set up.
 func (d *Document) Config() (*Config, Faults) {
 	return (&reader{d: d, set: defaults()}).config()
 }
@@ -169,12 +169,12 @@ func (r *reader) nodes(parent *etree.Element, c *Config) {
 	}
 }
 
-// ringWord tells whether a name can be written to corosync.conf.
+// ringWord reports whether v can be written to corosync.conf as a single word.
 func ringWord(v string) bool {
 	return !strings.ContainsFunc(v, func(r rune) bool { return r <= ' ' || r == '{' || r == '}' || r == 0x7f })
 }
 
-// udpPort makes sure that a port is one; cman's 0 is the usual one.
+// udpPort reports a fault if port is out of range. As in cman, 0 selects the default port.
 func (r *reader) udpPort(e *etree.Element, key string, port int) {
 	if port < 0 || port > 65535 {
 		r.unstartable(e, key, "port %d is out of range: no node can start; expected 1 to 65535", port)
@@ -199,7 +199,7 @@ func (r *reader) nodeID(e *etree.Element, n *Node, c *Config) {
 	}
 }
 
-// quorum looks at what only the whole file shows.
+// quorum checks two_node and expected_votes against the nodes and the quorum device.
 func (r *reader) quorum(root *etree.Element, c *Config) {
 	cman := root.SelectElement("cman")
 	if c.TwoNode && len(c.Nodes) != 2 {
@@ -280,7 +280,7 @@ func (r *reader) fencing(root *etree.Element, c *Config) {
 	r.unfenced(root, c)
 }
 
-// unfenced warns of nodes that nothing cuts off.
+// unfenced warns about nodes that have no fence method.
 func (r *reader) unfenced(root *etree.Element, c *Config) {
 	nodes := root.SelectElement("clusternodes")
 	fenced := func(n Node) bool { return len(n.Fence) > 0 }
@@ -316,7 +316,7 @@ func (r *reader) method(e *etree.Element, n *Node, lines *[]deviceLine) {
 	n.Fence = append(n.Fence, m)
 }
 
-// deviceLine is a <device> whose fencedevice is still to be looked for.
+// deviceLine is a <device> whose reference to a fencedevice has not been checked yet.
 type deviceLine struct {
 	e          *etree.Element
 	name, node string
@@ -337,7 +337,7 @@ func (r *reader) devices(parent *etree.Element, node string, lines *[]deviceLine
 	return devices
 }
 
-// references looks for the fencedevice of each device.
+// references checks that each device names an existing fencedevice.
 func (r *reader) references(lines []deviceLine, c *Config) {
 	known := map[string]bool{}
 	var names []string
@@ -356,7 +356,7 @@ func (r *reader) references(lines []deviceLine, c *Config) {
 	}
 }
 
-// attrs returns all attributes but name, in file order.
+// attrs returns all attributes except name, in file order.
 func attrs(e *etree.Element) []Attr {
 	var out []Attr
 	for _, a := range e.Attr {

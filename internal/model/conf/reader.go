@@ -9,15 +9,15 @@ import (
 	"github.com/beevik/etree"
 )
 
-// reader turns elements into the model and collects what is wrong with them.
+// reader converts XML elements to a Config and collects their faults.
 type reader struct {
 	d      *Document
 	faults Faults
 	set    settings // the defaults
 }
 
-// warn and refuse note a fault at an element's attribute key, or at the
-// element itself when key is empty or not there.
+// warn and refuse record a fault at attribute key of an element, or at the element itself if key is empty
+// or missing.
 func (r *reader) warn(e *etree.Element, key, format string, args ...any) {
 	r.fault(Warning, e, key, format, args...)
 }
@@ -44,8 +44,8 @@ func (r *reader) fault(severity Severity, e *etree.Element, key, format string, 
 	r.faults = append(r.faults, f)
 }
 
-// one returns the first child of that name, or nil, and warns of others: they
-// are not read.
+// one returns the first child with the given name, or nil. It warns that any further such children are
+// ignored.
 func (r *reader) one(parent *etree.Element, name string) *etree.Element {
 	if parent == nil {
 		return nil
@@ -60,7 +60,7 @@ func (r *reader) one(parent *etree.Element, name string) *etree.Element {
 	return all[0]
 }
 
-// all returns the children of that name; none of no parent.
+// all returns the children with the given name. It returns nil if parent is nil.
 func all(parent *etree.Element, name string) []*etree.Element {
 	if parent == nil {
 		return nil
@@ -68,7 +68,7 @@ func all(parent *etree.Element, name string) []*etree.Element {
 	return parent.SelectElements(name)
 }
 
-// attr returns an attribute's value, and whether it is there.
+// attr returns an attribute's value and reports whether the attribute exists.
 func attr(e *etree.Element, key string) (string, bool) {
 	if e == nil {
 		return "", false
@@ -79,17 +79,16 @@ func attr(e *etree.Element, key string) (string, bool) {
 	return "", false
 }
 
-// The following set *to when e has the attribute, and leave it at its default
-// when it has not.
+// The following methods set *to if e has the attribute, and otherwise leave the default in place.
 
-// text takes any text but the empty one.
+// text reads a string. An empty value is ignored.
 func (r *reader) text(e *etree.Element, key string, to *string) {
 	if v, _ := attr(e, key); v != "" {
 		*to = v
 	}
 }
 
-// number takes what atoi makes of the text.
+// number reads an integer with atoi and reports whether the attribute exists.
 func (r *reader) number(e *etree.Element, key string, to *int) bool {
 	v, ok := attr(e, key)
 	if !ok {
@@ -102,7 +101,7 @@ func (r *reader) number(e *etree.Element, key string, to *int) bool {
 	return true
 }
 
-// flag is true for numbers other than 0.
+// flag reads a number as a boolean: any value other than 0 is true.
 func (r *reader) flag(e *etree.Element, key string, to *bool) {
 	n := 0
 	if r.number(e, key, &n) {
@@ -110,7 +109,7 @@ func (r *reader) flag(e *etree.Element, key string, to *bool) {
 	}
 }
 
-// yes is true for the words that the resource agents take for it.
+// yes reads a boolean with the spellings that the resource agents accept.
 func (r *reader) yes(e *etree.Element, key string, to *bool) {
 	if v, _ := attr(e, key); v != "" {
 		*to = IsYes(v)
@@ -118,7 +117,7 @@ func (r *reader) yes(e *etree.Element, key string, to *bool) {
 	}
 }
 
-// expect warns if an attribute is not of that kind.
+// expect warns if an attribute's value is not of the given kind.
 func (r *reader) expect(e *etree.Element, key string, kind Kind) {
 	v, _ := attr(e, key)
 	if problem := kind.Mismatch(key, v); problem != "" {
@@ -126,14 +125,15 @@ func (r *reader) expect(e *etree.Element, key string, kind Kind) {
 	}
 }
 
-// onlyWords warns of a boolean for which RHCS takes only some words as yes.
+// onlyWords checks a boolean for which RHCS accepts only the given words as true. It warns about a value
+// that is neither one of them nor a spelling of false.
 func (r *reader) onlyWords(e *etree.Element, key string, words ...string) {
 	if v, ok := attr(e, key); ok && !IsNo(v) && !slices.Contains(words, v) {
 		r.warn(e, key, "%s %q is treated as no: expected %s or no", key, v, strings.Join(words, ", "))
 	}
 }
 
-// ticks takes a number of units, at least least; others are ignored.
+// ticks reads a duration as a number of units. A value below least is ignored with a warning.
 func (r *reader) ticks(e *etree.Element, key string, unit time.Duration, least int, to *time.Duration) {
 	if v, ok := attr(e, key); ok && !isNumber(v) && atoi(v) < least {
 		r.warn(e, key, "%s %q is ignored: expected a number without a unit, at least %d", key, v, least)
@@ -150,7 +150,7 @@ func (r *reader) ticks(e *etree.Element, key string, unit time.Duration, least i
 	*to = time.Duration(n) * unit
 }
 
-// wholeSeconds takes a number of seconds. Unlike ticks, it never takes the digits of "2m" for 2 s.
+// wholeSeconds reads a number of seconds. Unlike ticks, it rejects "2m" instead of reading it as 2 s.
 func (r *reader) wholeSeconds(e *etree.Element, key string, to *time.Duration) {
 	if v, ok := attr(e, key); ok && !isNumber(v) {
 		r.warn(e, key, "%s %q is ignored: expected a number of seconds without a unit", key, v)
@@ -159,7 +159,7 @@ func (r *reader) wholeSeconds(e *etree.Element, key string, to *time.Duration) {
 	r.ticks(e, key, time.Second, 0, to)
 }
 
-// span takes a time with a unit.
+// span reads a duration that may have a unit.
 func (r *reader) span(e *etree.Element, key string, to *time.Duration) {
 	v, ok := attr(e, key)
 	if !ok {

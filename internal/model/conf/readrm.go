@@ -9,8 +9,8 @@ import (
 	"github.com/beevik/etree"
 )
 
-// maxFullName is the longest name of a service with its type (rgmanager,
-// "Objects and names").
+// maxFullName is the maximum length of a service name, including its type
+// (rgmanager, "Objects and names").
 const maxFullName = 63
 
 // manager reads <rm> (rgmanager, "Configuration of the rm section").
@@ -44,7 +44,7 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 	r.faultRecovery(rm, c)
 	r.centralProcessing(rm, c)
 	r.domains(r.one(rm, "failoverdomains"), c)
-	shared := map[string]*etree.Element{} // of <resources>, by full name
+	shared := map[string]*etree.Element{} // the children of <resources>, keyed by full name
 	if resources := r.one(rm, "resources"); resources != nil {
 		for e := range resources.ChildElementsSeq() {
 			name, _ := attr(e, "name")
@@ -64,8 +64,8 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 	r.checkFaultFencing(rm, c)
 }
 
-// faultRecovery reads the reactions to faults that leave a node running. The fault_timeout of
-// <rm> becomes the default of all VMs.
+// faultRecovery reads the settings for faults that do not bring a node down, such as storage or uplink
+// failures. The fault_timeout of <rm> becomes the default of all VMs.
 func (r *reader) faultRecovery(rm *etree.Element, c *Config) {
 	r.wholeSeconds(rm, "fault_timeout", &c.FaultTimeout)
 	r.flag(rm, "fault_fencing", &c.FaultFencing)
@@ -80,10 +80,9 @@ func (r *reader) checkFaultFencing(rm *etree.Element, c *Config) {
 	}
 }
 
-// domains reads the failover domains. As in the original a node given twice
-// ends its domain, and a domain given twice ends them all; names of domains
-// are compared without case (rgmanager, "Failover domains and choice of
-// node").
+// domains reads the failover domains. As in RHCS, a duplicate node ends the list of members, and a
+// duplicate domain ends the list of domains. Domain names are case-insensitive
+// (rgmanager, "Failover domains and choice of node").
 func (r *reader) domains(parent *etree.Element, c *Config) {
 	seen := map[string]bool{}
 	for _, e := range all(parent, "failoverdomain") {
@@ -213,8 +212,8 @@ func (r *reader) services(rm *etree.Element, shared map[string]*etree.Element, c
 	}
 }
 
-// attributes returns svc changed by what e says (rgmanager, "Virtual
-// machines: attributes", "Failure, recovery policy, restart limits").
+// attributes returns svc with the attributes of e applied (rgmanager, "Virtual machines: attributes",
+// "Failure, recovery policy, restart limits").
 func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	r.text(e, "domain", &svc.Domain)
 	r.flag(e, "autostart", &svc.Autostart)
@@ -257,8 +256,8 @@ func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	return svc
 }
 
-// exclusive is on for yes and for numbers above 0 (rgmanager, "Exclusive
-// services").
+// exclusive reads the exclusive attribute, which is enabled by "yes" or a positive number
+// (rgmanager, "Exclusive services").
 func (r *reader) exclusive(e *etree.Element, v string, to *int) {
 	switch v {
 	case "yes":
@@ -271,9 +270,8 @@ func (r *reader) exclusive(e *etree.Element, v string, to *int) {
 	}
 }
 
-// inside looks at a service's children: <action> changes a machine's
-// time-outs and intervals, all others are resources (rgmanager, "The resource
-// tree").
+// inside reads the children of a service. An <action> changes a VM's timeouts and intervals, and every
+// other child is a resource (rgmanager, "The resource tree").
 func (r *reader) inside(e *etree.Element, svc *Service) {
 	for c := range e.ChildElementsSeq() {
 		if c.Tag != "action" {
@@ -286,8 +284,8 @@ func (r *reader) inside(e *etree.Element, svc *Service) {
 	}
 }
 
-// claims adds to names what an element and those in it would have on one node only.
-// seen has the same names.
+// claims appends to names the resources of e and its descendants that may be active on only one node. seen
+// holds the same names as a set.
 func claims(names []string, seen map[string]bool, e *etree.Element, shared map[string]*etree.Element) []string {
 	switch e.Tag {
 	case "clusterfs", "netfs", "nfsexport", "nfsclient", "action":
@@ -310,8 +308,8 @@ func claims(names []string, seen map[string]bool, e *etree.Element, shared map[s
 	return names
 }
 
-// action reads one <action>. For a status check depth tells which: 0, 10 or
-// * for both; not given, it is 0.
+// action reads one <action>. For a status action, depth selects the check: 0 (the default), 10, or * for
+// both.
 func (r *reader) action(e *etree.Element, vm *VM) {
 	set := func(key string, to *time.Duration) {
 		d := *to

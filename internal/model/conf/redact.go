@@ -6,9 +6,9 @@ import (
 	"github.com/beevik/etree"
 )
 
-// RedactedText returns the configuration in a form that can be given to outsiders. Comments and
-// text are removed, because they often hold old passwords. Of a fence device, only the attributes
-// that are known to be harmless are kept. Of a command, only the program is kept.
+// RedactedText returns the configuration in a form that can be shared with third parties. Comments and
+// text are removed, because they often hold old passwords. Fence devices keep only the values that are
+// known to be harmless. Commands keep only the program name.
 func (d *Document) RedactedText() string {
 	out := etree.NewDocument()
 	if root := d.root(); root != nil {

@@ -11,18 +11,18 @@ import (
 // tag is one start tag, as far as it could be read.
 type tag struct {
 	name   string
-	off    int // of its <
-	parent int // index of the tag around it, -1: none
+	off    int // offset of the opening <
+	parent int // index of the enclosing tag; -1 if there is none
 	attrs  []tagAttr
-	text   []textRun // directly inside the element
-	broken bool      // reported; its missing end is not reported as well
-	secret bool      // quotes are wrong: what looks like a name may be part of a password
+	text   []textRun // text directly inside the element
+	broken bool      // an error was reported, so a missing end tag is not reported as well
+	secret bool      // the quoting is broken, so an apparent attribute name may be part of a password
 }
 
-// tagAttr is one attribute of a tag, its value still with entities.
+// tagAttr is one attribute of a tag. Entities in its value are not expanded.
 type tagAttr struct {
 	key, value string
-	off        int // of the key
+	off        int // offset of the key
 }
 
 // textRun is text between tags, without leading white space.
@@ -37,32 +37,32 @@ type flaw struct {
 	msg string
 }
 
-// scanner reads the tags of an XML text and continues after each mistake, so
-// that all of them are found in one go. It knows only what cluster.conf needs
-// of XML 1.0: no entities of one's own, encodings dealt with by the caller.
+// scanner reads the tags of an XML text. It continues after each syntax error, so that one pass finds them
+// all. It supports only the part of XML 1.0 that cluster.conf needs: there are no custom entities, and the
+// caller handles encodings.
 //
-// A text without flaws is well-formed. The tags are those of its elements, in
-// document order, and give each its place.
+// A text without flaws is well-formed. tags then has one entry per element, in document order, with its
+// position.
 type scanner struct {
 	src             string
 	lines           lines
 	pos             int
 	tags            []tag
-	open            []int // indexes of the tags around pos
+	open            []int // indexes of the tags that enclose pos
 	flaws           []flaw
 	textOutsideRoot bool // text outside the root was reported
 	lost            bool // part of the text could not be read: tags or attributes are missing
-	overLimit       bool // the scan ended at a limit
+	overLimit       bool // the scan stopped because a limit was exceeded
 }
 
-// whiteSpace is what XML takes for it.
+// whiteSpace lists the white space characters of XML.
 const whiteSpace = " \t\r\n"
 
-// declaration is what may stand between <? and ?> at the start of a file.
+// declaration matches the text between <? and ?> of a valid XML declaration.
 var declaration = regexp.MustCompile(`^xml\s+version\s*=\s*("1\.0"|'1\.0')` +
 	`(\s+encoding\s*=\s*("[A-Za-z][\w.-]*"|'[A-Za-z][\w.-]*'))?(\s+standalone\s*=\s*("(yes|no)"|'(yes|no)'))?\s*$`)
 
-// reference is an entity that a text without a DTD may use.
+// reference matches the entity and character references that are valid without a DTD.
 var reference = regexp.MustCompile(`^&(amp|lt|gt|quot|apos|#[0-9]+|#x[0-9A-Fa-f]+);`)
 
 func scan(src string) *scanner {
@@ -115,7 +115,7 @@ func (s *scanner) line(off int) int {
 	return line
 }
 
-// characters reports what no XML text may hold, once per run.
+// characters reports characters that XML does not allow, once for each consecutive sequence.
 func (s *scanner) characters() {
 	bad := false
 	for i, c := range s.src {
@@ -154,7 +154,7 @@ func (s *scanner) text() {
 	s.pos += len(part)
 }
 
-// outside reports text beside the root element, once.
+// outside reports text outside the root element, at most once.
 func (s *scanner) outside(off int) {
 	if !s.textOutsideRoot {
 		s.textOutsideRoot = true
@@ -162,7 +162,7 @@ func (s *scanner) outside(off int) {
 	}
 }
 
-// references reports each & in part, found at off, that is no entity.
+// references reports each & in part that does not start a valid reference. off is the offset of part.
 func (s *scanner) references(off int, part string) {
 	for i := 0; ; i++ {
 		next := strings.IndexByte(part[i:], '&')
@@ -176,7 +176,7 @@ func (s *scanner) references(off int, part string) {
 	}
 }
 
-// typographicEnd is what word processors make of -->.
+// typographicEnd matches the dashes and arrows that word processors substitute for -->.
 var typographicEnd = regexp.MustCompile(`[\x{2010}-\x{2015}\x{2212}]>|→`)
 
 func (s *scanner) comment() {
@@ -195,8 +195,8 @@ func (s *scanner) comment() {
 	s.skip("-->", "comment")
 }
 
-// skip passes over what started here and ends with close, and reports whether
-// it does.
+// skip advances past a construct that starts at pos and ends with close. It reports whether close was
+// found.
 func (s *scanner) skip(close, what string) bool {
 	head := 2
 	if close == "-->" {
@@ -212,7 +212,7 @@ func (s *scanner) skip(close, what string) bool {
 	return true
 }
 
-// doctype passes over <!DOCTYPE …>, whose DTD is not looked at.
+// doctype skips <!DOCTYPE …> without interpreting the DTD.
 func (s *scanner) doctype() {
 	if !strings.HasPrefix(s.src[s.pos:], "<!DOCTYPE") || len(s.tags) > 0 {
 		s.flaw(s.pos, "invalid markup after <!: expected a comment <!-- … --> or an element")
@@ -243,7 +243,7 @@ func (s *scanner) doctype() {
 	s.pos, s.lost = len(s.src), true
 }
 
-// instruction passes over <? … ?>; start is where a declaration may stand.
+// instruction skips <? … ?>. start is the only offset at which an XML declaration is allowed.
 func (s *scanner) instruction(start int) {
 	from := s.pos
 	if !s.skip("?>", "<?") {
@@ -295,7 +295,7 @@ func (s *scanner) end() {
 	}
 }
 
-// innermost is the name of the element around pos, empty outside the root.
+// innermost returns the name of the element that encloses pos, or "" outside the root.
 func (s *scanner) innermost() string {
 	if len(s.open) == 0 {
 		return ""
@@ -332,7 +332,7 @@ func (s *scanner) peek() byte {
 	return 0
 }
 
-// blanks passes over white space and reports whether there was any.
+// blanks skips white space and reports whether there was any.
 func (s *scanner) blanks() bool {
 	from := s.pos
 	for s.pos < len(s.src) && strings.IndexByte(whiteSpace, s.src[s.pos]) >= 0 {

@@ -5,7 +5,7 @@ import (
 	"unicode/utf8"
 )
 
-// start reads a start tag, which may turn out not to be one.
+// start reads a start tag, or reports an error if the < at pos does not begin one.
 func (s *scanner) start() {
 	from := s.pos
 	n := name(s.src[from+1:])
@@ -15,7 +15,7 @@ func (s *scanner) start() {
 		return
 	}
 	if strings.HasPrefix(s.src[from+1+len(n):], "=") {
-		// <expected_votes="1" …/>: attributes where an element should be.
+		// The element name is missing, as in <expected_votes="1" …/>.
 		s.pos = from + 1
 		var t tag
 		s.attributes(&t)
@@ -24,7 +24,7 @@ func (s *scanner) start() {
 			what += `"` + t.attrs[0].value + `"`
 		}
 		for _, a := range t.attrs {
-			s.lost = s.lost || a.key == "name" // others may refer to it
+			s.lost = s.lost || a.key == "name" // other elements may refer to the lost name
 		}
 		s.flaw(from, "%s is not an element: expected an element's name after <, found attribute %s", what, n)
 		return
@@ -46,8 +46,8 @@ func (s *scanner) start() {
 	}
 }
 
-// attributes reads up to the end of a start tag into t and reports whether
-// it ended in />, or had to be taken so.
+// attributes reads the rest of a start tag into t. It reports whether the tag ended with />, or must be
+// treated as if it had.
 func (s *scanner) attributes(t *tag) (empty bool) {
 	for {
 		s.blanks()
@@ -75,7 +75,7 @@ func (s *scanner) attributes(t *tag) (empty bool) {
 			if junk == 0 {
 				junk = len(rest)
 			}
-			c, _ := utf8.DecodeRuneInString(rest) // no more of it: it may be part of a password
+			c, _ := utf8.DecodeRuneInString(rest) // quote only one character: the text may be part of a password
 			s.flaw(s.pos, "%q does not start an attribute: expected name=\"value\", > or />", c)
 			s.pos += junk
 			continue
@@ -94,10 +94,10 @@ func (s *scanner) attributes(t *tag) (empty bool) {
 	}
 }
 
-// unended reports a start tag that the next tag or the file's end cuts short.
+// unended reports a start tag that is cut off by the next tag or the end of the file.
 func (s *scanner) unended(t *tag, before string) {
 	if t.broken || t.name == "" {
-		return // it is reported already
+		return // already reported
 	}
 	t.broken = true
 	if s.pos < len(s.src) {
@@ -144,7 +144,7 @@ func (s *scanner) attribute(t *tag, key string) (ended bool) {
 	}
 	value := s.src[from : from+end]
 	if next := tagAhead(value); next >= 0 || from+end == len(s.src) {
-		// The quote found belongs to a later tag: this tag ended before.
+		// The closing quote is missing; any quote that was found belongs to a later tag.
 		if next >= 0 {
 			value = value[:next]
 		}
@@ -167,7 +167,7 @@ func (s *scanner) attribute(t *tag, key string) (ended bool) {
 	return false
 }
 
-// word passes over a value without quotes.
+// word skips an unquoted value.
 func (s *scanner) word() {
 	for s.pos < len(s.src) && strings.IndexByte(" \t\r\n<>", s.src[s.pos]) < 0 &&
 		!strings.HasPrefix(s.src[s.pos:], "/>") {
@@ -175,9 +175,9 @@ func (s *scanner) word() {
 	}
 }
 
-// tagAhead returns where in an attribute's value another tag seems to start,
-// -1 when none does: a < that a name follows and that a > or a line's end
-// goes before. Any other < seems meant as text.
+// tagAhead returns the offset in an attribute value at which another tag appears to start, or -1. A <
+// counts as the start of a tag if a name, / or ! follows it, and a > or a line break occurs before it. Any
+// other < is assumed to be text.
 func tagAhead(value string) int {
 	for i := 0; ; i++ {
 		next := strings.IndexByte(value[i:], '<')

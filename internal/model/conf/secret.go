@@ -12,18 +12,19 @@ import (
 	"github.com/beevik/etree"
 )
 
-// Redacted stands in the place of a secret value.
+// Redacted is the placeholder for a secret value.
 const Redacted = "***"
 
-// Bounds of the values that Secrets look for, bytes. A longer one is found
-// anywhere; a shorter one as a word of its own, for "apc1" is in many words.
+// Length thresholds for redaction, in bytes. A secret of at least longSecret bytes is redacted wherever it
+// occurs. A shorter one is redacted only as a whole word, because a value such as "apc1" is part of many
+// words.
 const (
-	shortSecret = 4 // what is shorter is not looked for: "1" is everywhere
+	shortSecret = 4 // shorter values are not redacted, because one such as "1" occurs everywhere
 	longSecret  = 8
 )
 
-// IsSecret reports whether an attribute of that name, given to an agent, holds a
-// secret. One that holds the name of a file or of a program does not.
+// IsSecret reports whether an agent attribute with the given name holds a secret. Attributes that name a
+// file or a program do not.
 func IsSecret(key string) bool {
 	key = strings.ToLower(key)
 	within := func(word string) bool { return strings.Contains(key, word) }
@@ -32,8 +33,8 @@ func IsSecret(key string) bool {
 		!slices.ContainsFunc([]string{"_script", "file", "_path"}, ends)
 }
 
-// SecretForms are the forms in which a program may quote a secret: verbatim,
-// for a shell, in a URL, as a string of C, Python or JSON.
+// SecretForms returns the forms in which a program may print a secret: verbatim, shell-quoted,
+// URL-encoded, and escaped as a C, Python or JSON string.
 func SecretForms(value string) []string {
 	escaped := strings.ReplaceAll(value, `\`, `\\`)
 	quoted, _ := json.Marshal(value) // a string never fails
@@ -47,27 +48,26 @@ func SecretForms(value string) []string {
 	return slices.Compact(forms)
 }
 
-// Secrets are the secret values of a configuration, to be hidden in any text
-// that people see: the attributes of fence devices and resources that IsSecret
-// names, passwords inside other attributes, and what a command's environment
-// and options give. nil hides nothing.
+// Secrets holds the secret values of a configuration, which must be redacted from all text that users see.
+// They are the fence device and resource attributes that IsSecret matches, passwords embedded in other
+// attributes, and values from a command's environment assignments and options. A nil *Secrets redacts
+// nothing.
 //
-// Not hidden are values of fewer than four bytes, and a value that stands in
-// the file in the open too, as a name or a login: it would spoil every line,
-// and show by that what it is.
+// Values shorter than four bytes are not redacted. Neither is a value that also appears in a non-secret
+// attribute, such as a name or a login: redacting it would garble many lines and thereby reveal it.
 type Secrets struct {
 	long  *strings.Replacer
-	short []string // the longest first
+	short []string // longest first
 	all   []string // sorted
-	some  bool     // there is one, perhaps too short to be looked for
+	some  bool     // a secret exists, even if it is too short to redact
 }
 
-// Equal reports whether both hide the same.
+// Equal reports whether s and o redact the same values.
 func (s *Secrets) Equal(o *Secrets) bool {
 	return s == o || s != nil && o != nil && s.some == o.some && slices.Equal(s.all, o.all)
 }
 
-// Redact puts Redacted in the place of each secret in text.
+// Redact replaces each secret in text with Redacted.
 func (s *Secrets) Redact(text string) string {
 	if s == nil {
 		return text
@@ -107,7 +107,7 @@ func endsInWord(s string) bool { r, _ := utf8.DecodeLastRuneInString(s); return 
 
 func beginsWithWord(s string) bool { r, _ := utf8.DecodeRuneInString(s); return inWord(r) }
 
-// secrets collects them.
+// secrets collects the secret values of the document.
 func (d *Document) secrets() *Secrets {
 	found, open := map[string]bool{}, map[string]bool{}
 	var walk func(e *etree.Element)
@@ -128,7 +128,7 @@ func (d *Document) secrets() *Secrets {
 		}
 		for c := range e.ChildElementsSeq() {
 			switch c.Tag {
-			case "cman", "totem", "quorumd": // their keyfile, token and the like are none
+			case "cman", "totem", "quorumd": // their attributes, such as keyfile and token, are not secrets
 			default:
 				walk(c)
 			}
@@ -160,7 +160,7 @@ func (d *Document) secrets() *Secrets {
 	return s
 }
 
-// shellWord is one word of a shell, with its quotes.
+// shellWord matches one shell word, including its quotes.
 const shellWord = `((?:"(?:[^"\\]|\\.)*"|'[^']*'|\\.|[^\s;&|<>()"'\\])+)`
 
 var (
@@ -173,8 +173,8 @@ var (
 	joined     = regexp.MustCompile(`(?:^|\s)-p([^\s\d/-]\S*)`)
 )
 
-// secretsIn finds passwords inside an attribute. Of a command, all that is
-// assigned before a word counts, and what an option gives.
+// secretsIn returns the passwords embedded in an attribute value. If the value is a command, the result
+// also includes the values of all variable assignments and of password options.
 func secretsIn(text string, command bool) []string {
 	if !command && !strings.ContainsAny(text, "=@") {
 		return nil
@@ -194,8 +194,8 @@ func secretsIn(text string, command bool) []string {
 
 var unquoted = strings.NewReplacer(`\\`, `\`, `\"`, `"`, `\'`, `'`, `"`, "", `'`, "", `\`, "")
 
-// ProgramName is the first word of status_program that is not the assignment
-// of a variable; empty when there is none.
+// ProgramName returns the first word of status_program that is not a variable assignment, or "" if there
+// is none.
 func (vm *VM) ProgramName() string {
 	words := strings.Fields(firstAssignments.ReplaceAllString(vm.StatusProgram, ""))
 	if len(words) == 0 {

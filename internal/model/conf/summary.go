@@ -9,8 +9,7 @@ import (
 	"github.com/beevik/etree"
 )
 
-// summaries puts all that the file says into words, in the order in which it is
-// to be listed.
+// summaries describes the whole configuration for Diff, in the order in which changes are listed.
 func (d *Document) summaries() []summary {
 	c, _ := d.Config()
 	root := d.root()
@@ -75,8 +74,8 @@ func (d *Document) summaries() []summary {
 	return append(all, unread(rm, "failoverdomains", "vm", "service")...)
 }
 
-// totemProperties are the numbers of <totem> in the order of their table; each has
-// its default where corosync has one.
+// totemProperties returns the numeric <totem> settings in the order of totemNumbers. A setting that is not
+// in given has its default value, if there is one.
 func totemProperties(given []Attr) []property {
 	var words []property
 	for _, number := range totemNumbers {
@@ -91,8 +90,8 @@ func totemProperties(given []Attr) []property {
 	return words
 }
 
-// section is an element of which there is one; the attributes that have no
-// words of their own are compared unseen.
+// section returns the summary of one element. Attributes that are not among the given properties are
+// compared, but their values are not shown.
 func section(e *etree.Element, subject string, words ...property) summary {
 	if e != nil {
 		for _, a := range e.Attr {
@@ -104,8 +103,8 @@ func section(e *etree.Element, subject string, words ...property) summary {
 	return summary{subject: subject, properties: words}
 }
 
-// byName finds the elements below parent by what they are and their names; the
-// first of a name counts.
+// byName indexes the children of parent by "tag:name", using ref as the name if it is set. The first of
+// two duplicates wins.
 func byName(parent *etree.Element) map[string]*etree.Element {
 	m := map[string]*etree.Element{}
 	if parent == nil {
@@ -126,14 +125,15 @@ func byName(parent *etree.Element) map[string]*etree.Element {
 func resources(service *etree.Element) string {
 	var b strings.Builder
 	for c := range service.ChildElementsSeq() {
-		if c.Tag != "action" { // its time-outs have words
+		if c.Tag != "action" { // the timeouts of an action are separate properties
 			b.WriteString(canonical(c))
 		}
 	}
 	return b.String()
 }
 
-// unread is what stands below e besides the elements that have objects.
+// unread summarizes the children of e whose tags are not listed in but. Their content is compared, but not
+// shown.
 func unread(e *etree.Element, but ...string) []summary {
 	var all []summary
 	if e == nil {
@@ -152,7 +152,8 @@ func unread(e *etree.Element, but ...string) []summary {
 	return all
 }
 
-// properties of a service; commands are compared unseen, for they may hold secrets.
+// properties returns the properties of a service. Commands are compared but not shown, because they may
+// hold secrets.
 func (s Service) properties() []property {
 	words := []property{{key: "name"}, {key: "ref"},
 		{key: "domain", value: s.Domain}, {key: "autostart", value: bit(s.Autostart)}, {key: "exclusive", value: strconv.Itoa(s.Exclusive)},
@@ -176,8 +177,8 @@ func (s Service) properties() []property {
 	return words
 }
 
-// fenceProperties names a node's methods and devices; what the devices are told is
-// hidden.
+// fenceProperties describes a node's fencing. shown lists the device names of each method. hidden holds
+// the method names and the device arguments, which are only compared.
 func fenceProperties(n Node) (shown, hidden string) {
 	var methods []string
 	tell := func(devices []Device) string {
@@ -200,7 +201,7 @@ func fenceProperties(n Node) (shown, hidden string) {
 	return strings.Join(methods, ", "), hidden
 }
 
-// plain are the arguments of agents that hold no secret in any of them.
+// plain lists the arguments that hold no secret in any fence agent.
 const plain = "agent ipaddr ip ipport port plug action option delay lanplus ssl secure power_wait power_timeout login_timeout shell_timeout retry_on method"
 
 func deviceProperties(attrs []Attr) []property {
@@ -209,7 +210,8 @@ func deviceProperties(attrs []Attr) []property {
 		if hasWord(plain, a.Key) {
 			words = append(words, property{key: a.Key, value: a.Value})
 		} else {
-			words = append(words, property{key: a.Key, hidden: a.Value + "\x00"}) // present even if it is empty
+			// The NUL distinguishes an empty value from a missing one.
+			words = append(words, property{key: a.Key, hidden: a.Value + "\x00"})
 		}
 	}
 	return words
@@ -229,7 +231,7 @@ func yes(b bool) string {
 	return "no"
 }
 
-// count is empty for 0, which stands for what is not given.
+// count formats n. It returns "" for 0, which means that the value is not set.
 func count(n int) string {
 	if n == 0 {
 		return ""

@@ -18,7 +18,7 @@ func (c *Config) Timing() timing.Settings {
 // RingTimeout is the time within which a fenced node must have left the membership.
 func (c *Config) RingTimeout() time.Duration { return timing.Derive(c.Timing()).Confirm }
 
-// checkTimeouts warns of timeouts that do not fit each other.
+// checkTimeouts warns about timeouts that are inconsistent with each other.
 func (r *reader) checkTimeouts(totem *etree.Element, c *Config) {
 	if len(c.Nodes) <= 2 {
 		return
@@ -41,10 +41,11 @@ func (r *reader) checkTimeouts(totem *etree.Element, c *Config) {
 		seconds(c.InquorateTimeout), token.Milliseconds(), t.Consensus.Milliseconds(), seconds(t.VMKill), seconds(needed))
 }
 
-// pathFailover is how long multipath commonly takes to give up a path.
+// pathFailover is how long multipath commonly takes to fail over from a dead path.
 const pathFailover = 30 * time.Second
 
-// checkPathFailover warns if a quorum disk loses its votes during a path failover by default.
+// checkPathFailover warns if the default quorum_dev_poll is too short for the quorum disk to keep its
+// votes during a path failover.
 func (r *reader) checkPathFailover(root *etree.Element, c *Config) {
 	q := c.QuorumDisk
 	if _, chosen := attr(root.SelectElement("cman"), "quorum_dev_poll"); q == nil || chosen {

@@ -9,18 +9,17 @@ import (
 	"fangnetz/internal/model/timing"
 )
 
-// totemNumber is a number of <totem> that corosync 3 has too (corosync.conf(5)).
+// totemNumber describes a numeric <totem> attribute that corosync 3 also supports (corosync.conf(5)).
 type totemNumber struct {
 	key         string
 	least, most int
-	own         int // what corosync takes without it; 0: it works it out, or it is 0
+	own         int // the default; 0 if corosync computes it, or if the default is 0
 }
 
-// totemNumbers are those that have no field of their own. corosync does not
-// start with less than the least, and some of what is beyond the most makes it
-// end or hang.
+// totemNumbers lists the numeric attributes that have no field in Totem. corosync does not start with a
+// value below least, and some values above most make it exit or hang.
 var totemNumbers = []totemNumber{
-	{"token_retransmits_before_loss_const", 1, 1000, 10}, // not the original's: see corosync.conf of package corosync
+	{"token_retransmits_before_loss_const", 1, 1000, 10}, // differs from the RHCS default; see package corosync
 	{"token_retransmit", minTimeout, maxTimeout, 0},
 	{"hold", 1, maxTimeout, 0},
 	{"join", minTimeout, maxTimeout, 50},
@@ -36,22 +35,22 @@ var totemNumbers = []totemNumber{
 	{"miss_count_const", 1, 1000000, 5},
 }
 
-// Times that corosync takes, milliseconds: it refuses to start with less than
-// 30, and cannot divide a token of less than 150 into four.
+// Limits of corosync's timeouts, in milliseconds. corosync refuses to start with a timeout below 30, and
+// cannot divide a token below 150 into four retransmit intervals.
 const (
 	minTimeout = 30
 	maxTimeout = 3600 * 1000
 	minToken   = 150
 )
 
-// Bytes that a network may carry in a packet: every IPv4 network carries 576.
+// Limits of netmtu, in bytes. Every IPv4 network supports 576.
 const (
 	minMTU = 576
 	maxMTU = 65535
 )
 
-// totem reads <totem> (cluster.conf, "totem"). What corosync would not start
-// with is warned of and left out.
+// totem reads <totem> (cluster.conf, "totem"). Values that would prevent corosync from starting are
+// ignored with a warning.
 func (r *reader) totem(e *etree.Element, c *Config) {
 	t := &c.Totem
 	r.ticks(e, "token", time.Millisecond, minToken, &t.Token)
@@ -85,8 +84,9 @@ func (r *reader) totem(e *etree.Element, c *Config) {
 	}
 }
 
-// secAuth reads secauth. RHCS took an unknown word for on, and release 0.2.0 takes it for
-// off. Nodes that disagree cannot communicate, so it stays off, and an update cannot introduce it.
+// secAuth reads secauth. RHCS treated an unknown value as on, and release 0.2.0 treats it as off. Nodes
+// that disagree cannot communicate, so an unknown value still means off, and an update cannot introduce
+// one.
 func (r *reader) secAuth(e *etree.Element, t *Totem) {
 	v, given := attr(e, "secauth")
 	if !given {
@@ -101,8 +101,8 @@ func (r *reader) secAuth(e *etree.Element, t *Totem) {
 	}
 }
 
-// agreement makes sure that join is no longer than consensus: corosync does not
-// start otherwise.
+// agreement ensures that the join timeout does not exceed consensus, because corosync would not start. It
+// drops the offending setting with a warning.
 func (r *reader) agreement(e *etree.Element, c *Config) {
 	t := &c.Totem
 	join, at := 50, -1
@@ -122,7 +122,8 @@ func (r *reader) agreement(e *etree.Element, c *Config) {
 	}
 }
 
-// within takes a number within bounds; others are ignored.
+// within reads a number from least to most and reports whether the attribute has such a value. Any other
+// value is ignored with a warning.
 func (r *reader) within(e *etree.Element, key string, least, most int) (int, bool) {
 	v, ok := attr(e, key)
 	if !ok {
@@ -135,7 +136,7 @@ func (r *reader) within(e *etree.Element, key string, least, most int) (int, boo
 	return 0, false
 }
 
-// port takes a UDP port.
+// port reads a UDP port number.
 func (r *reader) port(e *etree.Element, key string, to *int) {
 	if n, ok := r.within(e, key, 1, 65535); ok {
 		*to = n

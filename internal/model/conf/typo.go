@@ -7,7 +7,7 @@ import (
 	"github.com/beevik/etree"
 )
 
-// typos warns of mistakes that are hard to see in an editor, in e and below it.
+// typos warns about mistakes that are hard to see in an editor, in e and its descendants.
 func (r *reader) typos(e *etree.Element) {
 	for _, a := range e.Attr {
 		r.invisible(e, a.FullKey(), a.Value)
@@ -15,14 +15,14 @@ func (r *reader) typos(e *etree.Element) {
 	r.strayText(e)
 	g := rule(e.FullTag())
 	for c := range e.ChildElementsSeq() {
-		if g == nil || hasWord(g.Children, c.FullTag()) { // others are ignored as a whole
+		if g == nil || hasWord(g.Children, c.FullTag()) { // unknown elements are ignored entirely
 			r.typos(c)
 		}
 	}
 }
 
-// invisible warns of misleading characters in a value and of spaces around it. The value
-// itself is not quoted, because it may contain a password.
+// invisible warns about misleading characters in a value and about spaces around it. The value itself is
+// not quoted, because it may contain a password.
 func (r *reader) invisible(e *etree.Element, key, value string) {
 	switch _, class := misleading(value); {
 	case key == "alias": // free text
@@ -54,7 +54,7 @@ var (
 	strayAttribute = regexp.MustCompile(`^(\w+)=["']`)
 )
 
-// strayText warns of the text between the tags in e. Only an event script has meaningful text.
+// strayText warns about text between the tags in e. Only an event script has meaningful text.
 func (r *reader) strayText(e *etree.Element) {
 	t := r.d.tags[e]
 	if t == nil || e.Tag == "event" {

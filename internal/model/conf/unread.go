@@ -6,8 +6,8 @@ import (
 	"github.com/beevik/etree"
 )
 
-// unreadOf are the attributes that the original knew and nothing goes by here,
-// and why, by element (cluster.conf, sections of these names).
+// unreadOf maps each element to the attributes that RHCS supported and Fangnetz ignores. The Value of each
+// Attr is the reason (cluster.conf, sections of these names).
 var unreadOf = map[string][]Attr{
 	"cman": {
 		{"upgrading", "nodes that run RHCS cannot join"},
@@ -52,15 +52,14 @@ const (
 	diskWords  = "the quorum disk logs to qdiskd.log"
 )
 
-// unreadElements are those below <cluster> that the original read and nothing goes by
-// here, and why.
+// unreadElements maps each element that RHCS supported and Fangnetz ignores to the reason.
 var unreadElements = map[string]string{
 	"interface": "the node names determine the networks",
 	"group":     "groupd is not used",
 	"uidgid":    "only cmand uses this corosync instance",
 }
 
-// unread advises of each attribute that nothing goes by, and of such elements.
+// unread reports each ignored attribute and element, with the reason.
 func (r *reader) unread(root *etree.Element) {
 	for e := range root.ChildElementsSeq() {
 		if why := unreadElements[e.FullTag()]; why != "" {
@@ -84,8 +83,8 @@ func (r *reader) unread(root *etree.Element) {
 	}
 }
 
-// unreadInService warns of attributes of a top-level vm or service that have no effect.
-// from is the definition that e refers to, or e itself.
+// unreadInService warns about attributes of a top-level vm or service that have no effect. from is the
+// definition that e refers to, or e itself.
 func (r *reader) unreadInService(e, from *etree.Element) {
 	for _, a := range e.Attr {
 		switch {
@@ -97,7 +96,7 @@ func (r *reader) unreadInService(e, from *etree.Element) {
 	}
 }
 
-// unreadNames are the names, for the table of rules.
+// unreadNames returns the ignored attributes of an element as a space-separated list, for Rule.Other.
 func unreadNames(element string) string {
 	words := ""
 	for _, u := range unreadOf[element] {

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// This file has the parser of each value type, for cluster settings, resources and fence devices alike.
+// This file has the parsers for all value types. Cluster settings, resources and fence devices share them.
 
 // Bool parses a boolean as the RHCS agents do. ok is false for any other word.
 func Bool(s string) (value, ok bool) {
@@ -37,7 +37,7 @@ func IsNo(s string) bool {
 	return ok && !value
 }
 
-// unitSeconds has the length of each unit of a duration.
+// unitSeconds maps each duration unit to its length in seconds.
 var unitSeconds = map[byte]int64{'s': 1, 'm': 60, 'h': 3600, 'd': 24 * 3600, 'w': 7 * 24 * 3600, 'y': 365 * 24 * 3600}
 
 // Seconds parses a duration as rgmanager does: a sum of numbers with the units s, m, h, d, w
@@ -59,8 +59,8 @@ func Seconds(s string) int {
 // Duration is Seconds as a time.Duration.
 func Duration(s string) time.Duration { return time.Duration(Seconds(s)) * time.Second }
 
-// plainDuration matches the durations that Seconds reads as a person would. It excludes
-// 1h30, which is one hour and 30 seconds.
+// plainDuration matches the durations that Seconds interprets as a person would expect. It excludes 1h30,
+// which Seconds reads as one hour and 30 seconds.
 var plainDuration = regexp.MustCompile(`(?i)^ *(\d+ *|(\d+ *([smhdwy]|(sec|second|min|minute|hr|hour|day|week|year)s?) *)+)$`)
 
 // Address parses an IP address with an optional prefix length or IPv4 netmask. bits is -1 without one.

@@ -9,13 +9,13 @@ import (
 	"strings"
 )
 
-// DefaultURI is what hypervisor_uri="auto" means for KVM (rgmanager, "Virtual
-// machines: actions").
+// DefaultURI is the libvirt URI that hypervisor_uri="auto" selects for KVM
+// (rgmanager, "Virtual machines: actions").
 const DefaultURI = "qemu:///system"
 
-// Refusals returns what the machine asks for and will not get, one error for
-// each attribute, with its name (rgmanager, "Virtual machines: attributes").
-// Those of StartRefusals make its start fail, the others its migration.
+// Refusals returns one error for each unsupported or invalid attribute of the VM. Each error names the
+// attribute (rgmanager, "Virtual machines: attributes"). The errors from StartRefusals make a start fail,
+// and the others make a migration fail.
 func (vm *VM) Refusals() []error {
 	refusals := vm.StartRefusals()
 	_, migrate := vm.MigrateFlags()
@@ -27,8 +27,8 @@ func (vm *VM) Refusals() []error {
 	return append(refusals, slices.DeleteFunc(errs, func(err error) bool { return err == nil })...)
 }
 
-// StartRefusals are what speaks against starting the machine, in the vm
-// agent's words where it had some.
+// StartRefusals returns the errors that prevent the VM from starting. It uses the messages of the RHCS vm
+// agent where that agent had one.
 func (vm *VM) StartRefusals() (refusals []error) {
 	refuse := func(format string, args ...any) { refusals = append(refusals, fmt.Errorf(format, args...)) }
 	switch {
@@ -57,10 +57,10 @@ func (vm *VM) StartRefusals() (refusals []error) {
 	return refusals
 }
 
-// ConnectURI is the libvirt URI that the machine asks for; auto is what "auto"
-// stands for. It must lead to this host: a machine reached through another one
-// would seem to run here and there. libvirt gives root, and cmand is root, the
-// system-wide libvirtd for a session.
+// ConnectURI returns the libvirt URI from hypervisor_uri, or the argument auto if the attribute is empty
+// or "auto". The URI must refer to this host, because a VM that is reached through another host would
+// appear to run on both. qemu:///session becomes qemu:///system, because cmand runs as root and libvirt
+// connects root to the system instance.
 func (vm *VM) ConnectURI(auto string) (string, error) {
 	uri := vm.HypervisorURI
 	if uri == "" || uri == "auto" {
@@ -84,8 +84,8 @@ func (vm *VM) ConnectURI(auto string) (string, error) {
 	return uri, nil
 }
 
-// Migratable tells whether machines of that libvirtd can migrate: a peer is
-// reached at its system-wide socket.
+// Migratable returns an error unless VMs of the libvirt instance at uri can be migrated. Only the system
+// instance qualifies, because a migration connects to the target node's system socket.
 func Migratable(uri string) error {
 	if !slices.Contains([]string{"qemu:///system", "qemu+unix:///system"}, strings.SplitN(uri, "?", 2)[0]) {
 		return fmt.Errorf("hypervisor_uri %q: only VMs on qemu:///system can be migrated", uri)
@@ -93,8 +93,8 @@ func Migratable(uri string) error {
 	return nil
 }
 
-// PeerURI is migration_uri with the node put in; nil when there is none. Only
-// its host, and what ssh needs, is made use of.
+// PeerURI returns migration_uri with %s replaced by node, or nil if the attribute is empty or "auto". Only
+// the URI's host and its SSH settings are used.
 func (vm *VM) PeerURI(node string) (*url.URL, error) {
 	if vm.MigrationURI == "" || vm.MigrationURI == "auto" {
 		return nil, nil
@@ -109,16 +109,15 @@ func (vm *VM) PeerURI(node string) (*url.URL, error) {
 	return u, nil
 }
 
-// MigrateFlag is one of migrate_options.
+// MigrateFlag is one option in migrate_options.
 type MigrateFlag struct {
-	Name   string // as virsh migrate(1) has it: --bandwidth
-	Number uint64 // in its unit; 0: it takes none
+	Name   string // as in virsh migrate(1), such as --bandwidth
+	Number uint64 // the argument, in the option's unit; 0 if the option takes none
 }
 
-// migrateUnits are the flags of virsh migrate(1) that are understood, each with
-// the unit of the number that follows, as the next word or after "="; none
-// follows where it is empty. Copying storage and post-copy
-// need more than the two sockets that a migration has.
+// migrateUnits maps each supported flag of virsh migrate(1) to the unit of its numeric argument, or to ""
+// if it takes none. The argument is the next word or follows "=". Storage copying and post-copy are not
+// supported, because they need more than the two sockets that a migration has.
 var migrateUnits = map[string]string{
 	"--live": "", "--p2p": "", "--tunnelled": "", "--verbose": "", "--undefinesource": "", "--persistent": "",
 	"--unsafe": "", "--auto-converge": "", "--compressed": "", "--abort-on-error": "", "--change-protection": "", "--suspend": "",
@@ -126,8 +125,8 @@ var migrateUnits = map[string]string{
 	"--parallel": "", "--parallel-connections": "connections",
 }
 
-// MigrateFlags reads migrate_options. The error names the word, there or of
-// migrate, that is not understood.
+// MigrateFlags parses migrate_options. The error names the unsupported word in migrate_options or in the
+// migrate attribute.
 func (vm *VM) MigrateFlags() ([]MigrateFlag, error) {
 	if vm.Migrate != "" && vm.Migrate != "live" && vm.Migrate != "pause" {
 		return nil, fmt.Errorf("migrate %q: expected live or pause", vm.Migrate)
