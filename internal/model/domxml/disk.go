@@ -23,10 +23,10 @@ type Disk struct {
 	Backing   *Disk   `xml:"backingStore"`
 	ReadOnly  Present `xml:"readonly"`
 	Shareable Present `xml:"shareable"` // other VMs may write to the disk at the same time
-	Transient Present `xml:"transient"` // writes go to an overlay that ends with the VM
+	Transient Present `xml:"transient"` // writes go to an overlay that is discarded when the VM stops
 }
 
-// Source says where the data of a disk is.
+// Source is the location of a disk's data.
 type Source struct {
 	File     string   `xml:"file,attr"`
 	Dev      string   `xml:"dev,attr"`
@@ -36,7 +36,7 @@ type Source struct {
 	Mode     string   `xml:"mode,attr"`
 	Policy   string   `xml:"startupPolicy,attr"`
 	Protocol string   `xml:"protocol,attr"`
-	Name     string   `xml:"name,attr"` // of a network disk; can contain credentials
+	Name     string   `xml:"name,attr"` // name of a network disk; can contain credentials
 	Hosts    []Server `xml:"host"`
 	Config   struct {
 		File string `xml:"file,attr"`
@@ -67,7 +67,7 @@ func (p *Present) UnmarshalXML(d *xml.Decoder, _ xml.StartElement) error {
 	return d.Skip()
 }
 
-// Path is the disk's file, block device or directory, if it has one.
+// Path returns the disk's file, block device or directory, if it has one.
 func (d Disk) Path() string { return d.Source.File + d.Source.Dev + d.Source.Dir }
 
 // Writable reports whether the guest can write to the disk. Removable media do not count.
@@ -81,7 +81,7 @@ func (d Disk) Durable() bool { return d.Writable() && !bool(d.Transient) && d.Im
 // VolumePrefix starts the name of an image that is a storage pool volume; POOL/VOLUME follows.
 const VolumePrefix = "volume:"
 
-// Image names the source of the disk; it is empty if there is none. VM records store these names.
+// Image returns a name for the disk's source, or "" if it has none. VM records store these names.
 func (d Disk) Image() string {
 	switch s := d.Source; {
 	case s.File != "" || s.Dev != "":
@@ -103,9 +103,9 @@ func (d Disk) Chain() []Disk {
 	return chain
 }
 
-// Images returns every image that the XML lists: disks, their backing images and data files, and
-// a variable store with a <source>. Backing images are ReadOnly, and a data file is as
-// ReadOnly and Shareable as its image.
+// Images returns every image that the XML lists: disks, their backing images and data files, and a UEFI
+// variable store with a <source>. Backing images are ReadOnly. A data file inherits ReadOnly and Shareable
+// from its image.
 func (d Domain) Images() (images []Disk) {
 	for _, disk := range append(slices.Clip(d.Disks), d.OS.NVRAM.Disk) {
 		for i, image := range disk.Chain() {
@@ -123,8 +123,8 @@ func (d Domain) Images() (images []Disk) {
 	return images
 }
 
-// DisksOf lists the disks in a definition. Of a network disk it gives only the protocol, because
-// a URL can contain credentials.
+// DisksOf lists the disks in a definition. For a network disk it returns only the protocol as the source,
+// because a URL can contain credentials.
 func DisksOf(definition string) []cluster.VMDisk {
 	disks := []cluster.VMDisk{}
 	d, _ := Parse(definition)

@@ -105,7 +105,7 @@ type hugePages struct {
 	Pages []struct {
 		Size  string `xml:"size,attr"`
 		Unit  string `xml:"unit,attr"`
-		Cells string `xml:"nodeset,attr"` // of the guest; empty: all others
+		Cells string `xml:"nodeset,attr"` // guest NUMA cells; empty means all other cells
 	} `xml:"page"`
 }
 

@@ -9,14 +9,14 @@ import (
 	"github.com/beevik/etree"
 )
 
-// Document is a definition that can be edited. An edit updates Domain, and preserves the
-// elements that Domain does not know.
+// Document is a definition that can be edited. An edit updates Domain, and preserves the elements that
+// Domain does not model.
 type Document struct {
 	Domain
 	root *etree.Element
 }
 
-// Open is Parse for a definition that may be edited.
+// Open is like Parse, but returns a definition that can be edited.
 func Open(definition string) (*Document, error) {
 	root, err := parseElement(definition)
 	domain, parseErr := Parse(definition)
@@ -92,8 +92,8 @@ func (d *Document) ReplaceImage(i int, element string) error {
 	})
 }
 
-// UseDevices replaces pool volumes with block devices, and reports whether it found any.
-// devices holds their paths by Disk.Image.
+// UseDevices replaces pool volumes with block devices, and reports whether it replaced any. devices maps
+// the Disk.Image name of a volume to its device path.
 func (d *Document) UseDevices(devices map[string]string) (changed bool) {
 	for _, e := range d.root.FindElements("//*[@type='volume']/source") {
 		if path := devices[VolumePrefix+e.SelectAttrValue("pool", "")+"/"+e.SelectAttrValue("volume", "")]; path != "" {
@@ -104,7 +104,7 @@ func (d *Document) UseDevices(devices map[string]string) (changed bool) {
 			changed = true
 		}
 	}
-	d.Domain, _ = Parse(d.String()) // it was valid before
+	d.Domain, _ = Parse(d.String()) // cannot fail, because the XML was valid before the edit
 	return changed
 }
 
@@ -134,7 +134,7 @@ func (d *Document) KeepTPM() bool {
 	return backend != nil
 }
 
-// child returns an element, which it creates if necessary.
+// child returns the child of parent with the given tag, and creates it if necessary.
 func child(parent *etree.Element, tag string) *etree.Element {
 	if e := parent.SelectElement(tag); e != nil {
 		return e

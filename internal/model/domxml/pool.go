@@ -10,7 +10,7 @@ type Pool struct {
 	Path   string `xml:"target>path"`
 }
 
-// ParsePool returns the zero Pool for an invalid definition.
+// ParsePool parses a pool definition. It returns the zero Pool if the definition is invalid.
 func ParsePool(definition string) (p Pool) {
 	if xml.Unmarshal([]byte(definition), &p) != nil {
 		return Pool{}

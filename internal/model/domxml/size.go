@@ -9,8 +9,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// SizeOf returns the size in a definition, or zero if it has none. It uses <memory> rather than
-// <currentMemory>, because a guest can use all of it until its balloon driver loads.
+// SizeOf returns the memory and CPU count of a definition, or zero if it cannot be parsed. It uses
+// <memory> rather than <currentMemory>, because a guest can use all of <memory> until its balloon driver
+// loads.
 func SizeOf(definition string) cluster.Size {
 	var d struct {
 		Memory  amount   `xml:"memory"`

@@ -25,8 +25,8 @@ func (v Value) Attr(path, key string) string {
 // Has reports whether there is an element at a path from the value's element.
 func (v Value) Has(path string) bool { return v.element.FindElement(path) != nil }
 
-// Values returns all values that are not empty, in document order. Elements of other namespaces,
-// such as qemu:commandline, are returned separately and by their place only.
+// Values returns all non-empty values in document order. For elements of other namespaces, such as
+// qemu:commandline, it returns only their paths, in foreign.
 func (d *Document) Values() (values []Value, foreign []string) {
 	var walk func(parent *etree.Element, prefix string)
 	walk = func(parent *etree.Element, prefix string) {
