@@ -20,11 +20,13 @@ const (
 	BackupKill = 5 * time.Second
 	// PeerPoll is the minimum interval between reachability probes while the membership is stalled.
 	PeerPoll = time.Second
-	// PeerSamples is the number of consecutive equal probes after which a node may withdraw.
+	// PeerSamples is the number of consecutive probes with the same result after which a node may
+	// withdraw, that is, stop its corosync so that the other nodes can form a membership.
 	PeerSamples = 3
 	// CorosyncExit is how long corosync may take to exit on a node that withdraws. It is then killed.
 	CorosyncExit = 2 * time.Second
-	// KnetTick is the resolution of knet's timers (KNET_THREADS_TIMERES). It never pings more often.
+	// KnetTick is the resolution of knet's timers (KNET_THREADS_TIMERES), and thus its shortest ping
+	// interval.
 	KnetTick = 200 * time.Millisecond
 )
 
@@ -39,7 +41,7 @@ const (
 type Settings struct {
 	Nodes     int
 	Token     time.Duration // corosync uses it unchanged, because cmand sets token_coefficient to 0
-	Consensus time.Duration // 0: the default
+	Consensus time.Duration // 0 means the default
 	Inquorate time.Duration // <rm inquorate_timeout>
 	Device    time.Duration // how long a quorum device can delay a membership, or keep an outdated vote
 }
@@ -51,11 +53,12 @@ type Timeouts struct {
 	Sample     time.Duration // interval at which cmand reads knet's packet counters
 	Probe      time.Duration // a node that sends no packet for this long is unreachable
 	Membership time.Duration // corosync removes a dead node within this time
-	Confirm    time.Duration // a node must be gone this long after its fence agent reported success
-	Join       time.Duration // a starting node gives up if a reachable node has not joined it by then
+	Confirm    time.Duration // a node must have left this long after its fence agent reported success
+	Join       time.Duration // a starting node aborts if a reachable node has not joined it by then
 	Rejoin     time.Duration // minimum pause before a node that withdrew starts corosync again
 
-	// The following count from the last delivery of a node's own message.
+	// The following are measured from the last time that a node received one of its own messages. Each
+	// comment states what happens, or has happened, at that time.
 
 	Stale        time.Duration // the node no longer reports its state as current
 	Withdraw     time.Duration // a node that blocks the membership stops its corosync
@@ -65,10 +68,10 @@ type Timeouts struct {
 	VMKill       time.Duration // the watchdog process kills the local VMs
 	Reset        time.Duration // the watchdog process resets the node if anything still runs
 
-	// The following count from the moment at which the other nodes decide to fence a node.
+	// The following are measured from the moment at which the other nodes decide to fence a node.
 
 	FabricVMWait   time.Duration // a fabric-fenced node has killed its VMs
-	FabricServices time.Duration // it has also stopped its <service>s, or reset itself
+	FabricServices time.Duration // that node has also stopped its <service>s, or reset itself
 	Watchdog       time.Duration // fence_watchdog waits this long, plus the timeout of the device
 }
 
@@ -77,7 +80,8 @@ func Derive(s Settings) Timeouts {
 	t := corosyncTimeouts(s)
 	half := s.Inquorate / 2
 
-	// Healthy nodes must outlast a failed link. Two nodes have no third that could block them.
+	// Healthy nodes must keep their services running until the cluster has recovered from a failed link.
+	// With two nodes, there is no third node that could block the membership.
 	outlast := t.Stale
 	if s.Nodes > 2 {
 		outlast = t.LinkRecovery
@@ -86,8 +90,8 @@ func Derive(s Settings) Timeouts {
 	t.VMKill, t.Reset = t.Lease+half, t.Lease+s.Inquorate
 	t.StopServices = min(outlast, t.VMKill)
 
-	// The time to detect the loss is not deducted: nodes whose corosync has just
-	// started form a quorum without waiting for the token.
+	// The time to detect the node's failure is not deducted, because nodes whose corosync has just started
+	// form a quorum without waiting for the token timeout.
 	t.FabricVMWait, t.FabricServices, t.Watchdog = t.VMKill+fabricMargin, t.Reset+fabricMargin, t.Reset+watchdogMargin
 	return t
 }
@@ -114,8 +118,8 @@ func corosyncTimeouts(s Settings) Timeouts {
 	return t
 }
 
-// DefaultConsensus is the consensus timeout if cluster.conf sets none: that of RHCS for
-// two nodes, otherwise that of corosync.
+// DefaultConsensus returns the consensus timeout that applies if cluster.conf sets none: the RHCS default
+// for two nodes, and otherwise corosync's default.
 func DefaultConsensus(token time.Duration, nodes int) time.Duration {
 	if nodes == 2 {
 		return min(max(token/5, 200*time.Millisecond), 2*time.Second)
