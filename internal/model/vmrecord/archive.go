@@ -49,14 +49,14 @@ func Copies(files Files, service string) ([]Copy, error) {
 	return copies, failed
 }
 
-// splitID returns number 0 for a file that is not an archived record.
+// splitID splits a file name into its kind and number. number is 0 if the file is not an archived record.
 func splitID(id string) (kind string, number int) {
 	kind, digits, _ := strings.Cut(id, "-")
 	number, _ = strconv.Atoi(digits)
 	return kind, number
 }
 
-// archiveCurrent keeps the current file before next replaces it. The caller holds s.writing.
+// archiveCurrent archives the current file before next replaces it. The caller must hold s.writing.
 func (s *Store) archiveCurrent(service string, next Copy) error {
 	data, err := s.files.Read(service, Current)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -109,10 +109,10 @@ func (s *Store) archive(service, kind string, write func(id string) error) (id s
 	return id, err
 }
 
-// localCopy encodes what was found in libvirt and returns the ID under which it is already
-// archived, if any.
+// localCopy encodes the state that was found in libvirt. If that state is already archived, it also
+// returns the archive's ID.
 func (s *Store) localCopy(service string, found Local) (e Encoded, id string, err error) {
-	found.Disks, found.File = nil, FileState{} // they come from the cluster's record
+	found.Disks, found.File = nil, FileState{} // these fields come from the cluster's record, not from libvirt
 	if e.Payload, err = found.Encode(); err != nil {
 		return e, "", err
 	}
@@ -129,7 +129,7 @@ func (s *Store) localCopy(service string, found Local) (e Encoded, id string, er
 	return e, "", err
 }
 
-// keepLocal archives what was found in libvirt, once.
+// keepLocal archives the state that was found in libvirt, unless it is already archived.
 func (s *Store) keepLocal(service string, found Local) (id string, isNew bool, err error) {
 	e, id, err := s.localCopy(service, found)
 	if err != nil || id != "" {

@@ -18,16 +18,17 @@ type Change struct {
 	Running  bool // the VM runs on this node
 	Edit     bool // a stopped VM was defined or edited on a node other than the holder
 	Partial  bool // this node's libvirt lacks some of the state
-	// OnlyMoved is set if the record differs from its predecessor only in what describes the node.
+	// OnlyMoved is set if the record differs from its predecessor only in node-specific fields.
 	OnlyMoved bool
 }
 
-// NextRefresh says when a node has to compare its libvirt with the record again, apart from notifications.
+// NextRefresh specifies when a node must next compare its libvirt state with the record, in addition to
+// the refreshes that notifications trigger.
 type NextRefresh int
 
 const (
 	Never      NextRefresh = iota // the node has no state of the VM
-	InNextRole                    // another role can give the node something to do
+	InNextRole                    // when the node's RecordRole changes, because the new role may require an action
 	Soon                          // the domain was in transition, or the record had not arrived
 )
 
@@ -37,7 +38,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	base := k.newest(&svc)
 	stored := base.Record
 	limited, cancel := context.WithTimeout(ctx, fileTime)
-	base.Record, _ = k.forFile(limited, svc, base) // a start reports these errors
+	base.Record, _ = k.forFile(limited, svc, base) // ignore the error here; a start reports it
 	cancel()
 	if (base.Version.IsZero() || base.File.Other) && role.SoleOwner {
 		if r, former, _ := k.inherited(ctx, svc, base.Version); former != "" {
@@ -51,7 +52,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	case role.Holder && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
 		change, err = k.capture(ctx, svc, role, local, base, stored)
 	case local.Running, base.Version.Compare(role.Version) < 0:
-		// The cluster has yet to locate the VM, or this node has nothing to compare with.
+		// The cluster has not located the VM yet, or this node lacks the newest generation.
 	case role.Editable && k.edited(svc, local, base):
 		change, err = k.captureEdit(svc, local, base)
 	case role.Disabled && role.Editable && role.HolderAbsent && stored.hasTemporaryDisks():
@@ -93,7 +94,7 @@ func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.Reco
 	var unreadable error
 	if r.Unreadable = local.Unreadable != nil; r.Unreadable {
 		switch neverRead := r.NVRAM != nil && !r.NVRAM.Exists() || r.TPM != nil && !r.TPM.Exists(); {
-		case outdatedBase: // the store may be on the same disk
+		case outdatedBase: // the record store may be on the same failing disk
 			return nil, local.Unreadable
 		case neverRead:
 			return nil, fmt.Errorf("%w: %w", ErrUnrecordable, local.Unreadable)
@@ -122,7 +123,7 @@ func (r Record) sameExceptNode(other Record) bool {
 	return errA == nil && errB == nil && bytes.Equal(a, b)
 }
 
-// withoutNode clears what depends on the node that runs the VM.
+// withoutNode returns the record without the fields that depend on the node that runs the VM.
 func (r Record) withoutNode() Record {
 	r = r.withoutIdentity()
 	for _, s := range []*State{r.NVRAM, r.TPM} {
@@ -141,7 +142,8 @@ func (r Record) withoutTemporaryDisks() Record {
 	return r
 }
 
-// edited reports whether an administrator has defined the VM here since the record was made.
+// edited reports whether an administrator has defined or edited the VM on this node since the record was
+// made.
 func (k Keeper) edited(svc conf.Service, local Local, base Copy) bool {
 	if base.Version.IsZero() {
 		return true
@@ -152,7 +154,8 @@ func (k Keeper) edited(svc conf.Service, local Local, base Copy) bool {
 	if installed, ok := k.installed(svc); ok && installed.Definition == local.Definition {
 		return false
 	}
-	_, ignoredAs, err := k.Store.localCopy(svc.FullName(), local) // it was made while the VM ran elsewhere
+	// An edit that is already archived was made while the VM ran elsewhere, and stays ignored.
+	_, ignoredAs, err := k.Store.localCopy(svc.FullName(), local)
 	return err == nil && ignoredAs == ""
 }
 

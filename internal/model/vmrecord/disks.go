@@ -17,7 +17,8 @@ type Disk struct {
 	Outdated string `json:",omitempty"`
 	// Hotplugged is set for a disk that was attached without changing the definition.
 	Hotplugged bool `json:",omitempty"`
-	// Defined is set if a Hotplugged disk is missing only from this node's file.
+	// Defined is set if a Hotplugged disk is in another node's XML file, and is missing only from this
+	// node's.
 	Defined bool `json:",omitempty"`
 	// XML is the <disk> element. Release 0.3 stored it only if the disk was Outdated or Hotplugged.
 	XML string `json:",omitempty"`
@@ -30,9 +31,9 @@ func (d Disk) temporary() bool { return d.Hotplugged && !d.Defined }
 // volume (domxml.VolumePrefix) compares equal to its file.
 type Resolver func(image string) string
 
-// RunningDisks returns the disks in the live XML of a domain. configured is the definition
-// for its next start, and previous are the disks in its last record. The history tells a disk
-// that has left its definition behind from an edit that waits for the next start.
+// RunningDisks returns the disks in the live XML of a domain. configured is the definition for its next
+// start, and previous are the disks in its last record. previous is needed to distinguish a running VM
+// that has switched to another image from an edit that takes effect at the next start.
 func RunningDisks(live, configured *domxml.Document, previous []Disk) []Disk {
 	named := map[string]string{}
 	for _, e := range configured.Disks {
@@ -76,8 +77,9 @@ func (d Disk) Difference() string {
 	return ""
 }
 
-// endangered returns the disks to whose backing files a definition would write. They are all that
-// concerns another VM: ApplyDisks refuses the definition, and cannot attach them.
+// endangered returns the disks whose backing files the definition would write to. These are the only
+// recorded disks that matter to a different VM: they make ApplyDisks refuse its definition. Their XML is
+// omitted, so that ApplyDisks cannot attach them.
 func endangered(disks []Disk, definition string) (found []Disk) {
 	domain, _ := domxml.Parse(definition) // an invalid definition writes nothing
 	for _, d := range disks {
@@ -88,7 +90,8 @@ func endangered(disks []Disk, definition string) (found []Disk) {
 	return found
 }
 
-// Apply is ApplyDisks for a whole record: it also removes the disks that the VM has left.
+// Apply is like ApplyDisks for a whole record: it also removes the disks that were detached from the VM.
+// It returns a description of each change.
 func (r Record) Apply(domain *domxml.Document, resolve Resolver) (differences []string, err error) {
 	for _, image := range r.File.Detached {
 		if i := slices.IndexFunc(domain.Disks, func(e domxml.Disk) bool { return e.Durable() && e.Image() == image }); i >= 0 {

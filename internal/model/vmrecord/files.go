@@ -15,7 +15,7 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// Files is the storage below a Store: a set of named files for each service.
+// Files is the storage backend of a Store: a set of named files for each service.
 type Files interface {
 	Services() ([]string, error)
 	List(service string) ([]string, error)
@@ -77,7 +77,8 @@ func (d Directory) Write(service, name string, data []byte) error {
 
 func (d Directory) Remove(service, name string) error { return os.Remove(d.Path(service, name)) }
 
-// format is the version of the record file: one line of JSON (header), then the payload.
+// format is the version of the record file format, which is one line of JSON (header) followed by the
+// payload.
 const format = 1
 
 type header struct {

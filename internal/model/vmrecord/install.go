@@ -12,10 +12,10 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// Prepare installs a VM's record in libvirt and returns it for the start. It refuses if this
-// node lacks version newest. If newest is zero, the cluster does not replicate a record of this
-// VM: the start uses definition, and a stored record only supplies state that is newer than
-// this node's.
+// Prepare installs a VM's record in libvirt and returns the record to start the VM with. It fails if this
+// node's stored version is older than newest. If newest is zero, the cluster does not replicate a record
+// of this VM. The start then uses definition, and a stored record supplies only the state that is newer
+// than this node's.
 func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.RecordVersion, definition string) (Record, error) {
 	name, c := svc.FullName(), k.newest(&svc)
 	if c.Version.Compare(newest) < 0 {
@@ -27,7 +27,8 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 	case err != nil:
 		return Record{}, err
 	case former != "":
-		if _, repeated := k.Store.renames.LoadOrStore([2]string{former, name}, true); !repeated { // a failing start is retried
+		// Warn only once, because a failing start is retried.
+		if _, repeated := k.Store.renames.LoadOrStore([2]string{former, name}, true); !repeated {
 			k.Warn("the VM was renamed; starting it with the state recorded under its former name", "service", name, "former", former)
 		}
 		c.Record = inherited
@@ -40,7 +41,7 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 	}
 	r := c.Record
 	local, err := k.Host.ReadState(ctx, svc, r)
-	if local.InTransition { // it can disappear before the start, which would then find no state
+	if local.InTransition { // the domain can vanish before the start, which would then find no state
 		return r, errors.New("libvirt is still starting the VM or receiving a migration of it")
 	}
 	if err != nil || local.Running {
@@ -80,8 +81,8 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 	return r, k.Host.InstallState(ctx, svc, r)
 }
 
-// prepareOther prepares the start from a file that describes another VM than the record r. The
-// first generation of the new VM turns r into a copy.
+// prepareOther prepares a start from an XML file that describes a different VM than record r. r is
+// archived when the first generation of the new VM replaces it.
 func (k Keeper) prepareOther(ctx context.Context, svc conf.Service, local Local, r Record) error {
 	k.Warn("the XML file describes another VM than the record, so the VM starts without the recorded disks, UEFI variables, TPM and snapshots; "+
 		"if it is the same VM, put the recorded UUID into the file and run 'cmand record restore'", "service", svc.FullName(), "uuid", r.UUID)
@@ -93,13 +94,13 @@ func (k Keeper) prepareOther(ctx context.Context, svc conf.Service, local Local,
 	}
 	var states []*State
 	if local.NVRAM.Exists() && k.Store.otherName(svc.FullName(), fingerprint{UUID: r.UUID}, cluster.RecordVersion{}) == "" {
-		states = append(states, local.NVRAM) // its default path depends only on the name
+		states = append(states, local.NVRAM) // the default NVRAM path depends only on the VM's name
 	}
 	return k.Host.RemoveState(ctx, svc, states)
 }
 
-// variablesOfOther reports whether the local UEFI variables are those of an earlier VM with this
-// name, which is archived and does not live on under another name.
+// variablesOfOther reports whether the local UEFI variables belong to an earlier VM with the same name.
+// That VM's record must be archived, and the VM must not have been renamed.
 func (k Keeper) variablesOfOther(svc conf.Service, local Local, uuid string) bool {
 	if !local.NVRAM.Exists() {
 		return false
@@ -121,7 +122,8 @@ func (r Record) ExplainStart(service string, err error) error {
 		err, r.Disks[i].Difference(), service)
 }
 
-// StartFailed notes that the definition which a failed start may have left is not an administrator's.
+// StartFailed records that cmand, not an administrator, created any definition that the failed start left
+// in libvirt.
 func (k Keeper) StartFailed(svc conf.Service, r Record) error {
 	payload, err := r.Encode()
 	if err != nil || r.UUID == "" {
@@ -133,13 +135,14 @@ func (k Keeper) StartFailed(svc conf.Service, r Record) error {
 // installed returns the last generation that this node held, if cmand has not removed it yet.
 func (k Keeper) installed(svc conf.Service) (Record, bool) {
 	if c, err := Read(k.Store.files, svc.FullName(), Current); err == nil && c.Version.Holder == k.Store.local {
-		return c.Record, true // its successor is still being written
+		return c.Record, true // the next generation has not been written yet
 	}
 	c, err := Read(k.Store.files, svc.FullName(), installedFile)
 	return c.Record, err == nil
 }
 
-// preserve archives the local state unless a record contains it; the ID is then empty.
+// preserve archives the local state and returns the archive's ID. If a record already contains that state,
+// it archives nothing and the ID is empty.
 func (k Keeper) preserve(svc conf.Service, local Local, newest Record) (id string, isNew bool, err error) {
 	if local.containedIn(newest) {
 		return "", false, nil
@@ -164,9 +167,9 @@ func (r Record) withoutIdentity() Record {
 	return r
 }
 
-// removeLeftovers cleans up on a node that is not the holder. It removes what the cluster has
-// left in libvirt, so that nobody edits or starts an outdated copy. It archives an
-// administrator's own copy, because an incoming migration would overwrite it.
+// removeLeftovers cleans up on a node that is not the holder. It removes the state that the cluster has
+// left in libvirt, so that nobody edits or starts an outdated copy. It archives a copy that an
+// administrator created, because an incoming migration would overwrite it.
 func (k Keeper) removeLeftovers(ctx context.Context, svc conf.Service, local Local, newest Record) error {
 	if _, err := k.Store.Flush(svc.FullName()); err != nil {
 		return err
@@ -198,7 +201,8 @@ func (k Keeper) removeConflicts(ctx context.Context, svc conf.Service, local Loc
 	former := svc
 	if former.Name = local.OtherName; former.Name != "" && k.Conf.Service(former.FullName()) == nil && k.Definition(&former) != "" {
 		vm := *svc.VM
-		vm.Path, former.VM = "", &vm // cluster.conf no longer names the file that has the former name
+		// cluster.conf does not refer to the XML file of the former name, so do not search for it.
+		vm.Path, former.VM = "", &vm
 		renamed, err := k.Host.ReadState(ctx, former, Record{})
 		if err == nil && renamed.Exists && !renamed.Running {
 			local.OtherName, err = "", k.remove(ctx, former, renamed, newest)

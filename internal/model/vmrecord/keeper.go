@@ -18,10 +18,10 @@ type Host interface {
 	// InstallState writes the state files of a stopped VM. Its snapshots and checkpoints
 	// replace the existing ones as soon as the domain exists.
 	InstallState(ctx context.Context, svc conf.Service, r Record) error
-	// DefinitionFile returns the VM's xmlfile or file in path, if any.
+	// DefinitionFile returns the VM's XML file, as set by xmlfile or found through path, if there is one.
 	DefinitionFile(ctx context.Context, svc conf.Service) (XMLFile, error)
-	// CompleteArrival adds what a manual migration leaves behind: the checkpoints and snapshots
-	// of r, and its persistent definition.
+	// CompleteArrival adds the state that a manual migration does not transfer: the checkpoints and
+	// snapshots of r, and its persistent definition.
 	CompleteArrival(ctx context.Context, svc conf.Service, r Record) error
 	// RemoveState undefines a stopped domain and deletes the given state files. A domain stays
 	// defined if libvirt keeps it in the file that cluster.conf names.
@@ -38,9 +38,10 @@ type Local struct {
 	// Modified is when the domain was last edited, or the present time for a running VM, in
 	// milliseconds since the epoch; 0 if unknown.
 	Modified int64
-	// OtherName is another domain that has the UUID of the base record.
+	// OtherName is the name of another domain that has the UUID of the base record.
 	OtherName string
-	// Unreadable is why the UEFI variables or the TPM cannot be read. They then appear to be missing.
+	// Unreadable is the error from reading the UEFI variables or the TPM state. If it is set, they appear
+	// to be missing.
 	Unreadable error
 }
 
@@ -56,13 +57,13 @@ type Keeper struct {
 
 // Definition returns the definition that this node has stored for a VM, if any.
 func (k Keeper) Definition(svc *conf.Service) string {
-	if definition, _ := k.Legacy(svc); definition != "" { // removed whenever a record is stored
+	if definition, _ := k.Legacy(svc); definition != "" { // the legacy file is removed whenever a record is stored
 		return definition
 	}
 	return k.newest(svc).Definition
 }
 
-// newest returns an empty copy if the stored one is unreadable.
+// newest returns the newest stored generation, or an empty Copy if that is unreadable.
 func (k Keeper) newest(svc *conf.Service) Copy {
 	c, err := k.Store.Newest(svc.FullName())
 	if err != nil {
@@ -72,7 +73,7 @@ func (k Keeper) newest(svc *conf.Service) Copy {
 	return c
 }
 
-// read returns the state of a VM on this node. A domain that only has the name of the recorded VM
+// read returns the state of a VM on this node. A different domain that merely has the recorded VM's name
 // inherits nothing from base.
 func (k Keeper) read(ctx context.Context, svc conf.Service, base Record) (Local, error) {
 	local, err := k.Host.ReadState(ctx, svc, base)
@@ -102,8 +103,8 @@ func (s *State) SameContent(other *State) bool {
 	return s.Exists() && other.Exists() && maps.EqualFunc(s.Files, other.Files, bytes.Equal)
 }
 
-// variablesFor returns the recorded UEFI variables, unless a definition creates its store from
-// another template.
+// variablesFor returns the recorded UEFI variables, or nil if definition creates its variable store from a
+// different template.
 func (r Record) variablesFor(definition string) *State {
 	if definition == r.Definition {
 		return r.NVRAM
@@ -116,9 +117,9 @@ func (r Record) variablesFor(definition string) *State {
 	return r.NVRAM
 }
 
-// orRecorded returns the recorded state if the VM has the device and its files are missing.
-// libvirt deletes them after a migration, and a power failure can leave them empty. Another path is
-// another store, which libvirt creates.
+// orRecorded returns the recorded state if the VM has the device but its local files are missing, and
+// otherwise local. libvirt deletes the files after a migration, and a power failure can leave them empty.
+// If the paths differ, the VM uses a new store, which libvirt creates.
 func orRecorded(local, recorded *State) *State {
 	if local != nil && !local.Exists() && recorded.Exists() && local.Path == recorded.Path {
 		return recorded
@@ -126,7 +127,8 @@ func orRecorded(local, recorded *State) *State {
 	return local
 }
 
-// newerState is orRecorded for a node that is not known to have run the VM last.
+// newerState is like orRecorded, but also prefers the recorded state if it is newer. It is for a node that
+// is not known to have run the VM last.
 func newerState(local, recorded *State) *State {
 	if local.Exists() && recorded.Exists() && local.Path == recorded.Path && local.Modified < recorded.Modified {
 		local = &State{Path: local.Path}

@@ -1,6 +1,7 @@
-// Package vmrecord stores and compares VM records. A record contains everything that libvirt
-// keeps for one VM on one host: the definition, the disk chains, the UEFI variables, the
-// swtpm state, and the snapshot and checkpoint metadata.
+// Package vmrecord stores and compares VM records, which let a VM start on any node with its current
+// state. A record contains everything that libvirt keeps for one VM on one host: the definition, the disk
+// chains, the UEFI variables, the swtpm state, and the snapshot and checkpoint metadata. Each version of a
+// record is called a generation. The holder is the node whose libvirt has that state.
 //
 // Package rgmanager decides which generation is the newest and which node may change it.
 // Package hypervisor reads and writes libvirt's state. Records contain secrets: never log them.
@@ -27,12 +28,12 @@ const (
 	compressAbove = 1 << 10
 )
 
-// ErrUnrecordable marks state that exists but cannot be put into a record, as opposed to a
-// libvirt that did not answer.
+// ErrUnrecordable reports that the state exists but cannot be put into a record. It distinguishes that
+// case from an unresponsive libvirt.
 var ErrUnrecordable = errors.New("cannot record the state of the VM")
 
-// ErrIncomplete marks a change that has the last readable UEFI variables and TPM instead of the
-// present ones. Unlike after ErrUnrecordable, other nodes can start the VM.
+// ErrIncomplete marks a change that contains the last readable UEFI variables and TPM state instead of the
+// current ones. Other nodes can still start the VM, which they cannot after ErrUnrecordable.
 var ErrIncomplete = errors.New("the record has the last readable UEFI variables and TPM state")
 
 // Record is the state of one VM. The zero value is an empty record.
@@ -84,8 +85,7 @@ func (m Metadata) Empty() bool { return len(m.Snapshots)+len(m.Checkpoints) == 0
 // Exists reports whether there is any state.
 func (s *State) Exists() bool { return s != nil && len(s.Files) > 0 }
 
-// Supersedes reports whether s is the very storage from which recorded was read, and therefore
-// at least as new.
+// Supersedes reports whether s is the same storage from which recorded was read, and is at least as new.
 func (s *State) Supersedes(recorded *State) bool {
 	if !s.Exists() || !recorded.Exists() {
 		return false

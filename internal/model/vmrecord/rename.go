@@ -11,8 +11,8 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// fingerprint recognizes a VM whatever its name. It is in the header of a record file, so that
-// the store can index it without decoding the payload.
+// fingerprint identifies a VM independently of its name. It is stored in the header of a record file, so
+// that the store can index it without decoding the payload.
 type fingerprint struct {
 	UUID   string   `json:",omitempty"`
 	Images []string `json:",omitempty"` // the disks, as the VM's definition names them
@@ -36,7 +36,8 @@ func (f fingerprint) matches(recorded fingerprint) bool {
 	return len(f.Images) > 0 && len(recorded.Images) > 0 && f.Images[0] == recorded.Images[0]
 }
 
-// otherName returns the other service with the latest record of the same VM, if that is newer than own.
+// otherName returns the name of the other service that has the latest record of the same VM. It returns ""
+// if no such record is newer than own.
 func (s *Store) otherName(service string, f fingerprint, own cluster.RecordVersion) (name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -73,14 +74,15 @@ func (k Keeper) inherited(ctx context.Context, svc conf.Service, own cluster.Rec
 	if err != nil {
 		return r, "", err
 	}
-	if local.NVRAM != nil && c.NVRAM != nil { // its default path contains the name
+	if local.NVRAM != nil && c.NVRAM != nil { // the default NVRAM path contains the VM's name
 		c.NVRAM.Path = local.NVRAM.Path
 	}
 	r, err = c.ForFile(file, k.Store.local)
 	return r, former, err
 }
 
-// checkNotRenamed refuses to revive a VM under its old name, which would run it twice.
+// checkNotRenamed refuses to start a renamed VM under its old name, because the VM could then be active
+// twice.
 func (k Keeper) checkNotRenamed(svc conf.Service, local Local, c Copy) error {
 	current := local.OtherName
 	if current == "" && !local.Exists && !c.Transient {

@@ -8,8 +8,8 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// Restore returns the payload that makes a stored copy the newest generation. The disks stay
-// those that the VM last ran on, because restoring a record does not roll back their content.
+// Restore returns the payload that makes a stored copy the newest generation. Unless forgetDisks is set,
+// it keeps the disks that the VM last ran on, because restoring a record does not roll back their content.
 func (k Keeper) Restore(svc *conf.Service, id string, forgetDisks bool) ([]byte, error) {
 	c, err := Read(k.Store.files, svc.FullName(), id)
 	if err != nil {
@@ -36,7 +36,8 @@ func checkRestorable(name string, r Record) error {
 	if domain.Name != "" && domain.Name != name {
 		return fmt.Errorf("the copy belongs to the VM %q", domain.Name)
 	}
-	ApplyDisks(domain, r.Disks, func(image string) string { return image }) // a backing file is reported below
+	// The error is ignored, because the loop below reports a backing file conflict.
+	ApplyDisks(domain, r.Disks, func(image string) string { return image })
 	for _, e := range domain.Disks {
 		if i := slices.IndexFunc(r.Disks, func(d Disk) bool { return d.Target == e.Target.Dev && d.Source != e.Image() }); i >= 0 && e.Durable() {
 			return fmt.Errorf("the copy uses %s as disk %s, but the VM last ran on %s; add --forget-disks to accept that, "+

@@ -15,8 +15,8 @@ import (
 const (
 	// Current is the ID of the newest stored generation.
 	Current = "current"
-	// installedFile is the last generation that this node held or tried to start. It exists until the
-	// definition has been removed from this node's libvirt.
+	// installedFile names the file with the last generation that this node held or tried to start. The
+	// file exists until the definition has been removed from this node's libvirt.
 	installedFile = "installed"
 )
 
@@ -33,12 +33,12 @@ type Store struct {
 
 	mu           sync.Mutex
 	stored       map[string]cluster.RecordVersion // on disk
-	fingerprints map[string]fingerprint           // of those
-	unsaved      map[string]Encoded               // newer than stored
+	fingerprints map[string]fingerprint           // fingerprints of the stored records
+	unsaved      map[string]Encoded               // received but not yet written; newer than stored
 	received     chan struct{}                    // closed and replaced by Receive
 }
 
-// Open reads the index of the store. The store is usable even after an error: it lacks the
+// Open reads the index of the store. The store is usable even if Open returns an error: it then lacks the
 // unreadable records, and other nodes send them again.
 func Open(files Files, local cluster.NodeID) (*Store, error) {
 	s := &Store{files: files, local: local, writing: make(chan struct{}, 1), fingerprints: map[string]fingerprint{},
@@ -82,7 +82,7 @@ func (s *Store) has(service string, v cluster.RecordVersion) bool {
 	return s.stored[service].Compare(v) >= 0 || s.unsaved[service].Version.Compare(v) >= 0
 }
 
-// Await returns when the store has version v, or when ctx ends.
+// Await blocks until the store has version v or a newer one, or until ctx is done.
 func (s *Store) Await(ctx context.Context, service string, v cluster.RecordVersion) {
 	for {
 		s.mu.Lock()
@@ -146,7 +146,8 @@ func (s *Store) Flush(service string) (cluster.RecordVersion, error) {
 	return next.Version, nil
 }
 
-// BeginsFailing takes the result of a Flush, and reports whether it is the first failure in a row.
+// BeginsFailing records the result of a Flush, and reports whether it is the first of consecutive
+// failures.
 func (s *Store) BeginsFailing(service string, err error) bool {
 	if err == nil {
 		s.failing.Delete(service)

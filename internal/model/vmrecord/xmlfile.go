@@ -13,9 +13,11 @@ import (
 )
 
 const (
-	// maxFormer limits FileState.Former. A backup tool leaves an overlay behind at every run.
+	// maxFormer limits the length of FileState.Former, which grows because a backup tool can leave an
+	// overlay behind at every run.
 	maxFormer = 64
-	// fileTime limits the reading of a file in a refresh, which must succeed without it.
+	// fileTime is the timeout for reading the XML file during a refresh, which must succeed even without
+	// the file.
 	fileTime = 2 * time.Second
 )
 
@@ -30,17 +32,18 @@ type XMLFile struct {
 type FileState struct {
 	Node  cluster.NodeID
 	UUID  string            `json:",omitempty"`
-	Named map[string]string // images by target; nil if Node has no file
-	// Other is set if the file describes another VM than the record.
+	Named map[string]string // image names keyed by disk target; nil if Node has no file
+	// Other is set if the file describes a different VM than the record.
 	Other bool `json:",omitempty"`
-	// Former are the images that the VM has run on and left, oldest first.
+	// Former are the images that the VM ran on earlier and does not use any more, oldest first.
 	Former []string `json:",omitempty"`
 	// Detached are the former images that the file still has as additional disks.
 	Detached []string `json:",omitempty"`
 }
 
-// ForFile returns the record as it applies to the XML file of a node. A change of the file that
-// the record has seen is an edit. The file of another node may instead have missed a change.
+// ForFile returns the record adapted to the XML file of a node. If the record was compared against this
+// same node's file, a difference in the file is an administrator's edit. If it was compared against
+// another node's file, this file may instead have missed a change.
 func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
 	r, seen := c.Record, c.File
 	if seen.Node == 0 { // the record is from release 0.3, or the VM had no file
@@ -62,7 +65,7 @@ func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
 	case r.UUID == "", domxml.SameUUID(domain.UUID, r.UUID):
 	case sameUUID && (hasUUID || maps.Equal(r.File.Named, seen.Named)):
 		r.File.Other = seen.Other
-	case hasUUID: // libvirt makes one up on each node on which a template is defined
+	case hasUUID: // libvirt generates a different UUID on each node that defines a template
 		elsewhere := foreign || c.File.Node == 0 && c.Version.Holder != node
 		replaced := !elsewhere && seen.UUID != ""
 		r.File.Other = replaced || !r.sharesDevice(domain)
@@ -94,7 +97,8 @@ func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
 	return r, nil
 }
 
-// against compares a disk with the image that another node's file has at its target.
+// against returns d with its flags recomputed for image, which another node's XML file has at the disk's
+// target. image is empty if the file lacks the disk. stale reports whether the file is outdated.
 func (d Disk) against(image string, stale bool) Disk {
 	temporary := d.temporary()
 	d.Outdated, d.Hotplugged, d.Defined = "", false, false
@@ -107,7 +111,7 @@ func (d Disk) against(image string, stale bool) Disk {
 	return d
 }
 
-// durableImages returns the images of a domain by target.
+// durableImages returns the images of a domain's durable disks, keyed by target.
 func durableImages(domain *domxml.Document) map[string]string {
 	images := map[string]string{}
 	for _, e := range domain.Disks {
@@ -118,8 +122,8 @@ func durableImages(domain *domxml.Document) map[string]string {
 	return images
 }
 
-// sharesDevice reports whether a definition has a MAC address of the recorded VM, or boots from
-// one of its images. Further disks prove nothing, because a data disk can pass to another VM.
+// sharesDevice reports whether a definition has a MAC address of the recorded VM, or boots from one of its
+// images. Other disks are not considered, because a data disk can be moved to another VM.
 func (r Record) sharesDevice(domain *domxml.Document) bool {
 	if recorded, err := domxml.Open(r.Definition); err == nil {
 		if slices.ContainsFunc(domain.MACs(), func(mac string) bool { return slices.Contains(recorded.MACs(), mac) }) {
@@ -136,19 +140,20 @@ func (r Record) sharesDevice(domain *domxml.Document) bool {
 	})
 }
 
-// describes reports whether the domain with a UUID is the recorded VM. A VM that is created from a
-// file without a UUID gets a new one at every start.
+// describes reports whether the domain with the given UUID is the recorded VM. A VM that is created from a
+// file without a UUID gets a new UUID at every start.
 func (r Record) describes(uuid string) bool {
 	fromFile := r.File.Named != nil && !r.File.Other && (r.File.UUID == "" || domxml.SameUUID(r.File.UUID, uuid))
 	return r.UUID == "" || domxml.SameUUID(r.UUID, uuid) || fromFile
 }
 
-// followFile continues the file state of base in the state that was read from libvirt.
+// followFile copies the FileState of base to l, the state that was read from libvirt. If the VM is
+// running, it also updates the former and detached images.
 func (l *Local) followFile(base Record) {
 	if l.File = base.File; l.File.Node == 0 || !l.Running {
 		return
 	}
-	l.File.Other = l.File.Other && l.File.UUID != "" // nobody replaces a VM while it runs
+	l.File.Other = l.File.Other && l.File.UUID != "" // a running VM cannot have been replaced
 	inUse := func(image string) bool {
 		return slices.ContainsFunc(l.Disks, func(d Disk) bool { return d.Source == image })
 	}
@@ -159,19 +164,19 @@ func (l *Local) followFile(base Record) {
 		}
 	}
 	former = slices.DeleteFunc(former, inUse)
-	if excess := len(former) - maxFormer; excess > 0 { // a file that was never updated names one of the first
+	if excess := len(former) - maxFormer; excess > 0 { // keep the oldest, which a never-updated file still names
 		former = slices.Delete(former, maxFormer/2, maxFormer/2+excess)
 	}
 	l.File.Former, l.File.Detached = former, slices.DeleteFunc(slices.Clone(l.File.Detached), inUse)
 	l.Disks = slices.Clone(l.Disks)
 	for i, d := range l.Disks {
-		if image := l.File.Named[d.Target]; slices.Contains(former, image) { // an old file has come back
+		if image := l.File.Named[d.Target]; slices.Contains(former, image) { // an outdated XML file has been restored
 			l.Disks[i].Outdated = image
 		}
 	}
 }
 
-// forFile is ForFile for this node. After an error it returns the record as it is.
+// forFile calls ForFile with this node's XML file. On error it returns the record unchanged.
 func (k Keeper) forFile(ctx context.Context, svc conf.Service, c Copy) (Record, error) {
 	if svc.VM == nil || svc.VM.XMLFile == "" && svc.VM.Path == "" {
 		c.File = FileState{}
