@@ -1,5 +1,5 @@
-// Package atomicfile writes small files so that a crash at any moment leaves the old
-// text or the new one, whole.
+// Package atomicfile writes small files atomically: a crash at any moment leaves either the complete old
+// content or the complete new content. It also locks, stages and backs up cluster.conf for edits.
 package atomicfile
 
 import (
@@ -11,20 +11,18 @@ import (
 	"syscall"
 )
 
-// newMode is the mode of a cluster.conf that was not there before
-// (cluster.conf, "File and general rules").
+// newMode is the mode of a newly created cluster.conf (cluster.conf, "File and general rules").
 const newMode fs.FileMode = 0o640
 
-// staged is what the name of a file not yet taken into use ends in
-// (ccs_tool, "RHEL 5: update").
+// staged is the name suffix of a file that is not active yet (ccs_tool, "RHEL 5: update").
 const staged = "-update"
 
-// Disk is where files are written. The zero Disk is the host's own; tests have
-// slow and full ones.
+// Disk performs the file writes. The zero Disk uses the host's file system; tests set the fields to
+// simulate slow and full disks.
 type Disk struct {
-	// Create makes a file of a new name; nil: os.CreateTemp.
+	// Create creates a file with a unique name. If it is nil, os.CreateTemp is used.
 	Create func(dir, pattern string) (*os.File, error)
-	// Sync makes a file or a folder last; nil: its own Sync.
+	// Sync flushes a file or directory to stable storage. If it is nil, f.Sync is used.
 	Sync func(f *os.File) error
 }
 
@@ -42,25 +40,24 @@ func (d Disk) sync(f *os.File) error {
 	return f.Sync()
 }
 
-// Replace is [Disk.Replace] of the host.
+// Replace calls [Disk.Replace] on the zero Disk.
 func Replace(path string, text []byte, mode fs.FileMode) error {
 	return Disk{}.Replace(path, text, mode)
 }
 
-// WriteFile is [Disk.WriteFile] of the host.
+// WriteFile calls [Disk.WriteFile] on the zero Disk.
 func WriteFile(path string, text []byte, mode fs.FileMode) error {
 	return Disk{}.WriteFile(path, text, mode)
 }
 
-// Discard is [Disk.Discard] of the host.
+// Discard calls [Disk.Discard] on the zero Disk.
 func Discard(path string) error { return Disk{}.Discard(path) }
 
-// WriteFile puts text in the place of the file at path, so that after a crash
-// at any moment the old text or the new is there, whole. A file that exists
-// keeps its mode and owner; a new one gets mode. A symbolic link is followed.
+// WriteFile atomically replaces the file at path with text. An existing file keeps its mode and owner, and
+// a new file gets mode. A symbolic link is followed.
 //
-// After an error the old text stands, unless the error says that the folder
-// could not be synced: then the new one stands, and may be lost in a crash.
+// After an error the file has its old content, unless the error is from syncing the directory. In that
+// case the file has the new content, which a crash may still undo.
 func (d Disk) WriteFile(path string, text []byte, mode fs.FileMode) error {
 	path = Follow(path)
 	if err := d.replace(path, path, text, mode); err != nil {
@@ -69,8 +66,8 @@ func (d Disk) WriteFile(path string, text []byte, mode fs.FileMode) error {
 	return d.SyncFolder(filepath.Dir(path))
 }
 
-// Replace is WriteFile for a file of the program's own: it gets mode, and the
-// program's owner, whatever the old one had.
+// Replace is like WriteFile, for a file that the program itself maintains. The file always gets mode and
+// is owned by the calling user, regardless of the old file.
 func (d Disk) Replace(path string, text []byte, mode fs.FileMode) error {
 	if err := d.replace(path, "", text, mode); err != nil {
 		return err
@@ -78,9 +75,9 @@ func (d Disk) Replace(path string, text []byte, mode fs.FileMode) error {
 	return d.SyncFolder(filepath.Dir(path))
 }
 
-// Overwrite writes text over that of the file at path, which must be as long.
-// It needs no room, and so can do where WriteFile cannot. The text must be
-// small: it is in one sector, of which after a crash the old or the new is there.
+// Overwrite writes text in place over the file at path, which must have the same length. It needs no free
+// space, so it can succeed where WriteFile fails. text must fit in one sector, which makes the write
+// atomic.
 func (d Disk) Overwrite(path string, text []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
 	if err != nil {
@@ -100,12 +97,11 @@ func (d Disk) Overwrite(path string, text []byte) error {
 	return d.sync(f)
 }
 
-// sector is what a disk writes whole or not at all, in bytes.
+// sector is the number of bytes that a disk writes atomically.
 const sector = 512
 
-// Stage writes text durably beside the file at path, as path-update, and
-// returns that name. The file at path is not changed; Activate puts the
-// staged text in its place. An earlier staged text is replaced.
+// Stage durably writes text to path-update and returns that name. It replaces any earlier staged file. The
+// file at path is unchanged until Activate is called.
 func (d Disk) Stage(path string, text []byte) (string, error) {
 	path = Follow(path)
 	err := d.replace(path+staged, path, text, newMode)
@@ -115,9 +111,8 @@ func (d Disk) Stage(path string, text []byte) (string, error) {
 	return path + staged, err
 }
 
-// Activate puts text in the place of the file at path: by renaming what Stage
-// has stored, or, when that is not text, by writing it now. After an error
-// WriteFile's rule holds.
+// Activate replaces the file at path with text. It renames the staged file if that contains text, and
+// otherwise writes text directly. After an error, the guarantees of WriteFile apply.
 func (d Disk) Activate(path string, text []byte) error {
 	path = Follow(path)
 	if stored, err := os.ReadFile(path + staged); err != nil || !bytes.Equal(stored, text) {
@@ -132,12 +127,11 @@ func (d Disk) Activate(path string, text []byte) error {
 	return d.SyncFolder(filepath.Dir(path))
 }
 
-// Discard removes the staged text; there need not be one, and then nothing is
-// written.
+// Discard removes the staged file. If there is none, it succeeds without writing anything.
 func (d Disk) Discard(path string) error {
 	path = Follow(path)
 	if _, err := os.Lstat(path + staged); os.IsNotExist(err) {
-		return nil // a file system that is read-only would not say so
+		return nil // on a read-only file system, Remove would fail with a different error
 	}
 	if err := os.Remove(path + staged); err != nil && !os.IsNotExist(err) {
 		return fmt.Errorf("cannot discard staged configuration: %v", err)
@@ -145,8 +139,8 @@ func (d Disk) Discard(path string) error {
 	return d.SyncFolder(filepath.Dir(path))
 }
 
-// replace puts text in the place of the file at path; the folder is not synced.
-// Mode and owner are those of the file like, if there is one.
+// replace replaces the file at path with text, without syncing the directory. If the file like exists, its
+// mode and owner are used.
 func (d Disk) replace(path, like string, text []byte, mode fs.FileMode) error {
 	next, err := d.beside(path, like, text, mode)
 	if err != nil {
@@ -163,7 +157,7 @@ func rename(next, path string) error {
 	return nil
 }
 
-// beside writes text to a new file beside path, and returns its name.
+// beside writes text to a new temporary file in the directory of path, and returns its name.
 func (d Disk) beside(path, like string, text []byte, mode fs.FileMode) (next string, err error) {
 	f, err := d.create(filepath.Dir(path), "."+filepath.Base(path)+".")
 	if err != nil {
@@ -171,7 +165,7 @@ func (d Disk) beside(path, like string, text []byte, mode fs.FileMode) (next str
 	}
 	defer func() {
 		if err != nil {
-			f.Close() // a second close does no harm
+			f.Close() // a second Close is harmless
 			os.Remove(f.Name())
 			err = fmt.Errorf("cannot write %s: %w", path, err)
 		}
@@ -196,7 +190,7 @@ func (d Disk) beside(path, like string, text []byte, mode fs.FileMode) (next str
 	return f.Name(), f.Close()
 }
 
-// SyncFolder makes a rename in the folder last.
+// SyncFolder syncs a directory, which makes renames in it durable.
 func (d Disk) SyncFolder(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -209,7 +203,7 @@ func (d Disk) SyncFolder(dir string) error {
 	return nil
 }
 
-// Follow returns what a symbolic link points to, and any other path unchanged.
+// Follow resolves the symbolic links in path. If that fails, it returns path unchanged.
 func Follow(path string) string {
 	if real, err := filepath.EvalSymlinks(path); err == nil {
 		return real

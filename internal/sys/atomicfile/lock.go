@@ -18,10 +18,10 @@ import (
 // LockTime is how long Lock waits for another editor.
 const LockTime = 30 * time.Second
 
-// Lock keeps other editors of the file at path waiting until unlock is called or the program
-// ends. It is an flock(2) of the file, which only those can hold up who may read it; of its
-// folder while there is none. What cannot be locked, as in a folder that is not there, needs
-// no unlocking. The error says that another editor did not end in time.
+// Lock blocks other editors of the file at path until unlock is called or the program exits. It uses
+// flock(2) on the file itself, so only users who can read the file can hold the lock. If the file does not
+// exist, it locks the directory. If neither can be opened, Lock succeeds without locking and unlock does
+// nothing. An error means that another editor did not release the lock in time.
 func Lock(ctx context.Context, path string) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, LockTime)
 	defer cancel()
@@ -46,8 +46,8 @@ func Lock(ctx context.Context, path string) (unlock func(), err error) {
 	}
 }
 
-// inherited reports whether the program that has started this one holds the lock, as flock(1)
-// does: an open file that was handed on shares it.
+// inherited reports whether this process has inherited the lock from its parent, as it does under
+// flock(1). An inherited file descriptor shares the lock.
 func inherited(f *os.File) bool {
 	own, err := f.Stat()
 	if err != nil {
@@ -63,7 +63,7 @@ func inherited(f *os.File) bool {
 			continue
 		}
 		if flags, err := unix.FcntlInt(uintptr(fd), unix.F_GETFD, 0); err != nil || flags&unix.FD_CLOEXEC != 0 {
-			continue // this program's own
+			continue // not an inherited descriptor
 		}
 		if fi, err := os.Stat("/proc/self/fd/" + e.Name()); err == nil && os.SameFile(fi, own) && syscall.Flock(fd, syscall.LOCK_EX|syscall.LOCK_NB) == nil {
 			return true
@@ -80,11 +80,12 @@ func openLock(path string) (*os.File, error) {
 	return f, err
 }
 
-// isLatest reports whether no editor has put another file at path since f was opened.
+// isLatest reports whether f is still the file at path, that is, no editor has replaced it since f was
+// opened.
 func isLatest(f *os.File, path string) bool {
 	now, err := os.Stat(path)
 	if err != nil {
-		return true // there is none
+		return true // the file does not exist, so nothing has replaced it
 	}
 	fi, err := f.Stat()
 	return err == nil && os.SameFile(fi, now)

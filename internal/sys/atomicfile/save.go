@@ -7,8 +7,7 @@ import (
 	"path/filepath"
 )
 
-// BackupError is the error of a Save that could not back up the old text; the
-// file is unchanged.
+// BackupError is the error from Save if the old file could not be backed up. The file is unchanged.
 type BackupError struct{ Err error }
 
 func (k *BackupError) Error() string {
@@ -16,20 +15,19 @@ func (k *BackupError) Error() string {
 }
 func (k *BackupError) Unwrap() error { return k.Err }
 
-// Save is WriteFile of a cluster.conf that an administrator edits. It keeps the old
-// one as path.old, an older one of which is replaced. The new file has mode 0640
-// whatever the old one had (ccs_tool, "Common rules of the editing commands").
+// Save is like WriteFile, for a cluster.conf that an administrator edits. It keeps the previous file as
+// path.old, replacing any earlier backup. The new file always has mode 0640
+// (ccs_tool, "Common rules of the editing commands").
 //
-// Unlike the original, which renamed the old file away first, there is a
-// whole file at path at every moment. The error is a *BackupError, or holds the
-// system's.
+// RHCS renamed the old file first. Save instead keeps a complete file at path at all times. The error is a
+// *BackupError or wraps the system error.
 func Save(path string, text []byte) error {
 	path = Follow(path)
 	next, err := Disk{}.beside(path, path, text, newMode)
 	if err != nil {
 		return err
 	}
-	defer os.Remove(next) // unless it has another name by then
+	defer os.Remove(next) // no effect after a successful rename
 	if err := os.Chmod(next, newMode); err != nil {
 		return fmt.Errorf("cannot write %s: %w", path, err)
 	}
@@ -42,7 +40,7 @@ func Save(path string, text []byte) error {
 	return Disk{}.SyncFolder(filepath.Dir(path))
 }
 
-// keep gives the file at path, if there is one, the name path.old as well.
+// keep hard-links the file at path to path.old, if the file exists.
 func keep(path string) error {
 	fi, err := os.Stat(path)
 	switch {
@@ -53,15 +51,15 @@ func keep(path string) error {
 	case !fi.Mode().IsRegular():
 		return fmt.Errorf("%s is not a regular file", path)
 	}
-	// A link cannot replace a file, but a rename of it can.
+	// link(2) cannot replace an existing file, so link to a temporary name and rename that.
 	link := path + ".old.tmp"
 	if err := os.Remove(link); err != nil && !os.IsNotExist(err) {
 		return err
 	}
 	if err := os.Link(path, link); err != nil {
-		return os.Rename(path, path+".old") // a file system without links
+		return os.Rename(path, path+".old") // the file system has no hard links
 	}
 	err = os.Rename(link, path+".old")
-	os.Remove(link) // it is still there after an error, and when both were one file
+	os.Remove(link) // rename leaves it after an error, or if both names were already the same file
 	return err
 }
