@@ -1,8 +1,7 @@
-// Package getopt reads short options as the GNU C library does (getopt(3)):
-// options may be bundled, an argument may stand in the same word or the next,
-// options and operands may be mixed unless POSIXLY_CORRECT is set, and the
-// complaints are the library's. Long options that the originals lack stand beside
-// them; ParseLong reads those of getopt_long(3).
+// Package getopt parses command-line options like the GNU C library's getopt(3), as the RHCS commands did.
+// Short options may be bundled, and an argument may be in the same word or the next. Options and operands
+// may be mixed unless POSIXLY_CORRECT is set. The error messages match the C library's. Parse also accepts
+// long options that the RHCS commands lacked, and ParseLong emulates getopt_long(3).
 package getopt
 
 import (
@@ -13,34 +12,36 @@ import (
 	"strings"
 )
 
-// Option is one option, or one operand when it has neither Letter nor Long.
+// Option is one parsed option, or an operand if it has neither Letter nor Long.
 type Option struct {
 	Letter byte
 	Long   string // name of a long option, without the dashes
 	Arg    string // the option's argument, or the operand
 }
 
-// Error is a bad option. A program prints its own name, a colon and the error.
+// Error reports an invalid short option. Programs print it after their own name and a colon.
 type Error struct {
 	Letter  byte
-	Missing bool // of its argument; else the letter is not known
+	Missing bool // the argument is missing; if false, the letter is unknown
 }
 
 func (e *Error) Error() string {
-	letter := string([]byte{e.Letter}) // a byte, whatever the encoding
+	letter := string([]byte{e.Letter}) // print the raw byte, regardless of the encoding
 	if e.Missing {
 		return fmt.Sprintf("option requires an argument -- '%s'", letter)
 	}
 	return fmt.Sprintf("invalid option -- '%s'", letter)
 }
 
-// Parse walks the options and operands of args, in their order; args does not
-// hold the program's name. spec lists the letters, each with a colon behind it
-// when it takes an argument, and with two when it takes what follows in the
-// same word, if anything does. A word that is two dashes and one of long is that
-// option, with the same colons; its argument follows an equals sign or, with one
-// colon, may be the next word. getopt(3) takes such a word for a bundle, and
-// so are all others. Parsing continues after an error.
+// Parse iterates over the options and operands of args in order, and continues after an error. args does
+// not include the program name.
+//
+// spec lists the option letters. A letter followed by one colon requires an argument. A letter followed by
+// two colons takes an optional argument in the same word.
+//
+// long lists the long option names, with the same colon suffixes. The argument of a long option follows an
+// equals sign; a required argument may also be the next word. Any other word that starts with two dashes
+// is parsed as bundled letters, as getopt(3) does.
 func Parse(args []string, spec string, long ...string) iter.Seq2[Option, error] {
 	return walk(args, spec, func(word string, rest *[]string) (opt Option, err error, ok bool) {
 		name, arg, attached := strings.Cut(word, "=")
@@ -58,12 +59,12 @@ func Parse(args []string, spec string, long ...string) iter.Seq2[Option, error] 
 	})
 }
 
-// walk is Parse; long reads a word that begins with two dashes, given without
-// them, and takes its argument from the words that follow. It reports false
-// when the word is a bundle of letters all the same.
+// walk implements Parse and ParseLong. It calls long for each word that starts with two dashes, with the
+// dashes removed. long may consume an argument from rest. If long reports false, the word is parsed as
+// bundled letters.
 func walk(args []string, spec string, long func(name string, rest *[]string) (Option, error, bool)) iter.Seq2[Option, error] {
 	return func(yield func(Option, error) bool) {
-		args := args // a walk may be repeated
+		args := args // copy, so that the iterator can be reused
 		_, inOrder := os.LookupEnv("POSIXLY_CORRECT")
 		for len(args) > 0 {
 			word := args[0]

@@ -8,7 +8,7 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// Help is what --help prints. Unlike the RHCS usage of -h, it covers every option.
+// Help is the content that --help prints. Unlike the RHCS usage text of -h, it covers every option.
 type Help struct {
 	Name     string
 	Summary  string

@@ -6,24 +6,22 @@ import (
 	"strings"
 )
 
-// Long is one long option of getopt_long(3): another name of a letter, or, where
-// Letter is 0, an option without one.
+// Long is one long option of getopt_long(3). It is an alias for the short option Letter, or a long-only
+// option if Letter is 0.
 type Long struct {
 	Name   string
 	Letter byte
 	Arg    bool // takes an argument
 }
 
-// LongError is a bad long option. A program prints its own name, a colon and
-// the error.
+// LongError reports an invalid long option. Programs print it after their own name and a colon.
 type LongError struct{ words string }
 
 func (e *LongError) Error() string { return e.words }
 
-// ParseLong walks as Parse does, with the long options of getopt_long(3): an
-// argument may follow an equals sign or be the next word, and a name may be
-// cut short as long as only one option begins so. A long option is given as its
-// letter, or, without one, as its whole name.
+// ParseLong is like Parse, but handles long options as getopt_long(3) does. An argument may follow an
+// equals sign or be the next word, and a name may be abbreviated to any unambiguous prefix. A long option
+// is returned as its Letter, or by its full name if it has no letter.
 func ParseLong(args []string, spec string, longs []Long) iter.Seq2[Option, error] {
 	return walk(args, spec, func(word string, rest *[]string) (Option, error, bool) {
 		opt, err := longOption(word, rest, longs)
@@ -48,7 +46,7 @@ func longOption(word string, rest *[]string, longs []Long) (Option, error) {
 	}
 	l := found[0]
 	for _, other := range found[1:] {
-		if other.Letter != l.Letter || other.Arg != l.Arg || l.Letter == 0 { // else it does not matter which
+		if other.Letter != l.Letter || other.Arg != l.Arg || l.Letter == 0 { // aliases are not ambiguous
 			words := fmt.Sprintf("option '--%s' is ambiguous; possibilities:", word)
 			for _, f := range found {
 				words += fmt.Sprintf(" '--%s'", f.Name)

@@ -9,9 +9,9 @@ import (
 	"github.com/urfave/cli/v2"
 )
 
-// Run runs a command in urfave/cli's frame and returns its exit status. args
-// begin with the program's name; the action gets them unparsed, because
-// Parse reads the options. help is nil for a command that handles --help itself.
+// Run runs a command as a urfave/cli application and returns its exit status. args starts with the program
+// name. action receives args unparsed, because it parses them with Parse. help is nil for a command that
+// handles --help itself.
 func Run(help *Help, args []string, stdout, stderr io.Writer, action func(ctx context.Context, args []string) int) (status int) {
 	app := &cli.App{
 		Name:            filepath.Base(args[0]),
