@@ -14,11 +14,11 @@ import (
 // Mount is an entry of a mount table or of fstab.
 type Mount struct {
 	Device, Point, Type string
-	Options             []string // of the mount and of its file system
+	Options             []string // options of both the mount and its file system
 
 	// Only the kernel's tables have these fields.
 	ID, Parent int
-	Number     string   // of the device, as major:minor
+	Number     string   // device number, as major:minor
 	Root       string   // the directory of the file system that appears at Point
 	Groups     []string // peer groups, such as shared:1 or master:2
 }
@@ -60,8 +60,8 @@ func Fstab(root string) (table Table) {
 	return table
 }
 
-// Of returns the mount that holds a clean path without symbolic links. It descends from the root
-// as the kernel does, because a mount hides all earlier ones at and below its mount point.
+// Of returns the mount that contains path, which must be clean and free of symbolic links. It descends
+// from the root as the kernel does, because a mount hides all earlier ones at and below its mount point.
 func (t Table) Of(path string) (holder Mount) {
 	var above Table
 	for _, m := range t {
