@@ -68,10 +68,10 @@ func (d Daemon) Lock() error {
 	return nil
 }
 
-// MemoryLog is where the daemon logs if the disk of LogFile has failed.
+// MemoryLog returns the log file to use if the disk of LogFile has failed.
 func (d Daemon) MemoryLog() string { return filepath.Join("/run/cluster", filepath.Base(d.LogFile)) }
 
-// UsableLog returns LogFile, or MemoryLog if its disk is read-only, full or broken.
+// UsableLog returns LogFile, or MemoryLog if the disk of LogFile is read-only, full or broken.
 func (d Daemon) UsableLog() string {
 	f, err := os.OpenFile(d.LogFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err == nil {
@@ -112,7 +112,8 @@ func (d Daemon) Start(argv []string, env ...string) (*Child, error) {
 	return c, nil
 }
 
-// Wait returns nil when the daemon no longer runs, whoever started it, or the cause of ctx.
+// Wait blocks until the daemon has exited, regardless of who started it. If ctx is done first, it returns
+// the context's cause.
 func (d Daemon) Wait(ctx context.Context) error {
 	pid, err := d.PID()
 	if err != nil || pid == 0 {
@@ -126,7 +127,7 @@ func (d Daemon) Wait(ctx context.Context) error {
 	})
 }
 
-// Stop sends SIGTERM to the daemon, whoever started it, and SIGKILL when ctx ends.
+// Stop sends SIGTERM to the daemon, regardless of who started it, and SIGKILL when ctx is done.
 func (d Daemon) Stop(ctx context.Context) error {
 	pid, err := d.PID()
 	if err != nil || pid == 0 {
@@ -168,7 +169,7 @@ func (d Daemon) withProcess(pid int, use func(pidfd int) error) error {
 	return use(fd)
 }
 
-// awaitExit reports whether the process exits before ctx ends.
+// awaitExit reports whether the process exits before ctx is done.
 func awaitExit(ctx context.Context, pidfd int) bool {
 	for {
 		fds := []unix.PollFd{{Fd: int32(pidfd), Events: unix.POLLIN}}
@@ -190,7 +191,7 @@ func HasArgument(pid int, arg string) bool {
 // Done is closed when the child has exited.
 func (c *Child) Done() <-chan struct{} { return c.done }
 
-// Outcome says how the child exited, waiting up to a second for that. It is empty if c is nil
+// Outcome describes how the child exited, waiting up to a second for the exit. It returns "" if c is nil
 // or still running.
 func (c *Child) Outcome() string {
 	if c == nil || !closedWithin(c.done, time.Second) {
@@ -212,7 +213,7 @@ func (c *Child) Stop(ctx context.Context) error {
 	}
 }
 
-// LastLogLine returns the child's last log line. Lines that contain a nonempty skip are ignored.
+// LastLogLine returns the child's last log line. If skip is not empty, lines that contain it are ignored.
 func (c *Child) LastLogLine(skip string) string {
 	last := "no log output"
 	f, err := os.Open(c.daemon.LogFile)
@@ -225,7 +226,7 @@ func (c *Child) LastLogLine(skip string) string {
 		return last
 	}
 	tail := make([]byte, 4096)
-	n, _ := f.ReadAt(tail, max(c.LogOffset, info.Size()-int64(len(tail)))) // a short read is a short log
+	n, _ := f.ReadAt(tail, max(c.LogOffset, info.Size()-int64(len(tail)))) // a short log gives a short read
 	for line := range strings.Lines(string(tail[:n])) {
 		if skip == "" || !strings.Contains(line, skip) {
 			last = strings.TrimSpace(line)

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// output copies a child's pipe to a writer. Package exec would discard whatever it has not copied
-// within WaitDelay, so a busy host would turn a complete answer into a malformed one.
+// output copies a child's pipe to a writer. Package exec would discard whatever it has not copied within
+// WaitDelay, which on a busy host would truncate the output of a successful command.
 type output struct {
 	from, to *os.File
 	result   chan error
@@ -38,8 +38,8 @@ func redirect(cmd *exec.Cmd) (outputs []*output, err error) {
 	return outputs, nil
 }
 
-// copy ends when all writers have closed the pipe. After the read deadline, it copies
-// what the pipe holds and ends.
+// copy copies the pipe to w until all writers have closed it. When the read deadline expires, it copies
+// the data that is still in the pipe and returns.
 func (o *output) copy(w io.Writer) {
 	defer o.from.Close()
 	_, err := io.Copy(w, o.from)
@@ -62,7 +62,8 @@ func (o *output) copyPending(w io.Writer) error {
 	return err
 }
 
-// finish waits for the outputs of a child that has exited. Its descendants may write for a further delay.
+// finish waits for the outputs of a child that has exited. The child's descendants may keep writing until
+// delay has passed.
 func finish(outputs []*output, delay time.Duration) (err error) {
 	for _, o := range outputs {
 		_ = o.from.SetReadDeadline(time.Now().Add(delay)) // it fails if the copy is complete

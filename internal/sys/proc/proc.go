@@ -1,6 +1,6 @@
-// Package proc runs child processes that may hang, flood their output or resist SIGKILL.
-// Each child gets its own process group. When its context ends it is killed with its
-// descendants, and the caller regains control even if the child is blocked in the kernel.
+// Package proc runs child processes that may hang, flood their output or resist SIGKILL. Each child gets
+// its own process group. When its context is done, the child is killed with its descendants, and the
+// caller regains control even if the child is blocked in the kernel.
 package proc
 
 import (
@@ -82,9 +82,9 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	return p, nil
 }
 
-// Wait returns nil or an *exec.ExitError if the child exits by itself. Daemons that it started
-// keep running. If ctx ends first, Wait kills the child and returns the context's cause,
-// together with ErrUnkillable if the child survives.
+// Wait returns nil or an *exec.ExitError if the child exits by itself. Daemons that it started keep
+// running. If ctx is done first, Wait kills the child and returns the context's cause, together with
+// ErrUnkillable if the child survives.
 func (p *Process) Wait(ctx context.Context) error {
 	select {
 	case <-p.done:
