@@ -11,8 +11,8 @@ const (
 	batchDelay = 2 * time.Millisecond // the longest that a packet waits for the rest of its batch
 )
 
-// batchConn joins the packets of a large channel write into one system call.
-// x/crypto/ssh alone makes two for every 32 KiB.
+// batchConn joins the packets of a large channel write into one system call. Without it, x/crypto/ssh
+// makes two system calls for every 32 KiB.
 type batchConn struct {
 	net.Conn
 
@@ -64,7 +64,7 @@ func (b *batchConn) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// flush requires b.mu.
+// flush writes the pending data. The caller must hold b.mu.
 func (b *batchConn) flush() {
 	b.timer.Stop()
 	if len(b.pending) > 0 && b.err == nil {
@@ -73,7 +73,7 @@ func (b *batchConn) flush() {
 	b.pending = b.pending[:0]
 }
 
-// halfCloser is a connection whose directions end separately.
+// halfCloser is a connection whose write side can be closed separately.
 type halfCloser interface {
 	net.Conn
 	CloseWrite() error

@@ -17,15 +17,15 @@ import (
 
 const (
 	keepaliveInterval = 5 * time.Second
-	keepaliveTimeout  = 20 * time.Second // then the connection is taken for dead
+	keepaliveTimeout  = 20 * time.Second // without a reply in this time, the connection is considered dead
 )
 
-// Conn is a connection that ends when the far end falls silent.
+// Conn is an SSH connection that closes itself when the remote host stops responding.
 type Conn struct {
 	*ssh.Client
 	transport *batchConn
 	redial    func() (*Conn, error) // logs in to the same host again
-	shut      func() bool           // sshd forwards no sockets; asked once
+	shut      func() bool           // reports whether sshd prohibits socket forwarding; cached
 }
 
 // RoundTrip returns the lowest round-trip time that TCP has measured. It is 0 through a proxy.
@@ -44,8 +44,8 @@ func (c *Conn) RoundTrip() (rtt time.Duration) {
 	return rtt
 }
 
-// session opens a session and returns the connection that carries it. Beyond sshd's
-// MaxSessions, that is a new connection, which closes with c.
+// session opens a session and returns the connection that carries it. If sshd's MaxSessions is reached, it
+// opens an extra connection, which is closed together with c.
 func (c *Conn) session() (*ssh.Session, *Conn, error) {
 	s, err := c.NewSession()
 	if _, refused := errors.AsType[*ssh.OpenChannelError](err); !refused {
@@ -63,9 +63,8 @@ func (c *Conn) session() (*ssh.Session, *Conn, error) {
 	return s, extra, err
 }
 
-// keepalive asks for an answer at each interval, and closes the connection
-// when there is none within timeout; whatever the tunnel carries then ends
-// with an error.
+// keepalive sends a request every interval and closes the connection if no reply arrives within timeout.
+// All operations on the connection then fail.
 func (c *Conn) keepalive(interval, timeout time.Duration) {
 	gone := make(chan struct{})
 	go func() {
@@ -89,14 +88,14 @@ func (c *Conn) keepalive(interval, timeout time.Duration) {
 	}
 }
 
-// Run runs a command through the login shell and waits for it. The error holds what it printed to
+// Run runs a command through the remote login shell and waits for it. The error includes the command's
 // stderr.
 func (c *Conn) Run(ctx context.Context, command string) error {
 	_, err := c.Output(ctx, command, "")
 	return err
 }
 
-// Output is Run with stdin for the command, and returns what it printed to stdout.
+// Output is like Run, but passes stdin to the command and returns its stdout.
 func (c *Conn) Output(ctx context.Context, command, stdin string) (string, error) {
 	return wait.Call(ctx, func(ctx context.Context) (string, error) {
 		s, _, err := c.session()
@@ -115,5 +114,5 @@ func (c *Conn) Output(ctx context.Context, command, stdin string) (string, error
 	})
 }
 
-// Quote makes one shell word of s.
+// Quote quotes s as a single shell word.
 func Quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }

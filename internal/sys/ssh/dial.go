@@ -1,6 +1,6 @@
-// Package ssh dials other hosts as OpenSSH's ssh would: with its options, known
-// hosts and private keys (ssh_config(5), sshd(8) "SSH_KNOWN_HOSTS FILE FORMAT").
-// There is no user to ask: what ssh would ask for is refused.
+// Package ssh connects to other hosts as OpenSSH's ssh would, using the same options, known hosts and
+// private keys (ssh_config(5), sshd(8) "SSH_KNOWN_HOSTS FILE FORMAT"). It is not interactive: wherever ssh
+// would prompt the user, this package refuses.
 package ssh
 
 import (
@@ -21,30 +21,29 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-const tryAgain = time.Second // after a host has turned a connection away
+const tryAgain = time.Second // delay before retrying after a host has rejected the connection
 
-// Destination is what a host is called on an ssh command line.
+// Destination identifies a host as an ssh command line would.
 type Destination struct {
-	Host string // a name for ~/.ssh/config to translate
-	User string // empty: as configured
-	Port string // empty: as configured
-	Key  string // file of the private key to log in with; empty: as configured
-	Any  bool   // trust any host key, as StrictHostKeyChecking no
+	Host string // a host name, or an alias from ~/.ssh/config
+	User string // if empty, the configured user
+	Port string // if empty, the configured port
+	Key  string // private key file to log in with; if empty, the configured keys
+	Any  bool   // trust any host key, like StrictHostKeyChecking no
 }
 
-// Dialer reaches other hosts as the ssh command of the running user does. Its
-// methods may be called from several goroutines at once.
+// Dialer connects to other hosts as the current user's ssh command would. It is safe for concurrent use.
 type Dialer struct {
-	File string            // options stand in this file alone (ssh -F); empty: the user's and the system's
-	Warn func(text string) // gets what is left out, once of each file; nil: it is not reported
+	File string            // the only config file (ssh -F); if empty, the user and system files
+	Warn func(text string) // called once per file about content that is ignored; may be nil
 
-	ssh  string // program; empty: ssh
+	ssh  string // the ssh program; if empty, "ssh"
 	mu   sync.Mutex
 	said map[string]string // the last warning, by file
 }
 
-// warn tells of something in a file, unless that has been said already; empty:
-// nothing is wrong with it.
+// warn reports a problem in a file, unless text repeats the last warning for that file. An empty text
+// means that the file has no problem, and resets the last warning.
 func (d *Dialer) warn(file, text string) {
 	d.mu.Lock()
 	news := d.said[file] != text
@@ -58,8 +57,7 @@ func (d *Dialer) warn(file, text string) {
 	}
 }
 
-// Dial connects and logs in with a private key. The error says which host, at
-// which address, and what failed.
+// Dial connects and logs in with a private key. The error names the host, its address and the cause.
 func (d *Dialer) Dial(ctx context.Context, to Destination) (*Conn, error) {
 	o, err := d.options(ctx, to)
 	if err != nil {
@@ -76,9 +74,8 @@ func (d *Dialer) Dial(ctx context.Context, to Destination) (*Conn, error) {
 	return c, nil
 }
 
-// dial logs in within the time given. A host that turns a connection away before
-// it has said a word, as sshd does at random when many log in at a time
-// (sshd_config(5), "MaxStartups"), is tried again.
+// dial logs in within s.timeout. It retries if the host closes the connection before sending its SSH
+// banner. sshd does that at random when many clients log in at once (sshd_config(5), "MaxStartups").
 func (d *Dialer) dial(ctx context.Context, s sshOptions) (*Conn, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, s.timeout, fmt.Errorf("timed out after %v", s.timeout))
 	defer cancel()
@@ -100,14 +97,15 @@ func (d *Dialer) dial(ctx context.Context, s sshOptions) (*Conn, error) {
 	}
 }
 
-// turnedAway says that the host closed the connection, with these words at most.
+// turnedAway reports that the host closed the connection before its SSH banner. words is the text that it
+// sent instead, if any.
 type turnedAway struct{ words string }
 
 func (t turnedAway) Error() string {
 	return fmt.Sprintf("the remote sshd rejected the connection (%s); check its limit on concurrent logins (MaxStartups in sshd_config) and its bans (fail2ban, hosts.deny, PerSourcePenalties); add the nodes to PerSourcePenaltyExemptList", cmp.Or(t.words, "no reason given"))
 }
 
-// greeted keeps the begin of what a host sends.
+// greeted is a connection that records the first bytes that the host sends.
 type greeted struct {
 	net.Conn
 	begin []byte
@@ -122,7 +120,7 @@ func (g *greeted) Read(b []byte) (int, error) {
 }
 
 func (d *Dialer) login(ctx context.Context, s sshOptions) (*Conn, error) {
-	raw, err := d.connect(ctx, s) // before the keys: that there is no such host is the first thing to know
+	raw, err := d.connect(ctx, s) // first, so that an unreachable host is reported before key errors
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect: %w", err)
 	}
@@ -167,7 +165,7 @@ func (d *Dialer) login(ctx context.Context, s sshOptions) (*Conn, error) {
 	return c, nil
 }
 
-// failure words why there was no login over raw.
+// failure returns a descriptive error for a failed login over raw.
 func (s sshOptions) failure(raw net.Conn, err error) error {
 	if p, ok := raw.(*proxyConn); ok && p.stderr.String() != "" {
 		return fmt.Errorf("%w (%s: %s)", err, p.what, &p.stderr)
@@ -185,8 +183,8 @@ func (s sshOptions) failure(raw net.Conn, err error) error {
 	return err
 }
 
-// signers reads the private keys, and the certificates for them. A key behind
-// a passphrase cannot be used: there is no user to ask.
+// signers loads the private keys and their certificates. Keys that need a passphrase are skipped, because
+// there is no user to prompt.
 func (s sshOptions) signers() ([]ssh.Signer, error) {
 	var keys, certified []ssh.Signer
 	var faults []string
@@ -201,7 +199,7 @@ func (s sshOptions) signers() ([]ssh.Signer, error) {
 		switch {
 		case err == nil:
 			keys = append(keys, key)
-			if own := f + "-cert.pub"; exists(own) { // as ssh
+			if own := f + "-cert.pub"; exists(own) { // ssh also loads this file
 				certificates = append(certificates, own)
 			}
 		case errors.Is(err, os.ErrNotExist):
@@ -225,8 +223,7 @@ func (s sshOptions) signers() ([]ssh.Signer, error) {
 	return append(certified, keys...), nil
 }
 
-// certify returns the key of keys that the certificate in file is for, along
-// with it.
+// certify returns a signer that combines the certificate in file with the matching key from keys.
 func certify(file string, keys []ssh.Signer) (ssh.Signer, error) {
 	b, err := os.ReadFile(file)
 	if err != nil {

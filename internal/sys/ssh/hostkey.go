@@ -19,15 +19,15 @@ import (
 	"golang.org/x/crypto/ssh/knownhosts"
 )
 
-// Markers of a line (sshd(8), "SSH_KNOWN_HOSTS FILE FORMAT").
+// Markers of a known_hosts line (sshd(8), "SSH_KNOWN_HOSTS FILE FORMAT").
 const (
 	markAuthority = "cert-authority"
 	markRevoked   = "revoked"
 )
 
-// knownKey is what one line of known_hosts says about a host.
+// knownKey is one entry of a known_hosts file.
 type knownKey struct {
-	marker string // empty: the host has this key
+	marker string // empty for an ordinary host key
 	key    ssh.PublicKey
 	file   string
 	line   int
@@ -35,19 +35,18 @@ type knownKey struct {
 
 func (k knownKey) where() string { return fmt.Sprintf("%s:%d", k.file, k.line) }
 
-// knownName is what ssh calls a host in known_hosts.
+// knownName returns the name under which ssh stores a host in known_hosts.
 func knownName(host, port string) string {
 	return strings.ToLower(knownhosts.Normalize(net.JoinHostPort(host, port)))
 }
 
-// known returns what the files say about the host called name. Lines that
-// cannot be understood are left out, whatever host they are about, and warned
-// of, once per file.
+// known returns the entries for the host name in the given files. Malformed lines are skipped, whichever
+// host they concern, with one warning per file.
 func (d *Dialer) known(files []string, name string) ([]knownKey, error) {
 	var keys []knownKey
 	for _, file := range files {
 		if st, err := os.Stat(file); err != nil || !st.Mode().IsRegular() {
-			continue // as ssh: /dev/null is none
+			continue // like ssh, skip files such as /dev/null
 		}
 		text, err := os.ReadFile(file)
 		if err != nil {
@@ -67,13 +66,13 @@ func (d *Dialer) known(files []string, name string) ([]knownKey, error) {
 	return keys, nil
 }
 
-// fault is a line that cannot be understood.
+// fault is a malformed line.
 type fault struct {
 	line int
 	why  string
 }
 
-// parseKnown returns the lines of text that are about the host called name.
+// parseKnown returns the entries in text that match the host name, and all malformed lines.
 func parseKnown(file string, text []byte, name string) (keys []knownKey, faults []fault) {
 	n := 0
 	for line := range bytes.Lines(text) {
@@ -97,7 +96,7 @@ func parseKnown(file string, text []byte, name string) (keys []knownKey, faults 
 	return keys, faults
 }
 
-// match reports whether a line for these hosts is about the one called name.
+// match reports whether the host patterns of a line match name.
 func match(hosts []string, name string) bool {
 	if salt, sum, hashed := hashedName(hosts); hashed {
 		mac := hmac.New(sha1.New, salt)
@@ -118,7 +117,7 @@ func match(hosts []string, name string) bool {
 	return matched
 }
 
-// hashedName takes a |1|salt|hash apart.
+// hashedName parses a hashed host name of the form |1|salt|hash.
 func hashedName(hosts []string) (salt, sum []byte, hashed bool) {
 	parts := strings.Split(strings.Join(hosts, ","), "|")
 	if len(parts) != 4 || parts[0] != "" || parts[1] != "1" {
@@ -132,18 +131,18 @@ func hashedName(hosts []string) (salt, sum []byte, hashed bool) {
 	return salt, sum, err == nil
 }
 
-// wildcard matches * and ? of a pattern with any characters.
+// wildcard reports whether name matches pattern, in which * matches any string and ? any character.
 func wildcard(pattern, name string) bool {
 	re := strings.NewReplacer(`\*`, ".*", `\?`, ".").Replace(regexp.QuoteMeta(pattern))
 	ok, err := regexp.MatchString("(?s)^"+re+"$", name)
 	return err == nil && ok
 }
 
-// knownHost is what is known about the host that s reaches.
+// knownHost holds the options and the known_hosts entries of one host.
 type knownHost struct {
 	sshOptions
 	keys     []knownKey
-	portless []knownKey // what is known of the host without its port, which counts where keys is empty
+	portless []knownKey // entries for the host name without its port; used if keys has no host key
 }
 
 func (d *Dialer) knownHost(s sshOptions) (knownHost, error) {
@@ -159,7 +158,7 @@ func (d *Dialer) knownHost(s sshOptions) (knownHost, error) {
 	return h, err
 }
 
-// verdict on a host's key.
+// verdict is the result of looking up a host key.
 type verdict int
 
 const (
@@ -169,7 +168,7 @@ const (
 	revoked
 )
 
-// judge looks key up, and returns the line that decided.
+// judge looks up key and returns the verdict and the entry that decided it.
 func judge(keys []knownKey, key ssh.PublicKey) (v verdict, by knownKey) {
 	for _, k := range keys {
 		switch same := bytes.Equal(k.key.Marshal(), key.Marshal()); {
@@ -185,19 +184,19 @@ func judge(keys []knownKey, key ssh.PublicKey) (v verdict, by knownKey) {
 	return v, by
 }
 
-// refusal is why a host is not trusted.
+// refusal is the error for a host that is not trusted.
 type refusal struct{ error }
 
 func refuse(format string, args ...any) error { return refusal{fmt.Errorf(format, args...)} }
 
-// check judges the host's key as StrictHostKeyChecking says (ssh_config(5)):
+// check verifies the host's key according to StrictHostKeyChecking (ssh_config(5)):
 //
 //	            unknown key   other key than known
 //	yes, ask    refused       refused
 //	accept-new  added         refused
 //	no, off     added         accepted, nothing changed
 //
-// There is no user to ask. A revoked key is always refused, with "no" too.
+// "ask" refuses because there is no user to prompt. A revoked key is always refused, even with "no".
 func (h knownHost) check(_ string, _ net.Addr, key ssh.PublicKey) error {
 	if cert, ok := key.(*ssh.Certificate); ok {
 		lines := slices.Concat(h.keys, h.portless)
@@ -207,7 +206,7 @@ func (h knownHost) check(_ string, _ net.Addr, key ssh.PublicKey) error {
 		if authority >= 0 && cert.CertType == ssh.HostCert {
 			return h.certified(cert, lines[authority])
 		}
-		key = cert.Key // no trusted authority has signed it: as ssh, the key alone counts
+		key = cert.Key // not signed by a trusted authority; like ssh, check the plain key
 	}
 	v, by := judge(h.keys, key)
 	if v == unknown {
@@ -230,7 +229,7 @@ func (h knownHost) check(_ string, _ net.Addr, key ssh.PublicKey) error {
 	return nil
 }
 
-// certified checks a certificate of an authority that is trusted for the host.
+// certified verifies a host certificate that was signed by a trusted authority.
 func (h knownHost) certified(cert *ssh.Certificate, authority knownKey) error {
 	for _, key := range []ssh.PublicKey{cert.Key, cert.SignatureKey} {
 		if v, by := judge(h.keys, key); v == revoked {
@@ -247,8 +246,7 @@ func (h knownHost) certified(cert *ssh.Certificate, authority knownKey) error {
 	return nil
 }
 
-// remember adds a key to the user's known hosts. ssh continues when it cannot
-// write there, and so does this package.
+// remember adds a key to the user's known hosts. Like ssh, it ignores write errors.
 func (h knownHost) remember(key ssh.PublicKey) {
 	if len(h.userHosts) == 0 {
 		return
@@ -268,12 +266,12 @@ func (h knownHost) remember(key ssh.PublicKey) {
 	}
 	line := name + " " + strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key))) + "\n"
 	if last := make([]byte, 1); lastByte(f, last) && last[0] != '\n' {
-		line = "\n" + line // else it would be a part of a line that was cut off
+		line = "\n" + line // do not append to an unterminated last line
 	}
 	io.WriteString(f, line)
 }
 
-// lastByte reads the last byte of f; false: there is none.
+// lastByte reads the last byte of f into b and reports whether it succeeded.
 func lastByte(f *os.File, b []byte) bool {
 	st, err := f.Stat()
 	if err != nil || st.Size() == 0 {
@@ -283,8 +281,8 @@ func lastByte(f *os.File, b []byte) bool {
 	return err == nil
 }
 
-// wanted puts the types of the keys that are known for the host first: a
-// server has keys of several types and offers one of the type asked for.
+// wanted returns the host key algorithms to request, with those of the host's known keys first. A server
+// has keys of several types and offers the first requested type that it has.
 func (h knownHost) wanted() []string {
 	var first, rest []string
 	lines := slices.Concat(h.keys, h.portless)
@@ -298,8 +296,7 @@ func (h knownHost) wanted() []string {
 	return append(first, rest...)
 }
 
-// proves reports whether a host whose key is asked for by that algorithm can
-// be recognized by the line.
+// proves reports whether the entry can verify a host key that is negotiated with the given algorithm.
 func (k knownKey) proves(algorithm string) bool {
 	switch {
 	case k.marker == markRevoked:

@@ -16,8 +16,8 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// hostKeyPolicy returns the host key algorithms to request and the check of the offered key.
-// As in OpenSSH, KnownHostsCommand runs once for each, and its failure ends the connection.
+// hostKeyPolicy returns the host key algorithms to request and the callback that verifies the offered key.
+// As in OpenSSH, KnownHostsCommand runs once for each of the two, and its failure aborts the connection.
 func (d *Dialer) hostKeyPolicy(ctx context.Context, s sshOptions) ([]string, ssh.HostKeyCallback, error) {
 	files, err := d.knownHost(s)
 	if err != nil {
@@ -27,7 +27,7 @@ func (d *Dialer) hostKeyPolicy(ctx context.Context, s sshOptions) ([]string, ssh
 	var accepted []byte
 	return order.wanted(), func(host string, addr net.Addr, key ssh.PublicKey) error {
 		if bytes.Equal(accepted, key.Marshal()) {
-			return nil // a later key exchange of a long transfer, when ctx has ended
+			return nil // rekeying during a long transfer; ctx is already done
 		}
 		all, err := files.withCommand(ctx, key)
 		if err == nil {

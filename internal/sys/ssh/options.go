@@ -18,15 +18,15 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// askTime bounds one run of ssh -G: it may run the commands of a Match exec,
-// and ask a name server for a canonical name.
+// askTime is the timeout for one run of ssh -G, which may run Match exec commands and query a name server
+// for a canonical name.
 const askTime = 15 * time.Second
 
-// options are what ssh_config(5) comes to for one host: the arguments of each
-// line, by keyword in lower case. Where one value counts it is the first one.
+// options is the effective ssh_config(5) for one host. It maps each lower-case keyword to the arguments of
+// its lines. For a single-valued keyword, the first value applies.
 type options map[string][]string
 
-// get returns the value of key, otherwise where there is none.
+// get returns the first value of key, or otherwise if there is none.
 func (o options) get(key, otherwise string) string {
 	if v := o[key]; len(v) > 0 && v[0] != "" {
 		return v[0]
@@ -34,8 +34,8 @@ func (o options) get(key, otherwise string) string {
 	return otherwise
 }
 
-// options asks ssh itself what the files say about a host. Where OpenSSH's is
-// not installed they are read here, as far as they are understood.
+// options runs ssh -G to get the configuration for a host. If OpenSSH is not installed, it falls back to
+// read, which supports only part of the syntax.
 func (d *Dialer) options(ctx context.Context, to Destination) (options, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, askTime, fmt.Errorf("timed out after %v", askTime))
 	defer cancel()
@@ -62,12 +62,12 @@ func (d *Dialer) options(ctx context.Context, to Destination) (options, error) {
 	said := strings.Join(strings.Split(strings.TrimSpace(stderr.String()), "\n"), "; ")
 	switch {
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, os.ErrNotExist),
-		err != nil && ctx.Err() == nil && strings.Contains(said, "usage:"): // another ssh, which knows no -G
+		err != nil && ctx.Err() == nil && strings.Contains(said, "usage:"): // a different ssh, without -G
 		return d.read(to)
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("ssh -G %s: %w", to.Host, context.Cause(ctx))
 	case err != nil && said != "":
-		return nil, errors.New(said) // it names file and line
+		return nil, errors.New(said) // ssh's message names the file and line
 	case err != nil:
 		return nil, fmt.Errorf("ssh -G %s: %w", to.Host, err)
 	case stdout.Truncated():
@@ -88,15 +88,15 @@ func (d *Dialer) program() string {
 	return cmp.Or(d.ssh, "ssh")
 }
 
-// understood are the keywords that options.resolve looks at.
+// understood lists the keywords that options.resolve uses.
 var understood = []string{"HostName", "User", "Port", "HostKeyAlias", "StrictHostKeyChecking", "UserKnownHostsFile",
 	"GlobalKnownHostsFile", "HashKnownHosts", "HostKeyAlgorithms", "IdentityFile", "CertificateFile", "ConnectTimeout",
 	"AddressFamily", "BindAddress", "ProxyCommand", "ProxyJump", "RevokedHostKeys", "KnownHostsCommand", "BindInterface",
 	"Ciphers", "KexAlgorithms", "MACs"}
 
-// read is options without ssh: what the library can read of the files. A
-// fault in the user's file is an error, one in the system's a warning: some
-// distributions put a Match block there that the library does not know.
+// read parses the configuration files with the ssh_config library instead of running ssh. A problem in the
+// user's file is an error. A problem in the system file is only a warning, because some distributions put
+// a Match block there that the library does not support.
 func (d *Dialer) read(to Destination) (options, error) {
 	home, err := homeDir()
 	if err != nil {
@@ -158,8 +158,8 @@ func decode(name string) (*ssh_config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The library takes quotes, and the criteria of a Match after its first one,
-	// for patterns of hosts: the block would silently apply where it must not.
+	// The library mistakes quotes, and all Match criteria after the first, for host patterns. The block
+	// would then silently apply to the wrong hosts, so such files are rejected.
 	n := 0
 	for line := range strings.Lines(string(b)) {
 		n++
@@ -179,8 +179,8 @@ func decode(name string) (*ssh_config.Config, error) {
 	return ssh_config.DecodeBytes(b)
 }
 
-// seconds turns a time of ssh's (sshd_config(5), "TIME FORMATS": 90, 1m30s)
-// into a number of seconds; none stays.
+// seconds converts an ssh duration such as 90 or 1m30s (sshd_config(5), "TIME FORMATS") to a number of
+// seconds. "none" is returned unchanged.
 func seconds(text string) (string, error) {
 	if text == "none" {
 		return text, nil
@@ -194,7 +194,7 @@ func seconds(text string) (string, error) {
 			number, digits = number*10+int(c-'0'), true
 		case unit > 0 && digits && number*unit < 1<<31:
 			sum, number, digits = sum+number*unit, 0, false
-		case unit == 1 && sum > 0 && number == 0: // the s that was appended after a unit
+		case unit == 1 && sum > 0 && number == 0: // the appended "s", if the text already ended in a unit
 		default:
 			return "", fmt.Errorf("%q is not a valid duration", text)
 		}
@@ -202,8 +202,8 @@ func seconds(text string) (string, error) {
 	return strconv.Itoa(sum), nil
 }
 
-// homeDir is the folder that ssh takes for the running user's: the one of the
-// user database, whatever HOME says.
+// homeDir returns the current user's home directory as ssh determines it: from the user database, not from
+// HOME.
 func homeDir() (string, error) {
 	me, err := user.Current()
 	if err != nil {

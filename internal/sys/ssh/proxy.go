@@ -14,7 +14,7 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// connect returns the connection that SSH is spoken over.
+// connect opens the transport connection for SSH, either directly or through a proxy.
 func (d *Dialer) connect(ctx context.Context, s sshOptions) (net.Conn, error) {
 	switch {
 	case s.proxy != "":
@@ -38,8 +38,8 @@ func (d *Dialer) connect(ctx context.Context, s sshOptions) (net.Conn, error) {
 	return c, err
 }
 
-// jumpArgs are for the ssh that connects through the last host of
-// ProxyJump, which it reaches through the others.
+// jumpArgs returns the arguments for an ssh process that forwards the connection through the last host of
+// ProxyJump. That ssh reaches the last host through the preceding ones.
 func (d *Dialer) jumpArgs(s sshOptions) []string {
 	args := []string{"-T", "-o", "BatchMode=yes"}
 	if d.File != "" {
@@ -55,8 +55,8 @@ func (d *Dialer) jumpArgs(s sshOptions) []string {
 	return append(args, "-W", net.JoinHostPort(s.host, s.port), "--", last)
 }
 
-// proxyConn is the connection that a program provides on its standard
-// input and output. Closing it ends the program.
+// proxyConn is a connection over the standard input and output of a proxy program. Closing it kills the
+// program.
 type proxyConn struct {
 	*net.UnixConn
 	what string // option that named the program
@@ -94,6 +94,6 @@ func startProxy(what string, cmd *exec.Cmd) (net.Conn, error) {
 }
 
 func (p *proxyConn) Close() error {
-	killed := p.child.Kill() // first, while it can still be found with its descendants
+	killed := p.child.Kill() // kill first, while the proxy's descendants can still be found
 	return errors.Join(p.UnixConn.Close(), killed)
 }

@@ -16,15 +16,15 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// Where sshd does not forward sockets, `cmand relay SOCKET` connects a session to one.
-// It first prints one of these lines, which follow any output of the login scripts.
-// Different releases exchange them during a rolling upgrade.
+// If sshd does not forward sockets, `cmand relay SOCKET` connects an SSH session to the socket instead.
+// The relay first prints one of these lines, after any output of the login scripts. Different releases
+// exchange these lines during a rolling upgrade.
 const (
 	relayConnected = "cmand-relay-1 connected\n"
 	relayRefused   = "cmand-relay-1 refused\n"
 )
 
-const relayTimeout = 30 * time.Second // until that line
+const relayTimeout = 30 * time.Second // how long to wait for the relay's first line
 
 var errNoListener = errors.New("the relay cannot connect to the socket")
 
@@ -46,16 +46,16 @@ func ServeRelay(socket string, in io.Reader, out io.Writer) error {
 	return Copy(out, c)
 }
 
-// Copy is io.Copy with a buffer that fills a batch.
+// Copy is like io.Copy, with a buffer of batchSize bytes.
 func Copy(dst io.Writer, src io.Reader) error {
 	// The wrappers hide ReadFrom and WriteTo, which use smaller buffers.
 	_, err := io.CopyBuffer(struct{ io.Writer }{dst}, struct{ io.Reader }{src}, make([]byte, batchSize))
 	return err
 }
 
-// Dial connects to an address or a UNIX socket from the remote host. If sshd refuses a
-// socket, Dial tries the relay: sshd reports a prohibition just like a missing socket.
-// A socket without a listener gives an *ssh.OpenChannelError.
+// Dial connects to an address or a UNIX socket from the remote host. If sshd refuses a socket, Dial tries
+// the relay, because sshd reports prohibited forwarding and a missing socket alike. For a socket without a
+// listener, it returns an *ssh.OpenChannelError.
 func (c *Conn) Dial(network, address string) (net.Conn, error) {
 	conn, err := c.Client.Dial(network, address)
 	if err == nil {
@@ -78,7 +78,7 @@ func (c *Conn) Dial(network, address string) (net.Conn, error) {
 	return nil, fmt.Errorf("%w, and cmand relay failed (%v); if the socket exists, check authorized_keys for restrict or no-port-forwarding", err, relayErr)
 }
 
-// forwardsNone succeeds if sshd_config prohibits socket forwarding.
+// forwardsNone is a shell script that succeeds if sshd_config prohibits socket forwarding.
 const forwardsNone = `PATH=$PATH:/usr/sbin:/sbin; set -- $SSH_CONNECTION
 sshd -T -C "user=$(id -un),host=$1,addr=$1,laddr=$3,lport=$4" 2>/dev/null | grep -Eiq "^(disableforwarding yes|allow(streamlocal|tcp)forwarding (no|remote))"`
 
@@ -88,7 +88,7 @@ func (c *Conn) forwardingProhibited() bool {
 	return c.Run(ctx, "sh -c "+Quote(forwardsNone)) == nil
 }
 
-// relay returns once the remote end has connected to the socket.
+// relay starts a relay to the socket, and returns once the remote end has connected to it.
 func (c *Conn) relay(socket string) (net.Conn, error) {
 	s, carrier, err := c.session()
 	if err != nil {
@@ -131,7 +131,7 @@ func (r *relayConn) start() error {
 		case strings.HasSuffix(string(line), relayRefused):
 			return errNoListener
 		case err != nil && !errors.Is(err, bufio.ErrBufferFull):
-			r.session.Wait() // completes stderr
+			r.session.Wait() // wait until stderr is complete
 			return fmt.Errorf("it did not start: %q", stderr.String())
 		}
 	}

@@ -15,39 +15,39 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// dialTime is ConnectTimeout where none is set.
+// dialTime is the default of ConnectTimeout.
 const dialTime = 10 * time.Second
 
-// sshOptions are the parts of ssh_config(5) that are honoured, for one host.
+// sshOptions holds the supported ssh_config(5) settings for one host.
 type sshOptions struct {
-	host         string // to connect to: HostName
+	host         string // HostName: the host to connect to
 	user         string
 	port         string
-	network      string   // tcp, tcp4, tcp6: AddressFamily
-	bind         string   // BindAddress; empty: any
-	proxy        string   // ProxyCommand, ready for the shell; empty: none
-	jump         string   // ProxyJump; empty: none
-	name         string   // in known_hosts: host or [host]:port, or HostKeyAlias
-	alias        bool     // it is HostKeyAlias
-	strict       string   // yes, ask, accept-new, no
-	userHosts    []string // UserKnownHostsFile; the first one is added to
+	network      string   // AddressFamily, as tcp, tcp4 or tcp6
+	bind         string   // BindAddress; empty means any
+	proxy        string   // ProxyCommand with its tokens expanded; empty if none
+	jump         string   // ProxyJump; empty if none
+	name         string   // name in known_hosts: host, [host]:port or HostKeyAlias
+	alias        bool     // name comes from HostKeyAlias
+	strict       string   // StrictHostKeyChecking: yes, ask, accept-new or no
+	userHosts    []string // UserKnownHostsFile; new keys are added to the first file
 	hosts        []string // GlobalKnownHostsFile
-	hash         bool     // HashKnownHosts: the names of hosts that are added
-	algorithms   []string // HostKeyAlgorithms that x/crypto/ssh knows, in order
+	hash         bool     // HashKnownHosts: hash the names of added hosts
+	algorithms   []string // HostKeyAlgorithms that x/crypto/ssh supports, in order
 	identities   []string
 	certificates []string      // CertificateFile
 	timeout      time.Duration // ConnectTimeout
 
 	crypto       ssh.Config // Ciphers, KexAlgorithms and MACs
-	hostsCommand string     // KnownHostsCommand with its tokens, or "none"
+	hostsCommand string     // KnownHostsCommand with its tokens unexpanded, or "none"
 	tokens       map[byte]string
 }
 
-// refused are options that ssh honours and this package does not; without them
-// another host might be reached, or a key be trusted that is not.
+// refused lists the options that ssh supports and this package does not. Setting one is an error, because
+// ignoring it could reach the wrong host or trust a revoked key.
 var refused = []string{"BindInterface", "RevokedHostKeys"}
 
-// resolve returns what the options come to for a host.
+// resolve validates the options and converts them to the settings for a host.
 func (o options) resolve(to Destination) (sshOptions, error) {
 	for _, key := range refused {
 		if v := o.get(strings.ToLower(key), "none"); v != "none" {
@@ -113,7 +113,7 @@ func (o options) resolve(to Destination) (sshOptions, error) {
 	return s, s.expand(o, to, me)
 }
 
-// expand fills in what may hold tokens (ssh_config(5), "TOKENS").
+// expand sets the fields whose options may contain tokens (ssh_config(5), "TOKENS").
 func (s *sshOptions) expand(o options, to Destination, me *user.User) error {
 	host, err := os.Hostname()
 	if err != nil {
@@ -159,9 +159,8 @@ func (s *sshOptions) expand(o options, to Destination, me *user.User) error {
 	return errors.Join(errs[:]...)
 }
 
-// paths splits a line of file names. ssh -G prints no quotes around a name
-// with blanks: what does not look like the begin of a name continues the
-// one before.
+// paths splits a list of file names. ssh -G does not quote a name that contains spaces, so a word that
+// does not look like the start of a path is joined to the previous name.
 func paths(line string) []string {
 	var names []string
 	quoted := false
@@ -179,8 +178,7 @@ func paths(line string) []string {
 	return names
 }
 
-// expand replaces each %x of text; an x that is not known is an error, as it
-// is for ssh.
+// expand replaces each %x token in text. As in ssh, an unknown token is an error.
 func expand(text string, tokens map[byte]string) (string, error) {
 	var out strings.Builder
 	for {
@@ -206,7 +204,7 @@ func expand(text string, tokens map[byte]string) (string, error) {
 
 var variable = regexp.MustCompile(`\$\{\w+\}`)
 
-// expandEnv replaces each ${NAME} of a file's name.
+// expandEnv replaces each ${NAME} in text with the environment variable. An unset variable is an error.
 func expandEnv(text string) (string, error) {
 	var err error
 	out := variable.ReplaceAllStringFunc(text, func(v string) string {
