@@ -1,4 +1,4 @@
-// Package wait has the ways to wait that several packages need.
+// Package wait provides helpers for sleeping, cancellable calls and bounded concurrency.
 package wait
 
 import (
@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// Sleep waits for d. If ctx ends first, it returns the cause.
+// Sleep waits for d. If ctx is done first, it returns the context's cause.
 func Sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):
@@ -17,8 +17,8 @@ func Sleep(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// Call runs f and gives it up when ctx ends, even if f does not return then. Nothing
-// waits for such a call, not even the end of the process.
+// Call runs f and returns its result, or the context's cause as soon as ctx is done, even if f has not
+// returned. Nothing waits for an abandoned call, and it does not delay process exit.
 func Call[T any](ctx context.Context, f func(ctx context.Context) (T, error)) (T, error) {
 	type result struct {
 		value T
@@ -37,7 +37,7 @@ func Call[T any](ctx context.Context, f func(ctx context.Context) (T, error)) (T
 	}
 }
 
-// Map calls f for all items, at most limit at a time, and returns the results in their order.
+// Map calls f for all items, at most limit at a time, and returns the results in the order of items.
 func Map[T, R any](items []T, limit int, f func(T) R) []R {
 	results := make([]R, len(items))
 	slots := make(chan struct{}, limit)
@@ -53,7 +53,7 @@ func Map[T, R any](items []T, limit int, f func(T) R) []R {
 	return results
 }
 
-// Wake sends to a channel that holds one value, unless a value is there already. It does not block.
+// Wake signals a channel of capacity one, unless a signal is already pending. It does not block.
 func Wake(ch chan<- struct{}) {
 	select {
 	case ch <- struct{}{}:
@@ -61,8 +61,8 @@ func Wake(ch chan<- struct{}) {
 	}
 }
 
-// Aligned returns the time until the next multiple of period. Loops that poll at such times share
-// one wake-up, which is most of what they cost an idle process.
+// Aligned returns the time until the next multiple of period. Loops that poll at such times share one
+// wake-up, and wake-ups are most of the cost of polling in an idle process.
 func Aligned(period time.Duration) time.Duration {
 	return period - time.Duration(time.Now().UnixNano())%period
 }
