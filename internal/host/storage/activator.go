@@ -9,13 +9,13 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// Shell runs a script on this or another node. Only the local one has to return its output.
+// Shell runs a script on this or another node. Only the local Shell has to return the script's output.
 type Shell = lvm.Shell
 
 // LocalShell is the Shell of this node.
 var LocalShell = lvm.Local
 
-// Mode says whether other nodes may have a volume active too.
+// Mode selects whether other nodes may have a volume active at the same time.
 type Mode = lvm.Mode
 
 // The activation modes.
@@ -38,7 +38,8 @@ func Bypasses(root string, p domxml.Pool) bool { return p.Type == "logical" && H
 // IsDevice reports whether a path can name a Volume.
 func IsDevice(path string) bool { return lvm.IsDevice(path) }
 
-// Volumes returns the volumes that need activation, unless none of the paths can name one.
+// Volumes returns the volumes that need activation. It returns nil without running LVM if none of the
+// paths can name a volume.
 func Volumes(ctx context.Context, root string, local Shell, paths []string) (lvm.Volumes, error) {
 	if !slices.ContainsFunc(paths, IsDevice) || !HasVolumes(root) {
 		return nil, nil
@@ -46,8 +47,8 @@ func Volumes(ctx context.Context, root string, local Shell, paths []string) (lvm
 	return local.List(ctx)
 }
 
-// CheckShareable looks again whether two nodes can have a volume active. Its answer holds for as
-// long as the volume is Shared.
+// CheckShareable lists the volumes again and returns an error if v must not be active on two nodes. The
+// result stays valid while the volume is active in Shared mode.
 func CheckShareable(ctx context.Context, local Shell, v Volume) error {
 	all, err := local.List(ctx)
 	if err != nil {

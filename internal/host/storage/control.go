@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// requestTimeout bounds Start and Stop. After a timeout of Start, the supervisor keeps trying.
+// requestTimeout limits Start and Stop. After Start has timed out, the supervisor keeps trying.
 const requestTimeout = 3 * time.Minute
 
 // Start starts a service and what it depends on. For a running service it picks up new volume
@@ -52,7 +52,8 @@ func (s *Supervisor) Start(ctx context.Context, c Cluster, service Service) erro
 		case automatic:
 			return nil
 		}
-		// The node keeps its state, so a mistake in a new fstab entry does not prevent failover.
+		// Restore the previously reported state, so that a mistake in a new fstab entry does not prevent
+		// failover.
 		defer s.publish(s.report.State, s.report.Reason)
 		return start(ctx)
 	})

@@ -12,24 +12,24 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// driver knows one kind of storage under VMs. It makes no cluster decisions.
+// driver handles one kind of VM storage. It makes no cluster decisions.
 type driver interface {
 	name() string
-	// locate reports whether a disk is of the driver's kind, and what it depends on.
-	// It accesses storage only through the survey.
+	// locate returns what a disk depends on, and reports whether the disk is of the driver's kind. It
+	// accesses storage only through the survey.
 	locate(ctx context.Context, s *Survey, d domxml.Disk) (Location, bool)
-	// probe is Probe for a target that has the driver's name.
+	// probe implements Probe for the targets whose Driver field is this driver's name.
 	probe(ctx context.Context, root string, t Target) error
 }
 
-// drivers are asked in this order, and the first that recognizes a disk has it.
+// drivers are tried in this order. The first one that recognizes a disk handles it.
 var drivers = []driver{cephDriver{}, networkDriver{}, lvmDriver{}, blockDriver{}, fileDriver{}, drbdDriver{}}
 
 // Target is something to probe. Targets with the same Need are interchangeable.
 type Target struct {
 	Need   cluster.Need
 	Driver string `json:",omitempty"` // empty if the target is not storage
-	Path   string `json:",omitempty"` // what the probe accesses
+	Path   string `json:",omitempty"` // the path or address that the probe accesses
 }
 
 // String names the target in a message.
@@ -47,17 +47,18 @@ func (t Target) String() string {
 	return string(t.Need.Kind) + " " + t.Need.Name
 }
 
-// Location says what a disk depends on.
+// Location describes the storage that a disk depends on.
 type Location struct {
 	Targets []Target
-	// Err is an *Outage, or the error with which the disk's path could not be looked up.
+	// Err is an *Outage, or the error from looking up the disk's path.
 	Err error
-	// Readable is set if the disk's path exists and may be opened. A volume that cmand
-	// activates at the start is not readable, but it is not missing either.
+	// Readable is set if the disk's path exists and may be opened. For a volume that cmand activates only
+	// when the VM starts, Readable is false and Err is nil.
 	Readable bool
-	// Local names the storage if other nodes are known not to see it.
+	// Local describes the storage if it is known to be inaccessible to other nodes. Otherwise it is
+	// empty.
 	Local string
-	// Unshareable says why two nodes cannot have the disk open for a live migration.
+	// Unshareable is the reason why two nodes cannot have the disk open during a live migration, or nil.
 	Unshareable error
 }
 
@@ -65,7 +66,7 @@ type Location struct {
 type Outage struct {
 	Target   Target
 	Severity cluster.Severity // Hung, Failing or Blocker
-	Reason   string           // completes a sentence about the target
+	Reason   string           // completes a sentence whose subject is the target
 }
 
 func (o *Outage) Error() string { return o.Target.String() + " " + o.Reason }
@@ -84,12 +85,13 @@ func Probe(ctx context.Context, root string, t Target) error {
 	return fmt.Errorf("there is no storage driver %q", t.Driver)
 }
 
-// ioErrors come from storage that has failed. Others, such as a denied access or a SCSI
+// ioErrors are the errors that indicate failed storage. Other errors, such as a denied access or a SCSI
 // reservation conflict, come from storage that responds.
 var ioErrors = []unix.Errno{unix.EIO, unix.ENXIO, unix.ENODEV, unix.ENODATA, unix.ENOLINK, unix.EREMOTEIO, unix.EUCLEAN, unix.ESTALE,
 	unix.ENOTCONN, unix.ECONNABORTED, unix.ECONNREFUSED, unix.ESHUTDOWN, unix.ETIMEDOUT, unix.EHOSTDOWN, unix.EHOSTUNREACH}
 
-// classify turns an I/O error into an outage whose text names no file, and returns others unchanged.
+// classify converts one of the ioErrors into an *Outage whose text names no file. It returns other errors
+// unchanged.
 func classify(t Target, err error) error {
 	if errno, ok := errors.AsType[unix.Errno](err); ok && slices.Contains(ioErrors, errno) {
 		return &Outage{t, cluster.Failing, "fails: " + errno.Error()}
@@ -97,7 +99,8 @@ func classify(t Target, err error) error {
 	return err
 }
 
-// open opens a file for reading. It follows no symbolic link, which could lead to other storage.
+// open opens a file for reading. It does not follow symbolic links, because they could lead to other
+// storage.
 func open(path string, flags int) (int, error) {
 	flags |= unix.O_RDONLY | unix.O_CLOEXEC | unix.O_NOFOLLOW
 	fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: uint64(flags), Resolve: unix.RESOLVE_NO_SYMLINKS})

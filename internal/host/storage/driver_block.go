@@ -18,7 +18,7 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// blockDriver has the block devices that exist on this node.
+// blockDriver handles the block devices that exist on this node.
 type blockDriver struct{}
 
 func (blockDriver) name() string { return "block" }
@@ -52,14 +52,14 @@ func (s *Survey) device(ctx context.Context, path string) (blockDevice, bool) {
 	return deviceNumbered(s.Root, fmt.Sprintf("%d:%d", unix.Major(file.device), unix.Minor(file.device))), true
 }
 
-// DeviceID identifies the block device at a path in the same way on all nodes. It is empty for
-// other files, and for a device without a UUID or WWID.
+// DeviceID returns an identifier of the block device at a path that is the same on all nodes. It returns
+// "" for other files, and for a device without a UUID or WWID.
 func (s *Survey) DeviceID(ctx context.Context, path string) string {
 	d, _ := s.device(ctx, path)
 	return d.id()
 }
 
-// blockDevice is the directory of a device in sysfs. It is empty if there is none.
+// blockDevice is the sysfs directory of a device. The empty string means no device.
 type blockDevice string
 
 func deviceAt(link string) blockDevice {
@@ -82,7 +82,7 @@ func (d blockDevice) attribute(name string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// wwidPrefixes rewrite an identifier as multipath does.
+// wwidPrefixes maps prefixes of device identifiers to their replacements, to match multipath's format.
 var wwidPrefixes = map[string]string{"naa.": "3", "eui.": "2", "mpath-": ""}
 
 func (d blockDevice) id() string {
@@ -109,14 +109,15 @@ func (d blockDevice) slaves() (below []blockDevice) {
 }
 
 var (
-	// unprobed are devices for which a failed or concurrent read is part of normal operation.
+	// unprobed matches the devices for which a failed or concurrent read is part of normal operation.
 	unprobed = regexp.MustCompile(`^(drbd|sr|fd)\d`)
-	// redundant are the legs of a logical volume that survives the loss of one.
+	// redundant matches the RAID or mirror legs of a logical volume, which survives the loss of one leg.
 	redundant = regexp.MustCompile(`_[rm]image_\d+$`)
 )
 
-// targets returns the physical volumes of a logical volume, and any other device itself. All
-// volumes of a disk thus share one probe, which never keeps LVM from deactivating a volume.
+// targets returns the physical volumes of a logical volume, or the device itself for any other device.
+// All volumes on a disk thus share one probe, and that probe never prevents LVM from deactivating a
+// volume.
 func (d blockDevice) targets(root string) (all []Target) {
 	if d == "" || unprobed.MatchString(d.name()) {
 		return nil

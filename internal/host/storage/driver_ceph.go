@@ -19,7 +19,7 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// cephDriver has the RBD disks whose key libvirt keeps in a file, if Ceph's client is installed.
+// cephDriver handles the RBD disks whose key libvirt stores in a file, if the Ceph client is installed.
 // That file has the format of Ceph's keyfile option, so the key never passes through cmand.
 type cephDriver struct{}
 
@@ -29,14 +29,15 @@ const (
 	// CephProgram is the client that probes a pool.
 	CephProgram = "/usr/bin/rados"
 	secretsDir  = "/etc/libvirt/secrets"
-	// cephTimeout is shorter than the wait before a stop, so that a VM can leave a node that has lost its path.
+	// cephTimeout is shorter than the time that a stop waits for storage to respond, so that a VM can be
+	// moved off a node that has lost its connection to Ceph.
 	cephTimeout = 4 * time.Second
 )
 
-// CephClient is how a VM logs in to a pool.
+// CephClient holds the settings with which a VM logs in to a Ceph pool.
 type CephClient struct {
 	User, KeyFile    string
-	Monitors, Config string // empty: Ceph's default
+	Monitors, Config string // empty means Ceph's default
 	Pool, Namespace  string
 }
 
@@ -74,7 +75,8 @@ func (cephDriver) locate(_ context.Context, s *Survey, d domxml.Disk) (Location,
 	return Location{Targets: []Target{{Need: need, Driver: "ceph", Path: string(encoded)}}}, true
 }
 
-// storedSecret returns the UUID of a Ceph secret whose value is in a file; empty if there is none.
+// storedSecret returns the UUID of the Ceph secret that ref names, if its value is stored in a file.
+// Otherwise it returns "".
 func storedSecret(root string, ref domxml.Secret) string {
 	values, _ := filepath.Glob(root + secretsDir + "/*.base64")
 	for _, value := range values {
@@ -95,8 +97,8 @@ func storedSecret(root string, ref domxml.Secret) string {
 	return ""
 }
 
-// ProbeCommand returns a command that needs a monitor and an OSD. It opens no image, because
-// that could take the image's lock from the running VM.
+// ProbeCommand returns a command that must reach both a monitor and an OSD. The command opens no image,
+// because that could take the image's lock from the running VM.
 func (c CephClient) ProbeCommand() []string {
 	argv := []string{CephProgram}
 	for _, option := range [][2]string{{"id", c.User}, {"keyfile", c.KeyFile}, {"mon_host", c.Monitors}, {"conf", c.Config}, {"pool", c.Pool}, {"namespace", c.Namespace}} {
@@ -107,7 +109,7 @@ func (c CephClient) ProbeCommand() []string {
 	return append(argv, "stat", "rbd_directory")
 }
 
-// probe never quotes the client's output, which contains the key if that is malformed.
+// probe never includes the client's output in an error, because the client prints a malformed key.
 func (cephDriver) probe(ctx context.Context, root string, t Target) error {
 	c, _ := CephClientOf(t)
 	limited, cancel := context.WithTimeout(ctx, cephTimeout)
@@ -127,7 +129,7 @@ func (cephDriver) probe(ctx context.Context, root string, t Target) error {
 		return &Outage{t, cluster.Blocker, "has no such pool"}
 	case says("error stat-ing") && says("No such file"): // an OSD has answered
 		return nil
-	case says("server name not found"): // a running VM keeps its connection
+	case says("server name not found"): // only new connections fail; a running VM keeps its own
 		return &Outage{t, cluster.Blocker, "cannot be resolved"}
 	}
 	return fmt.Errorf("rados failed: %w", err)
@@ -141,8 +143,9 @@ func runCephClient(ctx context.Context, root string, argv []string) (string, err
 	return output.String(), err
 }
 
-// blocklistQuery asks the monitors to blocklist an invalid address. They check the capabilities
-// before the address, so the answer tells and nothing changes. The ceph command would not send it.
+// blocklistQuery is a Python script that asks the monitors to blocklist an invalid address. The monitors
+// check the client's capabilities before the address, so the error shows whether the client has
+// permission, and nothing is changed. The ceph command would refuse to send this request.
 const blocklistQuery = `import errno, json, rados, sys
 user, keyfile, monitors, config = sys.argv[1:]
 client = rados.Rados(rados_id=user)
@@ -158,8 +161,8 @@ code, _, text = client.mon_command(json.dumps({"prefix": "osd blocklist", "block
 print("blocklist:", "denied" if code == -errno.EACCES else "allowed" if "unable to parse" in text else "unknown")
 `
 
-// MayBlocklist reports whether the client may blocklist another one, which it must do to break
-// the exclusive lock of a dead node.
+// MayBlocklist reports whether the client is permitted to blocklist another client. It needs that
+// permission to break the exclusive lock of a dead node.
 func (c CephClient) MayBlocklist(ctx context.Context, root string) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, cephTimeout)
 	defer cancel()

@@ -14,8 +14,8 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// drbdDriver probes the DRBD devices that other drivers find below their disks. It reads DRBD's
-// state instead of the device, because a read fails on a Secondary and succeeds on an old copy.
+// drbdDriver probes the DRBD devices that other drivers find below their disks. It reads DRBD's state
+// instead of the device, because a read fails on a Secondary and succeeds on stale data.
 type drbdDriver struct{}
 
 func (drbdDriver) name() string { return "drbd" }
@@ -49,8 +49,8 @@ func (d blockDevice) replicas() (all []Target) {
 	return all
 }
 
-// judgeReplica returns a device, and an *Outage if a VM should not start on it. Only an isolated
-// replica has the severity StartBlocker.
+// judgeReplica returns the DRBD device of a target, and an *Outage if a VM should not start on it. Only
+// the outage of an isolated replica has the severity StartBlocker.
 func judgeReplica(all []drbd.Device, t Target) (drbd.Device, error) {
 	outage := func(s cluster.Severity, format string, args ...any) error {
 		return &Outage{Target: t, Severity: s, Reason: fmt.Sprintf(format, args...)}
@@ -72,23 +72,24 @@ func judgeReplica(all []drbd.Device, t Target) (drbd.Device, error) {
 	return all[i], nil
 }
 
-// IsIsolation reports whether a problem is that of a DRBD replica that does not know the state of its peer.
+// IsIsolation reports whether a need and a severity describe a DRBD replica that does not know the state
+// of its peer.
 func IsIsolation(n cluster.Need, s cluster.Severity) bool {
 	return n.Kind == cluster.NeedReplica && s == cluster.StartBlocker
 }
 
 const (
 	replicaTimeout = 20 * time.Second
-	// resumeTimeout is how long a start waits for suspended I/O. After a failover, DRBD's
-	// fence-peer handler and the start are released by the same event.
+	// resumeTimeout is how long a start waits for suspended I/O to resume. After a failover, DRBD's
+	// fence-peer handler and the VM's start are unblocked by the same event, so either may come first.
 	resumeTimeout = 5 * time.Second
 )
 
 // Replicas are the DRBD devices below the disks of a VM.
 type Replicas []Target
 
-// FindReplicas returns the DRBD devices below paths. Volumes must be active. On a node without
-// DRBD it accesses no storage.
+// FindReplicas returns the DRBD devices below the given paths. Logical volumes must already be active. On
+// a node without DRBD it accesses no storage.
 func FindReplicas(ctx context.Context, paths []string) (all Replicas) {
 	if !drbd.Loaded("") {
 		return nil
@@ -104,7 +105,7 @@ func FindReplicas(ctx context.Context, paths []string) (all Replicas) {
 	return all
 }
 
-// each reads the state now, and joins the results of a check of each device.
+// each reads the current DRBD state, calls check once for each device, and joins the errors.
 func (r Replicas) each(ctx context.Context, check func(d drbd.Device, outage error) error) (err error) {
 	if len(r) == 0 {
 		return nil
@@ -123,8 +124,9 @@ func (r Replicas) each(ctx context.Context, check func(d drbd.Device, outage err
 	return err
 }
 
-// CheckStart returns why a VM must not start on the replicas. An isolated replica is the newest
-// one that is left, unless rivals finds another node that is isolated too.
+// CheckStart returns an error if a VM must not start on the replicas. An isolated replica is accepted as
+// the newest remaining copy unless rivals returns an error, which means that another node is isolated
+// too.
 func (r Replicas) CheckStart(ctx context.Context, rivals func() error) (err error) {
 	var isolation error
 	_ = await(ctx, resumeTimeout, func() bool {
@@ -147,7 +149,7 @@ func (r Replicas) CheckStart(ctx context.Context, rivals func() error) (err erro
 	return err
 }
 
-// CheckMigration returns why a VM on the replicas cannot be live-migrated from here to a node now.
+// CheckMigration returns an error if a VM on the replicas cannot currently be live-migrated to node.
 func (r Replicas) CheckMigration(ctx context.Context, node string) error {
 	return r.each(ctx, func(d drbd.Device, outage error) error {
 		if d.Path == "" {
@@ -157,7 +159,7 @@ func (r Replicas) CheckMigration(ctx context.Context, node string) error {
 	})
 }
 
-// CheckReplicas returns why a VM on a disk cannot be live-migrated from here to a node now.
+// CheckReplicas returns an error if the DRBD devices in l currently prevent a live migration to node.
 func (s *Survey) CheckReplicas(ctx context.Context, l Location, node string) error {
 	for _, t := range l.Targets {
 		if t.Need.Kind != cluster.NeedReplica {

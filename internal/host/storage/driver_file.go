@@ -17,17 +17,17 @@ import (
 	"fangnetz/internal/sys/mounts"
 )
 
-// fileDriver has every path that no other driver recognizes. Its targets are mounts.
+// fileDriver handles every path that no other driver recognizes. Its targets are mounts.
 type fileDriver struct{}
 
 func (fileDriver) name() string { return "file" }
 
-// mountTarget returns the target for a mount, with a file on it that the probe may read.
+// mountTarget returns the target for a mount. sample is a file on the mount that the probe may read.
 func mountTarget(m mounts.Mount, sample string, writable bool) Target {
 	return Target{cluster.Need{Kind: cluster.NeedMount, Name: m.Point, ReadOnly: !writable}, "file", sample}
 }
 
-// localFileSystems are the types that only one host can have mounted.
+// localFileSystems are the file system types that only one host can mount at a time.
 var localFileSystems = []string{"ext2", "ext3", "ext4", "xfs", "btrfs", "zfs", "f2fs", "bcachefs", "jfs", "reiserfs",
 	"nilfs2", "vfat", "exfat", "ntfs3", "fuseblk", "tmpfs", "ramfs", "overlay"}
 
@@ -77,8 +77,8 @@ func (fileDriver) probe(ctx context.Context, root string, t Target) error {
 	return classify(t, err)
 }
 
-// readSample reads a file. One that is damaged, empty or deleted says nothing about its file
-// system, so a neighbour is read instead.
+// readSample reads the first block of a file. A damaged, empty or deleted file does not show whether its
+// file system works, so other files in the same directory are then tried.
 func readSample(path string) error {
 	n, err := readUncached(path)
 	if err == nil && n > 0 {
@@ -104,13 +104,14 @@ func readSample(path string) error {
 	return cmp.Or(err, io.EOF)
 }
 
-// IsReadOnly reports whether a mount refuses writes. ext4 has its own options for that after an error.
+// IsReadOnly reports whether a mount refuses writes. After an error, ext4 shows that state with the
+// option emergency_ro or shutdown instead of ro.
 func IsReadOnly(m mounts.Mount) bool {
 	return m.Has("ro") || m.Has("emergency_ro") || m.Has("shutdown")
 }
 
-// probeClustered reads the devices of a cluster file system. Reading an image would take its
-// lock from the node that runs the VM.
+// probeClustered probes a cluster file system by reading its block devices. Reading a disk image would
+// take the image's lock from the node that runs the VM.
 func probeClustered(ctx context.Context, root string, t Target, m mounts.Mount) error {
 	dirs, _ := filepath.Glob(root + "/sys/fs/gfs2/*")
 	for _, dir := range dirs {

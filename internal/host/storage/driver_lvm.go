@@ -9,13 +9,14 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// lvmDriver has the logical volumes of shared groups. Such a device exists only on
-// the node that runs the VM, so the targets are its physical volumes.
+// lvmDriver handles the logical volumes of shared volume groups. The device of such a volume exists only
+// on the node that runs the VM, so the targets are its physical volumes.
 type lvmDriver struct{}
 
 func (lvmDriver) name() string { return "lvm" }
 
-// lvmReports stands for the devices of inactive volumes while LVM cannot say which they are.
+// lvmReports is the target that represents LVM's report commands. It replaces the physical volumes of
+// inactive logical volumes while LVM cannot list them.
 var lvmReports = Target{Need: cluster.Need{Kind: cluster.NeedDevice, Name: "scan of LVM"}, Driver: "lvm"}
 
 func (lvmDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Location, bool) {
@@ -55,7 +56,8 @@ func (s *Survey) logicalVolumes(ctx context.Context) (lvm.Volumes, error) {
 	})
 }
 
-// CheckReleasable returns why no other node could use the images of a VM after it has stopped here.
+// CheckReleasable returns an error if other nodes could not use the images of a VM even after the VM has
+// stopped on this node.
 func (s *Survey) CheckReleasable(ctx context.Context, images []domxml.Disk) error {
 	if !slices.ContainsFunc(images, func(d domxml.Disk) bool { return lvm.IsDevice(d.Path()) }) {
 		return nil

@@ -12,7 +12,8 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// networkDriver has the disks to which QEMU connects itself. One server is enough for a disk.
+// networkDriver handles the disks to which QEMU connects directly. A disk works if any of its servers
+// does.
 type networkDriver struct{}
 
 func (networkDriver) name() string { return "network" }
@@ -54,10 +55,11 @@ func (networkDriver) locate(_ context.Context, _ *Survey, d domxml.Disk) (Locati
 
 const (
 	serverTimeout = 3 * time.Second
-	serverStagger = 200 * time.Millisecond // before the next address is tried as well
+	serverStagger = 200 * time.Millisecond // delay before the next address is tried in parallel
 )
 
-// probe makes one TCP connection while the first address answers.
+// probe succeeds if any address accepts a TCP connection. The attempts are staggered, so only one
+// connection is made if the first address responds promptly.
 func (networkDriver) probe(ctx context.Context, _ string, t Target) error {
 	dialing, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
@@ -65,7 +67,7 @@ func (networkDriver) probe(ctx context.Context, _ string, t Target) error {
 	results := make(chan error, len(addresses))
 	for i, address := range addresses {
 		timer := time.AfterFunc(time.Duration(i)*min(serverStagger, time.Second/time.Duration(len(addresses))), func() {
-			// The default resolver would join a lookup that began before this probe.
+			// The default resolver would reuse a DNS lookup that began before this probe.
 			conn, err := (&net.Dialer{Resolver: new(net.Resolver)}).DialContext(dialing, "tcp", address)
 			if err == nil {
 				conn.Close()
@@ -87,7 +89,7 @@ func (networkDriver) probe(ctx context.Context, _ string, t Target) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case unresolved > 0: // a running VM keeps its connection
+	case unresolved > 0: // only new connections fail; a running VM keeps its own
 		return &Outage{t, cluster.Blocker, "cannot be resolved"}
 	}
 	return &Outage{t, cluster.Failing, "is unreachable"}

@@ -17,12 +17,12 @@ func (h Host) Groups(ctx context.Context) ([]string, error) {
 	return lvm.Command(h.System.Run).Groups(ctx)
 }
 
-// Volumes returns the logical volumes of those groups.
+// Volumes returns the logical volumes of the volume groups that DLM protects.
 func (h Host) Volumes(ctx context.Context) ([]lvm.State, error) {
 	return lvm.Command(h.System.Run).States(ctx)
 }
 
-// LVMLockdPID returns 0 if lvmlockd is not running.
+// LVMLockdPID returns the process ID of lvmlockd, or 0 if it is not running.
 func (h Host) LVMLockdPID() int { return h.System.PID(lvmlockd) }
 
 // groupOf returns the volume group that a lockspace belongs to.
@@ -31,7 +31,7 @@ func groupOf(lockspace string) (group string, ok bool) {
 	return group, ok && group != "global"
 }
 
-// HasLVMLockspaces reports whether LVM uses DLM on this node now.
+// HasLVMLockspaces reports whether LVM currently has DLM lockspaces on this node.
 func (h Host) HasLVMLockspaces() bool {
 	return slices.ContainsFunc(h.Lockspaces(), func(name string) bool { return strings.HasPrefix(name, "lvm_") })
 }
@@ -41,7 +41,7 @@ func (h Host) startLVMLockd(ctx context.Context) error {
 		if h.HasLVMLockspaces() || slices.Contains(h.lvmlockdArguments(), "--adopt") {
 			return nil
 		}
-		// The distribution's unit started it, without the option that preserves locks across a crash.
+		// The distribution's unit started lvmlockd without --adopt, which preserves locks across a crash.
 		if err := h.System.Stop(ctx, lvmlockd); err != nil {
 			return err
 		}
@@ -59,8 +59,8 @@ func (h Host) lvmlockdArguments() []string {
 	return strings.Split(h.read(fmt.Sprintf("/proc/%d/cmdline", h.LVMLockdPID())), "\x00")
 }
 
-// startGroups joins the lockspaces of all visible groups. It activates no volume, because a
-// shared lock here would keep another node from starting a VM on it.
+// startGroups joins the lockspaces of all visible volume groups. It activates no volume, because a shared
+// lock on this node would prevent another node from starting a VM on that volume.
 func (s *Supervisor) startGroups(ctx context.Context) error {
 	if s.Host.LVMLockdPID() == 0 {
 		s.progress.LocksStarted = false
@@ -68,8 +68,8 @@ func (s *Supervisor) startGroups(ctx context.Context) error {
 	if err := s.Host.startLVMLockd(ctx); err != nil {
 		return err
 	}
-	// vgchange starts the other groups after one has failed. Each activation starts its own group
-	// if necessary, so a group that fails or appears later delays only the services on it.
+	// If one group fails, vgchange still starts the others. Each activation starts its own group if
+	// necessary, so a group that fails or appears later delays only the services that use it.
 	if _, err := s.Host.System.Run(ctx, "vgchange", "--lock-start"); err != nil && strings.Contains(err.Error(), " start failed: ") {
 		s.Log.Warn("cannot start a shared volume group; run cmand doctor", "err", err)
 	} else if err != nil {
@@ -80,11 +80,12 @@ func (s *Supervisor) startGroups(ctx context.Context) error {
 	return nil
 }
 
-// joinRetryInterval is the pause after a volume group of another node was not found here.
+// joinRetryInterval is the delay between attempts to start a volume group that another node uses.
 const joinRetryInterval = 15 * time.Second
 
-// joinNewGroups starts the groups that other nodes have created or found. It leaves alone a
-// group that an administrator has stopped here, as vgremove on another node requires.
+// joinNewGroups starts the volume groups that other nodes have created or found. It does not restart a
+// group that an administrator has stopped on this node, because vgremove on another node requires that
+// stop.
 func (s *Supervisor) joinNewGroups(ctx context.Context, demand Demand) {
 	if !s.progress.LocksStarted || demand.Wait != "" {
 		return

@@ -19,7 +19,8 @@ const (
 	LockingSanlock         // the distribution's units run lvmlockd
 )
 
-// LVMLocking reads LVM's configuration. A host ID identifies sanlock, which cannot work without one.
+// LVMLocking returns the lock manager that LVM is configured for. A configured host ID indicates sanlock,
+// which cannot work without one.
 func (h Host) LVMLocking() Locking {
 	enabled := map[string]bool{}
 	for _, file := range []string{LVMConf, "/etc/lvm/lvmlocal.conf"} {
@@ -41,13 +42,14 @@ func (h Host) LVMLocking() Locking {
 	return LockingDLM
 }
 
-// lvmSetting locates "name = value", or the "name {" of a section, by byte offsets.
+// lvmSetting holds the byte offsets of a "name = value" setting, or of the "name {" that opens a section.
 type lvmSetting struct {
 	path              string // such as global/use_lvmlockd
 	start, value, end int
 }
 
-// nextLVMToken returns the offsets of the first token at or after from; they are equal at the end.
+// nextLVMToken returns the offsets of the first token at or after from. They are equal if no token is
+// left.
 func nextLVMToken(text string, from int) (start, end int) {
 	const space, punctuation = " \t\r\n", "{}[]=,"
 	until := func(i int, stop string) int {

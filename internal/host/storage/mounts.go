@@ -21,8 +21,8 @@ func clustered(table mounts.Table) []Mount {
 	return slices.DeleteFunc(table, func(m Mount) bool { return m.Type != "gfs2" || m.Has("lockproto=lock_nolock") })
 }
 
-// ConfiguredMounts returns the fstab entries that cmand mounts. They include those with noauto,
-// which keeps systemd from mounting them before DLM runs.
+// ConfiguredMounts returns the fstab entries that cmand mounts. Entries with noauto are included, because
+// that option is needed to keep systemd from mounting them before DLM runs.
 func (h Host) ConfiguredMounts() []Mount {
 	return slices.DeleteFunc(clustered(mounts.Fstab(h.Root)), func(m Mount) bool { return m.Has("x-cmand.noauto") })
 }
@@ -40,7 +40,8 @@ func (h Host) mounted(point string) bool {
 	return slices.ContainsFunc(h.ActiveMounts(), func(m Mount) bool { return m.Point == point })
 }
 
-// mountAll tries every entry and returns the first error of one without the nofail option.
+// mountAll tries to mount every configured entry. It returns the first error from an entry without
+// nofail.
 func (s *Supervisor) mountAll(ctx context.Context) (err error) {
 	var volumes lvm.Volumes
 	if s.progress.LocksStarted {
@@ -65,12 +66,13 @@ func (s *Supervisor) mountAll(ctx context.Context) (err error) {
 func (h Host) shell() lvm.Shell {
 	return func(ctx context.Context, script string) (string, error) {
 		out, err := h.System.Run(ctx, "sh", "-c", script)
-		return out, cmp.Or(errors.Unwrap(err), err) // without the text of the script
+		return out, cmp.Or(errors.Unwrap(err), err) // unwrapped to omit the text of the script
 	}
 }
 
 func (h Host) mount(ctx context.Context, m Mount, volumes lvm.Volumes) error {
-	if v, ok := volumes.Find(m.Device); ok { // also if it is mounted: lvcreate leaves an exclusive lock
+	if v, ok := volumes.Find(m.Device); ok {
+		// Activate even if the volume is already mounted, because lvcreate leaves an exclusive lock.
 		if err := h.shell().Activate(ctx, v, lvm.Shared); err != nil {
 			return err
 		}
@@ -87,7 +89,8 @@ func (h Host) mount(ctx context.Context, m Mount, volumes lvm.Volumes) error {
 	return nil
 }
 
-// unmountAll also unmounts file systems that are not in fstab, because they hold lockspaces too.
+// unmountAll unmounts all clustered GFS2 file systems. That includes those that are not in fstab, because
+// they hold lockspaces too.
 func (s *Supervisor) unmountAll(ctx context.Context) error {
 	for _, m := range slices.Backward(s.Host.ActiveMounts()) {
 		if _, err := s.Host.System.Run(ctx, "umount", m.Point); err != nil {
@@ -99,7 +102,8 @@ func (s *Supervisor) unmountAll(ctx context.Context) error {
 	return nil
 }
 
-// killMountUsers kills login shells and other processes that systemd would stop only after cmand.
+// killMountUsers kills the processes that use a GFS2 mount, such as login shells, which systemd would
+// stop only after cmand.
 func (s *Supervisor) killMountUsers(ctx context.Context) {
 	for _, m := range s.Host.ActiveMounts() {
 		pids, err := s.Host.System.Run(ctx, "fuser", "--kill", "--ismountpoint", "--mount", m.Point)

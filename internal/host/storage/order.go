@@ -21,13 +21,14 @@ type step struct {
 	run    func(context.Context) error
 }
 
-// scripted reports whether cluster services start and stop s, typically after DRBD. Those
-// services cannot wait for it, nor for the mounts that depend on it.
+// scripted reports whether s is started and stopped by cluster services, typically after DRBD, instead of
+// by the supervisor. Those services then cannot wait for s, or for the mounts that depend on it.
 func (s Service) scripted(c *conf.Config) bool {
 	return c.DLM.CLVMDScript || s == GFS2 && c.DLM.GFS2Script
 }
 
-// nextStep defines the start order. It only reads local files, so it cannot hang on shared storage.
+// nextStep returns the current state and the next action, and so defines the start order. It reads only
+// local files, so it cannot hang on shared storage.
 func (s *Supervisor) nextStep(c *conf.Config) step {
 	h, p := s.Host, &s.progress
 	lvm, mounts := h.LVMLocking() == LockingDLM, h.ConfiguredMounts()
@@ -70,7 +71,7 @@ func (s *Supervisor) nextStep(c *conf.Config) step {
 	return step{state: cluster.StorageReady}
 }
 
-// Prerequisites returns what an administrator must fix before shared storage can start.
+// Prerequisites returns an error if an administrator must fix something before shared storage can start.
 func (h Host) Prerequisites(c *conf.Config) error {
 	switch {
 	case len(c.Nodes) == 1:
@@ -89,7 +90,8 @@ func (h Host) Prerequisites(c *conf.Config) error {
 	return h.CheckDLMConf()
 }
 
-// onlyWatchdogFencing reports whether starting DLM would leave the cluster without automatic fencing.
+// onlyWatchdogFencing reports whether fence_watchdog is the only automatic fence agent. Starting DLM
+// would then leave the cluster without automatic fencing.
 func onlyWatchdogFencing(c *conf.Config) bool {
 	watchdog := false
 	for _, d := range c.FenceDevices {
@@ -107,7 +109,8 @@ func onlyWatchdogFencing(c *conf.Config) bool {
 // killUsersAfter is how long a busy GFS2 mount can delay the shutdown of the host.
 const killUsersAfter = 30 * time.Second
 
-// leave stops the storage in reverse order. After a failure the node remains a member and retries.
+// leave stops the storage in the reverse of the start order. After a failure the node remains a member
+// and retries.
 func (s *Supervisor) leave(ctx context.Context, shutdown bool) {
 	if !s.progress.DLM {
 		return
@@ -146,11 +149,12 @@ func (s *Supervisor) startDLM(ctx context.Context, c *conf.Config) error {
 			return err
 		}
 	}
-	// Options override dlm.conf. cmand does the startup fencing and applies the fencing delays.
+	// Command-line options override dlm.conf. cmand does the startup fencing and applies the fencing
+	// delays.
 	argv := []string{dlmControld, "--foreground", "--enable_fencing=1", "--enable_startup_fencing=0", "--post_join_delay=0", "--enable_concurrent_fencing=1"}
 	return h.System.Start(ctx, argv, func() bool {
 		status, _ := h.System.Run(ctx, "dlm_tool", "status")
-		return strings.Contains(status, " M add ") // a member
+		return strings.Contains(status, " M add ") // dlm_controld lists a member
 	})
 }
 

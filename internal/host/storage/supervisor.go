@@ -1,6 +1,7 @@
-// Package storage starts, supervises and stops a node's shared storage: dlm_controld, lvmlockd,
-// the lockspaces of shared volume groups, and the GFS2 mounts in fstab. All of them outlive a
-// restart of cmand. The package contains no locking logic, and does not activate the disks of VMs.
+// Package storage starts, supervises and stops a node's shared storage: dlm_controld, lvmlockd, the
+// lockspaces of shared volume groups, and the GFS2 mounts in fstab. All of them outlive a restart of
+// cmand. The package also finds and probes the storage that VM disks depend on (see Survey). It contains
+// no locking logic, and does not activate the disks of VMs.
 package storage
 
 import (
@@ -34,11 +35,11 @@ func (s Service) Valid() bool { return s == CLVMD || s == GFS2 }
 // Demand is what the cluster currently allows and requires of this node's storage.
 type Demand struct {
 	Conf       *conf.Config
-	Wait       string   // why no lockspace may be joined now; empty: they may
+	Wait       string   // why lockspaces must not be joined yet; empty if they may be
 	Announced  bool     // the cluster has recorded that this node runs DLM
 	Leave      bool     // the node has stopped its services and waits for its storage to stop
 	Shutdown   bool     // the host is shutting down
-	Lockspaces []string // of all members
+	Lockspaces []string // the lockspaces of all members
 }
 
 // Cluster is the supervisor's view of cmand.
@@ -58,28 +59,30 @@ type Options struct {
 	Log      *slog.Logger
 }
 
-// Supervisor repeatedly compares the storage with the demand and takes the missing steps.
+// Supervisor repeatedly compares the state of the storage with the Demand, and starts or stops what
+// differs.
 type Supervisor struct {
 	Options
-	busy chan struct{} // a lock for the fields below, which a request can stop waiting for
+	busy chan struct{} // guards the fields below; a channel, so that waiting for the lock can be canceled
 
 	cluster    Cluster
 	progress   progress
 	saved      progress
 	report     cluster.Storage
-	joined     map[string]bool // lockspaces that this node has been in
-	joinAfter  time.Time       // the next attempt to join those of other nodes
+	joined     map[string]bool // lockspaces that this node has joined at some time
+	joinAfter  time.Time       // earliest next attempt to join the lockspaces of other nodes
 	leaveSince time.Time
 }
 
-// progress is what a restarted cmand cannot observe. It lasts until the node leaves or reboots.
-// A finished step is not repeated, so that an administrator can unmount a file system.
+// progress is the state that a restarted cmand cannot read from the system. It is kept until the node
+// leaves the cluster or reboots. A finished step is not repeated, so that an administrator can unmount a
+// file system.
 type progress struct {
 	Format       int  `json:"format"`
 	DLM          bool `json:"dlm"` // see cluster.Storage.DLM
 	LocksStarted bool `json:"locks_started"`
 	Mounted      bool `json:"mounted"`
-	CLVMDStopped bool `json:"clvmd_stopped"` // by an administrator
+	CLVMDStopped bool `json:"clvmd_stopped"` // stopped by an administrator
 	GFS2Stopped  bool `json:"gfs2_stopped"`
 }
 
@@ -87,17 +90,18 @@ const (
 	progressFile   = "storage.json"
 	progressFormat = 1
 
-	waitInterval  = 200 * time.Millisecond // while a step waits for a condition
-	checkInterval = time.Second            // while the storage is ready
-	retryInterval = 5 * time.Second        // in all other states
+	waitInterval  = 200 * time.Millisecond // poll interval while a step waits for a condition
+	checkInterval = time.Second            // poll interval while the storage is ready or stopped
+	retryInterval = 5 * time.Second        // poll interval in all other states
 )
 
-// New returns a supervisor that continues from the state of an earlier cmand, and its first report.
+// New returns a supervisor and its first report. The supervisor continues from the state that an earlier
+// cmand process saved.
 func New(o Options, c *conf.Config) (*Supervisor, cluster.Storage) {
 	s := &Supervisor{Options: o, busy: make(chan struct{}, 1), joined: map[string]bool{}}
 	text, err := os.ReadFile(filepath.Join(o.RunDir, progressFile))
 	if err != nil || json.Unmarshal(text, &s.progress) != nil || s.progress.Format != progressFormat {
-		s.progress = progress{Format: progressFormat} // every step can be repeated
+		s.progress = progress{Format: progressFormat} // repeating any step is safe
 	}
 	s.saved = s.progress
 	next := s.nextStep(c)
@@ -109,7 +113,8 @@ func New(o Options, c *conf.Config) (*Supervisor, cluster.Storage) {
 // be called before Run.
 func (s *Supervisor) HoldsLocks() bool { return s.report.DLM && len(s.report.Lockspaces) > 0 }
 
-// Run supervises the storage until ctx or the cluster ends, and leaves it as it is.
+// Run supervises the storage until ctx is canceled or StorageDemand fails. It does not stop the storage
+// when it returns.
 func (s *Supervisor) Run(ctx context.Context, c Cluster) {
 	for {
 		interval := retryInterval
@@ -144,7 +149,7 @@ func (s *Supervisor) locked(ctx context.Context, c Cluster, do func(Demand) erro
 	return do(demand)
 }
 
-// reconcile takes steps until one fails, one has to wait, or none is left.
+// reconcile runs steps until one fails, one has to wait, or none is left.
 func (s *Supervisor) reconcile(ctx context.Context) {
 	for taken := map[string]bool{}; ; {
 		demand, err := s.cluster.StorageDemand(ctx)
@@ -171,7 +176,7 @@ func (s *Supervisor) reconcile(ctx context.Context) {
 		case taken[next.reason]:
 			s.publish(cluster.StorageFailed, "a lock daemon exited after "+next.reason+"; see the system log")
 			return
-		case s.report.State != cluster.StorageFailed: // a retry keeps the error visible
+		case s.report.State != cluster.StorageFailed: // during a retry, keep reporting the error
 			s.publish(next.state, next.reason)
 		}
 		taken[next.reason] = true

@@ -22,15 +22,15 @@ import (
 // target once, and abandons at most one system call on a target that hangs.
 type Survey struct {
 	Root  string         // prefix of all paths; empty except in tests
-	Hung  []cluster.Need // known to hang, and therefore never accessed
-	Limit time.Duration  // after which an access counts as hung
+	Hung  []cluster.Need // needs that are known to hang, and are therefore never accessed
+	Limit time.Duration  // time after which an access counts as hung
 
 	table   atomic.Pointer[mounts.Table]
-	answers sync.Map // see once
+	answers sync.Map // cached results; see once
 	gates   sync.Map // *gate by cluster.Need
 }
 
-// Locate finds what a disk depends on, without its backing chain, and probes it.
+// Locate finds and probes the storage that a disk depends on. It ignores the disk's backing chain.
 func (s *Survey) Locate(ctx context.Context, d domxml.Disk) (l Location) {
 	for _, driver := range drivers {
 		var ok bool
@@ -47,7 +47,7 @@ func (s *Survey) Locate(ctx context.Context, d domxml.Disk) (l Location) {
 	return l
 }
 
-// Probe is the package's Probe, with a time limit and once for each need.
+// Probe calls the package-level Probe with a time limit, and caches the result for each need.
 func (s *Survey) Probe(ctx context.Context, t Target) error {
 	_, err := once(s, t.Need, func() (struct{}, error) {
 		limit := s.Limit
@@ -70,7 +70,7 @@ func Read[T any](ctx context.Context, s *Survey, l Location, read func() (T, err
 	return guard(ctx, s, l.Targets[0], s.Limit, read)
 }
 
-// once returns the first answer for a key.
+// once calls ask the first time that it sees a key, and returns the cached result afterwards.
 func once[T any](s *Survey, key any, ask func() (T, error)) (T, error) {
 	f, _ := s.answers.LoadOrStore(key, sync.OnceValues(ask))
 	return f.(func() (T, error))()
@@ -79,7 +79,7 @@ func once[T any](s *Survey, key any, ask func() (T, error)) (T, error) {
 // gate admits one access to a target at a time.
 type gate struct {
 	busy chan struct{}
-	hung chan struct{} // closed when an access has timed out; that access keeps busy
+	hung chan struct{} // closed when an access has timed out; that access never releases busy
 }
 
 // guard runs an access to a target, unless the target hangs. The access is abandoned after
@@ -120,16 +120,16 @@ func guard[T any](ctx context.Context, s *Survey, t Target, limit time.Duration,
 func (s *Survey) mountOf(path string) mounts.Mount {
 	table := s.table.Load()
 	if table == nil {
-		read, _ := mounts.Active(s.Root) // without it, files have no targets
+		read, _ := mounts.Active(s.Root) // if this fails, files get no targets
 		table = &read
 		s.table.Store(table)
 	}
 	return table.Of(path)
 }
 
-// file is the result of a lookup. After an error, mount is the one on which the lookup ended.
+// file is the result of a path lookup. After an error, mount is the mount on which the lookup failed.
 type file struct {
-	path   string // on mount; without symbolic links unless err is set
+	path   string // lies on mount; contains no symbolic links unless err is set
 	mount  mounts.Mount
 	mode   uint32 // the S_IFMT bits
 	device uint64

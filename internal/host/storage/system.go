@@ -19,7 +19,7 @@ const (
 	lvmlockd    = "lvmlockd"
 
 	commandTimeout = 2 * time.Minute
-	daemonTimeout  = 30 * time.Second // to start or stop
+	daemonTimeout  = 30 * time.Second // for a daemon to start or stop
 )
 
 // System runs commands and the two lock daemons, which are identified by their program names.
@@ -27,7 +27,7 @@ type System interface {
 	Installed(program string) bool
 	// Run returns a command's standard output. The error contains its standard error.
 	Run(ctx context.Context, argv ...string) (string, error)
-	// PID returns 0 if the daemon is not running.
+	// PID returns the daemon's process ID, or 0 if it is not running.
 	PID(daemon string) int
 	// Start starts a daemon and waits until ready returns true.
 	Start(ctx context.Context, argv []string, ready func() bool) error
@@ -45,7 +45,7 @@ func Local() Host { return Host{System: &localSystem{}} }
 
 func (h Host) path(name string) string { return filepath.Join(h.Root, name) }
 
-// read returns an empty string for a missing file.
+// read returns the content of a file, or "" if it cannot be read.
 func (h Host) read(name string) string {
 	text, _ := os.ReadFile(h.path(name))
 	return string(text)
@@ -64,7 +64,7 @@ var daemons = map[string]proc.Daemon{
 }
 
 type localSystem struct {
-	hung *exec.Cmd // survived SIGKILL; retries would pile up behind it
+	hung *exec.Cmd // a command that survived SIGKILL; further commands would pile up behind it
 }
 
 func (*localSystem) Installed(program string) bool {
@@ -96,7 +96,7 @@ func (l *localSystem) Run(ctx context.Context, argv ...string) (string, error) {
 }
 
 func (*localSystem) PID(daemon string) int {
-	pid, _ := daemons[daemon].PID() // a second instance would fail on the same lock
+	pid, _ := daemons[daemon].PID() // on error, a second instance would fail on the same lock file
 	return pid
 }
 
@@ -129,7 +129,8 @@ func (l *localSystem) Start(ctx context.Context, argv []string, ready func() boo
 	return nil
 }
 
-// Stop never uses SIGKILL: both daemons ignore SIGTERM only while they have lockspaces.
+// Stop sends SIGTERM until the daemon exits. It never uses SIGKILL, because both daemons ignore SIGTERM
+// only while they have lockspaces.
 func (l *localSystem) Stop(ctx context.Context, daemon string) error {
 	err := await(ctx, daemonTimeout, func() bool {
 		pid := l.PID(daemon)
