@@ -18,17 +18,17 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// ErrNotInstalled says that there is no such agent on this host.
+// ErrNotInstalled means that the fence agent is not installed on this host.
 var ErrNotInstalled = errors.New("not found")
 
-// AgentError is an agent that ran, or was to run, and did not succeed.
+// AgentError describes a fence agent that failed or could not be started.
 type AgentError struct {
-	Status int    // exit status; -1: killed, or it did not start
-	Stderr string // its last words without secrets, 1 KiB at most
-	Cause  error  // why it did not end by itself; nil: it did
+	Status int    // exit status; -1 if the agent was killed or did not start
+	Stderr string // end of the agent's standard error, with secrets redacted; at most 1 KiB
+	Cause  error  // why the agent has no exit status; nil if it exited normally
 }
 
-// Error is "exit status 1: Connection timed out".
+// Error returns a text such as "exit status 1: Connection timed out".
 func (e *AgentError) Error() string {
 	text := fmt.Sprintf("exit status %d", e.Status)
 	if e.Cause != nil {
@@ -42,14 +42,14 @@ func (e *AgentError) Error() string {
 
 func (e *AgentError) Unwrap() error { return e.Cause }
 
-// folders is where agents are looked for.
+// folders returns the search path for agents, in the format of $PATH.
 func (f *Fencer) folders() string { return cmp.Or(f.Path, os.Getenv("PATH")+":/usr/sbin:/sbin") }
 
-// run runs the agent of a line once, for agent_timeout (0: two minutes) and its
-// own delays at most. Standard output goes to out, if there is one.
+// run runs the agent of a line once. The timeout is agent_timeout (two minutes if that is 0) plus the
+// agent's own delays. Standard output is written to out unless out is nil.
 //
-// Many switches take one login at a time, so another run of the fencedevice is
-// waited for first; for as long as this one may take, as that one may hang.
+// Many fence devices accept only one login at a time, so run first waits for any other run on the same
+// fencedevice. The other run may hang, so this wait is limited to the same timeout.
 func (f *Fencer) run(ctx context.Context, l line, cfg *conf.Config, out io.Writer) error {
 	path, err := find(l.agent, f.folders())
 	if err == nil {
@@ -67,7 +67,8 @@ func (f *Fencer) run(ctx context.Context, l line, cfg *conf.Config, out io.Write
 	return f.execute(ctx, path, nil, l.input(), l.hide, out)
 }
 
-// turn waits until key serves no other caller, or ctx ends; done lets the next one in.
+// turn locks the mutex for key, and returns a function that unlocks it. If ctx is canceled first, turn
+// returns without the lock, and done does nothing.
 func (f *Fencer) turn(ctx context.Context, key any) (done func()) {
 	held, _ := f.turns.LoadOrStore(key, make(chan struct{}, 1))
 	turn := held.(chan struct{})
@@ -79,7 +80,8 @@ func (f *Fencer) turn(ctx context.Context, key any) (done func()) {
 	}
 }
 
-// execute runs an agent with the given standard input, and kills it when ctx ends.
+// execute runs an agent with the given standard input, and kills it when ctx is canceled. The strings in
+// hide are redacted from the error.
 func (f *Fencer) execute(ctx context.Context, path string, args []string, input string, hide []string, out io.Writer) error {
 	cmd, stderr := exec.Command(path, args...), proc.Head(64<<10)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), out, stderr
@@ -90,7 +92,7 @@ func (f *Fencer) execute(ctx context.Context, path string, args []string, input 
 		return nil
 	}
 	text := stderr.String()
-	if stderr.Truncated() { // half a secret would not be redacted
+	if stderr.Truncated() { // drop the incomplete line, because a partial secret would not be redacted
 		text = text[:strings.LastIndexByte(text, '\n')+1]
 	}
 	fail := &AgentError{Status: proc.ExitCode(err), Stderr: tail(agentNoise.ReplaceAllString(scrub(text, hide), ""), 1<<10)}
@@ -103,7 +105,8 @@ func (f *Fencer) execute(ctx context.Context, path string, args []string, input 
 // agentNoise matches warnings that Python agents print on every run, and that would bury the error.
 var agentNoise = regexp.MustCompile(`(?m)^.*: (Deprecation|Syntax)Warning: .*\n(  .*\n)?|^.*Ignoring (unknown )?option '(agent|nodename)\b.*\n+`)
 
-// find looks an agent up in a list of folders; an absolute path is taken literally.
+// find returns the path of an agent. It searches the directories in folders, unless agent is an absolute
+// path.
 func find(agent, folders string) (string, error) {
 	if filepath.IsAbs(agent) {
 		path, err := exec.LookPath(agent)
@@ -126,7 +129,7 @@ func find(agent, folders string) (string, error) {
 	return "", fmt.Errorf("%w in %s", ErrNotInstalled, folders)
 }
 
-// tail keeps the last n bytes of a text.
+// tail shortens text to its last n bytes, including a leading "...".
 func tail(text string, n int) string {
 	text = strings.TrimSpace(text)
 	if len(text) > n {
@@ -135,17 +138,17 @@ func tail(text string, n int) string {
 	return text
 }
 
-// notAgents are programs whose names begin like an agent's.
+// notAgents are programs that are named fence_* but are not fence agents.
 var notAgents = []string{"fence_ack_manual", "fence_check", "fence_node", "fence_tool", "fence_virtd", "fence_xvmd"}
 
-// Installed returns the names of the agents that are there, sorted.
+// Installed returns the sorted names of the fence agents on this host.
 func (f *Fencer) Installed() []string {
 	var names []string
 	for _, dir := range filepath.SplitList(f.folders()) {
 		if !filepath.IsAbs(dir) {
 			continue
 		}
-		found, _ := filepath.Glob(filepath.Join(dir, "fence_*")) // an error would be the pattern's
+		found, _ := filepath.Glob(filepath.Join(dir, "fence_*")) // fails only for a malformed pattern
 		for _, path := range found {
 			name := filepath.Base(path)
 			if _, err := exec.LookPath(path); err == nil && !strings.Contains(name, ".") && !slices.Contains(notAgents, name) {

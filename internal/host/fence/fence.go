@@ -1,11 +1,9 @@
-// Package fence cuts nodes off by running fence agents, as fenced did: the
-// devices of a method in order, all of which must succeed (cman, "Fencing
-// semantics").
+// Package fence fences nodes by running fence agents. Like fenced in RHCS, it runs the devices of a
+// method in order, and all of them must succeed (cman, "Fencing semantics").
 //
-// It neither delays, repeats nor logs; which method is tried next, by which
-// member, and whether its success is believed is decided elsewhere. What an
-// agent needs to know, passwords included, reaches it on standard input alone,
-// under the names that it knows today, and errors are cleaned of secrets.
+// The package does not delay, retry or log. Its callers decide which method is tried next, which member
+// runs it, and whether a success is trusted. Agents receive all parameters, including passwords, only on
+// standard input, under the names that the installed agent uses. Secrets are redacted from errors.
 package fence
 
 import (
@@ -21,49 +19,49 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// ErrUndefined says that the node has no such fence method: nothing can be
-// done but to wait for fence_ack_manual or for the node itself.
+// ErrUndefined means that the node has no such fence method. The caller can only wait for
+// fence_ack_manual or for the node to return.
 var ErrUndefined = errors.New("no fence method is defined")
 
-// ErrManual says that it is an administrator's turn: the method's agent is
-// fence_manual, which is no program.
+// ErrManual means that an administrator must fence the node, because the method uses the built-in agent
+// fence_manual.
 var ErrManual = cluster.ErrManual
 
-// Agents that are no programs.
+// The built-in agents, which have no executable.
 const (
-	manual   = "fence_manual"   // an administrator
-	watchdog = "fence_watchdog" // the node itself, which resets itself without quorum
+	manual   = "fence_manual"   // an administrator fences the node
+	watchdog = "fence_watchdog" // the node resets itself when it loses quorum
 )
 
-// Fencer runs agents. The zero Fencer is ready for use, by many at a time; one
-// that is kept knows the agents' metadata.
+// Fencer runs fence agents. The zero value is ready for use, and its methods are safe for concurrent use.
+// A Fencer caches the agents' metadata.
 type Fencer struct {
-	// Path is where agents are looked for, as $PATH is written; empty: $PATH,
-	// then /usr/sbin and /sbin.
+	// Path is the search path for agents, in the format of $PATH. The default is $PATH followed by
+	// /usr/sbin and /sbin.
 	Path string
-	// StateDir is cmand's state directory and Local its node. They select and verify
-	// fence_scsi keys (scsi.go), and are not needed for reading metadata.
+	// StateDir is cmand's state directory, and Local is the ID of this node. They are used to select and
+	// verify fence_scsi keys (scsi.go), and are not needed for reading metadata.
 	StateDir string
 	Local    cluster.NodeID
 	// KeyFile overrides the file in which fence_scsi records this host's key.
 	KeyFile string
 
-	known sync.Map // *Metadata, by file
-	turns sync.Map // chan struct{}, by what serves one at a time
+	known sync.Map // metadata cache: *Metadata, keyed by file
+	turns sync.Map // locks: chan struct{}, keyed by fencedevice name or by file; see turn
 }
 
-// Method fences node by its method of that index, from 0: its devices in file
-// order until one fails. The attempts, also those of a failure, lack By and At.
+// Method fences node with the method that has the given zero-based index. It runs the method's devices in
+// file order until one fails. It returns the attempts even after a failure, with By and At unset.
 //
-// A method whose success would not mean that the node is cut off, because its
-// last word is status or on, fails before anything is run.
+// If the method could succeed without fencing the node, for example because its last action is status, or
+// is on without an earlier off, Method fails before it runs any device.
 //
-// selfFence is for the agent fence_watchdog, which must be its method's only
-// device: how long node may take to reset itself when it has lost its quorum;
-// 0: it has not announced that it would, and the method fails.
+// selfFence applies to the agent fence_watchdog, which must be the only device in its method. It is the
+// longest time that node takes to reset itself after losing quorum. 0 means that the node has not
+// announced a watchdog, and the method then fails.
 //
-// It may take minutes; cancel ctx to kill the agent. The error is or wraps
-// ErrUndefined (no such method), ErrManual, or mostly an *AgentError.
+// Method may take minutes; cancel ctx to kill the agent. The error wraps ErrUndefined if there is no such
+// method, ErrManual for fence_manual, and an *AgentError in most other cases.
 func (f *Fencer) Method(ctx context.Context, cfg *conf.Config, node cluster.NodeID, index int, selfFence time.Duration) ([]cluster.Attempt, error) {
 	return f.method(ctx, cfg, node, index, selfFence, false)
 }
@@ -98,7 +96,7 @@ func (f *Fencer) method(ctx context.Context, cfg *conf.Config, node cluster.Node
 	return attempts, nil
 }
 
-// methodOf returns a node and its method of that index.
+// methodOf returns a node and its fence method with the given index.
 func methodOf(cfg *conf.Config, node cluster.NodeID, index int) (*conf.Node, *conf.FenceMethod, error) {
 	n := cfg.NodeByID(node)
 	switch {
@@ -110,8 +108,8 @@ func methodOf(cfg *conf.Config, node cluster.NodeID, index int) (*conf.Node, *co
 	return n, &n.Fence[index], nil
 }
 
-// lines reads all devices of a method. With an error, the last line is the
-// one at fault, and its index is returned.
+// lines returns a line for each device of a method. After an error, the last returned line is the invalid
+// one, and the int result is its index.
 func (f *Fencer) lines(ctx context.Context, cfg *conf.Config, victim string, devices []conf.Device) ([]line, int, error) {
 	var lines []line
 	meta := f.metadata(ctx)
@@ -128,7 +126,8 @@ func (f *Fencer) lines(ctx context.Context, cfg *conf.Config, victim string, dev
 	return lines, 0, nil
 }
 
-// cut does what one device of a method is for.
+// cut executes one device of a method. It runs the agent, or for fence_watchdog waits until the victim
+// must have reset itself.
 func (f *Fencer) cut(ctx context.Context, cfg *conf.Config, victim string, l line, selfFence time.Duration) error {
 	switch {
 	case l.is(manual):
@@ -148,14 +147,14 @@ func (f *Fencer) cut(ctx context.Context, cfg *conf.Config, victim string, l lin
 	}
 }
 
-// Unfence runs all unfence devices of node, also after a failure; it succeeds
-// when all did. A node without any needs none. Nothing adds action=on.
+// Unfence runs all <unfence> devices of node, and continues after a failure. It succeeds if all of them
+// succeed, or if the node has none. It does not add action="on"; the configuration must set that.
 func (f *Fencer) Unfence(ctx context.Context, cfg *conf.Config, node cluster.NodeID) ([]cluster.Attempt, error) {
 	n := cfg.NodeByID(node)
 	if n == nil {
 		return nil, fmt.Errorf("cannot unfence node %d: not in cluster.conf", node)
 	}
-	if err := f.UpgradeKeys(cfg); err != nil { // must precede the first UnfencedFile
+	if err := f.UpgradeKeys(cfg); err != nil { // must run before UnfencedFile is first created
 		return nil, fmt.Errorf("cannot unfence %s: %w", n.Name, err)
 	}
 	var attempts []cluster.Attempt
@@ -183,8 +182,8 @@ func (f *Fencer) Unfence(ctx context.Context, cfg *conf.Config, node cluster.Nod
 	return attempts, nil
 }
 
-// OnTarget reports whether an agent of a node's <unfence> says that only the
-// node itself can run it, as those do that register its path to the storage.
+// OnTarget reports whether any agent in a node's <unfence> must run on that node itself, according to its
+// metadata. That applies to agents that register the node's path to the storage.
 func (f *Fencer) OnTarget(ctx context.Context, cfg *conf.Config, n conf.Node) bool {
 	meta := f.metadata(ctx)
 	return slices.ContainsFunc(n.Unfence, func(d conf.Device) bool {
@@ -193,7 +192,7 @@ func (f *Fencer) OnTarget(ctx context.Context, cfg *conf.Config, n conf.Node) bo
 	})
 }
 
-// attempt is the record of a run of l that ended with err.
+// attempt returns the record of a run of l that ended with err.
 func (l line) attempt(method string, err error) cluster.Attempt {
 	a := cluster.Attempt{Method: method, Device: l.device, Agent: l.agent}
 	if err != nil {
@@ -202,12 +201,12 @@ func (l line) attempt(method string, err error) cluster.Attempt {
 	return a
 }
 
-// is reports whether the agent has that name, wherever it lies.
+// is reports whether the agent has the given name, ignoring its directory.
 func (l line) is(name string) bool { return l.name() == name }
 
 func (l line) name() string { return filepath.Base(l.agent) }
 
-// program says that an agent is none.
+// program returns an error if the agent is built in, and nil if it is an executable.
 func (l line) program() error {
 	if l.is(manual) || l.is(watchdog) {
 		return errors.New("this built-in agent supports neither status nor unfencing")

@@ -10,21 +10,21 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Finding is one thing to know about the fencing that a configuration asks
-// for. It never quotes a secret: no value but names, plugs and actions appear.
+// Finding is an error, warning or advice about the fencing configuration. It never contains a secret: the
+// only values that it quotes are names, plugs and actions.
 type Finding struct {
 	Severity conf.Severity
-	Node     string // whose <fence> or <unfence>; empty: it is the fencedevice's matter
-	Method   string // of Node; empty: several, or <unfence>
-	Device   string // fencedevice; empty: several
-	Agent    string // given when it is the agent that is not here
+	Node     string // node whose <fence> or <unfence> is affected; empty if only the fencedevice is
+	Method   string // fence method of Node; empty for several methods or for <unfence>
+	Device   string // name of the fencedevice; empty for several
+	Agent    string // set only if the agent is not installed
 	Message  string
-	Command  string // that installs what is not here
+	Command  string // shell command that installs the missing agent or program
 }
 
-// Findings is what there is to know about fencing that the file alone cannot
-// tell: first by fencedevice, then by node, both in file order. meta answers
-// as Fencer.Metadata does; it is asked once for each agent.
+// Findings checks the fencing configuration for problems that cannot be seen in cluster.conf alone. The
+// results are ordered first by fencedevice and then by node, both in file order. meta must behave like
+// Fencer.Metadata; it is called once for each agent.
 func Findings(cfg *conf.Config, meta func(agent string) (*Metadata, error)) []Finding {
 	r := &report{cfg: cfg, meta: askOnce(meta)}
 	missing := map[string]bool{}
@@ -42,7 +42,7 @@ func Findings(cfg *conf.Config, meta func(agent string) (*Metadata, error)) []Fi
 		sets := r.attributes(fd)
 		r.names(fd, m, sets)
 		if len(sets) > 1 {
-			sets = sets[1:] // what a device line says may decide
+			sets = sets[1:] // check only the combined sets, because a <device> can add attributes
 		}
 		var runs []line
 		for _, set := range sets {
@@ -66,7 +66,7 @@ func Findings(cfg *conf.Config, meta func(agent string) (*Metadata, error)) []Fi
 	return r.found
 }
 
-// report gathers findings.
+// report collects findings.
 type report struct {
 	cfg   *conf.Config
 	meta  func(agent string) (*Metadata, error)
@@ -77,8 +77,8 @@ func (r *report) say(severity conf.Severity, node, method, device, format string
 	r.found = append(r.found, Finding{Severity: severity, Node: node, Method: method, Device: device, Message: fmt.Sprintf(format, args...)})
 }
 
-// lines reads device lines, those of undefined devices left out: the file's
-// own check has them.
+// lines returns the lines for the given devices of a node. It skips undefined devices, because the
+// validation of cluster.conf reports those.
 func (r *report) lines(n *conf.Node, devices []conf.Device) []line {
 	var lines []line
 	for _, d := range devices {
@@ -98,8 +98,8 @@ func (r *report) uses(n *conf.Node) []line {
 	return lines
 }
 
-// attributes are those of a fencedevice alone, and then with each device line that
-// names it.
+// attributes returns the attribute sets of a fencedevice. The first set holds only its own attributes.
+// Each further set combines them with those of one <device> that refers to it.
 func (r *report) attributes(fd conf.FenceDevice) [][]conf.Attr {
 	sets := [][]conf.Attr{fd.Attrs}
 	for _, n := range r.cfg.Nodes {
@@ -116,8 +116,7 @@ func (r *report) attributes(fd conf.FenceDevice) [][]conf.Attr {
 	return sets
 }
 
-// names tells under which name the agent takes attributes, and which it does not
-// know.
+// names reports the attributes that are renamed for the agent, and those that the agent does not know.
 func (r *report) names(fd conf.FenceDevice, m *Metadata, sets [][]conf.Attr) {
 	var renamed, unknown []string
 	for _, set := range sets {
@@ -148,8 +147,8 @@ func (r *report) names(fd conf.FenceDevice, m *Metadata, sets [][]conf.Attr) {
 	}
 }
 
-// habits looks for what agents do otherwise than those of RHEL 5 and 6, and for
-// what fails when it matters.
+// habits warns about invalid attribute values, about agent behavior that has changed since RHEL 5 and 6,
+// and about settings that can make a real fencing operation fail.
 func (r *report) habits(fd conf.FenceDevice, runs []line) {
 	said := map[string]bool{}
 	say := func(format string, args ...any) {
@@ -172,7 +171,7 @@ func (r *report) habits(fd conf.FenceDevice, runs []line) {
 	}
 }
 
-// once leaves out what was there before.
+// once returns words without duplicates, in the original order.
 func once(words []string) []string {
 	var out []string
 	for _, w := range words {
@@ -183,7 +182,7 @@ func once(words []string) []string {
 	return out
 }
 
-// method looks at what the devices of a method do together.
+// method checks the combined effect of the devices in a fence method.
 func (r *report) method(n *conf.Node, m conf.FenceMethod) {
 	lines := r.lines(n, m.Devices)
 	if len(lines) < len(m.Devices) {
@@ -214,8 +213,8 @@ func (r *report) method(n *conf.Node, m conf.FenceMethod) {
 	}
 }
 
-// everDark walks through a method's runs. It returns how many supplies they
-// switch, and whether there is a moment at which all are off.
+// everDark simulates the lines of a method in order. It returns the number of power supplies that they
+// switch, and whether all supplies are off at the same time at some point.
 func everDark(lines []line) (supplies int, dark bool) {
 	on := map[string]bool{}
 	power := func(l line) bool {
@@ -251,7 +250,7 @@ func everDark(lines []line) (supplies int, dark bool) {
 	return len(on), dark
 }
 
-// unfence looks at a node's <unfence>.
+// unfence checks the devices in a node's <unfence>.
 func (r *report) unfence(n *conf.Node) {
 	for _, l := range r.lines(n, n.Unfence) {
 		switch {
@@ -265,12 +264,12 @@ func (r *report) unfence(n *conf.Node) {
 	}
 }
 
-// beside are attributes that do not tell which node a run is for.
+// beside lists the attributes that do not identify the node to be fenced.
 var beside = []string{"action", "option", "agent", "nodename", "delay", "username", "login", "password", "passwd", "password_script", "passwd_script",
 	"power_wait", "power_timeout", "login_timeout", "shell_timeout", "retry_on", "timeout", "verbose", "quiet", "debug", "debug_file"}
 
-// samePlug looks for two nodes that the same plug stands for. An agent that
-// goes by the node's name, or may do so, has one plug for all.
+// samePlug warns about two nodes that are fenced through the same plug or address. A line without a plug
+// is skipped if its agent may select the victim by node name, because all nodes can then share one line.
 func (r *report) samePlug() {
 	owner, said := map[string]string{}, map[string]bool{}
 	for i := range r.cfg.Nodes {
@@ -305,8 +304,8 @@ func (r *report) samePlug() {
 	}
 }
 
-// race looks for two nodes that fence each other at the same moment when the link
-// between them is cut.
+// race reports a two-node cluster whose nodes would fence each other at the same moment if the network
+// between them failed.
 func (r *report) race() {
 	if !r.cfg.TwoNode || len(r.cfg.Nodes) != 2 {
 		return
@@ -332,8 +331,9 @@ func (r *report) race() {
 	}
 }
 
-// fabric looks for nodes that a fabric device cuts off and nothing lets in
-// again. Where the node itself must register, off does nothing without it.
+// fabric reports nodes that lack an <unfence> entry for a fabric fence device, and so cannot regain
+// access after fencing. If the agent requires each node to register itself, fencing has no effect without
+// that entry.
 func (r *report) fabric() {
 	names := func(devices []conf.Device, name string) bool {
 		return slices.ContainsFunc(devices, func(d conf.Device) bool { return d.Name == name })

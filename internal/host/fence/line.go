@@ -10,13 +10,14 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// line is a device line, as its agent is to read it.
+// line is a <device> element merged with its <fencedevice>. It holds the input for one run of a fence
+// agent.
 type line struct {
 	device string
 	agent  string      // name or path; empty when the device is not defined
-	attrs  []conf.Attr // in order; where a name comes twice agents take the last
-	meta   *Metadata   // nil: not known
-	hide   []string    // what must not be seen
+	attrs  []conf.Attr // in input order; for a repeated name, agents use the last value
+	meta   *Metadata   // nil if the agent's metadata is unknown
+	hide   []string    // secrets to redact from the agent's output
 }
 
 func (l line) String() string {
@@ -26,11 +27,10 @@ func (l line) String() string {
 	return fmt.Sprintf("device %q, agent %s", l.device, l.agent)
 }
 
-// readLine makes what the agent of d reads: the device's own attributes, the
-// victim's name unless they give one, the fencedevice's attributes with the
-// agent among them; old names become today's. Nothing else is left out when it
-// comes twice (cman, "Fencing semantics"). With an error the line has as much
-// as could be known.
+// readLine builds the line for device d. Its attributes are, in order: those of the device,
+// nodename=victim unless the device sets nodename, and those of the fencedevice, including agent. Old
+// parameter names are translated to current ones. Other duplicates are kept (cman, "Fencing semantics").
+// After an error, the returned line holds the fields that were known at that point.
 func readLine(cfg *conf.Config, victim string, d conf.Device, meta func(agent string) (*Metadata, error)) (line, error) {
 	l := line{device: d.Name}
 	i := slices.IndexFunc(cfg.FenceDevices, func(fd conf.FenceDevice) bool { return fd.Name == d.Name })
@@ -44,10 +44,10 @@ func readLine(cfg *conf.Config, victim string, d conf.Device, meta func(agent st
 	l.agent, l.hide = fd.Agent, secrets(d.Attrs, fd.Attrs)
 	if l.program() == nil {
 		var err error
-		if l.meta, err = meta(fd.Agent); starved(err) { // what it has names for is not known
+		if l.meta, err = meta(fd.Agent); starved(err) { // the names cannot be translated for the moment
 			return l, err
 		}
-		// an agent without metadata gets the names unchanged
+		// After any other error, the agent gets the names unchanged.
 	}
 	l.attrs = slices.Clone(d.Attrs)
 	named := func(a conf.Attr) bool { return strings.Contains(a.Key+"="+a.Value, "nodename=") }
@@ -64,7 +64,7 @@ func readLine(cfg *conf.Config, victim string, d conf.Device, meta func(agent st
 	return l, nil
 }
 
-// input is what the agent reads, one name=value a line.
+// input returns the agent's standard input: one name=value pair per line.
 func (l line) input() string {
 	var b strings.Builder
 	for _, a := range l.attrs {
@@ -73,20 +73,21 @@ func (l line) input() string {
 	return b.String()
 }
 
-// asking is l with another action.
+// asking returns a copy of l with its action replaced.
 func (l line) asking(action string) line {
 	l.attrs = slices.DeleteFunc(slices.Clone(l.attrs), func(a conf.Attr) bool { return a.Key == "action" || a.Key == "option" })
 	l.attrs = append(l.attrs, conf.Attr{Key: "action", Value: action})
 	return l
 }
 
-// value is what the agent takes for any of these names, the last one given.
+// value returns the value of the last attribute that has one of the names, which is the one that the
+// agent uses. The bool result is false if there is no such attribute.
 func (l line) value(names ...string) (string, bool) {
 	for _, a := range slices.Backward(l.attrs) {
 		if slices.Contains(names, a.Key) {
 			value := strings.TrimSpace(a.Value)
 			if len(value) > 1 && value[0] == '"' && value[len(value)-1] == '"' {
-				value = strings.TrimSpace(value[1 : len(value)-1]) // agents take the quotes off
+				value = strings.TrimSpace(value[1 : len(value)-1]) // agents strip the quotes
 			}
 			return value, true
 		}
@@ -94,7 +95,7 @@ func (l line) value(names ...string) (string, bool) {
 	return "", false
 }
 
-// isOn tells what the agent takes a boolean attribute for.
+// isOn reports whether a boolean parameter is true, either explicitly or by the agent's default.
 func (l line) isOn(name string) bool {
 	p := l.meta.parameter(name)
 	if p == nil || p.Type != "boolean" {
@@ -107,16 +108,16 @@ func (l line) isOn(name string) bool {
 	return conf.IsYes(value)
 }
 
-// saysNo reports whether a boolean attribute is off, as it is without a word.
-// Agents take most of them for on as soon as they are named: with version="0"
-// they print their version, with missing_as_off="0" what is missing is off.
+// saysNo reports whether a boolean attribute is set to false, which is also its default. Such attributes
+// must be dropped, because agents treat most boolean parameters as true whenever they are present. With
+// version="0" they print their version, and with missing_as_off="0" they treat a missing plug as off.
 func (l line) saysNo(name string) bool {
 	p := l.meta.parameter(name)
 	value, _ := l.value(name)
 	return p != nil && p.Type == "boolean" && conf.IsNo(value) && !conf.IsYes(p.Default)
 }
 
-// action is what the agent will do, in lower case.
+// action returns the action that the agent will perform, in lower case.
 func (l line) action() string {
 	action, ok := l.value("action", "option")
 	switch action = strings.ToLower(action); {
@@ -132,7 +133,7 @@ func (l line) action() string {
 	return "reboot"
 }
 
-// plugs are the plugs that the run switches; one empty name if none is given.
+// plugs returns the plugs that the line switches. If none is configured, it returns one empty name.
 func (l line) plugs() []string {
 	separator, _ := l.value("plug_separator")
 	if separator == "" {
@@ -142,12 +143,12 @@ func (l line) plugs() []string {
 	return strings.Split(plug, separator)
 }
 
-// harmless are actions that cut nothing off, whatever the agent; on is another
-// matter.
+// harmless lists the actions that never fence a node, with any agent. The action "on" is handled
+// separately.
 var harmless = []string{"status", "monitor", "list", "list-status", "metadata", "meta-data", "validate-all", "manpage", "diag"}
 
-// noFencing says which of a method's lines makes the success of all worthless,
-// and why: the last action for one of its plugs cuts nothing off.
+// noFencing returns an error if a method could succeed without fencing the node, because the last action
+// for one of its plugs does not fence. The int result is the index of the offending line.
 func noFencing(lines []line) (int, error) {
 	type target struct{ device, plug string }
 	last, cut := map[target]int{}, map[target]bool{}
@@ -182,8 +183,8 @@ func noFencing(lines []line) (int, error) {
 	return 0, nil
 }
 
-// talksOnly names a switch that has the agent print something and end, with
-// success.
+// talksOnly returns the name of an enabled attribute that makes the agent print a text and exit
+// successfully without fencing. It returns "" if there is none.
 func (l line) talksOnly() string {
 	for _, name := range []string{"help", "version", "usage"} {
 		if l.isOn(name) {
@@ -193,21 +194,20 @@ func (l line) talksOnly() string {
 	return ""
 }
 
-// The usual times of agents, seconds: within agent_timeout there is room for
-// these.
+// The usual timeouts of fence agents, in seconds. agent_timeout already allows for them.
 const (
 	usualPowerTimeout = 20
 	usualLoginTimeout = 5
 	usualShellTimeout = 3
 )
 
-// limit is how long one run may take: agent_timeout, and what the agent's own
-// attributes, or its own defaults, have it wait,
+// limit returns the timeout for one run of the agent. It is agentTimeout plus the following number of
+// seconds, computed from the line's attributes or the agent's defaults:
 //
-//	delay + timeout + (1 + retry_on) ×
-//	(plugs × power_wait + what is above 20 of power_timeout, 5 of login_timeout, 3 of shell_timeout)
+//	delay + timeout + (1 + retry_on) × (plugs × power_wait + excess)
 //
-// seconds, the agent switching off once and on up to retry_on times.
+// excess is the sum of the amounts by which power_timeout exceeds 20, login_timeout exceeds 5, and
+// shell_timeout exceeds 3. The agent switches the power off once, and on up to retry_on times.
 func (l line) limit(agentTimeout time.Duration) time.Duration {
 	seconds := func(name string, usual int) int {
 		n, err := -1, error(nil)

@@ -17,36 +17,36 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// Metadata is what an agent says of itself (`AGENT -o metadata`). Its methods
-// take nil for an agent without metadata.
+// Metadata is an agent's description of itself, from `AGENT -o metadata`. Its methods accept a nil
+// receiver, which means an agent without metadata.
 type Metadata struct {
-	About      string      // in a few words
+	About      string      // short description
 	Parameters []Parameter // in the agent's order
 	Actions    []Action
-	Default    string // the action without an attribute: reboot, or off
+	Default    string // the default action: reboot or off
 }
 
-// Parameter is an attribute that the agent knows.
+// Parameter is an attribute that the agent accepts.
 type Parameter struct {
 	Name       string
-	Obsoletes  string // its old name, if it has one
-	Deprecated bool   // it is an old name
+	Obsoletes  string // the parameter's old name, if it has one
+	Deprecated bool   // Name is an old name of another parameter
 	Type       string // string, boolean, integer, second, select
 	Default    string
 	About      string
 	Required   bool
-	Options    []conf.Option // of a select
+	Options    []conf.Option // allowed values if Type is select
 }
 
-// Action is what the agent can do.
+// Action is an operation that the agent supports.
 type Action struct {
 	Name      string
-	Automatic bool // of on: it undoes off, and belongs to a node's start
-	OnTarget  bool // of on: the node itself must run it
+	Automatic bool // for "on": it reverses "off", and should run when a node starts
+	OnTarget  bool // for "on": it must run on the node that is being unfenced
 }
 
-// parameter returns the attribute of that name, nil if the agent has none.
-// Agents take - for _, and _ for -.
+// parameter returns the parameter with the given name, or nil if the agent has none. Like the agents, it
+// treats - and _ as equal.
 func (m *Metadata) parameter(name string) *Parameter {
 	if m == nil {
 		return nil
@@ -62,7 +62,7 @@ func (m *Metadata) parameter(name string) *Parameter {
 	return &m.Parameters[i]
 }
 
-// action returns the action of that name, the zero Action if there is none.
+// action returns the action with the given name, or the zero Action if there is none.
 func (m *Metadata) action(name string) Action {
 	if m != nil {
 		for _, a := range m.Actions {
@@ -74,15 +74,16 @@ func (m *Metadata) action(name string) Action {
 	return Action{}
 }
 
-// Fabric reports whether the agent cuts a node off from its storage or network
-// and leaves it running: off is its default, and on undoes it.
+// Fabric reports whether the agent does fabric fencing: it disconnects a node from its storage or
+// network, and leaves the node running. Such an agent has an "on" action that reverses "off", and either
+// defaults to "off" or marks "on" as automatic.
 func (m *Metadata) Fabric() bool {
 	return m != nil && (m.Default == "off" || m.action("on").Automatic) && m.action("on").Name != ""
 }
 
-// unlistedNames are names of RHEL 4 to 6 that agents dropped without a word in
-// their metadata, and what stands for them where the agent does not know the old
-// name, knows the new one, and is not given it besides.
+// unlistedNames maps parameter names of RHEL 4 to 6 to their replacements, for the renames that agents do
+// not list in their metadata. A replacement is used only if the agent does not know the old name, knows
+// the new one, and the new one is not already set.
 var unlistedNames = map[string]string{
 	"blade":       "plug",          // fence_bladecenter
 	"hostname":    "ip",            // fence_ilo
@@ -92,12 +93,12 @@ var unlistedNames = map[string]string{
 	"partition":   "plug",          // fence_lpar
 	"telnet_port": "ipport",        // fence_rsb
 	"timeout":     "power_timeout", // fence_ipmilan
-	"udpport":     "ipport",        // agents that speak SNMP
+	"udpport":     "ipport",        // agents that use SNMP
 	"uuid":        "plug",          // fence_vmware_soap; a plug may be a UUID
 }
 
-// currentName is the name under which the agent takes an attribute. given tells
-// what other names there are.
+// currentName returns the name under which the agent accepts the attribute key. given reports whether the
+// same line sets any of the names passed to it.
 func (m *Metadata) currentName(key string, given func(names ...string) bool) string {
 	if m == nil || m.parameter(key) != nil && !m.parameter(key).Deprecated {
 		return key
@@ -113,8 +114,8 @@ func (m *Metadata) currentName(key string, given func(names ...string) bool) str
 	return key
 }
 
-// translate gives attributes the names that the agent knows. RHEL 5's option is
-// action, and nothing beside an action.
+// translate renames attributes to the names that the agent accepts. The RHEL 5 attribute "option" becomes
+// "action", or is dropped if "action" is also set.
 func (m *Metadata) translate(attrs []conf.Attr) []conf.Attr {
 	given := func(names ...string) bool {
 		return slices.ContainsFunc(attrs, func(a conf.Attr) bool { return slices.Contains(names, a.Key) })
@@ -122,7 +123,7 @@ func (m *Metadata) translate(attrs []conf.Attr) []conf.Attr {
 	var out []conf.Attr
 	for _, a := range attrs {
 		switch {
-		case a.Key == "option" && m.parameter("option") != nil && m.parameter("action") == nil: // an agent of that time
+		case a.Key == "option" && m.parameter("option") != nil && m.parameter("action") == nil: // a RHEL 5 agent
 		case a.Key == "option" && given("action"):
 			continue
 		case a.Key == "option":
@@ -135,22 +136,22 @@ func (m *Metadata) translate(attrs []conf.Attr) []conf.Attr {
 	return out
 }
 
-// file is one state of an agent's file.
+// file identifies one version of an agent's executable.
 type file struct {
 	path     string
 	modified time.Time
 	size     int64
 }
 
-// metadataTime bounds one run for metadata.
+// metadataTime is the timeout for reading an agent's metadata.
 const metadataTime = 10 * time.Second
 
-// Metadata asks an agent, until it has answered once for each state of its file:
-// one that fails, as in an upgrade, may do better next time. The error wraps
-// ErrNotInstalled when there is no such agent.
+// Metadata runs an agent to get its metadata. A successful result is cached until the agent's file
+// changes. Failures are not cached, because they can be temporary, for example during an upgrade. The
+// error wraps ErrNotInstalled if the agent does not exist.
 //
-// A program without the word metadata in it, and not made with the fence agents'
-// library, is not asked: it might take no notice of its arguments, and act.
+// A program that neither contains the word "metadata" nor imports the fence agents' library is not run.
+// It might ignore its arguments and perform its default action.
 func (f *Fencer) Metadata(ctx context.Context, agent string) (*Metadata, error) {
 	path, err := find(agent, f.folders())
 	if err != nil {
@@ -175,13 +176,13 @@ func (f *Fencer) Metadata(ctx context.Context, agent string) (*Metadata, error) 
 	return meta, nil
 }
 
-// metadata returns Metadata for the lines of one node: it asks an agent once, even
-// one that does not answer.
+// metadata returns a function that calls Metadata at most once for each agent, even if the call fails. It
+// is meant for reading the lines of one node.
 func (f *Fencer) metadata(ctx context.Context) func(agent string) (*Metadata, error) {
 	return askOnce(func(agent string) (*Metadata, error) { return f.Metadata(ctx, agent) })
 }
 
-// askOnce returns meta, which is called once for each agent.
+// askOnce wraps meta with a cache, so that meta is called once for each agent.
 func askOnce(meta func(agent string) (*Metadata, error)) func(agent string) (*Metadata, error) {
 	type answer struct {
 		meta *Metadata
@@ -198,8 +199,8 @@ func askOnce(meta func(agent string) (*Metadata, error)) func(agent string) (*Me
 	}
 }
 
-// starved reports whether this process had no room for the agent: that says
-// nothing of it, and passes.
+// starved reports whether err means that the system ran out of file descriptors, processes or memory.
+// Such an error is temporary, and is not the agent's fault.
 func starved(err error) bool {
 	for _, none := range []error{syscall.EMFILE, syscall.ENFILE, syscall.EAGAIN, syscall.ENOMEM} {
 		if errors.Is(err, none) {
@@ -209,7 +210,7 @@ func starved(err error) bool {
 	return false
 }
 
-// ask runs an agent for its metadata.
+// ask runs the agent at path and parses its metadata.
 func (f *Fencer) ask(ctx context.Context, path string) (*Metadata, error) {
 	described, err := describesItself(path)
 	if err != nil {
@@ -225,7 +226,7 @@ func (f *Fencer) ask(ctx context.Context, path string) (*Metadata, error) {
 	return parseMetadata([]byte(out.String()))
 }
 
-// describesItself reports whether a program seems to know what metadata are.
+// describesItself reports whether a program appears to support -o metadata, judging by its content.
 func describesItself(path string) (bool, error) {
 	r, err := os.Open(path)
 	if err != nil {
@@ -236,7 +237,7 @@ func describesItself(path string) (bool, error) {
 	return bytes.Contains(text, []byte("metadata")) || bytes.Contains(text, []byte("from fencing import")), err
 }
 
-// parseMetadata reads what an agent printed.
+// parseMetadata parses the XML that an agent prints for -o metadata.
 func parseMetadata(text []byte) (*Metadata, error) {
 	var doc struct {
 		About      string `xml:"shortdesc,attr"`

@@ -10,9 +10,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// packages have the programs that agents run, and the agents that are not with
-// the others: Debian's name, and Red Hat's. Those of the agents do not bring all
-// of them along.
+// packages maps a program to its package names on Debian and on Red Hat. It covers the helper programs
+// that agents run, and the agents that are packaged separately. The agents' packages do not pull in all
+// of these.
 var packages = map[string][2]string{
 	"fence_virt":   {"fence-virt", "fence-virt"},
 	"fence_xvm":    {"fence-virt", "fence-virt"},
@@ -29,7 +29,7 @@ var packages = map[string][2]string{
 	"telnet":       {"telnet", "telnet"},
 }
 
-// install is the command that brings a program, or an agent.
+// install returns the shell command that installs a helper program or an agent.
 func install(program string) string {
 	program = filepath.Base(program)
 	p, ok := packages[program]
@@ -45,8 +45,8 @@ func install(program string) string {
 	return fmt.Sprintf("apt-get install %s || dnf install %s", p[0], p[1])
 }
 
-// programs are the paths of what a run of l starts: the agent has a parameter for
-// each, such as telnet_path.
+// programs returns the paths of the helper programs that the agent runs for l. The agent has a parameter
+// for each of them, such as telnet_path.
 func (l line) programs() []string {
 	if l.meta == nil {
 		return nil
@@ -66,7 +66,8 @@ func (l line) programs() []string {
 	return all
 }
 
-// starts tells whether l makes use of a program that its agent has a parameter for.
+// starts reports whether the agent runs the given helper program for l. program is the name of a
+// parameter without the suffix _path.
 func (l line) starts(program string) bool {
 	has := func(name string) bool { return l.meta.parameter(name) != nil }
 	switch program {
@@ -77,15 +78,15 @@ func (l line) starts(program string) bool {
 	case "sudo":
 		return l.isOn("use_sudo")
 	case "gnutlscli":
-		return has("ribcl_version") // fence_ilo's; others have the parameter, and a library
+		return has("ribcl_version") // only fence_ilo runs it; other agents with the parameter use a library
 	case "vgs":
-		_, given := l.value("devices") // of fence_scsi, which looks for them otherwise
+		_, given := l.value("devices") // fence_scsi runs vgs only if no devices are listed
 		return !given
 	}
 	return true
 }
 
-// programs looks for what the agent of a fencedevice needs on this host.
+// programs warns about helper programs that the agent of a fencedevice needs and this host lacks.
 func (r *report) programs(fd conf.FenceDevice, runs []line) {
 	var missing []string
 	for _, l := range runs {

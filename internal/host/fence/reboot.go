@@ -9,9 +9,10 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// rebootsByOffAndOn reports whether the line's action is a reboot that consists of the agent's
-// own off and on. That is so in fence_action of the fence agents' Python library, which adds the
-// parameter retry_on to every agent. fence_virt and fence_xvm do not use the library.
+// rebootsByOffAndOn reports whether the line's action is a reboot that the agent implements as off
+// followed by on. The function fence_action in the fence agents' Python library works that way. Agents
+// that use the library are recognized by the parameter retry_on, which it adds. fence_virt and fence_xvm
+// do not use the library.
 func (l line) rebootsByOffAndOn() bool {
 	if l.action() != "reboot" || l.meta.parameter("retry_on") == nil || l.meta.Fabric() {
 		return false
@@ -27,7 +28,7 @@ func (l line) rebootsByOffAndOn() bool {
 	return !cycles && !staysOff
 }
 
-// setting is the value of a parameter, or the agent's default.
+// setting returns the configured value of a parameter, or else the agent's default.
 func (l line) setting(name string) string {
 	value, given := l.value(name)
 	if p := l.meta.parameter(name); !given && p != nil {
@@ -36,8 +37,8 @@ func (l line) setting(name string) string {
 	return value
 }
 
-// lastLine reads the last device of a method. Only its reboot can be split without changing
-// the order of the method's steps. The line is zero if there is no such device.
+// lastLine returns the line for the last device of a method, or the zero line if there is none. Only the
+// reboot of the last device can be split into off and on without reordering the method's steps.
 func (f *Fencer) lastLine(ctx context.Context, cfg *conf.Config, node cluster.NodeID, index int) (line, error) {
 	n, m, err := methodOf(cfg, node, index)
 	if err != nil || len(m.Devices) == 0 {
@@ -57,12 +58,13 @@ func (f *Fencer) Splits(ctx context.Context, cfg *conf.Config, node cluster.Node
 	return err == nil && l.rebootsByOffAndOn()
 }
 
-// PowerOff is Method with the action off for the last device.
+// PowerOff is like Method, but uses the action "off" for the last device.
 func (f *Fencer) PowerOff(ctx context.Context, cfg *conf.Config, node cluster.NodeID, index int) ([]cluster.Attempt, error) {
 	return f.method(ctx, cfg, node, index, 0, true)
 }
 
-// PowerOn runs the action on for the last device of a method that Splits, and reports whether it did.
+// PowerOn runs the action "on" for the last device of a method for which Splits is true. It reports
+// whether it ran the agent.
 func (f *Fencer) PowerOn(ctx context.Context, cfg *conf.Config, node cluster.NodeID, index int) (ran bool, err error) {
 	l, err := f.lastLine(ctx, cfg, node, index)
 	if ran = err == nil && l.rebootsByOffAndOn(); ran {

@@ -22,8 +22,9 @@ func (r *report) required(n *conf.Node) {
 	}
 }
 
-// missing lists the connection parameters that the agent of a network device needs and does not
-// get. Other parameters are not checked, because agents often derive those marked as required.
+// missing returns the required connection parameters that the line lacks, if its agent connects to a
+// network device. Other parameters are not checked, because agents often compute values that their
+// metadata marks as required.
 func (l line) missing() (names []string) {
 	if l.meta.parameter("ip") == nil {
 		return nil

@@ -39,7 +39,7 @@ const (
 	agentKeyFile = "/var/run/cluster.key"
 )
 
-// shortHash is the abbreviation of cluster and node names that fence_scsi uses in keys.
+// shortHash returns the hash of a cluster or node name that fence_scsi uses in keys.
 func shortHash(name string) string { return fmt.Sprintf("%.2x", md5.Sum([]byte(name))) }
 
 func normalizeKey(key string) string {
@@ -157,7 +157,7 @@ func (f *Fencer) KeyObjections(active, next *conf.Config) []string {
 // checkOwnKey verifies that this host is registered with the key derived for it. Otherwise
 // the keys derived for other nodes cannot be trusted either.
 func (f *Fencer) checkOwnKey(cfg *conf.Config) error {
-	text, _ := os.ReadFile(cmp.Or(f.KeyFile, agentKeyFile)) // without it the agent refuses to fence
+	text, _ := os.ReadFile(cmp.Or(f.KeyFile, agentKeyFile)) // if the file is missing, the agent refuses to fence
 	registered, expected := normalizeKey(string(text)), ""
 	for _, use := range keyUses(cfg, f.keyScheme()) {
 		switch {
@@ -193,7 +193,7 @@ func (f *Fencer) withKey(cfg *conf.Config, l line) (line, error) {
 	return l, f.checkOwnKey(cfg)
 }
 
-// scsiKeys reports keys that would fence the wrong node, or none.
+// scsiKeys reports fence_scsi keys that would fence the wrong node or no node.
 func (r *report) scsiKeys() {
 	uses := keyUses(r.cfg, byNodeID)
 	for i, use := range uses {

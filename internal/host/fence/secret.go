@@ -8,8 +8,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// secrets lists the values that an agent is given and that must not be seen in
-// what it says, the longest first, in all forms in which it may quote them.
+// secrets returns the secret attribute values that must be redacted from an agent's output. It includes
+// every form in which the agent may print them, and sorts the longest first.
 func secrets(lists ...[]conf.Attr) []string {
 	var hide []string
 	for _, a := range slices.Concat(lists...) {
@@ -21,7 +21,7 @@ func secrets(lists ...[]conf.Attr) []string {
 	return slices.Compact(hide)
 }
 
-// scrub hides every secret in text.
+// scrub replaces every string of hide in text with conf.Redacted.
 func scrub(text string, hide []string) string {
 	var pairs []string
 	for _, s := range hide {

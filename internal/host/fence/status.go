@@ -10,9 +10,9 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// Status asks every device of a method, from 0, in file order, whatever its
-// action is there; nothing is switched. The error is or wraps ErrUndefined when
-// there is no such method; what went wrong with a device is in its state.
+// Status queries the status of every device in the method with the given zero-based index, in file order.
+// It ignores the configured actions, and switches nothing. The error wraps ErrUndefined if there is no
+// such method. The failure of a device is reported in its DeviceState.
 func (f *Fencer) Status(ctx context.Context, cfg *conf.Config, node cluster.NodeID, method int) ([]cluster.DeviceState, error) {
 	n, m, err := methodOf(cfg, node, method)
 	if err != nil {
@@ -46,9 +46,8 @@ func (m *Metadata) lacksStatus() bool {
 	return m != nil && len(m.Actions) > 0 && m.action("status").Name == ""
 }
 
-// CutOff reports whether a device of a node's own <unfence> says that the node is
-// off: what it was unfenced for has been taken from it. One that does not answer
-// is ignored.
+// CutOff reports whether any device in a node's <unfence> has the status off, which means that the node
+// has lost the access that unfencing granted. Devices that do not respond are ignored.
 func (f *Fencer) CutOff(ctx context.Context, cfg *conf.Config, node cluster.NodeID) bool {
 	n := cfg.NodeByID(node)
 	if n == nil {
@@ -70,7 +69,8 @@ func (f *Fencer) CutOff(ctx context.Context, cfg *conf.Config, node cluster.Node
 	return false
 }
 
-// power runs an agent for the status, and returns its exit status as well.
+// power runs the agent of a line whose action is status. It returns the power state and the agent's exit
+// status.
 func (f *Fencer) power(ctx context.Context, l line, cfg *conf.Config) (on bool, exit int, err error) {
 	out := proc.Head(64 << 10)
 	err = f.run(ctx, l, cfg, out)

@@ -51,7 +51,7 @@ func (m *Metadata) kind(name string) conf.Kind {
 	return conf.Text
 }
 
-// supports reports whether the agent may have an action.
+// supports reports whether the agent lists an action. It returns true if the metadata is unknown.
 func (m *Metadata) supports(action string) bool { return m == nil || m.action(action).Name != "" }
 
 // leftBlank reports whether a typed attribute is empty. The RHEL 5 tools wrote unused form
