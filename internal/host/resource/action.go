@@ -7,18 +7,17 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// change is an <action>: one that an agent lists, or one with which the
-// administrator changes a resource (services, "From `<rm>` to resources and
-// trees").
+// change is a parsed <action> element. It comes either from an agent's metadata, or from cluster.conf,
+// where it overrides an action of a resource (services, "From `<rm>` to resources and trees").
 type change struct {
 	name              string
 	depth             int
-	all               bool // depths
-	timeout, interval *int // s; nil: as they were
+	all               bool // applies to all depths
+	timeout, interval *int // seconds; nil leaves the value unchanged
 	limited           bool
 }
 
-// action is a new one.
+// action returns a new Action with the values of c.
 func (c change) action() Action {
 	a := Action{Name: c.name, Depth: c.depth, Limited: c.limited && c.timeout != nil}
 	if c.timeout != nil {
@@ -30,8 +29,8 @@ func (c change) action() Action {
 	return a
 }
 
-// apply changes what is there already, and returns what the original said of it:
-// nil if there is no such action, or nothing to change.
+// apply updates the matching actions, and returns the messages that RHCS printed for that. It returns nil
+// if no action matches or there is nothing to change.
 func (c change) apply(actions *[]Action) (said []string) {
 	if c.all && c.timeout == nil && c.interval == nil {
 		return nil
@@ -55,7 +54,7 @@ func (c change) apply(actions *[]Action) (said []string) {
 	return said
 }
 
-// seconds reads an optional duration. It is nil for nil.
+// seconds parses an optional duration into seconds. It returns nil if v is nil.
 func seconds(v *string) *int {
 	if v == nil {
 		return nil
@@ -63,10 +62,10 @@ func seconds(v *string) *int {
 	return new(conf.Seconds(*v))
 }
 
-// checks reports whether an action has depths.
+// checks reports whether an action is a health check. Only those have a depth.
 func checks(action string) bool { return action == "status" || action == "monitor" }
 
-// override is the change that an <action> element in a resource asks for.
+// override parses an <action> element of a resource in cluster.conf.
 func override(e conf.Element) change {
 	get := func(key string) *string {
 		if v, ok := e.Attr(key); ok {

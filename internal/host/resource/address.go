@@ -18,8 +18,8 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// address does the work of the ip agent (services, "What the agents do"). It
-// waits after a stop only where sleeptime says so.
+// address implements the ip agent (services, "What the agents do"). After a stop it sleeps only if
+// sleeptime is set.
 func (t *task) address() error {
 	text, bits, hasBits := strings.Cut(t.attr("address"), "/")
 	ip, err := netip.ParseAddr(text)
@@ -31,7 +31,9 @@ func (t *task) address() error {
 	if err != nil {
 		return t.fail(1, "%v", err)
 	}
-	if has != nil && t.call.Action != "status" && !t.call.Started { // a service's becomes the first when the host's goes
+	if has != nil && t.call.Action != "status" && !t.call.Started {
+		// An address that the cluster started is not checked, because it becomes the primary address if
+		// the host's own is removed.
 		switch own, err := t.own(ip, has); {
 		case err != nil:
 			return err
@@ -66,8 +68,9 @@ func (t *task) address() error {
 	return nil
 }
 
-// own reports whether an address is the host's: a service's was added beside another one
-// of its subnet. Who takes the host's away cuts the node off.
+// own reports whether ip is the host's own address, that is, the only primary address of its subnet on
+// the interface. A service address is always added next to another address of its subnet. Removing the
+// host's own address would disconnect the node.
 func (t *task) own(ip netip.Addr, has *net.Interface) (own bool, err error) {
 	out, err := t.run("ip", "-o", "address", "show", "dev", has.Name, "primary")
 	if err != nil {
@@ -88,8 +91,8 @@ func (t *task) own(ip netip.Addr, has *net.Interface) (own bool, err error) {
 	return own, nil
 }
 
-// holder is the interface that has an address, or nil. An error never means that none
-// has it.
+// holder returns the interface that has the address ip, or nil if none has it. After an error, the
+// address may still be configured.
 func holder(ip netip.Addr) (*net.Interface, error) {
 	all, err := net.Interfaces()
 	if err != nil {
@@ -109,9 +112,9 @@ func holder(ip netip.Addr) (*net.Interface, error) {
 	return nil, nil
 }
 
-// subnets are the addresses of an interface with their lengths.
+// subnets returns the addresses of an interface with their prefix lengths.
 func subnets(i *net.Interface) ([]netip.Prefix, error) {
-	addrs, err := i.Addrs() // none of one that has just gone
+	addrs, err := i.Addrs() // empty if the interface has just been removed
 	if err != nil {
 		return nil, err
 	}
@@ -124,9 +127,10 @@ func subnets(i *net.Interface) ([]netip.Prefix, error) {
 	return all, nil
 }
 
-// choose returns the first interface that is up, no slave of a bond, has link if
-// that is watched, and an address in whose subnet ip lies. If there is none, but says
-// what is wrong with one that nearly is.
+// choose returns the first interface that is up, is not a bond slave, and has an address whose subnet
+// contains ip. The interface must also have a link, unless monitor_link is off. If no interface
+// qualifies, at is nil, and the result named but explains why an interface in the right subnet was
+// rejected.
 func (t *task) choose(ip netip.Addr) (at *net.Interface, subnet netip.Prefix, but string) {
 	all, err := net.Interfaces()
 	if err != nil {
@@ -136,7 +140,7 @@ func (t *task) choose(ip netip.Addr) (at *net.Interface, subnet netip.Prefix, bu
 	for i := range all {
 		n := &all[i]
 		_, slave := os.Stat("/sys/class/net/" + n.Name + "/bonding_slave")
-		has, _ := subnets(n) // of one that does not tell them none is chosen
+		has, _ := subnets(n) // an interface whose addresses cannot be read is skipped
 		i := slices.IndexFunc(has, func(s netip.Prefix) bool { return s.Contains(ip) })
 		switch {
 		case i < 0 || slave == nil:
@@ -153,7 +157,7 @@ func (t *task) choose(ip netip.Addr) (at *net.Interface, subnet netip.Prefix, bu
 	return nil, netip.Prefix{}, but
 }
 
-// watched reports whether an interface has to have link.
+// watched reports whether monitor_link is on, which requires the interface to have a link.
 func (t *task) watched() bool {
 	return !conf.IsNo(t.attr("monitor_link"))
 }
@@ -163,14 +167,14 @@ func linked(i *net.Interface) bool {
 	return err == nil && strings.TrimSpace(string(text)) == "1"
 }
 
-// add gives an interface the address, unless another host answers under it, and
-// tells the neighbours.
+// add adds the address to an interface and announces it to the neighbors. It fails if another host
+// already uses the address.
 func (t *task) add(ip netip.Addr, bits string, at *net.Interface) error {
 	if ip.Is4() {
 		if _, err := t.run("ping", "-n", "-q", "-c1", "-w2", ip.String()); err == nil {
 			return t.refuse(1, "IPv4 address collision %s", ip)
 		}
-	} else { // the kernel tells them itself, when it is asked to
+	} else { // with ndisc_notify, the kernel announces an IPv6 address itself
 		_ = os.WriteFile("/proc/sys/net/ipv6/conf/"+at.Name+"/ndisc_notify", []byte("1"), 0o644)
 	}
 	if out, err := t.run("ip", "address", "add", ip.String()+"/"+bits, "dev", at.Name); err != nil {
@@ -186,10 +190,10 @@ func (t *task) add(ip netip.Addr, bits string, at *net.Interface) error {
 	return t.unique(ip, at)
 }
 
-const detection = 5 * time.Second // for the kernel to find another host with an address
+const detection = 5 * time.Second // time allowed for IPv6 duplicate address detection
 
-// unique waits until the kernel knows whether another host has the IPv6 address. Without link it
-// cannot tell, and the address counts after the time of a detection.
+// unique waits for IPv6 duplicate address detection, and fails if another host has the address. Detection
+// cannot finish without a link. In that case the address is accepted after the detection timeout.
 func (t *task) unique(ip netip.Addr, at *net.Interface) error {
 	for began := time.Now(); ; {
 		out, err := t.run("ip", "-6", "address", "show", "dev", at.Name, "to", ip.String())
@@ -209,9 +213,10 @@ func (t *task) unique(ip netip.Addr, at *net.Interface) error {
 	}
 }
 
-// remove takes the address away, and looks whether it is gone.
+// remove removes the address from an interface, and verifies that it is gone.
 func (t *task) remove(ip netip.Addr, from *net.Interface) error {
-	// Else all other addresses with its prefix go with the first of them: those of other services.
+	// Without this setting, removing the primary address of a subnet also removes the secondary ones,
+	// which belong to other services.
 	_ = os.WriteFile("/proc/sys/net/ipv4/conf/"+from.Name+"/promote_secondaries", []byte("1"), 0o644)
 	all, err := subnets(from)
 	if err != nil {
@@ -231,8 +236,8 @@ func (t *task) remove(ip netip.Addr, from *net.Interface) error {
 	return nil
 }
 
-// answers checks the address: it is there, and its interface up and linked; at
-// depth 10 it answers, too.
+// answers is the status check of an address. The address must be configured, and its interface must be up
+// and, with monitor_link, have a link. From depth 10, the address must also respond to ping.
 func (t *task) answers(ip netip.Addr, has *net.Interface) error {
 	switch {
 	case has == nil:
@@ -249,17 +254,17 @@ func (t *task) answers(ip netip.Addr, has *net.Interface) error {
 	return nil
 }
 
-// How often neighbours are told of an address, for frames get lost.
+// An address is announced several times, because frames can be lost.
 const (
 	announcements = 3
 	announceEvery = 200 * time.Millisecond
 )
 
-// announce tells the neighbours which hardware address has ip now: they have
-// another one in memory for minutes (RFC 5227, section 3).
+// announce sends gratuitous ARP requests for ip. Otherwise the neighbors would keep the previous hardware
+// address in their caches for minutes (RFC 5227, section 3).
 func (t *task) announce(ip netip.Addr, at *net.Interface) error {
 	if len(at.HardwareAddr) != 6 {
-		return nil // nobody asks there
+		return nil // not Ethernet, so no ARP announcement is needed
 	}
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -280,7 +285,7 @@ func (t *task) announce(ip netip.Addr, at *net.Interface) error {
 	return nil
 }
 
-// gratuitous is an ARP request to all for an address of the sender's own.
+// gratuitous returns the Ethernet frame of a broadcast ARP request for the sender's own address.
 func gratuitous(ip netip.Addr, mac net.HardwareAddr) []byte {
 	var b bytes.Buffer
 	b.Write([]byte{0xff, 0xff, 0xff, 0xff, 0xff, 0xff})

@@ -19,24 +19,24 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Agents are the types that are known on a node, sorted by name without regard
-// to case; those that no release of the original had come last.
+// Agents lists the resource types that are known on a node, sorted by name and ignoring case. Types that
+// no RHCS release had come last.
 type Agents []*Type
 
-// Folder is where agents are installed.
+// Folder is the directory in which resource agents are installed.
 const Folder = "/usr/share/cluster"
 
-// shipped is the metadata of the agents that RHEL had, and of those that came
-// later, by the name of the agent's file.
+// shipped holds the metadata of the RHEL agents and of later ones. Each file is named after its agent's
+// file.
 //
 //go:embed agents
 var shipped embed.FS
 
-// isLater reports whether the metadata is ours, and of a type that no RHEL had.
+// isLater reports whether t is a built-in type that no RHEL release had.
 func (t *Type) isLater() bool { return t.Path == "" && t.Name == "bind-mount" }
 
-// Shipped returns the types whose metadata we know without any agent, as a
-// release of the original had them (services, "RHEL 5 and 3.0").
+// Shipped returns the types whose metadata is built in, as they were in the given RHCS release
+// (services, "RHEL 5 and 3.0").
 func Shipped(release cluster.Release) (Agents, error) {
 	files, err := shipped.ReadDir("agents")
 	if err != nil {
@@ -66,8 +66,8 @@ func Shipped(release cluster.Release) (Agents, error) {
 	return all, nil
 }
 
-// Known are the agents in a folder, if there is one, and what RHEL had for all other types.
-// hung says which agents did not end when they were asked.
+// Known returns the agents that are installed in folder, which need not exist, plus the built-in metadata
+// for all other types. hung has a message for each agent that did not finish printing its metadata.
 func Known(ctx context.Context, folder string) (all Agents, hung []string, err error) {
 	own, err := Shipped(cluster.Release318)
 	if err != nil {
@@ -97,7 +97,7 @@ func (a Agents) sort() {
 	})
 }
 
-// Find returns the type of that name, without regard to case, or nil.
+// Find returns the type with the given name, ignoring case, or nil.
 func (a Agents) Find(name string) *Type {
 	for _, t := range a {
 		if strings.EqualFold(t.Name, name) {
@@ -107,7 +107,7 @@ func (a Agents) Find(name string) *Type {
 	return nil
 }
 
-// Over returns a with those types of below that a does not have.
+// Over returns the union of a and below. If both have a type, the one in a is used.
 func (a Agents) Over(below Agents) Agents {
 	all := slices.Clone(a)
 	for _, t := range below {
@@ -119,17 +119,17 @@ func (a Agents) Over(below Agents) Agents {
 	return all
 }
 
-// Note is something that the original said while it looked for agents.
+// Note is a message about loading the agents, in the wording of RHCS.
 type Note struct {
 	Text    string
-	Warning bool // it went to stderr
-	Hung    bool // the original did not say it: an agent did not end
+	Warning bool // the message belongs on stderr
+	Hung    bool // an agent did not finish; RHCS had no such message
 }
 
-// Installed asks each agent in a folder for its metadata (services, "Finding
-// agents"): each file that may be executed, in the order of the folder. Those
-// that print none are passed over. So are the fence agents' own programs, which
-// lie in Folder today: fence_scsi_check_hardreboot resets the host.
+// Installed runs each executable file in folder to get its metadata, in directory order
+// (services, "Finding agents"). Files that print no metadata are skipped. Files named fence_* are never
+// run: current fence agent packages install programs in Folder, and fence_scsi_check_hardreboot would
+// reset the host.
 func Installed(ctx context.Context, folder string) (Agents, []Note, error) {
 	d, err := os.Open(folder)
 	if err != nil {
@@ -157,7 +157,7 @@ func Installed(ctx context.Context, folder string) (Agents, []Note, error) {
 		files = append(files, e.Name())
 	}
 	answers := askAll(ctx, folder, files)
-	if ctx.Err() != nil { // of the others it is not known which there are
+	if ctx.Err() != nil { // the list of agents would be incomplete
 		return nil, nil, context.Cause(ctx)
 	}
 	for i, name := range files {
@@ -189,27 +189,27 @@ func Installed(ctx context.Context, folder string) (Agents, []Note, error) {
 }
 
 const (
-	askTime     = 10 * time.Second // for an agent to print its metadata
+	askTime     = 10 * time.Second // timeout for an agent to print its metadata
 	askAtOnce   = 8
 	maxMetadata = 1 << 20 // bytes
 )
 
-// answer is what an agent printed when it was asked for its metadata.
+// answer is the output of an agent's meta-data action.
 type answer struct {
 	text []byte
-	hung bool // it had to be ended
+	hung bool // the agent timed out or printed too much
 }
 
-// askAll asks agents side by side: one that hangs holds up no other.
+// askAll runs the agents in parallel, so that one that hangs does not delay the others.
 func askAll(ctx context.Context, folder string, files []string) []answer {
 	return wait.Map(files, askAtOnce, func(name string) answer { return ask(ctx, filepath.Join(folder, name)) })
 }
 
-// lastMetadata has the latest complete output of each agent, by path.
+// lastMetadata holds the latest complete output of each agent, keyed by path.
 var lastMetadata sync.Map
 
-// ask runs an agent for its metadata; what it says counts whatever its exit status is. An agent
-// that times out keeps its previous metadata, so that its resources do not become unknown on a busy host.
+// ask runs an agent to get its metadata. The output is used regardless of the exit status. An agent that
+// times out keeps its previous metadata, so that its resources do not become unknown on a busy host.
 // Without env, the agent inherits the caller's environment.
 func ask(ctx context.Context, path string, env ...string) answer {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
@@ -226,7 +226,8 @@ func ask(ctx context.Context, path string, env ...string) answer {
 	return a
 }
 
-// untilFull closes the pipe of a program that prints without end, instead of awaiting its timeout.
+// untilFull is a writer that fails once its buffer is full. That closes the pipe of a program that prints
+// endlessly, without waiting for its timeout.
 type untilFull struct{ *proc.Buffer }
 
 func (w untilFull) Write(p []byte) (int, error) {

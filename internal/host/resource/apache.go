@@ -17,25 +17,26 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-const serverPause = 200 * time.Millisecond // between two looks at a server's processes
+const serverPause = 200 * time.Millisecond // between two polls of a server's processes
 
-// pidFile is where RHEL's agents for servers had the process id of a resource.
+// pidFile returns the path of the resource's pid file, in the location that the RHEL agents used.
 func (t *task) pidFile() string {
-	name := regexp.MustCompile(`[^\w.-]`).ReplaceAllString(t.attr("name"), "_") // shells take it apart
+	// Shell scripts would split or expand other characters.
+	name := regexp.MustCompile(`[^\w.-]`).ReplaceAllString(t.attr("name"), "_")
 	return fmt.Sprintf("/run/cluster/%[1]s/%[1]s:%[2]s.pid", t.call.Type, name)
 }
 
-// apache does the work of the apache agent: the server runs when its process does, whatever
-// its pages say. Each resource has a pid file, which also tells its processes from those of
-// another: they have it among their arguments.
+// apache implements the apache agent. The server counts as running if its process exists; no page is
+// requested. Each resource has its own pid file. The path of that file appears in the server's arguments,
+// which distinguishes its processes from those of other resources.
 func (t *task) apache() error {
 	file := t.pidFile()
 	mark := "PidFile " + file
 	return t.server("apache", file, mark, func() []string { return t.apacheCommand(mark) })
 }
 
-// server starts, checks or stops a daemon that has a pid file and mark among its arguments.
-// command returns the arguments with which env(1) starts it.
+// server starts, checks or stops a daemon. file is its pid file, and mark is an argument that identifies
+// its processes. command returns the arguments with which env(1) starts it.
 func (t *task) server(name, file, mark string, command func() []string) error {
 	switch t.call.Action {
 	case "start":
@@ -63,8 +64,8 @@ func (t *task) server(name, file, mark string, command func() []string) error {
 	return nil
 }
 
-// apacheCommand is what env(1) starts the server with. Debian's files have variables that
-// apache2ctl sets.
+// apacheCommand returns the arguments with which env(1) starts the server. It prefers apache2ctl, because
+// Debian's configuration files use variables that apache2ctl sets.
 func (t *task) apacheCommand(mark string) []string {
 	root, config := t.attr("server_root"), t.attr("config_file")
 	if !filepath.IsAbs(config) {
@@ -81,7 +82,8 @@ func (t *task) apacheCommand(mark string) []string {
 	return append(append(command, strings.Fields(t.attr("httpd_options"))...), "-k", "start")
 }
 
-// endServer ends a server, and what one that was killed has left: that keeps its port.
+// endServer stops a server with SIGTERM, and with SIGKILL after shutdown_wait. It also stops the children
+// of a server that was killed earlier, because they keep its port open.
 func (t *task) endServer(file, mark string) error {
 	grace := cmp.Or(conf.Seconds(t.attr("shutdown_wait")), 20)
 	kill := time.Now().Add(time.Duration(grace) * time.Second)
@@ -98,11 +100,11 @@ func (t *task) endServer(file, mark string) error {
 		case asked:
 			pids = nil
 		case slices.Contains(pids, main):
-			pids = []int{main} // it ends the others
+			pids = []int{main} // the main process stops its children
 		}
 		asked = true
 		for _, pid := range pids {
-			_ = syscall.Kill(pid, signal) // it may have ended
+			_ = syscall.Kill(pid, signal) // the process may have exited
 		}
 		if err := wait.Sleep(t.ctx, serverPause); err != nil {
 			return t.fail(1, "the server is still running: %v", err)
@@ -116,10 +118,10 @@ func readPid(file string) int {
 	return pid
 }
 
-// serverRuns reports whether the process that a pid file names is a server with mark.
+// serverRuns reports whether the process in a pid file exists and has mark among its arguments.
 func serverRuns(file, mark string) bool { return slices.Contains(having(mark), readPid(file)) }
 
-// having are the processes with an argument.
+// having returns the IDs of the processes that have arg among their arguments.
 func having(arg string) []int {
 	files, _ := filepath.Glob("/proc/[0-9]*/cmdline")
 	var pids []int

@@ -8,8 +8,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// places makes those of an element's children: first the ones whose type the
-// parent's type lists, in the order of that list, then the others in file order.
+// places builds the places for the children of an element. Children whose type is listed in the metadata
+// of the parent's type come first, in the order of that list. The others follow in file order.
 func (b *builder) places(e conf.Element, parent *Place, at string) []*Place {
 	var all []*Place
 	uses := map[*Resource]int{}
@@ -70,8 +70,9 @@ func (b *builder) places(e conf.Element, parent *Place, at string) []*Place {
 	return all
 }
 
-// takenBefore says what becomes of something that another service has. An address may be
-// shared like that: its service ran without, and does here. Without anything else it must not.
+// takenBefore returns the text that describes the consequence of using a resource that another service
+// already has. A duplicate ip is ignored and its service runs without it, as in RHCS. For any other type,
+// the service must not start.
 func (b *builder) takenBefore(typ *Type) string {
 	if typ.Name != "ip" {
 		return "the service will not start"
@@ -79,7 +80,8 @@ func (b *builder) takenBefore(typ *Type) string {
 	return "this ip and its child resources are ignored"
 }
 
-// dropped notes at a group that it lacks what the latest fault speaks of.
+// dropped records in the parent's group that an element was left out of the tree. The most recent fault
+// is stored as the reason.
 func (b *builder) dropped(parent *Place) {
 	if parent != nil {
 		top := parent.Group()
@@ -87,9 +89,9 @@ func (b *builder) dropped(parent *Place) {
 	}
 }
 
-// place makes one of an element and of all below it. It is nil when the element
-// is dropped, and with it false when an attribute is missing. uses counts the
-// places of each resource in the parent so far.
+// place builds the place for an element and its descendants. It returns nil if the element is dropped.
+// The bool result is false if the reason is a missing required attribute. uses counts how often each
+// resource has occurred under this parent so far.
 func (b *builder) place(e conf.Element, typ *Type, parent *Place, uses map[*Resource]int, at string) (*Place, bool) {
 	var r *Resource
 	b.checkAttributes(e, typ, parent == nil)
@@ -139,7 +141,8 @@ func (b *builder) place(e conf.Element, typ *Type, parent *Place, uses map[*Reso
 	return p, true
 }
 
-// marks reads the attributes with two underscores, which belong to the place.
+// marks reads the attributes that start with two underscores. They apply to the place, not to the
+// resource.
 func (b *builder) marks(e conf.Element, p *Place) {
 	get := func(key string) string { v, _ := e.Attr(key); return v }
 	word := get("__independent_subtree")

@@ -8,33 +8,33 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Call is one run of an agent, with all that it is given. It needs no
-// configuration and no metadata any more.
+// Call describes one run of an agent. It is self-contained: running it needs neither the configuration
+// nor the agent's metadata.
 type Call struct {
-	Group    string // full name
+	Group    string // full name of the group, such as service:web
 	Place    string // Place.Path
 	Resource string // type:name
 	Type     string
-	Program  string      // path; empty: none is installed
-	Attrs    []conf.Attr // those that have a value at this place
-	// Addresses are those of the service, without lengths: RHEL's agents of servers have them
-	// listen there.
+	Program  string      // path of the agent; empty if none is installed
+	Attrs    []conf.Attr // the attributes that have a value at this place
+	// Addresses are the service's IP addresses, without prefix lengths. The RHEL agents configure servers
+	// to listen on them.
 	Addresses []string
 
 	Action   string
-	Depth    int           // of a status
-	Interval int           `json:",omitempty"` // s, of a recurring status check; 0: a probe
-	Args     []string      // after the action: the target of a migration
-	Timeout  int           // s, as the agent is told; 0: none, or it is enforced
-	Limit    time.Duration // after which all its processes are killed
-	Idle     bool          // the agent does not list the action: it succeeds without a run
-	Hard     bool          // a stop that has little time
-	First    bool          // a stop of what was not started here: an administrator may have mounted something there
-	Started  bool          // a stop of what was started here with success
-	Others   int           // places on this node that run the same resource, but for this one
+	Depth    int           // depth of a status check
+	Interval int           `json:",omitempty"` // seconds between recurring status checks; 0 for a one-time check
+	Args     []string      // arguments after the action: the target of a migration
+	Timeout  int           // seconds, as passed to the agent; 0 if there is none or it is enforced
+	Limit    time.Duration // time after which all processes of the agent are killed
+	Idle     bool          // the agent does not list the action, so the call succeeds without running
+	Hard     bool          // a stop with a shortened timeout
+	First    bool          // an initial stop; an administrator may have mounted something on the mount point
+	Started  bool          // a stop of a resource that this node started successfully
+	Others   int           // number of other places on this node that run the same resource
 }
 
-// call makes what the agent of a place is given for an action.
+// call returns the Call that runs action a for the place.
 func (p *Place) call(a Action) Call {
 	c := Call{Group: p.Group().Resource.FullName(), Place: p.Path(), Resource: p.Resource.FullName(), Type: p.Resource.Type.Name, Program: p.Resource.Type.Path,
 		Action: a.Name, Depth: a.Depth, Interval: a.Interval, Timeout: a.Timeout, Limit: a.limit(p.EnforceTimeouts), Addresses: p.Group().addresses()}
@@ -49,7 +49,7 @@ func (p *Place) call(a Action) Call {
 	return c
 }
 
-// addresses are those of the ip resources directly below a place.
+// addresses returns the addresses of the ip resources that are direct children of the place.
 func (p *Place) addresses() []string {
 	var all []string
 	for _, c := range p.Children {
@@ -63,7 +63,7 @@ func (p *Place) addresses() []string {
 	return all
 }
 
-// undo is the call that stops the place.
+// undo returns the Call that stops the place.
 func (p *Place) undo() Call {
 	a, listed := p.Resource.action("stop")
 	if !listed {
@@ -74,8 +74,9 @@ func (p *Place) undo() Call {
 	return c
 }
 
-// within is the call with no more than limit; 0: as it is. More than hardTime leaves a
-// machine all its own, as it could not shut down.
+// within returns c with its time limit reduced to limit. A limit of 0 leaves c unchanged. A vm resource
+// is limited only by hardTime or less. With any longer limit it keeps its own, which the VM needs to shut
+// down.
 func (c Call) within(limit time.Duration) Call {
 	if limit > 0 && (c.Type != "vm" || limit <= hardTime) {
 		c.Hard, c.Limit = true, min(c.Limit, limit)
@@ -83,17 +84,16 @@ func (c Call) within(limit time.Duration) Call {
 	return c
 }
 
-// An agent's own time-outs are hints that nothing enforced, some of them a few
-// seconds long; these bound what only they limit.
+// The timeouts in an agent's metadata are hints that RHCS did not enforce, and some are only a few
+// seconds. These limits apply unless the administrator has set or enforced a timeout.
 const (
-	leastCheck = time.Minute      // for status
-	leastOther = 5 * time.Minute  // for all else that has a time-out
-	unlimited  = 15 * time.Minute // for what has none
+	leastCheck = time.Minute      // minimum for status
+	leastOther = 5 * time.Minute  // minimum for other actions that have a timeout
+	unlimited  = 15 * time.Minute // limit for other actions without a timeout
 )
 
-// limit is how long the action may take: its time-out where the administrator
-// wants that, by __enforce_timeouts or <action timeout>, else no less than the
-// bounds above.
+// limit returns how long the action may run. That is exactly its timeout if the administrator has used
+// __enforce_timeouts or <action timeout>. Otherwise the limits above apply.
 func (a Action) limit(enforced bool) time.Duration {
 	timeout := time.Duration(a.Timeout) * time.Second
 	switch {
@@ -107,7 +107,8 @@ func (a Action) limit(enforced bool) time.Duration {
 	return unlimited
 }
 
-// action returns one that the agent lists, at depth 0 but for status.
+// action returns the resource's first action with the given name, and reports whether there is one. Only
+// status checks can have a depth other than 0.
 func (r *Resource) action(name string) (Action, bool) {
 	i := slices.IndexFunc(r.Actions, func(a Action) bool { return a.Name == name })
 	if i < 0 {

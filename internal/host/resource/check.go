@@ -10,27 +10,27 @@ import (
 	"time"
 )
 
-// Verdict is what a pass of checks found; the sum is rg_test's exit status
-// (services, "Status checks").
+// Verdict is a set of flags that summarizes a round of status checks. Its value is the exit status of
+// rg_test (services, "Status checks").
 type Verdict int
 
 const (
 	Broken     Verdict = 1 // the group has failed
-	Repairable Verdict = 2 // a subtree of its own has
-	Expendable Verdict = 4 // with Repairable: one that is to be given up
+	Repairable Verdict = 2 // an independent subtree has failed
+	Expendable Verdict = 4 // set with Repairable: a non-critical subtree is to stay stopped
 )
 
-// Report is the result of a pass of checks.
+// Report is the result of a round of status checks.
 type Report struct {
 	Restart []*Place // subtrees that Repair stops and starts
-	GiveUp  []*Place // subtrees that Repair stops for good
-	Causes  []error  // why; a failed start that Repair has returned is not repeated
-	Err     error    // the group has failed: why
+	GiveUp  []*Place // non-critical subtrees that Repair stops and leaves stopped
+	Causes  []error  // why the subtrees failed; omits start failures that Repair has already returned
+	Err     error    // why the whole group has failed, or nil
 
-	final bool // whatever it lies in
+	final bool // Err fails the group, even from inside another independent subtree
 }
 
-// Verdict is 0 when all is well.
+// Verdict returns the flags for the report, or 0 if nothing has failed.
 func (p Report) Verdict() Verdict {
 	switch {
 	case p.Err != nil:
@@ -43,22 +43,22 @@ func (p Report) Verdict() Verdict {
 	return 0
 }
 
-// Check checks a place and all below it, as far as that is due. Below a failure
-// nothing is looked at; what lies beside a subtree that is repaired by itself is.
+// Check runs the status checks that are due for a place and its descendants. The descendants of a failed
+// place are not checked. The siblings of a failed independent subtree are still checked.
 func (r *Runner) Check(ctx context.Context, p *Place) Report {
 	w := r.watch(p)
 	switch state := r.Journal.State(p); {
 	case state == GivenUp:
 		return Report{}
-	case w.unrepaired: // whatever its agent says: what is in it may never have been started
+	case w.unrepaired: // do not ask the agent, because the children may never have been started
 		return r.judge(p, w.last)
-	case state == Stopped && r.Journal.State(p.Group()) != Stopped, // what it lies in did not start
+	case state == Stopped && r.Journal.State(p.Group()) != Stopped, // an ancestor failed to start
 		state == Failed && !p.checked():
 		return r.judge(p, cmp.Or(w.last, errors.New(p.Resource.FullName()+" was never started")))
 	}
 	err := r.check(ctx, p)
 	switch {
-	case ctx.Err() != nil: // its agent was killed: that says nothing of the place
+	case ctx.Err() != nil: // the agent was killed, so its result is meaningless
 		return Report{Err: context.Cause(ctx), final: true}
 	case err != nil:
 		return r.judge(p, err)
@@ -79,8 +79,8 @@ func (r *Runner) Check(ctx context.Context, p *Place) Report {
 	return found
 }
 
-// judge says what a failure of a place, or of one below it, comes to (services,
-// "Independent and non-critical subtrees").
+// judge decides how to handle a failure of p or of one of its descendants: restart the subtree, leave it
+// stopped, or pass the failure to the parent (services, "Independent and non-critical subtrees").
 func (r *Runner) judge(p *Place, err error) Report {
 	if !p.Independent {
 		return Report{Err: err}
@@ -100,13 +100,12 @@ func (r *Runner) judge(p *Place, err error) Report {
 	return Report{Err: err, final: true}
 }
 
-// checked reports whether the agent of a place ever looks.
+// checked reports whether the place has a periodic status check.
 func (p *Place) checked() bool {
 	return slices.ContainsFunc(p.Resource.Actions, func(a Action) bool { return a.Name == "status" && a.Interval > 0 })
 }
 
-// check has the agent of one place look, if that is due; otherwise what it found
-// last still holds.
+// check runs the status action of one place if it is due. Otherwise it returns the previous result.
 func (r *Runner) check(ctx context.Context, p *Place) error {
 	w := r.watch(p)
 	a, due := w.due(p.Resource.Actions, r.now())
@@ -130,14 +129,14 @@ func (r *Runner) check(ctx context.Context, p *Place) error {
 	return err
 }
 
-// watch is what is remembered of a place's checks; only the caller that operates
-// its group touches it.
+// watch holds the status check history of a place. It needs no lock, because only the caller that is
+// operating on the place's group accesses it.
 type watch struct {
-	ran        map[int]time.Time // by depth; never: it is due
-	last       error             // of the last check, or of a start after it
-	unrepaired bool              // Repair could not start the subtree: last says why
-	failures   past              // that counted as passed
-	restarts   past              // of the subtree
+	ran        map[int]time.Time // time of the last check, by depth; a depth without an entry is due
+	last       error             // result of the last check, or of a later start
+	unrepaired bool              // Repair could not start the subtree; last holds the error
+	failures   past              // failed checks that were tolerated under __max_failures
+	restarts   past              // restarts of the subtree
 }
 
 func (r *Runner) watch(p *Place) *watch {
@@ -151,7 +150,7 @@ func (r *Runner) watch(p *Place) *watch {
 	return w
 }
 
-// forget drops what is remembered of all places of a group.
+// forget deletes the check history of all places in a group.
 func (r *Runner) forget(group *Place) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -160,7 +159,7 @@ func (r *Runner) forget(group *Place) {
 	})
 }
 
-// begin sets all clocks of a place that has just started.
+// begin resets the errors and check timers of a place that has just started.
 func (w *watch) begin(actions []Action, now time.Time) {
 	w.last, w.unrepaired, w.failures = nil, false, nil
 	for _, a := range actions {
@@ -170,7 +169,7 @@ func (w *watch) begin(actions []Action, now time.Time) {
 	}
 }
 
-// due is the deepest check whose interval has passed.
+// due returns the deepest status check whose interval has elapsed, and reports whether there is one.
 func (w *watch) due(actions []Action, now time.Time) (Action, bool) {
 	best, found := Action{}, false
 	for _, a := range actions {
@@ -183,10 +182,10 @@ func (w *watch) due(actions []Action, now time.Time) (Action, bool) {
 	return best, found
 }
 
-// past are the times of something that is counted.
+// past holds the times of the events that count toward a Limit.
 type past []time.Time
 
-// within counts one more, unless there were as many as the limit allows.
+// within records an event and returns true, unless the limit has already been reached.
 func (p *past) within(l Limit, now time.Time) bool {
 	*p = slices.DeleteFunc(*p, func(t time.Time) bool { return now.Sub(t) >= l.Within })
 	if len(*p) >= l.Times {

@@ -2,16 +2,16 @@ package resource
 
 import ()
 
-// Change is what a new configuration means for a resource or a place (services,
-// "A new configuration").
+// Change describes the effect of a new configuration on a resource or a place
+// (services, "A new configuration").
 type Change struct {
-	Stop     bool // in the old tree: it is stopped
-	Start    bool // in the new tree: it is started
-	Reconfig bool // with Start: its agent is only told of its new attributes
+	Stop     bool // in the old tree: must be stopped
+	Start    bool // in the new tree: must be started
+	Reconfig bool // with Start: the agent's reconfig action runs instead of a restart
 }
 
-// Compare marks what has to be stopped in the old tree and started in the new
-// one. Both must be fresh from Reader.Read.
+// Compare marks what has to be stopped in the old tree and started in the new one. Both trees must come
+// directly from Reader.Read, without marks from an earlier Compare.
 func Compare(old, next *Tree) {
 	before, after := old.byName(), next.byName()
 	for _, r := range old.Resources {
@@ -31,7 +31,7 @@ func Compare(old, next *Tree) {
 	comparePlaces(old.Groups, next.Groups)
 }
 
-// byName are the resources by type and name; of two the first.
+// byName returns the resources keyed by full name. If two have the same name, the first is used.
 func (t *Tree) byName() map[string]*Resource {
 	all := map[string]*Resource{}
 	for _, r := range t.Resources {
@@ -42,8 +42,8 @@ func (t *Tree) byName() map[string]*Resource {
 	return all
 }
 
-// comparePlaces compares siblings, and what is below those that stay. What is
-// below the others stops and starts with them.
+// comparePlaces compares two lists of siblings, and recurses into the places that are kept. The
+// descendants of the other places are stopped or started together with them.
 func comparePlaces(old, next []*Place) {
 	kept, unmatched := map[*Place]bool{}, map[string][]*Place{}
 	for _, n := range next {
@@ -68,7 +68,7 @@ func comparePlaces(old, next []*Place) {
 	}
 }
 
-// toStop are the places of an old tree that are stopped with all below them, in order.
+// toStop returns the roots of the subtrees that must be stopped in an old tree, in stop order.
 func (p *Place) toStop() []*Place {
 	if p.Change.Stop {
 		return []*Place{p}
@@ -80,7 +80,7 @@ func (p *Place) toStop() []*Place {
 	return all
 }
 
-// toStart are the places of a new tree that are started with all below them, in order.
+// toStart returns the roots of the subtrees that must be started in a new tree, in start order.
 func (p *Place) toStart() []*Place {
 	if p.Change.Start && !p.Change.Reconfig {
 		return []*Place{p}
@@ -92,10 +92,10 @@ func (p *Place) toStart() []*Place {
 	return all
 }
 
-// What two definitions of a resource may be to each other.
+// The results of comparing two definitions of a resource.
 const (
 	equal        = iota
-	reconfigured // only attributes differ that the agent can be told of
+	reconfigured // only attributes that the agent can reconfigure differ
 	different
 )
 

@@ -12,12 +12,12 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// builder makes a Tree.
+// builder builds a Tree.
 type builder struct {
 	Reader
 	tree *Tree
 
-	addresses map[netip.Addr]string // of each ip, as it is written
+	addresses map[netip.Addr]string // the configured text of each ip resource's address
 }
 
 func (b *builder) note(format string, args ...any) {
@@ -33,7 +33,8 @@ func (b *builder) invalid(at conf.Element, key, format string, args ...any) {
 	b.tree.Faults = append(b.tree.Faults, Fault{At: at, Key: key, Message: fmt.Sprintf(format, args...), Invalid: true})
 }
 
-// checkAttributes finds attributes that nothing reads. Those of groups are conf's.
+// checkAttributes reports attributes that have no effect. Package conf checks the attributes of a
+// top-level <service> or <vm>.
 func (b *builder) checkAttributes(e conf.Element, typ *Type, top bool) {
 	_, refers := e.Attr("ref")
 	for _, a := range e.Attrs() {
@@ -59,7 +60,7 @@ func (b *builder) checkAttributes(e conf.Element, typ *Type, top bool) {
 	}
 }
 
-// checkActions finds times for what is never done. Those of machines are conf's.
+// checkActions reports <action> elements that have no effect. Package conf checks those of VMs.
 func (b *builder) checkActions(e conf.Element, typ *Type) {
 	if typ.Name == "vm" {
 		return
@@ -78,7 +79,7 @@ func (b *builder) checkActions(e conf.Element, typ *Type) {
 	}
 }
 
-// checkChildren finds children without an agent.
+// checkChildren reports child elements whose resource type is unknown.
 func (b *builder) checkChildren(parent conf.Element) {
 	for _, e := range parent.Elements() {
 		if e.Name() != "action" && b.Agents.Find(e.Name()) == nil {
@@ -87,7 +88,8 @@ func (b *builder) checkChildren(parent conf.Element) {
 	}
 }
 
-// silent says why an agent that seems to be there is not known.
+// silent explains why a type is unknown although folder has a file for its agent. It returns a suffix for
+// an error message, or "" if there is no such file.
 func silent(folder, typ string) string {
 	for _, name := range []string{typ, typ + ".sh"} {
 		file := filepath.Join(folder, name)
@@ -105,7 +107,7 @@ func silent(folder, typ string) string {
 
 func first(e conf.Element, key string) string { v, _ := e.Attr(key); return v }
 
-// defaults changes what attributes are when they are not given.
+// defaults applies <resource-defaults>, which overrides the default values in the agents' metadata.
 func (b *builder) defaults(changed conf.Element) {
 	b.Agents = slices.Clone(b.Agents)
 	for _, e := range changed.Elements() {
@@ -136,8 +138,8 @@ func (b *builder) defaults(changed conf.Element) {
 	}
 }
 
-// define makes a resource of an element; nil and false if a primary or required
-// attribute is missing.
+// define builds a resource from an element. It returns nil and false if a primary or required attribute
+// is missing.
 func (b *builder) define(e conf.Element, typ *Type, inline bool) (*Resource, bool) {
 	r := &Resource{Type: typ, Actions: typ.Actions, Inline: inline}
 	for i := range typ.Parameters {
@@ -180,8 +182,8 @@ func (b *builder) define(e conf.Element, typ *Type, inline bool) (*Resource, boo
 	return r, true
 }
 
-// store adds a resource to the list, unless one of its type has the same value
-// where it must not.
+// store adds a resource to the tree. It reports a fault and returns false if another resource of the same
+// type has the same value in a primary or unique attribute.
 func (b *builder) store(e conf.Element, r *Resource) bool {
 	var (
 		other *Resource
@@ -214,13 +216,13 @@ func (b *builder) store(e conf.Element, r *Resource) bool {
 	return true
 }
 
-// served reports whether an agent here can start resources of the type.
+// served reports whether this node has an installed, built-in or OCF agent for the type.
 func (t *Type) served() bool {
 	_, ok := heartbeats[t.Name]
 	return ok || t.Path != "" || t.Name == "vm" || substitutes[t.Name] != nil
 }
 
-// unserved reports a resource that no agent here can start as it is written.
+// unserved reports a fault if no agent on this node can start the resource as it is configured.
 func (b *builder) unserved(e conf.Element, typ *Type) {
 	if !typ.served() {
 		b.fault(e, "", "<%s> will not start until its agent is installed in %s%s", e.Name(), Folder, silent(Folder, e.Name()))
@@ -243,12 +245,12 @@ func (b *builder) unserved(e conf.Element, typ *Type) {
 	}
 }
 
-// named reports whether no other resource of the type may have the value.
+// named reports whether the value must be unique among the resources of its type.
 func (v Value) named() bool { return (v.Primary || v.Unique) && v.Inherit == "" }
 
-// missingAttribute reports an element without a required attribute. It returns true
-// where the original also dropped the elements after it. at is the XPath that the
-// original logged; empty: it said nothing.
+// missingAttribute reports an element that lacks a required attribute. It returns true if the following
+// elements must be dropped too, as RHCS did; that is the case unless Strict is set. at is the XPath that
+// RHCS logged, or empty if RHCS logged nothing.
 func (b *builder) missingAttribute(e conf.Element, typ *Type, at string) bool {
 	for _, p := range typ.Parameters {
 		if _, ok := e.Attr(p.Name); !ok && (p.Primary || p.Required) {

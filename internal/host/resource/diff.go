@@ -7,9 +7,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Diff is conf.Diff, and says of each service which of its resources the node that runs
-// it stops, and which it starts, each in order (services, "A new configuration"). That
-// is what Host does.
+// Diff extends conf.Diff. For each changed service it lists the resources that the owner stops and
+// starts, in the order in which Host does so (services, "A new configuration").
 func Diff(agents Agents, before, after *conf.Document) []conf.Change {
 	old, next := agents.tree(before), agents.tree(after)
 	Compare(old, next)
@@ -47,8 +46,8 @@ func Diff(agents Agents, before, after *conf.Document) []conf.Change {
 	return changes
 }
 
-// names are the resources in some places and below them, in an order. A service itself
-// is left out: its agent does nothing.
+// names returns the full names of the resources in the given subtrees, in the given order. The service
+// itself is omitted, because its agent does nothing.
 func names(places []*Place, order Order) []string {
 	var all []string
 	for _, p := range places {

@@ -1,24 +1,27 @@
-// Package resource holds the trees of resources that a <service> is made of,
-// and runs their agents (services, all sections).
+// Package resource builds the resource tree of each <service> in cluster.conf, and runs the resource
+// agents that start, check and stop it (services, all sections).
 //
-// A tree is made of two things: the agents' metadata (Agents), which may differ
-// from node to node, and the elements below <rm> of cluster.conf (Reader). Trees,
-// the order of operations in them and the difference between two are without
-// I/O. A Runner walks through a tree and has a function run each agent: Program's
-// Run where it really runs.
+// A Resource is a definition, such as fs:data. A Place is a node of the tree: one use of a resource. A
+// group is a top-level place with its descendants, usually a service. The Journal records which places
+// may be running on this node.
 //
-// What decides where a service runs knows nothing of this. Its node's daemon
+// A tree is built from the agents' metadata (Agents), which may differ from node to node, and from the
+// elements below <rm> in cluster.conf (Reader). Building a tree, ordering its operations and comparing
+// two trees start or stop nothing. A Runner walks a tree and calls a function to run each agent. In
+// production, that function is Program.Run.
 //
-//   - starts a service with Start, and after a failure stops it with Stop: a node
-//     that could not stop it may run it until it is fenced;
-//   - polls it with Check, every status_poll_interval; a Report with an Err is a
-//     failure of the service, one with subtrees is for Repair;
-//   - after an update calls Compare, StopChanged with the old tree and StartChanged
+// The code that decides where a service runs does not use this package. The daemon on the service's node:
+//
+//   - starts a service with Start, and calls Stop after a failure. If the stop fails, the service may
+//     keep running until the node is fenced;
+//   - calls Check every status_poll_interval. A Report with Err set means that the service has failed. A
+//     Report that lists subtrees is passed to Repair;
+//   - after a configuration update, calls Compare, then StopChanged with the old tree and StartChanged
 //     with the new one;
-//   - asks the Journal what runs here: after a restart it continues with that, and a
-//     service that cluster.conf has no more is stopped with Undo. Host.Settle
-//     stops each service once after a boot, and when it is added.
+//   - reads from the Journal what is running on this node, and continues from there after a restart. A
+//     service that has been removed from cluster.conf is stopped with Undo. Host.Settle stops each
+//     service once after a boot, and when the service is added.
 //
-// A vm inside a service is no agent's: the function that runs calls has to hand
-// those of its type to the hypervisor.
+// A vm resource inside a service has no agent. The function that runs calls must pass those of type vm to
+// the hypervisor.
 package resource

@@ -12,12 +12,12 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// An agent outlives a cmand that is killed, and even SIGKILL as long as a disk hangs. It
-// could change a resource that counts as stopped by then. So the process of each agent
-// under way is noted, by resource, and no other agent runs for that resource before it
-// has ended.
+// An agent keeps running if cmand is killed, and survives even SIGKILL while it is blocked on a disk.
+// Such an agent could change a resource that is already considered stopped. The process ID of each
+// running agent is therefore recorded in a file per resource, called a note. No other agent runs for that
+// resource until the recorded process has exited.
 
-// note is the file that says which process runs for a resource.
+// note returns the path of the file that records the running agent of a resource.
 func (g Program) note(resource string) string {
 	if g.Folder == "" {
 		return os.DevNull
@@ -25,10 +25,11 @@ func (g Program) note(resource string) string {
 	return filepath.Join(g.Folder, fileName(resource))
 }
 
-// become is a shell that notes its process before it becomes the agent: whoever kills cmand in
-// between leaves none behind that is not known. Without room for the note the agent runs all
-// the same: a stop has to. It also looks whether there is an agent to run, as the disk with
-// that may hang, and notes when there is none.
+// become is a shell script that writes its process ID to the note and then execs the agent. Killing cmand
+// at any point thus leaves no unrecorded agent behind. If the note cannot be written, the agent runs
+// anyway, because a stop must not depend on free space. The script also checks that the agent is
+// executable, because that check may hang on the agent's disk. If the agent cannot run, the script writes
+// refusal to the note.
 const become = `{ read -r up _ </proc/uptime && echo $$ "$up" >"$0"; } 2>/dev/null
 code=5 why='cannot be executed: is its interpreter installed?'
 if [ ! -e "$1" ]; then why='no such file'
@@ -48,8 +49,8 @@ exit $code`
 
 const refusal = "refused"
 
-// noted is a command that does so. Debian's sh would drop variables such as
-// OCF_RESKEY_data-dir.
+// noted returns the command that runs an agent through the become script. It uses bash, because Debian's
+// sh would drop environment variables such as OCF_RESKEY_data-dir.
 func (g Program) noted(resource, path string, args []string) []string {
 	if g.Folder != "" {
 		_ = os.MkdirAll(g.Folder, 0o700)
@@ -57,33 +58,34 @@ func (g Program) noted(resource, path string, args []string) []string {
 	return append([]string{"/bin/bash", "-c", become, g.note(resource), path}, args...)
 }
 
-// refused reports whether there was no agent to run.
+// refused reports whether the become script could not execute the agent.
 func (g Program) refused(resource string) bool {
 	text, err := os.ReadFile(g.note(resource))
 	return err == nil && strings.TrimSpace(string(text)) == refusal
 }
 
-// ended removes the note.
+// ended removes the note after the agent has exited.
 func (g Program) ended(resource string) {
 	if g.Folder != "" {
-		_ = os.Remove(g.note(resource)) // else it names a process that is no more
+		_ = os.Remove(g.note(resource)) // a leftover note only names a process that has exited
 	}
 }
 
-// endEarlier ends the agent that a cmand before this one, or one that was given up,
-// has left under way. What an agent has started is left alone when that has ended.
+// endEarlier kills an agent of the resource that is still running, either from an earlier cmand process
+// or from a call that was aborted. If that agent has already exited, the processes that it started are
+// not killed.
 func (g Program) endEarlier(resource string) error {
 	text, err := os.ReadFile(g.note(resource))
-	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENAMETOOLONG) { // none could be made
+	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENAMETOOLONG) { // no note was written
 		return nil
 	}
 	if err != nil {
 		return fmt.Errorf("cannot determine whether the previous agent has exited: %w", err)
 	}
 	var pid int
-	var uptime float64 // proc_uptime(5)
+	var uptime float64 // seconds; see proc_uptime(5)
 	if _, err := fmt.Sscan(string(text), &pid, &uptime); err != nil || pid <= 1 {
-		return nil // it was being written, when nothing had been done yet
+		return nil // the note is incomplete, so the agent had not started yet
 	}
 	if proc.Running(pid, uptime) {
 		proc.KillTree(pid)

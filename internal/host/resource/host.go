@@ -12,32 +12,32 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// hardTime is what each agent has to stop on a node that lost its quorum.
+// hardTime is the timeout for each agent's stop on a node that has lost quorum.
 const hardTime = 5 * time.Second
 
-// Host runs the groups of one node for its daemon, which names them by their full
-// names, and hands over the text of cluster.conf that is in force. What is asked of
-// a group takes its turn; a status check gives way to all else.
+// Host runs the groups (services) of one node on behalf of the daemon. The daemon identifies a group by
+// its full name, and passes in the text of the active cluster.conf. Operations on one group are
+// serialized. Any other operation cancels a status check that has not changed anything yet.
 type Host struct {
-	// Agents returns the agents of this node. It is called for each new text.
+	// Agents returns the agents of this node. It is called for each new version of cluster.conf.
 	Agents func(ctx context.Context) (Agents, error)
-	// Note gets what an administrator should see; group may be empty.
+	// Note receives messages for the administrator. group may be empty.
 	Note func(group, text string)
 
 	runner  *Runner
-	reading sync.Mutex // held while a text is read, as all up to latest
+	reading sync.Mutex // held while cluster.conf is parsed; guards change and noted
 	change  transition
-	noted   string     // the text whose faults were noted last
-	mu      sync.Mutex // of what follows
+	noted   string     // the cluster.conf text whose faults were last passed to Note
+	mu      sync.Mutex // guards latest and groups
 	latest  *reading
 	groups  map[string]*hostGroup
 
 	settling    sync.Mutex // serializes Settle and guards the following fields
 	settledText string     // cluster.conf of the last completed Settle
-	settled     []string   // its services
+	settled     []string   // the services in settledText
 }
 
-// reading is what a text says of resources, with the agents that there were.
+// reading is one version of cluster.conf, parsed with the agents that were installed at the time.
 type reading struct {
 	text   string
 	agents Agents
@@ -45,45 +45,45 @@ type reading struct {
 	at     time.Time
 }
 
-// How long a missing agent counts as missing: all are asked again.
+// If a group needs an agent that was missing, all agents are loaded again once the result is this old.
 const (
 	missingAtStart = 5 * time.Second
 	missingAtCheck = time.Minute
 )
 
-// transition has the trees of two texts after Compare.
+// transition caches the trees of two versions of cluster.conf, as marked by Compare.
 type transition struct {
 	old              string
 	next             *reading
 	oldTree, newTree *Tree
 }
 
-// hostGroup is what is known of one, beside the journal.
+// hostGroup is the in-memory state of a group, in addition to its journal records.
 type hostGroup struct {
-	turn   chan struct{}      // holds one while it is operated
-	check  context.CancelFunc // ends the check under way; nil: there is none
-	yields bool               // that check has changed nothing so far
-	now    *reading           // what it was started with; nil: see Journal.text
+	turn   chan struct{}      // a lock that is held during an operation on the group
+	check  context.CancelFunc // cancels the running status check; nil if there is none
+	yields bool               // the running check has changed nothing, so it may be canceled
+	now    *reading           // the configuration that the group runs with; if nil, see Journal.text
 }
 
-// NewHost returns one whose agents are run by do, and that knows what the journal
-// does.
+// NewHost returns a Host that runs agents with do, and continues from the state in the journal j.
 func NewHost(do func(ctx context.Context, c Call) error, j *Journal) *Host {
 	return &Host{runner: NewRunner(do, j), groups: map[string]*hostGroup{}, Note: func(string, string) {}}
 }
 
-// Running are the full names of the groups of which something may run here.
+// Running returns the full names of the groups that may have running resources on this node.
 func (h *Host) Running() []string { return h.runner.Journal.Groups() }
 
-// Whole reports whether all of a group was started here, as far as the journal
-// knows, and nothing of it failed to stop.
+// Whole reports whether the journal has records for a group, and none of them shows a failed or
+// interrupted start or stop.
 func (h *Host) Whole(name string) bool {
 	records := h.runner.Journal.Records(name)
 	return len(records) > 0 && !slices.ContainsFunc(records, func(r Record) bool { return r.State == Failed })
 }
 
-// Start starts a group. One that runs is left alone; one that was cut off in its start or
-// its stop, or did not stop, is resumed, or stopped first if the text is another one. It is cluster.ErrUnstarted when nothing was begun.
+// Start starts a group. It does nothing if the group is already running. After an interrupted start, or
+// an interrupted or failed stop, it resumes the group. If cluster.conf has changed since then, it stops
+// the leftover resources first. The error wraps cluster.ErrUnstarted if nothing was started.
 func (h *Host) Start(ctx context.Context, text, name string) error {
 	g, free, err := h.take(ctx, name, false)
 	if err != nil {
@@ -105,7 +105,7 @@ func (h *Host) Start(ctx context.Context, text, name string) error {
 		return fmt.Errorf("%w: %w", &AgentError{Call: Call{Resource: name, Action: "start"}, Code: notInstalled,
 			Cause: fmt.Sprintf("no agent for <%s> is installed in %s", strings.Join(p.unserved, ">, <"), Folder)}, cluster.ErrUnstarted)
 	}
-	if len(p.lacks) > 0 { // a script would run without its disk
+	if len(p.lacks) > 0 { // otherwise a script could run without its file system
 		return fmt.Errorf("%w: %w", &AgentError{Call: Call{Resource: name, Action: "start"}, Code: -1, Cause: p.lacks[0]}, cluster.ErrUnstarted)
 	}
 	if !h.follows(g, name, r) {
@@ -119,9 +119,8 @@ func (h *Host) Start(ctx context.Context, text, name string) error {
 	return h.runner.Resume(ctx, p)
 }
 
-// Stop stops what was started of a group, with the agents and attributes that
-// started it. One of which nothing runs is left alone. Hard gives each agent
-// hardTime.
+// Stop stops the started resources of a group, using the agents and attributes that they were started
+// with. It does nothing if none is running. If hard is set, each agent is limited to hardTime.
 func (h *Host) Stop(ctx context.Context, name string, hard bool) error {
 	g, free, err := h.take(ctx, name, hard)
 	if err != nil {
@@ -139,14 +138,16 @@ func (h *Host) Stop(ctx context.Context, name string, hard bool) error {
 			}
 		}
 	}
-	if err := h.runner.UndoWithin(ctx, name, each); err != nil { // only what was begun: a script may lie on what was never mounted
+	// Stop only resources whose start was attempted. A script may be on a file system that was never
+	// mounted.
+	if err := h.runner.UndoWithin(ctx, name, each); err != nil {
 		return err
 	}
 	g.now = nil
 	return h.runner.Journal.dropText(name)
 }
 
-// Convalesce starts again what was given up of a group.
+// Convalesce restarts the non-critical subtrees of a group that were left stopped after a failure.
 func (h *Host) Convalesce(ctx context.Context, text, name string) error {
 	g, free, err := h.take(ctx, name, false)
 	if err != nil {
@@ -167,8 +168,8 @@ func (h *Host) Convalesce(ctx context.Context, text, name string) error {
 	return h.runner.Convalesce(ctx, p)
 }
 
-// take waits for a group's turn. A check that has changed nothing gives way, and
-// for a hard stop any.
+// take locks a group, and returns it with a function that unlocks it. It cancels a running status check
+// that has changed nothing yet. If hard is set, it cancels any running check.
 func (h *Host) take(ctx context.Context, name string, hard bool) (*hostGroup, func(), error) {
 	h.mu.Lock()
 	g := h.groups[name]
@@ -188,7 +189,7 @@ func (h *Host) take(ctx context.Context, name string, hard bool) (*hostGroup, fu
 	}
 }
 
-// read returns what a text says. The latest one is remembered.
+// read parses a version of cluster.conf. The latest result is cached.
 func (h *Host) read(ctx context.Context, text string) (*reading, error) {
 	h.reading.Lock()
 	defer h.reading.Unlock()
@@ -219,8 +220,8 @@ func (h *Host) read(ctx context.Context, text string) (*reading, error) {
 	return r, nil
 }
 
-// readFor does the same for a group. An agent that it needs, and that was missing a while
-// ago, is looked for again: it may have been installed, or have hung.
+// readFor is like read, but reloads the agents if the named group lacks one and the cached result is
+// older than missing. The agent may have been installed since, or may have hung last time.
 func (h *Host) readFor(ctx context.Context, text, name string, missing time.Duration) (*reading, error) {
 	r, err := h.read(ctx, text)
 	if err != nil || !r.tree.lacksAgent(name) || h.runner.now().Sub(r.at) < missing {
@@ -242,27 +243,27 @@ func parse(agents Agents, text string) (*Tree, error) {
 	return agents.tree(doc), nil
 }
 
-// tree is what a node runs of a cluster.conf with these agents.
+// tree builds the resource tree that a node with these agents uses for a cluster.conf.
 func (a Agents) tree(doc *conf.Document) *Tree {
 	return Reader{Agents: a, Release: cluster.Release318, Strict: true}.Read(doc.Root())
 }
 
-// follow notes that a group is run as a text says.
+// follow records that a group runs with the configuration r.
 func (h *Host) follow(g *hostGroup, name string, r *reading) error {
 	g.now = r
 	return h.runner.Journal.keepText(name, r.text)
 }
 
-// follows reports whether a group is run as a text says.
+// follows reports whether a group runs with the configuration r.
 func (h *Host) follows(g *hostGroup, name string, r *reading) bool {
-	if g.now == nil && h.runner.Journal.text(name) == r.text { // a daemon before this one has started it
+	if g.now == nil && h.runner.Journal.text(name) == r.text { // an earlier daemon started the group
 		g.now = r
 	}
 	return g.now != nil && g.now.text == r.text
 }
 
-// missing is a place that should run and was never started, or nil; without all those are
-// passed over that are repaired by themselves.
+// missing returns a place that should be running but was never started, or nil. Unless all is set, it
+// skips independent subtrees.
 func (h *Host) missing(p *Place, all bool) *Place {
 	switch state := h.runner.Journal.State(p); {
 	case state == GivenUp, p.Independent && !all:
@@ -281,21 +282,23 @@ func (h *Host) missing(p *Place, all bool) *Place {
 // group returns a group by its full name, or nil.
 func (t *Tree) group(name string) *Place { return t.named[name] }
 
-// whole reports whether all of a group can be run as it stands.
+// whole reports whether a group has all its agents, and none of its elements was dropped as invalid. It
+// also returns true for an unknown group.
 func (t *Tree) whole(name string) bool {
 	p := t.group(name)
 	return p == nil || len(p.unserved)+len(p.lacks) == 0
 }
 
-// Objections name the groups that run here and could not start again with a new cluster.conf:
-// something in them refers to nothing. The next move would end them.
+// Objections returns this node's reasons to reject a new cluster.conf. It names the groups that are
+// running here and could not start again with it, for example because of a dangling reference. Their next
+// relocation would leave them stopped. It also names new service addresses that belong to this host.
 func (h *Host) Objections(ctx context.Context, next *conf.Document) (against []string) {
 	h.mu.Lock()
 	now := h.latest
 	h.mu.Unlock()
 	agents, err := h.Agents(ctx)
 	if err != nil {
-		return nil // a start will say so
+		return nil // the next start reports the error
 	}
 	tree := agents.tree(next)
 	if now != nil {
@@ -322,7 +325,7 @@ func (h *Host) Objections(ctx context.Context, next *conf.Document) (against []s
 	return against
 }
 
-// lacksAgent reports whether no agent here can start something of a group.
+// lacksAgent reports whether a group has a resource for which this node has no agent.
 func (t *Tree) lacksAgent(name string) bool {
 	p := t.group(name)
 	return p != nil && len(p.unserved) > 0

@@ -9,10 +9,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Check checks a group that should run here, as far as that is due, and repairs
-// the subtrees that are to be repaired by themselves (services, "Independent and
-// non-critical subtrees"). Before that it makes of it what a new text says. An
-// error means that nothing is known.
+// Check runs the status checks that are due for a group that should be running on this node, and repairs
+// failed independent subtrees (services, "Independent and non-critical subtrees"). If cluster.conf has
+// changed, it first applies the changes to the group. An error means that the group's health is unknown.
 func (h *Host) Check(ctx context.Context, text, name string) (cluster.Health, error) {
 	g, free, err := h.take(ctx, name, false)
 	if err != nil {
@@ -24,13 +23,14 @@ func (h *Host) Check(ctx context.Context, text, name string) (cluster.Health, er
 	h.yield(g, cancel, true)
 	defer h.yield(g, nil, false)
 	health, err := h.examine(ctx, g, text, name)
-	if ctx.Err() != nil { // its agents were killed
+	if ctx.Err() != nil { // the agents were killed
 		return cluster.Health{}, context.Cause(ctx)
 	}
 	return health, err
 }
 
-// yield says what ends the check of a group, and whether it gives way.
+// yield stores the function that cancels a group's running check, and whether other operations may cancel
+// it.
 func (h *Host) yield(g *hostGroup, check context.CancelFunc, yields bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -55,7 +55,7 @@ func (h *Host) examine(ctx context.Context, g *hostGroup, text, name string) (cl
 	}
 	p := g.now.tree.group(name)
 	if p == nil {
-		return cluster.Health{OK: true}, nil // it was removed, and is about to be stopped
+		return cluster.Health{OK: true}, nil // the group was removed, and is about to be stopped
 	}
 	found, err := h.look(ctx, g, name, p)
 	if err != nil {
@@ -77,8 +77,8 @@ func (h *Host) examine(ctx context.Context, g *hostGroup, text, name string) (cl
 	return health, nil
 }
 
-// look checks all of a group. What is missing fails the subtree that is repaired by
-// itself; where there is none a start was cut off, and is resumed.
+// look checks all places of a group. A place that was never started fails its independent subtree.
+// Outside such a subtree it indicates an interrupted start, which look resumes first.
 func (h *Host) look(ctx context.Context, g *hostGroup, name string, p *Place) (Report, error) {
 	if m := h.missing(p, false); m != nil {
 		h.Note(name, m.Resource.FullName()+" was never started: resuming the start")
@@ -92,12 +92,12 @@ func (h *Host) look(ctx context.Context, g *hostGroup, name string, p *Place) (R
 	return h.runner.Check(ctx, p), nil
 }
 
-// unwell is the health of a group that an error speaks of.
+// unwell returns the health of a group that has failed with err.
 func unwell(name string, err error) cluster.Health {
 	return cluster.Health{Detail: err.Error(), Failure: cluster.FailureOf(err, name, "status")}
 }
 
-// repair restarts, or gives up, the subtrees that a check found broken.
+// repair restarts the subtrees that a check found broken, or leaves non-critical ones stopped.
 func (h *Host) repair(ctx context.Context, name string, found Report) error {
 	for _, cause := range found.Causes {
 		h.Note(name, cause.Error())
@@ -117,9 +117,9 @@ func (h *Host) repair(ctx context.Context, name string, found Report) error {
 	return nil
 }
 
-// reconfigure stops what a new text changes in a group, and starts it again
-// (services, "A new configuration"). As long as an agent for it is missing, or something
-// of it cannot be read, the group runs as before.
+// reconfigure applies a new cluster.conf to a group: it stops the changed resources and starts them again
+// (services, "A new configuration"). While an agent for the group is missing, or one of its elements is
+// invalid, the group keeps running with its old configuration.
 func (h *Host) reconfigure(ctx context.Context, g *hostGroup, next *reading, name string) error {
 	before := cmp.Or(h.runner.Journal.text(name), next.text)
 	if g.now != nil {
@@ -151,14 +151,15 @@ func (h *Host) reconfigure(ctx context.Context, g *hostGroup, next *reading, nam
 			return err
 		}
 	}
-	if err := h.follow(g, name, next); err != nil { // it runs all the same: a daemon after this one makes the changes again
+	if err := h.follow(g, name, next); err != nil {
+		// The group keeps running. A restarted daemon would apply the changes again.
 		h.Note(name, "cannot record the service's new configuration: "+err.Error())
 	}
 	return nil
 }
 
-// compare returns the trees of an old text and of the next one with what differs. They are
-// made once for all groups.
+// compare returns the trees of the old and the next cluster.conf, as marked by Compare. The result is
+// cached, so that it is computed once for all groups.
 func (h *Host) compare(old string, next *reading) (from, to *Tree, err error) {
 	h.reading.Lock()
 	defer h.reading.Unlock()

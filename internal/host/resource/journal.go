@@ -16,33 +16,32 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// Journal is what was started on this node since it booted, a file for each
-// group. A file is there from before the group's first agent runs until all that
-// was started has been stopped with success. So it says whether the group may run
-// here, with which agents and attributes whatever cluster.conf says now, and lets
-// a daemon that was restarted go on.
+// Journal records the resources that were started on this node since it booted, in one file per group.
+// The file exists from before the group's first agent runs until every started resource has been stopped
+// successfully. It therefore shows whether the group may be running here, and with which agents and
+// attributes, regardless of the current cluster.conf. A restarted daemon continues from it.
 type Journal struct {
-	folder string // empty: nothing is written
+	folder string // directory of the files; if empty, nothing is written
 
 	mu     sync.Mutex
-	groups map[string][]*Record // by full name; each in the order of Records
-	latest string               // of keepText
+	groups map[string][]*Record // keyed by the group's full name; ordered as Records returns them
+	latest string               // the cluster.conf text that keepText last wrote
 	disk   atomicfile.Disk
 }
 
-// Record is what is known of a place.
+// Record is the journal entry for one place.
 type Record struct {
 	State State
-	Undo  Call // what stops it again, with the agent and the attributes that started it
+	Undo  Call // stops the place, using the agent and attributes that it was started with
 }
 
 const (
 	suffix      = ".json"
-	longestName = 238 // of a file, in bytes, so that a temporary one beside it can have its name too
+	longestName = 238 // bytes; leaves room for the longer name of a temporary file
 )
 
-// fileName is a name as that of a file. PathEscape makes three bytes of each that is not
-// ASCII: what would be too long that way keeps them.
+// fileName escapes a name for use as a file name. PathEscape turns each non-ASCII byte into three bytes.
+// If the result would be too long, only % and / are escaped.
 func fileName(name string) string {
 	if escaped := url.PathEscape(name); len(escaped) <= longestName {
 		return escaped
@@ -50,14 +49,14 @@ func fileName(name string) string {
 	return strings.NewReplacer("%", "%25", "/", "%2F").Replace(name)
 }
 
-// OpenJournal reads the journals in a folder, which has to be one that is empty
-// after a boot; it is made if it is not there. Without a name nothing is written.
+// OpenJournal reads the journal in the directory folder, and creates the directory if necessary. The
+// directory must be one that is empty after a boot. If folder is "", the journal is kept only in memory.
 func OpenJournal(folder string) (*Journal, error) {
 	j := &Journal{folder: folder, groups: map[string][]*Record{}}
 	if folder == "" {
 		return j, nil
 	}
-	if err := os.MkdirAll(folder, 0o700); err != nil { // attributes may be secrets
+	if err := os.MkdirAll(folder, 0o700); err != nil { // attributes may contain secrets
 		return nil, err
 	}
 	files, err := os.ReadDir(folder)
@@ -86,14 +85,14 @@ func OpenJournal(folder string) (*Journal, error) {
 	return j, j.tidy(files)
 }
 
-// Groups are the full names of those of which something may run here, sorted.
+// Groups returns the sorted full names of the groups that may have running resources on this node.
 func (j *Journal) Groups() []string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return slices.Sorted(maps.Keys(j.groups))
 }
 
-// Records are what may run of a group, in an order in which it can be started.
+// Records returns the records of a group's places that may be running, in a valid start order.
 func (j *Journal) Records(group string) []Record {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -104,7 +103,7 @@ func (j *Journal) Records(group string) []Record {
 	return all
 }
 
-// State is that of a place.
+// State returns the state of a place. A place without a record is Stopped.
 func (j *Journal) State(p *Place) State {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -114,7 +113,7 @@ func (j *Journal) State(p *Place) State {
 	return Stopped
 }
 
-// knows reports whether the place of a call may run.
+// knows reports whether the journal has a record for the place of a call.
 func (j *Journal) knows(c Call) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -130,7 +129,7 @@ func (j *Journal) find(group, place string) *Record {
 	return nil
 }
 
-// others returns how the other places that may run the resource of a call are stopped.
+// others returns the stop calls of the other places that may be running the same resource as c.
 func (j *Journal) others(c Call) []Call {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -145,16 +144,16 @@ func (j *Journal) others(c Call) []Call {
 	return others
 }
 
-// holds reports whether another place runs the same thing as a call, which a stop would take
-// from it. An export is the same only if its path is, and a program only if its service is:
-// a script may run one for each.
+// holds reports whether another place uses the same instance of the resource as c, so that a stop would
+// affect that place too. Two exports are the same instance only if their paths are equal. Two programs
+// are the same only if their service names are equal, because a script may run one instance per service.
 func (j *Journal) holds(c Call) bool {
 	part := func(c Call) string { return cmp.Or(c.attr("path"), c.attr("service_name")) }
 	return slices.ContainsFunc(j.others(c), func(other Call) bool { return part(other) == part(c) })
 }
 
-// asStarted gives a stop the agent and the attributes that its place was started
-// with, and says whether that worked.
+// asStarted returns the stop call c with the agent, attributes and addresses that its place was started
+// with. It sets Started if that start succeeded.
 func (j *Journal) asStarted(c Call) Call {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -164,8 +163,9 @@ func (j *Journal) asStarted(c Call) Call {
 	return c
 }
 
-// before notes a call that changes what runs, until after is called: a daemon
-// that dies meanwhile finds the place failed. undo is what stops it again.
+// before marks a place as Failed before a start or stop. The method after replaces that state with the
+// result, so if the daemon dies in between, its successor finds the place Failed. undo is the call that
+// stops the place.
 func (j *Journal) before(c, undo Call) error {
 	if c.Action != "start" && c.Action != "stop" {
 		return nil
@@ -183,11 +183,11 @@ func (j *Journal) before(c, undo Call) error {
 	})
 }
 
-// after notes what became of a call.
+// after records the result of a call.
 func (j *Journal) after(c, undo Call, worked bool) error {
 	to, changes := map[string]State{"start": Started, "reconfig": Started, "stop": Stopped, "migrate": Stopped}[c.Action]
 	switch {
-	case !changes, !worked && c.Action != "stop": // a failed start is noted already
+	case !changes, !worked && c.Action != "stop": // before has already recorded a start as Failed
 		return nil
 	case !worked:
 		to = Failed
@@ -197,7 +197,8 @@ func (j *Journal) after(c, undo Call, worked bool) error {
 	return j.put(undo, to)
 }
 
-// put gives a place a state. It stays Failed while something below it may run.
+// put sets the state of a place. A stopped place is recorded as Failed while any of its descendants may
+// be running.
 func (j *Journal) put(undo Call, to State) error {
 	return j.change(undo.Group, func() {
 		records := j.groups[undo.Group]
@@ -216,7 +217,7 @@ func (j *Journal) put(undo Call, to State) error {
 	})
 }
 
-// seen notes that a place runs, of which that was not known for certain.
+// seen changes the state of a place from Failed to Started, after a check has found it running.
 func (j *Journal) seen(p *Place) error {
 	if j.State(p) != Failed {
 		return nil
@@ -225,8 +226,9 @@ func (j *Journal) seen(p *Place) error {
 	return j.change(group, func() { j.find(group, p.Path()).State = Started })
 }
 
-// arrange puts the records of a group into the order of its tree. An update may start a disk
-// after the script that uses it; a daemon that has only the journal stops them by that.
+// arrange sorts the records of a group in the order of its tree. An update may start a file system after
+// the script that uses it, and a daemon that has only the journal stops resources in reverse record
+// order.
 func (j *Journal) arrange(group *Place) error {
 	turn := map[string]int{}
 	var add func(p *Place)
@@ -243,7 +245,7 @@ func (j *Journal) arrange(group *Place) error {
 	})
 }
 
-// change makes a change to a group's records, and writes them.
+// change calls do to modify a group's records, and then writes them to the group's file.
 func (j *Journal) change(group string, do func()) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

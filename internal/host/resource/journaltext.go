@@ -10,11 +10,11 @@ import (
 
 const (
 	textSuffix = ".conf"
-	inForce    = "cluster" // no group's name: those have a colon
+	inForce    = "cluster" // file of the latest cluster.conf; cannot clash with a group name, which has a colon
 )
 
-// keepText remembers the text of cluster.conf that a group is run as, until the node
-// boots. All groups of one text share its file.
+// keepText stores the cluster.conf text that a group runs with, until the node reboots. Groups with the
+// same text share one file through hard links.
 func (j *Journal) keepText(group, text string) error {
 	if j.folder == "" {
 		return nil
@@ -46,8 +46,8 @@ func (j *Journal) keepText(group, text string) error {
 	return os.Rename(own+"~", own)
 }
 
-// tidy removes what a daemon has left that died as it wrote here: half a file, or the
-// text of a group of which nothing runs.
+// tidy removes the leftovers of a daemon that died while it was writing the journal: temporary files, and
+// the stored cluster.conf of groups that have no records.
 func (j *Journal) tidy(files []os.DirEntry) error {
 	for _, f := range files {
 		if strings.HasPrefix(f.Name(), ".") {
@@ -72,16 +72,16 @@ func (j *Journal) textOf(group string) string {
 	return filepath.Join(j.folder, fileName(group)+textSuffix)
 }
 
-// text is what keepText has remembered; empty: nothing.
+// text returns the cluster.conf text that keepText stored for a group, or "" if there is none.
 func (j *Journal) text(group string) string {
 	if j.folder == "" {
 		return ""
 	}
-	text, _ := os.ReadFile(j.textOf(group)) // then the one in force counts
+	text, _ := os.ReadFile(j.textOf(group)) // on error, the caller uses the active configuration
 	return string(text)
 }
 
-// dropText forgets it.
+// dropText removes the cluster.conf text that keepText stored for a group.
 func (j *Journal) dropText(group string) error {
 	if j.folder == "" {
 		return nil

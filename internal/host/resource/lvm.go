@@ -20,8 +20,8 @@ func (t *task) sharedVolumes() (lvm.Volumes, error) {
 	return lvm.Local.List(t.ctx)
 }
 
-// logicalVolume does the work of the lvm agent. A shared group is activated exclusively, as
-// under clvmd. Any other group is left to ocf:heartbeat:LVM-activate, which uses system IDs.
+// logicalVolume implements the lvm agent. A shared volume group is activated exclusively, as under clvmd.
+// Any other group is handled by ocf:heartbeat:LVM-activate, which uses system IDs.
 func (t *task) logicalVolume() error {
 	v := t.configuredVolume()
 	if t.call.First && t.call.Action == "stop" && !v.Active("") {
@@ -70,8 +70,9 @@ func (t *task) deactivate(v lvm.Volume) error {
 	return nil
 }
 
-// mountDevice does the work of the fs and clusterfs agents. clvmd kept all volumes active on
-// all nodes, so RHCS configurations name a volume of a shared group without an <lvm> resource.
+// mountDevice implements the fs and clusterfs agents. It also activates the device if that is a volume of
+// a shared group. clvmd kept all volumes active on all nodes, so RHCS configurations use such volumes
+// without an <lvm> resource.
 func (t *task) mountDevice() error {
 	switch t.call.Action {
 	case "stop":
@@ -108,8 +109,8 @@ func (t *task) activateDevice(v lvm.Volume) error {
 	return errors.Join(lvm.Local.Refresh(t.ctx, v), lvm.Local.Activate(t.ctx, v, mode))
 }
 
-// releaseDevice lets other nodes mount the volume. At the initial stop of a new service, this
-// gives up the exclusive lock that lvcreate took.
+// releaseDevice lets other nodes mount the volume. At the initial stop of a new service, it releases the
+// exclusive lock that lvcreate took.
 func (t *task) releaseDevice(v lvm.Volume) error {
 	switch {
 	case !v.Active(""):

@@ -10,59 +10,59 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Type is what an agent says of itself (services, "Metadata").
+// Type is a resource type, as described by its agent's metadata (services, "Metadata").
 type Type struct {
-	Name         string // unique without regard to case
-	Agent        string // file name: fs.sh
-	Path         string // of the program; empty: the metadata is ours, and no program is installed
-	About        string // in a few words; empty: it says nothing
-	MaxInstances int    // how many places may refer to one resource; 0: any number
-	InitOnAdd    bool   // a group of this type is stopped everywhere once when it is new
+	Name         string // unique, ignoring case
+	Agent        string // file name of the agent, such as fs.sh
+	Path         string // path of the agent; empty if the metadata is built in and no agent is installed
+	About        string // short description; may be empty
+	MaxInstances int    // how many places may refer to one resource; 0 means no limit
+	InitOnAdd    bool   // a new group of this type is stopped once on every node
 	KillOnDelete bool   // a group of this type is stopped when it is removed; destroy_on_delete
 	Parameters   []Parameter
-	later        []Parameter // attributes that it takes beside them
+	later        []Parameter // further accepted attributes, from later RHEL 6 updates
 	Actions      []Action
 	Children     []ChildType
 }
 
-// Parameter is one attribute that the agent takes. The first of a type names
-// the resource.
+// Parameter is an attribute that the agent accepts. The first parameter of a type is the resource's name.
 type Parameter struct {
 	Name     string
-	About    string // in a few words; empty: it says nothing
+	About    string // short description; may be empty
 	Kind     conf.Kind
-	Primary  bool // of a type's parameters only the first
-	Unique   bool // no two resources of the type have the same value
+	Primary  bool // only the first parameter of a type can be primary
+	Unique   bool // no two resources of the type may have the same value
 	Required bool
-	Reconfig bool // a change of it does not restart the resource
-	// Inherit says which attribute of which ancestor gives the value: TYPE%NAME is
-	// that of the nearest one of TYPE, NAME alone the parent's. Empty: none.
+	Reconfig bool // changing the value does not restart the resource
+	// Inherit names the ancestor's attribute that supplies the value. TYPE%NAME means attribute NAME of
+	// the nearest ancestor of type TYPE, and NAME means that attribute of the parent. Empty means no
+	// inheritance.
 	Inherit string
-	Default *string // nil: none
+	Default *string // nil if there is no default
 }
 
-// Action is something that the agent can do.
+// Action is an operation that the agent supports.
 type Action struct {
 	Name     string
-	Depth    int  // of status and monitor: how thorough, 0 is the least
-	Timeout  int  // s; 0: none
-	Interval int  // s; 0: never by itself
-	Limited  bool // the time-out is the administrator's: <action timeout>
+	Depth    int  // thoroughness of a status or monitor check; 0 is the lowest
+	Timeout  int  // seconds; 0 means none
+	Interval int  // seconds; 0 means that the action is not periodic
+	Limited  bool // the administrator set the timeout with <action timeout>
 }
 
-// ChildType is a type that may stand below this one, or may not.
+// ChildType gives the start and stop order of children of one type, or forbids such children.
 type ChildType struct {
 	Type        string
-	Start, Stop int // level, 1 to 100; 0: none
+	Start, Stop int // level from 1 to 100, lowest first; 0 means none
 	Forbidden   bool
 }
 
-// mounts reports whether it puts a disk on a folder.
+// mounts reports whether resources of the type mount a file system.
 func (t *Type) mounts() bool {
 	return slices.ContainsFunc(t.Parameters, func(p Parameter) bool { return p.Name == "mountpoint" })
 }
 
-// child returns what t says of children of that type, or nil.
+// child returns t's rule for children of the named type, or nil.
 func (t *Type) child(name string) *ChildType {
 	for i := range t.Children {
 		if t.Children[i].Type == name {
@@ -113,9 +113,9 @@ type metadata struct {
 	} `xml:"special"`
 }
 
-// parseMetadata reads what an agent prints. notes are what the original said of
-// a type that it took, or dropped: then the type is nil. The error is for what
-// is no metadata at all.
+// parseMetadata parses the output of an agent's meta-data action. notes are the messages that RHCS
+// printed when it loaded or rejected the type. For a rejected type, t is nil. err is set only if the
+// input is not agent metadata at all.
 func parseMetadata(r io.Reader) (t *Type, notes []string, err error) {
 	var m metadata
 	d := xml.NewDecoder(r)
@@ -158,7 +158,7 @@ func parseMetadata(r io.Reader) (t *Type, notes []string, err error) {
 	return t, notes, nil
 }
 
-// decoded reads what is not in UTF-8: RHEL's fs.sh says that it is in Latin 1.
+// decoded converts the input from charset to UTF-8. RHEL's fs.sh declares its metadata as Latin-1.
 func decoded(charset string, in io.Reader) (io.Reader, error) {
 	from, err := conf.Encoding(charset)
 	if err != nil {
@@ -167,8 +167,8 @@ func decoded(charset string, in io.Reader) (io.Reader, error) {
 	return from.NewDecoder().Reader(in), nil
 }
 
-// parameters takes the attributes over, the primary one first: it changes places
-// with the first. It says why the type is dropped, or "".
+// parameters copies the parameters to t, and swaps the primary one into the first position. It returns
+// the reason why the type must be rejected, or "".
 func (m *metadata) parameters(t *Type) (problem string) {
 	primary := -1
 	for _, p := range m.Parameters {
@@ -199,10 +199,10 @@ func (m *metadata) parameters(t *Type) (problem string) {
 
 func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 
-// isOn reads a flag: a number other than 0, or a word that begins with y.
+// isOn reports whether a metadata flag is set: a number other than 0, or a word that begins with y.
 func isOn(v string) bool { return strings.HasPrefix(v, "y") || conf.Atoi(v) != 0 }
 
-// level is 1 to 100, or 0 for none.
+// level parses a start or stop level from 1 to 100. It returns 0 for any other value.
 func level(v string) int {
 	if n := conf.Atoi(v); n >= 1 && n <= 100 {
 		return n

@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// MissingOCF describes the OCF agent that implements a standard type if it is not installed
+// MissingOCF returns a message if a standard type is implemented by an OCF agent that is not installed
 // below root. Otherwise it returns "".
 func (t *Type) MissingOCF(root string) string {
 	h, ok := heartbeats[t.Name]
@@ -23,7 +23,7 @@ func (t *Type) MissingOCF(root string) string {
 // MissingProgram is an agent or script that cannot run on a host.
 type MissingProgram struct {
 	Problem string
-	Script  string // its path; empty for an agent
+	Script  string // path of the script; empty for an agent
 }
 
 // Missing describes the agents and scripts that a service needs and the host below root lacks.
@@ -49,7 +49,8 @@ func (t *Tree) Missing(root, service string) (missing []MissingProgram) {
 	return missing
 }
 
-// mountsPath reports whether file, or the target of that link, is below a resource's mount point.
+// mountsPath reports whether file, or its target if it is a symbolic link, is below a resource's mount
+// point.
 func (t *Tree) mountsPath(root, file string) bool {
 	target, _ := os.Readlink(filepath.Join(root, file)) // empty unless it is a link
 	if !filepath.IsAbs(target) {
@@ -62,7 +63,7 @@ func (t *Tree) mountsPath(root, file string) bool {
 	})
 }
 
-// unusableScript says why a script below root cannot run, or returns "".
+// unusableScript returns the reason why a script below root cannot run, or "".
 func unusableScript(root, file string) string {
 	if !filepath.IsAbs(file) || unitFor(root, file) != "" {
 		return ""

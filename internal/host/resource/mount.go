@@ -13,8 +13,8 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// What the fs agent takes, and what it has checked before each mount; the others
-// have a journal.
+// diskTypes are the file system types that the fs agent accepts. checkedTypes are those on which it runs
+// fsck before each mount; the others have a journal.
 var (
 	diskTypes    = []string{"", "ext2", "ext3", "ext4", "btrfs", "jfs", "xfs", "reiserfs", "vfat", "vxfs"}
 	checkedTypes = []string{"", "ext2", "vfat"}
@@ -22,18 +22,17 @@ var (
 
 const (
 	unmounts     = 3               // attempts to unmount a file system
-	unmountPause = 5 * time.Second // between two of them
+	unmountPause = 5 * time.Second // delay between two attempts
 )
 
-// volume is what a resource mounts.
+// volume describes the file system that a resource mounts.
 type volume struct {
 	device, point string
-	fstype        string // empty: mount finds out
+	fstype        string // if empty, mount(8) detects the type
 	options       string
 }
 
-// mount does the work of the agents for file systems (services, "What the agents
-// do").
+// mount implements the file system agents (services, "What the agents do").
 func (t *task) mount() error {
 	v, err := t.volume()
 	if err != nil {
@@ -41,7 +40,7 @@ func (t *task) mount() error {
 	}
 	if t.call.Action == "stop" {
 		if t.on("no_unmount") || t.call.Type == "clusterfs" && (!t.on("force_unmount") || t.call.Others > 0) {
-			if t.call.Others == 0 { // the next start may be one of another disk
+			if t.call.Others == 0 { // forget the mount, because the next start may use another device
 				t.keep(nil)
 			}
 			return nil
@@ -72,8 +71,8 @@ func (t *task) mount() error {
 	return nil
 }
 
-// device returns the device attribute. Surrounding spaces count only if such a path exists,
-// because the shell agents of RHCS dropped them.
+// device returns the device attribute. Surrounding spaces are removed, as the RHCS shell agents did,
+// unless a path with those spaces exists.
 func (t *task) device() string {
 	name := t.attr("device")
 	trimmed := strings.TrimSpace(name)
@@ -86,7 +85,7 @@ func (t *task) device() string {
 	return trimmed
 }
 
-// volume reads the attributes.
+// volume returns the volume that the resource's attributes describe, or an error if they are invalid.
 func (t *task) volume() (volume, error) {
 	v := volume{t.device(), filepath.Clean(t.attr("mountpoint")), t.attr("fstype"), t.attr("options")}
 	refuse := func() (volume, error) {
@@ -129,8 +128,9 @@ func (t *task) volume() (volume, error) {
 	return v, nil
 }
 
-// mounts describes what is mounted on the folder, the uppermost last, by numbers that stay when a
-// device or a folder gets another name. The kernel's table is read, and no file system touched: one may hang.
+// mounts lists the mounts on the volume's mount point, with the topmost last. Each is identified by its
+// mount ID and device number, which do not change when a device or directory is renamed. The list comes
+// from the kernel's mount table, because accessing a file system could hang.
 func (t *task) mounts(v volume) ([]string, error) {
 	out, there, err := t.find("ID,MAJ:MIN", "--mountpoint", v.point)
 	if err != nil || !there {
@@ -140,7 +140,9 @@ func (t *task) mounts(v volume) ([]string, error) {
 	if err != nil {
 		return nil, t.fail(1, "%v", err)
 	}
-	if t.call.Type == "bind-mount" { // another folder of the same disk may get the same numbers
+	if t.call.Type == "bind-mount" {
+		// Add the inode, because a bind mount of another directory on the same device may get the same
+		// numbers.
 		if file, err := t.file(v.point); err == nil {
 			all[len(all)-1] += " " + file
 		}
@@ -148,12 +150,12 @@ func (t *task) mounts(v volume) ([]string, error) {
 	return all, nil
 }
 
-// noteOfMount is the file that says what a start has mounted: a link to its device or source may
-// lead elsewhere by the time of the stop.
+// noteOfMount returns the path of the file that records what a start has mounted. The record is needed
+// because a symbolic link to the device or source may point elsewhere by the time of the stop.
 func (t *task) noteOfMount() string { return t.note("mounted " + t.call.Resource) }
 
-// keep notes what is mounted on the folder; nothing: there is no note any more. Without room for
-// it, the device's name counts.
+// keep records the topmost of the given mounts as the resource's own. An empty list deletes the record.
+// If the record cannot be written, the mount is later identified by its device name.
 func (t *task) keep(mounts []string) {
 	switch {
 	case t.Folder == "":
@@ -165,7 +167,7 @@ func (t *task) keep(mounts []string) {
 	}
 }
 
-// noted is what keep has noted; empty: nothing.
+// noted returns the mount that keep recorded, or "" if there is none.
 func (t *task) noted() string {
 	if t.Folder == "" {
 		return ""
@@ -174,14 +176,15 @@ func (t *task) noted() string {
 	return string(text)
 }
 
-// look reports whether the volume is mounted on its folder, and whether what one sees there is
-// another mount: an administrator's, which is left alone. Both: that one covers the volume.
+// look examines the volume's mount point. own reports whether the volume is mounted there. other reports
+// whether the topmost mount is a different one, such as an administrator's, which must not be touched. If
+// both are true, the other mount covers the volume.
 func (t *task) look(v volume) (own, other bool, err error) {
 	all, err := t.mounts(v)
 	if err != nil || len(all) == 0 {
 		return false, false, err
 	}
-	noted := t.noted() // without it, what another mount covers may be the volume
+	noted := t.noted() // without a record, a covered mount may be the volume
 	if i := slices.IndexFunc(all, func(m string) bool { return strings.HasPrefix(noted+" ", m+" ") }); i >= 0 {
 		return true, i < len(all)-1, nil
 	}
@@ -192,8 +195,8 @@ func (t *task) look(v volume) (own, other bool, err error) {
 	return own || noted == "" && len(all) > 1, !own, err
 }
 
-// find asks findmnt(8), which fails without a word when there is nothing. One that was
-// killed or cannot run has said nothing of it.
+// find runs findmnt(8), and reports whether it found a mount. findmnt exits with status 1 and no output
+// if nothing matches. Any other failure is an error, because it does not prove that nothing is mounted.
 func (t *task) find(column string, args ...string) (string, bool, error) {
 	out, err := t.run("findmnt", append([]string{"--kernel", "--noheadings", "--output", column}, args...)...)
 	if err != nil && (out != "" || exitCode(err) != 1) {
@@ -205,8 +208,9 @@ func (t *task) find(column string, args ...string) (string, bool, error) {
 	return out, err == nil, nil
 }
 
-// owns reports whether a mount that was not noted is the volume, by the device's name. Where that
-// leaves a doubt it is, as a stop would leave it mounted; strict: it is not.
+// owns uses the device name to decide whether an unrecorded mount is the volume. In case of doubt it
+// returns true, because otherwise a stop could leave the volume mounted. If strict is set, it returns
+// false in case of doubt.
 func (t *task) owns(v volume, mount []string, strict bool) (bool, error) {
 	switch {
 	case t.call.Type == "netfs" && v.fstype != "cifs":
@@ -230,19 +234,22 @@ func (t *task) owns(v volume, mount []string, strict bool) (bool, error) {
 		same, _, err := t.find("ID", "--mountpoint", v.point, "--source", v.device)
 		return slices.Contains(strings.Fields(same), mount[0]), err
 	}
-	// btrfs has a number of its own, and a disk that was lost may have come back under another one.
+	// btrfs uses a virtual device number, and a disk that was lost may have returned with a different
+	// number.
 	_, err = os.Stat("/sys/dev/block/" + mount[1])
 	return disk == "" || err != nil, nil
 }
 
-// numberOf is that of a disk, as the kernel's table has it; empty: there is no such disk.
+// numberOf returns the MAJOR:MINOR of a block device, as in the mount table, or "" if there is no such
+// device.
 func (t *task) numberOf(device string) (string, error) {
 	for _, by := range []string{"LABEL", "UUID", "PARTLABEL", "PARTUUID"} {
 		if name, ok := strings.CutPrefix(device, by+"="); ok {
 			device = "/dev/disk/by-" + strings.ToLower(by) + "/" + strings.Trim(name, `"`)
 		}
 	}
-	text, err := t.run("stat", "--dereference", deviceFormat, "--", device) // it may be an image on another disk
+	// stat runs as a program because the device may be an image file on a disk that hangs.
+	text, err := t.run("stat", "--dereference", deviceFormat, "--", device)
 	if err != nil {
 		return "", nil // the caller does not conclude from this that the disk is unmounted
 	}
@@ -257,7 +264,7 @@ func (t *task) inUse(v volume) error {
 	return t.refuse(2, "Cannot mount %s on %s, the device or mount point is already in use!", v.device, v.point)
 }
 
-// attach mounts a volume, after a check where its type needs one.
+// attach mounts a volume. It runs fsck first if the file system type or force_fsck requires that.
 func (t *task) attach(v volume) error {
 	if t.call.Type == "fs" {
 		at, used, err := t.find("TARGET", "--source", v.device)
@@ -293,8 +300,8 @@ func (t *task) attach(v volume) error {
 	return nil
 }
 
-// repair has fsck(8) mend what needs no answer. Its exit status 1 says that it
-// did.
+// repair runs fsck(8) to fix the errors that need no confirmation. Exit status 1 means that errors were
+// fixed.
 func (t *task) repair(v volume) error {
 	args := []string{"-p"}
 	if v.fstype != "" {
@@ -307,13 +314,13 @@ func (t *task) repair(v volume) error {
 	return nil
 }
 
-// detach unmounts a volume; force_unmount ends those who use it, and unmounts what is mounted
-// below it. What is mounted on the folder is looked at before each step: an administrator may
-// mount something there meanwhile.
+// detach unmounts a volume. With force_unmount, it kills the processes that use the volume, and also
+// unmounts the file systems below it. The mount point is examined before each step, because an
+// administrator may mount something there in the meantime.
 func (t *task) detach(v volume) error {
 	last := ""
 	for step := range 2 * unmounts {
-		own, other, err := t.look(v) // whatever umount said
+		own, other, err := t.look(v) // trust the mount table, not the exit status of umount
 		switch {
 		case err != nil:
 			return err
@@ -341,9 +348,10 @@ func (t *task) detach(v volume) error {
 	return t.fail(1, "%s is still mounted: %s", v.point, last)
 }
 
-// unlock has the NFS server drop its clients' locks on a volume that is busy. They hold its files
-// open after the exports have ended; before, other clients may still need theirs, and so may those of
-// a disk that the cluster has not mounted.
+// unlock makes the NFS server drop its clients' locks on a busy volume, and reports whether that worked.
+// Those locks keep files open after the exports have been removed. They are not dropped earlier, because
+// other clients may still need theirs. An initial stop does not drop them, because the cluster did not
+// mount the volume.
 func (t *task) unlock(v volume) bool {
 	if t.call.First {
 		return false
@@ -352,12 +360,12 @@ func (t *task) unlock(v volume) bool {
 	return err == nil
 }
 
-// unmountArgs are those of umount(8) at the nth attempt.
+// unmountArgs returns the arguments of umount(8) for attempt n, counted from 0.
 func (t *task) unmountArgs(v volume, n int) []string {
 	args := []string{"--", v.point}
 	switch server := t.call.Type == "netfs"; {
 	case !t.on("force_unmount"):
-	case server && n == 0: // it may be dead: the less is looked at the better
+	case server && n == 0: // the server may be dead, so access as little as possible
 		args = append([]string{"--force"}, args...)
 	case server:
 		args = append([]string{"--force", "--recursive"}, args...)
@@ -367,24 +375,26 @@ func (t *task) unmountArgs(v volume, n int) []string {
 	return args
 }
 
-// free has those who use a volume let go of it before the next attempt, with force_unmount.
+// free waits before the next unmount attempt. With force_unmount, it first signals the processes that use
+// the volume: with SIGTERM after the first attempt, and with SIGKILL after later ones.
 func (t *task) free(v volume, n int) error {
 	if t.on("force_unmount") {
 		signal := syscall.SIGTERM
 		if n > 0 {
 			signal = syscall.SIGKILL
 		}
-		_ = t.end(v.point, signal) // the next attempt shows it
-		if t.on("nfsrestart") {    // it keeps files open after their export has ended
+		_ = t.end(v.point, signal) // the next attempt shows whether this worked
+		if t.on("nfsrestart") {    // the NFS server keeps files open after their export is removed
 			_, _ = t.run("systemctl", "try-restart", "nfs-server.service")
 		}
 	}
 	return wait.Sleep(t.ctx, unmountPause)
 }
 
-// fence ends this host when a stop with self_fence has failed, for whatever reason, and the volume is
-// still in use; not when the stop was called off, when the cluster has started nothing here, nor when
-// its time was short: a node without quorum has inquorate_timeout.
+// fence resets this host if the stop of a resource with self_fence has failed for any reason, and the
+// volume is still in use. It does not do so if the stop was canceled, or if it is an initial stop, before
+// which the cluster has started nothing here. Nor does it if a hard stop timed out, because
+// inquorate_timeout covers a node without quorum.
 func (t *task) fence(failed error) {
 	cause := context.Cause(t.ctx)
 	cutShort := cause != nil && (t.call.Hard || !errors.Is(cause, errLimit))
@@ -403,13 +413,13 @@ func (t *task) holdsStorage() bool {
 		return false
 	}
 	var cancel context.CancelFunc
-	t.ctx, cancel = context.WithTimeout(context.Background(), unmountPause) // the time of the stop may be up
+	t.ctx, cancel = context.WithTimeout(context.Background(), unmountPause) // the stop may have timed out
 	defer cancel()
 	own, _, err := t.look(v)
 	return own || err != nil
 }
 
-// usable reads the folder at depth 10, and writes to it at 20.
+// usable lists the mount point from check depth 10, and also writes to it from depth 20.
 func (t *task) usable(v volume) error {
 	if t.call.Depth < 10 || t.attr("quick_status") == "1" {
 		return nil
@@ -420,7 +430,7 @@ func (t *task) usable(v volume) error {
 	if t.call.Depth < 20 || slices.Contains(strings.Split(v.options, ","), "ro") {
 		return nil
 	}
-	// A program of its own, for a file system may hang.
+	// Use a separate process, because the file system may hang.
 	if out, err := t.run("sh", "-c", `f=$(mktemp -p "$1" .check_writable.XXXXXX) && rm -f "$f"`, "sh", v.point); err != nil {
 		return t.fail(1, "cannot write to %s: %s", v.point, out)
 	}

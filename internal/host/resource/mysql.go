@@ -8,9 +8,10 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// mysql makes the parameters of the mysql agent. What that is not given it takes from the
-// host, whatever the server's file says: the server would run on the host's own data. It has
-// a pid file of its own, as it had under RHEL's agent, so that a host can run several.
+// mysql returns the parameters for the OCF mysql agent. It passes the server's settings explicitly,
+// because the agent would otherwise use the host's defaults instead of the configuration file, and run
+// the server on the host's own data. As with the RHEL agent, each resource has its own pid file, so that
+// a host can run several.
 func mysql(t *task) ([]conf.Attr, error) {
 	options := t.attr("mysqld_options")
 	if a := t.attr("listen_address"); a != "" {
@@ -24,7 +25,7 @@ func mysql(t *task) ([]conf.Attr, error) {
 		if t.call.Action == "start" {
 			return nil, t.refuse(6, "cannot read %s: %v", file, err)
 		}
-		return params, nil // the pid file is enough
+		return params, nil // the pid file is enough for a stop or a status check
 	}
 	set := map[string]string{}
 	for option := range strings.Lines(said + "\n" + strings.Join(strings.Fields(options), "\n")) {

@@ -16,23 +16,23 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// heartbeatRoot is where Debian's resource-agents has the OCF agents.
+// heartbeatRoot is the directory in which Debian's resource-agents package installs the OCF agents.
 const heartbeatRoot = "/usr/lib/ocf"
 
-// heartbeat says how an OCF agent does the work of a type (services, "Debian 12
-// today").
+// heartbeat describes how an OCF agent implements an RHCS resource type (services, "Debian 12 today"). It
+// is named after the default OCF provider.
 type heartbeat struct {
 	agent    string
-	provider string // empty: heartbeat
-	depth    int    // of its monitor action
-	// names has parameters of the agent by attributes of the type.
+	provider string // empty means heartbeat
+	depth    int    // depth of the agent's monitor action
+	// names maps attributes of the RHCS type to parameters of the OCF agent.
 	names map[string]string
-	// more makes parameters of what is not handed on as it is.
+	// more returns the parameters that must be computed instead of copied.
 	more func(t *task) ([]conf.Attr, error)
-	// also are agents that start after it and stop before it, if there are any.
+	// also returns further agents, which start after this one and stop before it. It may be nil.
 	also func(t *task) []heartbeat
-	// cannot are attributes that the agent has nothing for: with one of them set
-	// the resource is refused.
+	// cannot lists the attributes that the agent does not support. A resource that sets one of them is
+	// refused.
 	cannot []string
 }
 
@@ -45,7 +45,7 @@ var heartbeats = map[string]heartbeat{
 		more: named, cannot: []string{"named_sdb"}},
 	"openldap": {agent: "slapd", names: map[string]string{"config_file": "config", "url_list": "services", "slapd_options": "parameters",
 		"shutdown_wait": "stop_escalate"}, more: func(*task) ([]conf.Attr, error) {
-		name := account("ldap", "openldap") // else it runs as root, and its files are root's from then on
+		name := account("ldap", "openldap") // otherwise slapd runs as root, and its files become owned by root
 		return []conf.Attr{{Key: "user", Value: name}, {Key: "group", Value: name}}, nil
 	}},
 	"lvm": {agent: "LVM-activate", names: map[string]string{"vg_name": "vgname", "lv_name": "lvname"},
@@ -67,7 +67,8 @@ var heartbeats = map[string]heartbeat{
 
 var oracleNames = map[string]string{"name": "sid", "home": "home", "user": "user"}
 
-// listeners run Oracle's listeners of these names: without one no client reaches the database.
+// listeners returns an agent for each of the space-separated Oracle listeners. Clients cannot reach the
+// database without a listener.
 func listeners(names string) []heartbeat {
 	var all []heartbeat
 	for name := range strings.FieldsSeq(names) {
@@ -86,8 +87,8 @@ func same(names string) map[string]string {
 	return m
 }
 
-// account is the first of some users that the host has: distributions do not agree on the
-// one that a server runs as. It is empty when there is none.
+// account returns the first of the user names that exists on this host, or "". Distributions run the same
+// server under different names.
 func account(names ...string) string {
 	for _, name := range names {
 		if _, err := user.Lookup(name); err == nil {
@@ -97,14 +98,15 @@ func account(names ...string) string {
 	return ""
 }
 
-// words joins those that are not empty.
+// words joins the whitespace-separated words of its arguments with single spaces.
 func words(all ...string) string { return strings.Join(strings.Fields(strings.Join(all, " ")), " ") }
 
-// named makes the parameters of the named agent, so that a host can run several: each has a pid file,
-// and is ended by a signal, as rndc(8) would end the one that has its port. Whether a server answers is
-// asked at its service's first address, as it may not listen on the host's own.
+// named returns the parameters for the OCF named agent. They let a host run several servers: each has its
+// own pid file and is stopped by a signal, because rndc(8) would stop whichever server owns the control
+// port. The status check queries the service's first address, because the server may not listen on the
+// host's own.
 func named(t *task) ([]conf.Attr, error) {
-	if t.call.Action == "start" { // the agent makes no folder below /run
+	if t.call.Action == "start" { // the agent does not create directories below /run
 		if err := os.MkdirAll(filepath.Dir(t.pidFile()), 0o755); err != nil {
 			return nil, t.refuse(1, "%v", err)
 		}
@@ -116,8 +118,9 @@ func named(t *task) ([]conf.Attr, error) {
 	return params, nil
 }
 
-// exported gives an export the id that the agent wants, the same on every node: the one
-// among its options, as clients know it by that, else its own.
+// exported returns the parameters for the OCF exportfs agent, which requires an fsid that is the same on
+// every node. An fsid in the options takes precedence, because clients identify the export by it. The
+// fallbacks are the fsid attribute and then a hash of the path.
 func exported(t *task) ([]conf.Attr, error) {
 	options := strings.Join(strings.Fields(t.attr("options")), "")
 	id := t.attr("fsid")
@@ -131,22 +134,25 @@ func exported(t *task) ([]conf.Attr, error) {
 	}
 	client := t.attr("target")
 	if address, bits, _ := strings.Cut(client, "/"); strings.Count(address, ":") > 1 && !strings.HasPrefix(address, "[") {
-		client = strings.TrimSuffix("["+address+"]/"+bits, "/") // exportfs(8) wants IPv6 so
+		client = strings.TrimSuffix("["+address+"]/"+bits, "/") // exportfs(8) requires brackets around IPv6 addresses
 	} else if !strings.ContainsAny(client, "*?@/") && net.ParseIP(client) == nil {
-		// exportfs lists a host by its full name, and the agent looks for what it was given.
+		// exportfs lists a host by its canonical name, but the agent searches that list for the name it
+		// was given.
 		if out, err := t.run("getent", "hosts", client); err == nil && len(strings.Fields(out)) > 1 {
 			client = strings.Fields(out)[1]
 		} else if t.call.Action == "stop" {
-			// Of a host that is not known any more neither finds an export. But exportfs drops those
-			// from its table, and the kernel's, when it writes that.
+			// If the host name does not resolve, neither exportfs nor the agent finds the export.
+			// However, exportfs drops such exports from its own table and the kernel's whenever it
+			// rewrites them.
 			_, _ = t.run("exportfs", "-u", client+":"+t.attr("path"))
 		}
 	}
 	return []conf.Attr{{Key: "clientspec", Value: client}, {Key: "options", Value: options}, {Key: "fsid", Value: id},
-		{Key: "unlock_on_stop", Value: "0"}}, nil // else all clients of the disk lose their locks: see unlock
+		{Key: "unlock_on_stop", Value: "0"}}, nil // otherwise all clients of the file system lose their locks; see unlock
 }
 
-// refused is the first attribute that is set and cannot be had, and why; empty: none.
+// refused returns the first unsupported attribute that is set, and an error message. Both are empty if
+// there is none.
 func (h heartbeat) refused(attr func(name string) string) (name, why string) {
 	for _, name := range h.cannot {
 		if v := attr(name); v != "" && !conf.IsNo(v) {
@@ -156,8 +162,8 @@ func (h heartbeat) refused(attr func(name string) string) (name, why string) {
 	return "", ""
 }
 
-// heartbeat has an OCF agent carry the call out. A stop counts when its monitor
-// finds nothing that runs.
+// heartbeat executes the call with an OCF agent. A stop succeeds only if the agent's monitor action then
+// reports that the resource is not running.
 func (t *task) heartbeat(h heartbeat) error {
 	if _, why := h.refused(t.attr); why != "" {
 		return t.refuse(2, "%s", why)
@@ -182,14 +188,14 @@ func (t *task) heartbeat(h heartbeat) error {
 	case "start":
 		err := t.each(agents, "start")
 		if failed, ok := errors.AsType[*AgentError](err); ok && failed.Code == notInstalled && len(agents) == 1 {
-			failed.Refused = true // the server: some agents could not say that it is stopped
+			failed.Refused = true // the server is not installed, and some agents could not confirm a stop
 		}
 		return err
 	}
 	return nil
 }
 
-// each has agents do something, up to the first failure.
+// each runs an action with each agent in order, until one fails.
 func (t *task) each(agents []heartbeat, action string) error {
 	for _, h := range agents {
 		if err := t.ocf(h, action); err != nil {
@@ -199,7 +205,7 @@ func (t *task) each(agents []heartbeat, action string) error {
 	return nil
 }
 
-// stopOCF stops the agents, the last one first.
+// stopOCF stops the agents in reverse order, and verifies each stop with the monitor action.
 func (t *task) stopOCF(agents []heartbeat) error {
 	for _, h := range slices.Backward(agents) {
 		if err := t.ocf(h, "stop"); err != nil && exitCode(err) != notRunning {
@@ -212,7 +218,7 @@ func (t *task) stopOCF(agents []heartbeat) error {
 	return nil
 }
 
-const notRunning = 7 // of a monitor
+const notRunning = 7 // OCF_NOT_RUNNING, an exit status of the monitor action
 
 // ocf runs an action of an OCF agent.
 func (t *task) ocf(h heartbeat, action string) error {
@@ -226,11 +232,13 @@ func (t *task) ocf(h heartbeat, action string) error {
 		return t.fail(1, "%v", err)
 	}
 	c := t.call
-	env := []string{ // deeper checks want a page, a table or a password that the original did not ask for
+	// Standard types use check level 0. Deeper checks need a URL, a table or a password that RHCS did not
+	// require.
+	env := []string{
 		"PATH=" + path, "OCF_ROOT=" + root, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=0", "OCF_RESOURCE_PROVIDER=" + provider,
 		"OCF_RESOURCE_TYPE=" + h.agent, "OCF_RESOURCE_INSTANCE=" + strings.NewReplacer("/", "_", ":", "_").Replace(c.Resource),
 		"OCF_CHECK_LEVEL=" + strconv.Itoa(h.depth), fmt.Sprintf("OCF_RESKEY_CRM_meta_timeout=%d", c.Limit.Milliseconds()),
-		fmt.Sprintf("OCF_RESKEY_CRM_meta_interval=%d", 1000*c.Interval), // agents treat a monitor with 0 as a probe
+		fmt.Sprintf("OCF_RESKEY_CRM_meta_interval=%d", 1000*c.Interval), // agents treat interval 0 as a one-time probe
 	}
 	var params []conf.Attr
 	for _, a := range c.Attrs {
@@ -253,8 +261,7 @@ func (t *task) ocf(h heartbeat, action string) error {
 	return t.exec(t.ctx, c, env, agent, action)
 }
 
-// nfs does the work of the nfsexport agent, which exports nothing: it wants the
-// server to run.
+// nfs implements the nfsexport agent. It exports nothing, and only checks that the NFS server is running.
 func (t *task) nfs() error {
 	if t.call.Action == "stop" {
 		return nil

@@ -23,8 +23,8 @@ func (t *task) oracleListener() error {
 	return t.lsnrctl("status")
 }
 
-// listenerRunning looks for the process. lsnrctl would also reach a listener on another node,
-// and may be on a file system that is not mounted here.
+// listenerRunning reports whether the listener's process exists. It does not use lsnrctl, which could
+// reach a listener on another node, and may be on a file system that is not mounted here.
 func (t *task) listenerRunning() (bool, error) {
 	home, name := regexp.QuoteMeta(filepath.Clean(t.attr("home"))), regexp.QuoteMeta(t.attr("name"))
 	_, err := t.run("pgrep", "--full", "--ignore-case", "^"+home+"/+bin/tnslsnr "+name+"( |$)")

@@ -2,22 +2,20 @@ package resource
 
 import "slices"
 
-// Order is one in which the children of a place are gone through (services,
-// "Order").
+// Order selects the order in which the children of a place are visited (services, "Order").
 type Order int
 
 const (
 	Up      Order = iota // start and status
 	Down                 // stop
-	Partial              // the original's when only some are started or stopped: see Changed
+	Partial              // the order of RHCS when an update starts or stops only some resources
 )
 
 const maxLevel = 100
 
-// Ordered returns the children in an order. Those whose type has a level in the
-// type of the place come by levels, all others after them on the way up and
-// before them on the way down; a type that has a level for one way only is left
-// out of the other. The result is not to be changed.
+// Ordered returns the children in the given order. Children whose type has a level in the metadata of p's
+// type are sorted by level. The other children come after them for Up, and before them for Down. A type
+// that has a level for only one direction is omitted in the other. The caller must not modify the result.
 func (p *Place) Ordered(order Order) []*Place {
 	if order == Up && p.up != nil {
 		return p.up
@@ -50,7 +48,7 @@ func (p *Place) Ordered(order Order) []*Place {
 	return append(plain, levelled...)
 }
 
-// GroupsIn returns the groups in an order.
+// GroupsIn returns the groups in file order, or in reverse for Down.
 func (t *Tree) GroupsIn(order Order) []*Place {
 	groups := slices.Clone(t.Groups)
 	if order == Down {

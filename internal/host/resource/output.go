@@ -16,15 +16,15 @@ import (
 )
 
 const (
-	maxOutput = 1 << 20  // bytes that are kept of one run, or up to twice as many
-	pipeSize  = 64 << 10 // pipe(7)
+	maxOutput = 1 << 20  // bytes of output that are kept per run; the buffer can hold twice as many
+	pipeSize  = 64 << 10 // default capacity; see pipe(7)
 )
 
-// output is a pipe, with what an agent has written to it.
+// output captures an agent's output through a pipe.
 type output struct {
 	from, to *os.File
 	text     []byte
-	read     chan error // why the reading has ended
+	read     chan error // receives the error that ended the reading goroutine
 }
 
 func newOutput() (*output, error) {
@@ -32,7 +32,7 @@ func newOutput() (*output, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot capture agent output: %w", err)
 	}
-	_ = to.Chmod(0o666) // else only root could open /dev/stderr
+	_ = to.Chmod(0o666) // otherwise only root could open /dev/stderr
 	o := &output{from: from, to: to, read: make(chan error, 1)}
 	go func() {
 		chunk := make([]byte, 4096)
@@ -54,8 +54,8 @@ func (o *output) keep(more []byte) {
 	}
 }
 
-// end returns what was written, when the agent has ended. A server that it has left running
-// may go on writing.
+// end returns the captured output. Call it after the agent has exited. A server that the agent started
+// may keep writing to the pipe; that output is discarded.
 func (o *output) end() string {
 	o.to.Close()
 	_ = o.from.SetReadDeadline(time.Now())
@@ -67,7 +67,8 @@ func (o *output) end() string {
 	return string(o.text)
 }
 
-// rest keeps what is in the pipe, and reports whether more may come.
+// rest reads the data that remains in the pipe, and reports whether a writer may still have the pipe
+// open.
 func (o *output) rest() bool {
 	n, chunk := 1, make([]byte, pipeSize)
 	conn, err := o.from.SyscallConn()
@@ -78,8 +79,8 @@ func (o *output) rest() bool {
 	return n != 0
 }
 
-// drain has cat(1) read to the end, as it outlives cmand: SIGPIPE ends a server whose pipe has no
-// reader.
+// drain discards all further output. It uses cat(1), which outlives cmand, because SIGPIPE would kill a
+// server whose pipe has no reader.
 func (o *output) drain() {
 	defer o.from.Close()
 	cat := exec.Command("/bin/cat")
@@ -90,12 +91,11 @@ func (o *output) drain() {
 	}
 }
 
-// drawing is what moves a terminal's cursor and colours its text: the original agents
-// log in colours.
+// drawing matches terminal escape sequences and control characters. The RHCS agents log in color.
 var drawing = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]|[\x00-\x08\x0b-\x1f\x7f]`)
 
-// lastLines are the last five of an output as plain text, blank ones at its end left out, or
-// the reason that an OCF agent gives among others.
+// lastLines returns the last five lines of an agent's output as plain text, without trailing blank lines.
+// If the output contains an ocf-exit-reason line, it returns only that reason.
 func lastLines(text string) string {
 	text = text[max(0, len(text)-4096):]
 	lines := strings.Split(strings.TrimSpace(drawing.ReplaceAllString(text, "")), "\n")

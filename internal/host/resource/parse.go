@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The parsers in this file read the output of system tools. Unexpected output is an
-// error, because taking it for "not present" would let a stop succeed without effect.
+// The parsers in this file read the output of system tools. Unexpected output is an error, because
+// treating it as "not present" would let a stop succeed without effect.
 
 func unparsable(program, output string) error {
 	return fmt.Errorf("cannot parse the output of %s: %.200q", program, output)

@@ -6,28 +6,27 @@ import (
 	"time"
 )
 
-// Resource is one that is defined in cluster.conf: in <resources>, or where it
-// is used.
+// Resource is a resource definition in cluster.conf, either in <resources> or inline in a service.
 type Resource struct {
 	Type    *Type
-	Values  []Value  // of the parameters that it has, in the type's order
-	Actions []Action // the agent's, changed by <action>
+	Values  []Value  // the parameters that have a value, in the type's order
+	Actions []Action // the agent's actions, with <action> overrides applied
 	Inline  bool     // defined where it is used
-	Places  int      // that refer to it
+	Places  int      // number of places that use the resource
 	Change  Change   // set by Compare
 
-	number      int  // in Tree.Resources
-	nonCritical bool // its first place is: __independent_subtree="2"
+	number      int  // index in Tree.Resources
+	nonCritical bool // its first place has __independent_subtree="2"
 }
 
-// Value is a parameter with a value, or with Inherit set: then that is empty.
+// Value is the value of one parameter of a resource. If Inherit is set, the Value field is empty.
 type Value struct {
-	*Parameter        // of the type
-	Inherit    string // the parameter's, unless the value is given
+	*Parameter        // the definition in the resource's type
+	Inherit    string // copied from the parameter, unless the value is set explicitly
 	Value      string
 }
 
-// Name is the value of the first attribute, which people know the resource by.
+// Name returns the resource's name, which is the value of its first attribute.
 func (r *Resource) Name() string {
 	if len(r.Values) == 0 {
 		return ""
@@ -35,7 +34,7 @@ func (r *Resource) Name() string {
 	return r.Values[0].Value
 }
 
-// FullName is the name with its type: fs:data.
+// FullName returns the type and the name, such as fs:data.
 func (r *Resource) FullName() string { return r.Type.Name + ":" + r.Name() }
 
 func (r *Resource) value(name string) *Value {
@@ -47,31 +46,31 @@ func (r *Resource) value(name string) *Value {
 	return nil
 }
 
-// can reports whether the agent is ever called for the action.
+// can reports whether the resource has the action. The agent is never called for other actions.
 func (r *Resource) can(action string) bool {
 	return slices.ContainsFunc(r.Actions, func(a Action) bool { return a.Name == action })
 }
 
-// Place is one use of a resource: a node of a tree. Those directly below <rm>
-// are the groups that the resource manager runs as a whole.
+// Place is a node of the resource tree: one use of a resource. The places directly below <rm> are called
+// groups. The resource manager starts and stops a group as a unit.
 type Place struct {
 	Resource *Resource
-	Parent   *Place   // nil: a group
+	Parent   *Place   // nil for a group
 	Children []*Place // in the order of the tree (services, "Order")
 	Change   Change   // set by Compare
 	path     string
-	up       []*Place // Children on the way up: it is gone through at each poll
-	unserved []string // of a group: types in it that no agent here can start
-	lacks    []string // of a group: why something in it is not in the tree
+	up       []*Place // Children in the order Up; cached, because every poll needs it
+	unserved []string // for a group: the types in it that have no agent on this node
+	lacks    []string // for a group: the reasons why elements were dropped from its tree
 
-	Independent     bool // it is repaired by itself: __independent_subtree
-	NonCritical     bool // and given up, if that fails
+	Independent     bool // __independent_subtree: a failure restarts only this subtree
+	NonCritical     bool // the subtree is left stopped if it cannot be restarted
 	EnforceTimeouts bool // __enforce_timeouts
 	Restarts        Limit
 	Failures        Limit
 }
 
-// Limit allows Times failures within Within; there is none unless both are above 0.
+// Limit allows Times events, such as failures, in the period Within. It applies only if both are above 0.
 type Limit struct {
 	Times  int
 	Within time.Duration
@@ -79,8 +78,8 @@ type Limit struct {
 
 func (l Limit) given() bool { return l.Times > 0 && l.Within > 0 }
 
-// Attr is the value that an attribute has at this place, and whether it has one
-// (services, "Attribute values").
+// Attr returns the value of an attribute at this place, following inheritance, and reports whether it has
+// one (services, "Attribute values").
 func (p *Place) Attr(name string) (string, bool) {
 	v := p.Resource.value(name)
 	if v == nil {
@@ -104,7 +103,7 @@ func (p *Place) Attr(name string) (string, bool) {
 	return "", false
 }
 
-// Group is the place at the top of the tree.
+// Group returns the top-level place that contains p.
 func (p *Place) Group() *Place {
 	for p.Parent != nil {
 		p = p.Parent
@@ -112,17 +111,18 @@ func (p *Place) Group() *Place {
 	return p
 }
 
-// expendable reports whether the group can do without the place.
+// expendable reports whether the place is in a non-critical subtree, without which the group can keep
+// running.
 func (p *Place) expendable() bool {
 	return p != nil && (p.NonCritical || p.Parent.expendable())
 }
 
-// Path says where the place is, from its group down: service:web/fs:data. A
-// second place of one resource beside the first ends in #2.
+// Path returns the path from the group to the place, such as service:web/fs:data. The path of a second
+// use of a resource under the same parent ends in #2.
 func (p *Place) Path() string { return p.path }
 
-// StaysRunning reports whether a group is neither stopped when it is removed nor
-// when it is new: a machine that can migrate.
+// StaysRunning reports whether a group keeps running when it is added to or removed from cluster.conf.
+// That applies to a VM that can migrate.
 func (p *Place) StaysRunning() bool {
 	t := p.Resource.Type
 	return !t.InitOnAdd && !t.KillOnDelete && len(p.Children) == 0 && p.Resource.can("migrate")

@@ -10,24 +10,24 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Where Debian has the programs of each version, and the logs, which it rolls over.
+// Debian's directories for the programs of each PostgreSQL version, and for the logs that it rotates.
 const (
 	postgresRoot = "/usr/lib/postgresql"
 	postgresLogs = "/var/log/postgresql"
 )
 
-// postgres makes the parameters of the pgsql agent. The server listens on the
-// addresses of its service, whatever its file says, as it did under RHEL's agent.
-// What that had no attribute for is asked of the server's own program, which reads
-// the file as the server will: the data's folder, the port, the folder of the socket.
+// postgres returns the parameters for the OCF pgsql agent. As with the RHEL agent, the server listens on
+// the addresses of its service, regardless of its configuration file. The RHEL agent had no attributes
+// for the data directory, the port and the socket directory. Those are queried from the postgres program,
+// which reads the file exactly as the server will.
 func postgres(t *task) ([]conf.Attr, error) {
 	file := t.attr("config_file")
 	data, options := dataFolder(t.attr("postmaster_options"))
 	if _, err := t.file(data + "/PG_VERSION"); err != nil && file != "" {
-		data = filepath.Dir(file) // where initdb puts it
+		data = filepath.Dir(file) // initdb puts the configuration file in the data directory
 	}
 	params := []conf.Attr{{Key: "pgdata", Value: data}}
-	if _, err := t.file(file); err == nil { // else nothing is mounted, and the agent says so
+	if _, err := t.file(file); err == nil { // otherwise the file system is not mounted, which the agent reports
 		if params, err = t.askPostgres(file, data); err != nil {
 			return nil, err
 		}
@@ -41,7 +41,7 @@ func postgres(t *task) ([]conf.Attr, error) {
 	return append(params, conf.Attr{Key: "start_opt", Value: strings.Join(options, " ")}), nil
 }
 
-// dataFolder takes the data's folder out of the server's options.
+// dataFolder splits the server's options into the data directory (-D) and the remaining options.
 func dataFolder(options string) (data string, rest []string) {
 	words := strings.Fields(options)
 	for i := 0; i < len(words); i++ {
@@ -58,15 +58,15 @@ func dataFolder(options string) (data string, rest []string) {
 	return data, rest
 }
 
-// askPostgres makes parameters of what a configuration says, with the programs of
-// the version that made the data.
+// askPostgres returns agent parameters for the settings in a configuration file. It uses the programs of
+// the PostgreSQL version that created the data.
 func (t *task) askPostgres(file, data string) ([]conf.Attr, error) {
 	installed := postgresDirs()
 	if len(installed) == 0 {
 		return nil, t.refuse(notInstalled, "PostgreSQL is not installed in %s, /usr/pgsql-* or %s", postgresRoot, path)
 	}
 	guess, _ := t.read(data + "/PG_VERSION") // other versions may reject the file's settings
-	start := t.call.Action == "start"        // else the file may have an error by now, which counts at the next start
+	start := t.call.Action == "start"        // only a start fails on an error in the file
 	if in, err := t.setting(cmp.Or(t.postgresFor(installed, guess), installed[len(installed)-1]), file, data, "data_directory"); err == nil {
 		data = in
 	} else if start {
@@ -121,17 +121,18 @@ func (t *task) postgresFor(dirs []string, version string) string {
 	return ""
 }
 
-// runningPostgres says where the server that runs on the data listens, whatever its file
-// says by now.
+// runningPostgres returns the port and socket directory of the server that is running on the data
+// directory. They may differ from the current configuration file.
 func (t *task) runningPostgres(data string) (port, socket string) {
-	text, _ := t.read(data + "/postmaster.pid") // process, data, time, port, folder of the socket
+	text, _ := t.read(data + "/postmaster.pid") // lines: PID, data directory, start time, port, socket directory
 	if lines := strings.Split(text, "\n"); len(lines) > 5 {
 		return lines[3], lines[4]
 	}
 	return "", ""
 }
 
-// written is what a file with an error sets a name to.
+// written returns the last quoted value of a setting in a configuration file, or "". It is the fallback
+// for a file that postgres rejects.
 func (t *task) written(file, name string) string {
 	text, _ := t.read(file)
 	found := regexp.MustCompile(`(?m)^\s*`+name+`\s*=?\s*'(.*?)'`).FindAllStringSubmatch(text, -1)
@@ -141,11 +142,11 @@ func (t *task) written(file, name string) string {
 	return found[len(found)-1][1]
 }
 
-// setting has the server's program say what a file, or its default, makes of one.
+// setting asks the postgres program for the value of a setting, which comes from file or is the default.
 func (t *task) setting(programs, file, data, name string) (string, error) {
 	value, err := t.run(programs+"/postgres", "-C", name, "-D", data, "-c", "config_file="+file)
 	if err != nil {
 		return "", t.refuse(6, "%s cannot be used: %s", file, value)
 	}
-	return value[strings.LastIndexByte(value, '\n')+1:], nil // below what it has to say
+	return value[strings.LastIndexByte(value, '\n')+1:], nil // the value is the last line, after any warnings
 }

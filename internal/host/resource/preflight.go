@@ -16,14 +16,14 @@ import (
 // preflight returns the first reason why this node could not start the resources that an
 // update starts in a running service, or "". group belongs to the new tree, after Compare.
 func preflight(group *Place) string {
-	// A resource can provide what a later one needs: a file system holds a script, a
-	// script brings up an interface. Only what is certain to be missing is reported.
+	// A resource can provide what a later one needs: a file system may hold a script, and a script may
+	// bring up an interface. Only what is certain to be missing is reported.
 	filesKnown, networkKnown := true, true
 	for _, p := range inStartOrder(group.toStart()) {
 		typ, why := p.Resource.Type, ""
 		t := &task{call: p.call(Action{Name: "start"})}
 		switch {
-		case typ.Path != "": // a site's agent has its own rules
+		case typ.Path != "": // the requirements of an installed agent are unknown
 		case (typ.Name == "samba" || typ.Name == "smb") && missingFile("/usr/sbin/smbd") != "" && missingFile("/usr/local/sbin/smbd") != "":
 			why = "smbd is not installed"
 		case strings.HasPrefix(typ.Name, "tomcat-") && filesKnown:
@@ -45,8 +45,8 @@ func preflight(group *Place) string {
 	return ""
 }
 
-// hostAddressConflicts describes the service addresses that an update introduces and that belong
-// to this host. Every member checks them, wherever the service runs.
+// hostAddressConflicts describes the service addresses that an update adds and that are this host's own
+// addresses. Every member runs this check, regardless of where the service runs.
 func hostAddressConflicts(ctx context.Context, old, next *Tree) (conflicts []string) {
 	known := map[netip.Addr]bool{}
 	for _, p := range inStartOrder(old.Groups) {

@@ -16,28 +16,29 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// Program runs agents as the original did (services, "Running an agent").
+// Program runs resource agents in the same way as RHCS (services, "Running an agent").
 type Program struct {
-	// Stdout and Stderr get what agents write; nil: it is kept for the error.
+	// Stdout and Stderr receive the output of agents. If they are nil, the output is captured for the
+	// error.
 	Stdout, Stderr *os.File
-	// OCFRoot is the root of the OCF agents; empty: that of Debian's package.
+	// OCFRoot is the root directory of the OCF agents. The default is the directory of Debian's package.
 	OCFRoot string
-	// Folder has notes of the agents under way, see endEarlier; it has to be one that
-	// is empty after a boot. Without a name none are made.
+	// Folder is the directory for the files that record running agents (see endEarlier). It must be one
+	// that is empty after a boot. If Folder is "", nothing is recorded.
 	Folder string
-	// Reset ends this host at once, for a resource with self_fence that does not
-	// stop; nil: it fails like any other.
+	// Reset resets this host immediately. It is called if a resource with self_fence fails to stop. If
+	// Reset is nil, such a stop fails like any other.
 	Reset func(why string)
 }
 
-// AgentError says that an agent failed.
+// AgentError describes the failure of a resource agent.
 type AgentError struct {
 	Call  Call
-	Code  int           // exit status; -1: it has none
-	After time.Duration // it was ended after its limit; 0: not
-	Said  string        // the last lines that it wrote, if they were kept
-	Cause string        // if it did not run to its end
-	// Refused says of a start that nothing was begun, so that nothing has to be stopped.
+	Code  int           // exit status; -1 if there is none
+	After time.Duration // the time limit, if the agent was killed for exceeding it; otherwise 0
+	Said  string        // the last lines of the agent's output, if it was captured
+	Cause string        // the reason, if the agent did not exit normally or is built in
+	// Refused means that a start failed before it changed anything, so no stop is needed.
 	Refused bool
 }
 
@@ -58,7 +59,7 @@ func (e *AgentError) Error() string {
 	return text
 }
 
-// Failure is what all nodes are told of it.
+// Failure returns the description of the error that is sent to all nodes.
 func (e *AgentError) Failure() cluster.ResourceFailure {
 	words := []string{e.Cause, e.Said}
 	if e.After > 0 {
@@ -68,7 +69,8 @@ func (e *AgentError) Failure() cluster.ResourceFailure {
 		Output: strings.TrimSpace(strings.Join(words, "\n"))}
 }
 
-// meaning is what OCF says of the exit status, or what LSB does of an init script's status.
+// meaning describes the exit status as OCF defines it, or as LSB does for the status action of an init
+// script.
 func (e *AgentError) meaning() string {
 	words := []string{1: "generic error", 2: "invalid argument(s)", 3: "function not implemented", 4: "insufficient privileges",
 		5: "program not installed", 6: "program not configured"}
@@ -83,9 +85,8 @@ func (e *AgentError) meaning() string {
 
 const notInstalled = 5
 
-// Run runs an agent to its end, or to that of its time or of ctx: then it is killed with
-// all its processes. The error is an *AgentError, but when it could not be
-// tried.
+// Run runs an agent and waits for it to exit. If the call times out or ctx is canceled, the agent is
+// killed with all its processes. The error is an *AgentError, unless the run could not be attempted.
 func (g Program) Run(ctx context.Context, c Call) error {
 	if c.Program == "" || ocfProvider(c.Program) != "" {
 		return g.substitute(ctx, c)
@@ -96,7 +97,7 @@ func (g Program) Run(ctx context.Context, c Call) error {
 	return g.exec(ctx, c, c.Environment(), c.Program, append([]string{c.Action}, c.Args...)...)
 }
 
-// Environment is all that an agent gets.
+// Environment returns the complete environment of an agent.
 func (c Call) Environment() []string {
 	instance := c.Resource
 	env := []string{
@@ -110,7 +111,8 @@ func (c Call) Environment() []string {
 	return env
 }
 
-// exec runs a program. What it writes is kept for the error, unless Stdout and Stderr get it.
+// exec runs a program. Its output goes to Stdout and Stderr if both are set, and is otherwise captured
+// for the error.
 func (g Program) exec(ctx context.Context, c Call, env []string, path string, args ...string) error {
 	if g.Stdout != nil && g.Stderr != nil {
 		return g.spawn(ctx, c, env, path, args...)
@@ -119,7 +121,8 @@ func (g Program) exec(ctx context.Context, c Call, env []string, path string, ar
 	return err
 }
 
-// output runs a program and returns what it wrote, or the last maxOutput bytes at least.
+// output runs a program and returns its output. Of a longer output, at least the last maxOutput bytes are
+// kept.
 func (g Program) output(ctx context.Context, c Call, env []string, path string, args ...string) (string, error) {
 	o, err := newOutput()
 	if err != nil {
@@ -138,7 +141,7 @@ func (g Program) output(ctx context.Context, c Call, env []string, path string, 
 func (g Program) spawn(ctx context.Context, c Call, env []string, path string, args ...string) error {
 	failed := &AgentError{Call: c, Code: -1}
 	args = g.noted(c.Resource, path, args)
-	if signal.Ignored(syscall.SIGHUP) { // what an agent starts would inherit that
+	if signal.Ignored(syscall.SIGHUP) { // daemons that the agent starts would inherit the ignored signal
 		args = append([]string{"--default-signal=HUP"}, args...)
 	}
 	cmd := exec.Command("/usr/bin/env", args...)
@@ -177,8 +180,8 @@ func (g Program) spawn(ctx context.Context, c Call, env []string, path string, a
 
 var errLimit = errors.New("timed out")
 
-// exitCode is that of an agent's or a program's error: 0 for nil, -1 for one
-// that has none.
+// exitCode returns the exit status in the error of an agent or a program. It returns 0 for nil, and -1 if
+// the error has no exit status.
 func exitCode(err error) int {
 	if err == nil {
 		return 0

@@ -28,7 +28,7 @@ func (a Agents) WithOCF(elements ...string) Agents {
 	return a
 }
 
-// withOCF adds the OCF agents of the resources below rm.
+// withOCF adds the OCF agents for the resource elements below <rm>.
 func (a Agents) withOCF(rm conf.Element) Agents {
 	var names []string
 	for _, group := range rm.Elements() {
@@ -42,14 +42,14 @@ func (a Agents) withOCF(rm conf.Element) Agents {
 // ocfTypes caches the *Type of each ocfFile.
 var ocfTypes sync.Map
 
-// ocfFile is one version of an agent's file, under one element name.
+// ocfFile identifies one version of an agent's file, and the element name that selected it.
 type ocfFile struct {
 	element, path string
 	modified      time.Time
 }
 
-// ocfType returns the installed OCF agent that an element name selects, or nil. The name is
-// AGENT or PROVIDER.AGENT. Without a provider, heartbeat precedes the others.
+// ocfType returns the installed OCF agent that an element name selects, or nil. The name is AGENT or
+// PROVIDER.AGENT. If it has no provider, the provider heartbeat is searched first.
 func ocfType(element string) *Type {
 	const providers = heartbeatRoot + "/resource.d"
 	candidates := []string{"heartbeat/" + element, strings.Replace(element, ".", "/", 1)}
@@ -87,8 +87,9 @@ func ocfProvider(program string) string {
 	return ""
 }
 
-// ocfParameters adds the resource's name to an agent's parameters. OCF agents apply their own
-// defaults, and their unique flag refers to a combination of parameters.
+// ocfParameters converts an OCF agent's parameters, and adds the resource's name as the primary one. It
+// clears the defaults, because OCF agents apply their own. It also clears the unique flags, because in
+// OCF they refer to a combination of parameters.
 func ocfParameters(listed []Parameter) []Parameter {
 	all := []Parameter{{Name: "name", About: "Resource name", Primary: true}}
 	for _, p := range listed {
@@ -102,9 +103,10 @@ func ocfParameters(listed []Parameter) []Parameter {
 	return all
 }
 
-// ocfActions returns start, stop and status, which stands for the agent's first monitor action.
+// ocfActions returns the actions start, stop and status for an OCF agent. status takes its timeout and
+// interval from the agent's first monitor action.
 func ocfActions(listed []Action) []Action {
-	const defaultInterval = 30 // s
+	const defaultInterval = 30 // seconds
 	find := func(name string) Action {
 		if i := slices.IndexFunc(listed, func(a Action) bool { return a.Name == name }); i >= 0 {
 			return listed[i]

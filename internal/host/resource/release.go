@@ -7,8 +7,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// later are attributes that the last updates of RHEL 6 brought, and that our own means read,
-// or need not. Lists of attributes are those of the release that the reference is of.
+// later lists, by type, the attributes that the last RHEL 6 updates added. The built-in agents either use
+// or safely ignore them. They are kept separate, because the shipped metadata matches the reference
+// release of RHCS.
 var later = map[string][]Parameter{
 	"apache": {{Name: "httpd", About: "Path of the Apache program."}},
 	"fs":     {useFindmnt}, "clusterfs": {useFindmnt}, "bind-mount": {useFindmnt},
@@ -24,8 +25,8 @@ var (
 	tnsAdmin   = Parameter{Name: "tns_admin", Kind: conf.Path, About: "Directory that contains listener.ora."}
 )
 
-// asRHEL5 makes of a type what RHEL 5 had, and reports false if it had none of that
-// name (services, "RHEL 5 and 3.0").
+// asRHEL5 changes a type to its RHEL 5 form. It returns false if RHEL 5 did not have the type
+// (services, "RHEL 5 and 3.0").
 func (t *Type) asRHEL5() bool {
 	zero := "0"
 	drop := func(names ...string) {
@@ -50,12 +51,12 @@ func (t *Type) asRHEL5() bool {
 	case "vm":
 		t.asRHEL5VM()
 	case "nfsclient":
-		drop("use_cache") // it is inherited from the service's nfs_client_cache
+		drop("use_cache") // inherited from the service's nfs_client_cache, which RHEL 5 lacked
 	}
 	return true
 }
 
-// asRHEL5VM gives the machines of RHEL 5 their attributes and times: it knew Xen alone
+// asRHEL5VM gives the vm type the attributes and timeouts of RHEL 5, which supported only Xen
 // (rgmanager, "RHEL 5 differences").
 func (t *Type) asRHEL5VM() {
 	then := map[string]string{"autostart": "1", "hardrecovery": "0", "exclusive": "0", "migrate": "live", "max_restarts": "0", "restart_expire_time": "0"}

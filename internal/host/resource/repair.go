@@ -8,13 +8,12 @@ import (
 	"time"
 )
 
-// Repair stops and starts the subtrees that a check found broken, and stops for
-// good those that are given up. An error says that one to be restarted did not
-// stop: then the group has failed. One that does not start fails its next check
-// (services, "Independent and non-critical subtrees"). That, and what was given up
-// and did not stop, is what the group survives.
+// Repair restarts the subtrees in found.Restart, and stops those in found.GiveUp without restarting them
+// (services, "Independent and non-critical subtrees"). If a subtree that is to be restarted fails to
+// stop, err is set and the group has failed. survived lists the failures that do not fail the group: a
+// subtree in GiveUp that did not stop, or a subtree that did not start. The latter fails its next check.
 func (r *Runner) Repair(ctx context.Context, found Report) (survived []error, err error) {
-	for _, p := range slices.Backward(found.GiveUp) { // what was started last may use the others
+	for _, p := range slices.Backward(found.GiveUp) { // later subtrees may depend on earlier ones
 		if err := r.Stop(ctx, p); err != nil {
 			//lint:ignore ST1005 the original's words
 			survived = append(survived, fmt.Errorf("Failed to stop subtree %s during non-critical recovery operation: %w", p.Resource.FullName(), err))
@@ -39,14 +38,15 @@ func (r *Runner) Repair(ctx context.Context, found Report) (survived []error, er
 }
 
 func (r *Runner) disable(p *Place) error {
-	err := r.Journal.put(r.Journal.asStarted(p.undo()), GivenUp) // one that did not stop may run
+	// Keep a record, because a resource that failed to stop may still be running.
+	err := r.Journal.put(r.Journal.asStarted(p.undo()), GivenUp)
 	for _, c := range p.Children {
 		err = errors.Join(err, r.disable(c))
 	}
 	return err
 }
 
-// Partial reports whether something below a place was given up.
+// Partial reports whether a non-critical subtree at or below p was left stopped after a failure.
 func (r *Runner) Partial(p *Place) bool { return len(r.givenUp(p)) > 0 }
 
 // givenUp names the top resource of each non-critical subtree that was stopped after a failure.
@@ -60,8 +60,8 @@ func (r *Runner) givenUp(p *Place) (names []string) {
 	return names
 }
 
-// Convalesce starts again what was given up below a place: clusvcadm -c. What a daemon
-// was cut off in starting that way is stopped first.
+// Convalesce restarts the non-critical subtrees below p that were left stopped, for clusvcadm -c. If an
+// earlier Convalesce was interrupted while it was starting a subtree, that subtree is stopped first.
 func (r *Runner) Convalesce(ctx context.Context, p *Place) error {
 	if state := r.Journal.State(p); state == GivenUp || state == Failed && p.expendable() {
 		if state == Failed {
@@ -82,7 +82,7 @@ func (r *Runner) Convalesce(ctx context.Context, p *Place) error {
 	return errors.Join(failed...)
 }
 
-// StopChanged stops what Compare marked in a group of the old tree.
+// StopChanged stops the places that Compare marked in a group of the old tree.
 func (r *Runner) StopChanged(ctx context.Context, p *Place) error {
 	var failed []error
 	for _, c := range p.toStop() {
@@ -91,8 +91,8 @@ func (r *Runner) StopChanged(ctx context.Context, p *Place) error {
 	return errors.Join(failed...)
 }
 
-// stopStrays stops what runs of a group and is not in its tree, or is about to be started
-// there: an update that was cut off has started it.
+// stopStrays stops the running places of a group that are not in its new tree, or that are about to be
+// started. Such places are left over from an interrupted update.
 func (r *Runner) stopStrays(ctx context.Context, group *Place) error {
 	has := map[string]bool{}
 	var add func(p *Place)
@@ -110,9 +110,9 @@ func (r *Runner) stopStrays(ctx context.Context, group *Place) error {
 	return r.undo(ctx, strays, 0)
 }
 
-// StartChanged starts what Compare marked in a group of the new tree, or tells
-// its agent of what is new. It ends with the first failure; but a subtree that is
-// repaired by itself fails its next check instead. Below what was given up nothing starts.
+// StartChanged starts or reconfigures the places that Compare marked in a group of the new tree. It
+// returns at the first failure, except that a failure in an independent subtree is left for that
+// subtree's next check to report. Subtrees in the state GivenUp are skipped.
 func (r *Runner) StartChanged(ctx context.Context, p *Place) error {
 	var err error
 	switch {
@@ -136,12 +136,11 @@ func (r *Runner) StartChanged(ctx context.Context, p *Place) error {
 	return err
 }
 
-// Undo stops what the journal knows of a group, the last started first, without
-// any configuration. It continues after a failure.
+// Undo stops the places that the journal records for a group, in reverse start order. It needs no
+// configuration, and continues after a failure.
 func (r *Runner) Undo(ctx context.Context, group string) error { return r.UndoWithin(ctx, group, 0) }
 
-// UndoWithin does the same, with no more than each for every agent; 0: as long as
-// it may take.
+// UndoWithin is like Undo, but limits every agent to the duration each. 0 means the usual time limits.
 func (r *Runner) UndoWithin(ctx context.Context, group string, each time.Duration) error {
 	return r.undo(ctx, r.Journal.Records(group), each)
 }

@@ -11,48 +11,48 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// State is what is known of a place on this node.
+// State is the state of a place on this node.
 type State int
 
 const (
 	Stopped State = iota
-	Started       // its agent started it, or found it running
-	Failed        // to start or to stop: some of it may run
-	GivenUp       // given up as not critical, until the group is stopped or Convalesce
+	Started       // the agent started the place, or found it running
+	Failed        // a start or stop failed or is unfinished; the place may be partly running
+	GivenUp       // non-critical and left stopped after a failure, until Convalesce or the group's stop
 )
 
-// Runner carries operations out on the places of a node, in order, and keeps
-// their states. Groups may be operated at the same time, each by one caller at a
-// time; no two agents of one resource run at once.
+// Runner starts, checks and stops the places on a node in the right order, and tracks their states.
+// Different groups may be used concurrently, but each by only one caller at a time. Two agents never run
+// for the same resource at the same time.
 type Runner struct {
-	// Do runs an agent; the error says that it failed. See Program.
+	// Do runs an agent, and returns an error if the agent fails. See Program.
 	Do      func(ctx context.Context, c Call) error
 	Journal *Journal
 
-	now     func() time.Time // nil: time.Now
+	now     func() time.Time // time.Now except in tests
 	turns   *turns
-	mu      sync.Mutex        // of the map
-	watches map[string]*watch // by place
+	mu      sync.Mutex        // guards watches
+	watches map[string]*watch // keyed by Place.Path
 }
 
-// turns has one for each resource, held while an agent of it runs.
+// turns holds a lock for each resource. The lock is held while an agent runs for that resource.
 type turns struct {
 	mu sync.Mutex
 	of map[string]chan struct{}
 }
 
-// NewRunner returns one that knows what the journal does.
+// NewRunner returns a Runner that runs agents with do, and continues from the state in the journal j.
 func NewRunner(do func(ctx context.Context, c Call) error, j *Journal) *Runner {
 	return &Runner{Do: do, Journal: j, now: time.Now, turns: &turns{of: map[string]chan struct{}{}}, watches: map[string]*watch{}}
 }
 
-// Start starts a place and then all below it, whether or not it runs. It ends
-// with the first failure and undoes nothing (services, "State of a node of the
-// tree; start and stop"). What is given up is passed over.
+// Start starts a place and then its descendants, even if they are already running. It returns at the
+// first failure, and rolls nothing back (services, "State of a node of the tree; start and stop").
+// Subtrees in the state GivenUp are skipped.
 func (r *Runner) Start(ctx context.Context, p *Place) error { return r.start(ctx, p, false) }
 
-// start does that; all: also with what is given up. What starts after the rest of its group gets its
-// place in the journal all the same.
+// start implements Start. If all is set, it also starts subtrees in the state GivenUp. A subtree that
+// starts after the rest of its group is sorted into its proper position in the journal.
 func (r *Runner) start(ctx context.Context, p *Place, all bool) error {
 	err := r.startDown(ctx, p, all)
 	if p.Parent != nil {
@@ -80,9 +80,9 @@ func (r *Runner) startDown(ctx context.Context, p *Place, all bool) error {
 	return nil
 }
 
-// Resume starts what is missing of a group of which some runs, as after the death of a
-// daemon that was starting it. What runs is left alone, but for what was started after
-// something that was cut off: that is stopped first.
+// Resume starts the missing places of a partly started group, for example after the daemon died during
+// the start. Running places are not touched, with one exception: the first Failed place and all places
+// started after it are stopped first.
 func (r *Runner) Resume(ctx context.Context, p *Place) error {
 	records := r.Journal.Records(p.Resource.FullName())
 	if i := slices.IndexFunc(records, func(r Record) bool { return r.State == Failed }); i >= 0 {
@@ -90,7 +90,7 @@ func (r *Runner) Resume(ctx context.Context, p *Place) error {
 			return fmt.Errorf("cannot stop leftover resources: %w", err)
 		}
 	}
-	r.forget(p) // a subtree that Repair could not start may be whole now
+	r.forget(p) // a subtree that Repair could not start may recover here
 	return r.startMissing(ctx, p)
 }
 
@@ -109,12 +109,13 @@ func (r *Runner) startMissing(ctx context.Context, p *Place) error {
 	return nil
 }
 
-// Stop stops all below a place and then itself, whether or not it runs. It goes
-// on after a failure; the error holds all of them.
+// Stop stops the descendants of a place and then the place itself, even if they are not running. It
+// continues after a failure, and returns all errors joined.
 func (r *Runner) Stop(ctx context.Context, p *Place) error { return r.StopWithin(ctx, p, 0) }
 
-// StopWithin does the same, with no more than each for every agent; 0: as long as
-// it may take. It is for a node that has lost its quorum: ctx would end them all.
+// StopWithin is like Stop, but limits every agent to the duration each. 0 means the usual time limits. It
+// is meant for a node that has lost quorum. A deadline on ctx would not work, because one slow agent
+// would abort all remaining stops.
 func (r *Runner) StopWithin(ctx context.Context, p *Place, each time.Duration) error {
 	var failed []error
 	for _, c := range p.Ordered(Down) {
@@ -123,7 +124,7 @@ func (r *Runner) StopWithin(ctx context.Context, p *Place, each time.Duration) e
 	return errors.Join(append(failed, r.run(ctx, p.undo().within(each), p.undo()))...)
 }
 
-// Migrate has the agent of a group move it to another node.
+// Migrate runs the migrate action of a group's agent, to move the group to the node target.
 func (r *Runner) Migrate(ctx context.Context, p *Place, target string) error {
 	if p.Parent != nil || len(p.Children) > 0 || !p.Resource.can("migrate") {
 		return errors.New(p.Resource.FullName() + " cannot be migrated: migration requires a top-level resource without children, and an agent that supports it")
@@ -131,7 +132,8 @@ func (r *Runner) Migrate(ctx context.Context, p *Place, target string) error {
 	return r.do(ctx, p, "migrate", target)
 }
 
-// do has a place's agent do something, if it lists that.
+// do runs an action for a place. An action that the agent does not list succeeds without running the
+// agent.
 func (r *Runner) do(ctx context.Context, p *Place, name string, args ...string) error {
 	a, listed := p.Resource.action(name)
 	if !listed {
@@ -142,8 +144,8 @@ func (r *Runner) do(ctx context.Context, p *Place, name string, args ...string) 
 	return r.run(ctx, c, p.undo())
 }
 
-// run runs a call between two entries in the journal. What cannot be written
-// there is not started, but stopped all the same.
+// run runs a call, and updates the journal before and after it. If the journal cannot be written, a start
+// is refused, but a stop still runs.
 func (r *Runner) run(ctx context.Context, c, undo Call) error {
 	free, err := r.hold(ctx, c.Resource)
 	if err != nil {
@@ -160,7 +162,8 @@ func (r *Runner) run(ctx context.Context, c, undo Call) error {
 	}
 	if !c.Idle && !r.shared(c) {
 		if err = r.Do(ctx, c); errors.Is(err, cluster.ErrUnstarted) {
-			err = errors.New(err.Error()) // a machine's: of its service something was
+			// Drop ErrUnstarted. It applies to this VM, but other parts of its service were started.
+			err = errors.New(err.Error())
 		}
 	}
 	noted := r.Journal.after(c, undo, err == nil)
@@ -168,14 +171,14 @@ func (r *Runner) run(ctx context.Context, c, undo Call) error {
 		noted = r.Journal.put(undo, Stopped)
 	}
 	if c.Action == "stop" && len(r.Journal.Records(c.Group)) > 0 {
-		noted = nil // more may run as far as the journal says: that is safe
+		noted = nil // a stale journal only overstates what is running, which is safe
 	}
 	return errors.Join(err, noted)
 }
 
-// shared reports whether a stop is left to others that have the same resource, as they
-// would lose it too. One that its check found broken is stopped all the same, and so is
-// one whose agent asks itself who is the last.
+// shared reports whether a stop must be skipped because another place still uses the same resource. A
+// resource that failed its status check is stopped anyway. So is a clusterfs, whose agent checks for
+// other users itself.
 func (r *Runner) shared(c Call) bool {
 	held := r.Journal.holds(c)
 	r.mu.Lock()
@@ -184,7 +187,7 @@ func (r *Runner) shared(c Call) bool {
 	return c.Action == "stop" && held && c.Type != "clusterfs" && (w == nil || w.last == nil)
 }
 
-// hold waits until no other agent of the resource runs.
+// hold waits until no other agent runs for the resource, and locks it. free releases the lock.
 func (r *Runner) hold(ctx context.Context, resource string) (free func(), err error) {
 	r.turns.mu.Lock()
 	turn := r.turns.of[resource]

@@ -16,7 +16,7 @@ var (
 		"/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"}
 )
 
-// InitName returns NAME for the path of an init script, and "" for any other path.
+// InitName returns NAME for a path such as /etc/init.d/NAME, and "" for any other path.
 func InitName(file string) string {
 	if !slices.Contains(initDirs, filepath.Dir(file)) {
 		return ""

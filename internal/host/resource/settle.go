@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	settleTime     = 20 * time.Second // for each agent
-	settleParallel = 8                // services at a time
+	settleTime     = 20 * time.Second // timeout for each agent
+	settleParallel = 8                // services that are stopped concurrently
 	settledFile    = "settled"
 )
 
@@ -25,9 +25,10 @@ type settledServices struct {
 	Services []string `json:"services"`
 }
 
-// Settle stops each service once after a boot, and again whenever it is added to cluster.conf,
-// in case it was started outside the cluster (services, "The group around the tree"). Only
-// then does Running cover it. A daemon's first call also stops services that were removed.
+// Settle performs the initial stop of services: it stops each service once after a boot, and again
+// whenever it is added to cluster.conf, in case it was started outside the cluster
+// (services, "The group around the tree"). Running is reliable for a service only after that. The first
+// call in a daemon also stops services that were removed from cluster.conf.
 func (h *Host) Settle(ctx context.Context, text string) error {
 	h.settling.Lock()
 	defer h.settling.Unlock()
@@ -35,7 +36,7 @@ func (h *Host) Settle(ctx context.Context, text string) error {
 		return nil
 	}
 	tree := &Tree{}
-	if len(h.Running()) > 0 || strings.Contains(text, "<service") { // a cluster of VMs does not wait for agents
+	if len(h.Running()) > 0 || strings.Contains(text, "<service") { // a cluster with only VMs need not load the agents
 		r, err := h.read(ctx, text)
 		if err != nil {
 			return err
@@ -101,7 +102,7 @@ func (h *Host) mayBeActive(ctx context.Context, c Call, stopErr error) bool {
 	case ctx.Err() != nil, status == notRunning, absent(status), absent(exitCode(stopErr)):
 		return false
 	case status < 0:
-		return true // no answer
+		return true // the status check gave no exit status
 	case c.Type == "script":
 		return status > lsbStopped
 	}
@@ -112,8 +113,8 @@ func (h *Host) mayBeActive(ctx context.Context, c Call, stopErr error) bool {
 	return !standard
 }
 
-// initialStop stops a service that the journal does not know. A resource that fails to stop and
-// may be active is entered in the journal, which keeps other nodes from starting the service.
+// initialStop stops a service that has no journal records. A resource that fails to stop and may be
+// active is added to the journal, which keeps other nodes from starting the service.
 func (h *Host) initialStop(ctx context.Context, p *Place) {
 	name, journal := p.Resource.FullName(), h.runner.Journal
 	_, free, err := h.take(ctx, name, false)
@@ -141,8 +142,8 @@ func (h *Host) initialStop(ctx context.Context, p *Place) {
 	}
 }
 
-// loadSettled returns the services that an earlier daemon settled since boot. Release 0.2.0
-// wrote an empty file, which stands for all configured services.
+// loadSettled returns the services whose initial stop an earlier daemon has done since the boot. Release
+// 0.2.0 wrote an empty file, which means all configured services.
 func (j *Journal) loadSettled(configured []string) []string {
 	if j.folder == "" {
 		return nil

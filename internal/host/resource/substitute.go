@@ -10,11 +10,11 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// path is where the programs of the system are.
+// path is the search path for system programs.
 const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
-// substitutes do what the agents would that are not installed (services, "What
-// the agents do"), by action. They look for themselves whether it was done.
+// substitutes holds the built-in agents, keyed by resource type. They are used if the RHCS agent is not
+// installed (services, "What the agents do"). They verify the result of each action themselves.
 var substitutes = map[string]func(*task) error{
 	"service":    func(*task) error { return nil },
 	"script":     (*task).script,
@@ -34,7 +34,7 @@ var substitutes = map[string]func(*task) error{
 	"oralistener": (*task).oracleListener,
 }
 
-// substitute carries a call out without an agent of the original's.
+// substitute executes a call with a built-in or OCF agent instead of an RHCS agent.
 func (g Program) substitute(ctx context.Context, c Call) error {
 	do := substitutes[c.Type]
 	if h, ok := heartbeats[c.Type]; ok && do == nil {
@@ -52,7 +52,8 @@ func (g Program) substitute(ctx context.Context, c Call) error {
 		defer cancel()
 	}
 	t := &task{Program: g, ctx: ctx, call: c}
-	err := g.endEarlier(c.Resource) // what looks for itself runs no program
+	// A built-in agent may run no program at all, so it cannot rely on spawn for this step.
+	err := g.endEarlier(c.Resource)
 	if err != nil {
 		err = &AgentError{Call: c, Code: -1, Cause: err.Error()}
 	} else {
@@ -64,12 +65,12 @@ func (g Program) substitute(ctx context.Context, c Call) error {
 	return err
 }
 
-// task is a call that is carried out with programs of the system.
+// task is one call that a built-in agent executes with system programs.
 type task struct {
 	Program
 	ctx  context.Context
 	call Call
-	held bool // a stop has found its volume mounted
+	held bool // the stop has found the volume mounted
 }
 
 func (t *task) attr(name string) string { return t.call.attr(name) }
@@ -83,19 +84,19 @@ func (c Call) attr(name string) string {
 	return ""
 }
 
-// on reads a switch as the agents did.
+// on reports whether a boolean attribute is true, by the rules of the RHCS agents.
 func (t *task) on(name string) bool { return conf.IsYes(t.attr(name)) }
 
-// dmesgHint is what mount(8) adds to each failure.
+// dmesgHint is the text that mount(8) appends to every error message.
 const dmesgHint = " dmesg(1) may have more information after failed mount system call."
 
-// fail is a failure with an exit status of the agents', told in one line: programs
-// that are quoted say more.
+// fail returns an *AgentError with the given exit status. It joins the message into one line, because
+// quoted program output can have several.
 func (t *task) fail(code int, format string, args ...any) error {
 	return &AgentError{Call: t.call, Code: code, Cause: strings.ReplaceAll(oneLine(fmt.Sprintf(format, args...)), dmesgHint, "")}
 }
 
-// refuse is a failure before anything was begun.
+// refuse is like fail, but sets Refused, which means that nothing has been changed.
 func (t *task) refuse(code int, format string, args ...any) error {
 	err := t.fail(code, format, args...)
 	if failed, ok := errors.AsType[*AgentError](err); ok {
@@ -104,7 +105,7 @@ func (t *task) refuse(code int, format string, args ...any) error {
 	return err
 }
 
-// run runs a program and returns what it printed, also when it failed.
+// run runs a program and returns its output, even if the program fails.
 func (t *task) run(program string, args ...string) (string, error) {
 	for dir := range strings.SplitSeq(path, ":") {
 		if found, err := exec.LookPath(dir + "/" + program); err == nil {
@@ -113,16 +114,16 @@ func (t *task) run(program string, args ...string) (string, error) {
 		}
 	}
 	out, err := t.output(t.ctx, t.call, []string{"PATH=" + path, "LC_ALL=C"}, program, args...)
-	if err == nil && len(out) > maxOutput { // its beginning may be lost
+	if err == nil && len(out) > maxOutput { // the beginning of the output may be lost
 		return "", t.fail(1, "%s printed more than %d bytes", program, maxOutput)
 	}
 	return strings.TrimSpace(out), err
 }
 
-// What looks at a file on a disk that hangs does so for ever. So file and read run programs, whose
-// time is limited.
+// A system call on a hung disk blocks forever. The methods file and read therefore run programs, which
+// have a timeout.
 
-// file returns the numbers of a file or folder.
+// file returns the device and inode numbers of a file or directory, as DEVICE:INODE.
 func (t *task) file(name string) (string, error) {
 	out, err := t.run("stat", "--dereference", "--format=%d:%i", "--", name)
 	if err == nil && !inodeLine.MatchString(out) {

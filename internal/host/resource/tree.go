@@ -8,24 +8,24 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Tree is what <rm> says of resources.
+// Tree holds the resources and groups that are configured in <rm>.
 type Tree struct {
 	Resources []*Resource // in the order in which they were read
 	Groups    []*Place    // in file order
-	Notes     []string    // what the original said of changes and faults, in order
-	Faults    []Fault     // what is wrong, for people
+	Notes     []string    // the messages that RHCS printed about overrides and errors, in order
+	Faults    []Fault     // configuration errors, worded for the administrator
 
-	named map[string]*Place // Groups by their full names
-	taken map[key]*Resource // the first one with a value that names it, or must not repeat
+	named map[string]*Place // Groups, keyed by full name
+	taken map[key]*Resource // the first resource with each value of a primary or unique attribute
 }
 
-// key is an attribute's value in a type of resource.
+// key identifies a value of one attribute of a resource type.
 type key struct{ typ, attr, value string }
 
-// Fault is one thing wrong with a resource.
+// Fault is a configuration error in a resource.
 type Fault struct {
 	At      conf.Element
-	Key     string // of an attribute; empty: the element itself
+	Key     string // name of the attribute; empty if the fault is in the element itself
 	Message string
 	Invalid bool // the value cannot work on any node
 }
@@ -35,13 +35,13 @@ type Fault struct {
 type Reader struct {
 	Agents  Agents
 	Release cluster.Release
-	// Strict drops no more than the element that is at fault, and says so. The
-	// original lost much of what came after an element without a required attribute.
+	// Strict drops only the invalid element, and reports it. Without Strict, the Reader behaves like
+	// RHCS, which also dropped many of the elements after one that lacked a required attribute.
 	Strict bool
 }
 
-// Read reads a configuration, whose root is <cluster>. What is wrong is dropped,
-// with a note.
+// Read builds the tree for a configuration whose root element is <cluster>. Invalid elements are dropped,
+// and reported in Notes and Faults.
 func (r Reader) Read(root conf.Element) *Tree {
 	t := &Tree{taken: map[key]*Resource{}}
 	rm, ok := root.First("rm")
@@ -68,15 +68,15 @@ func (r Reader) Read(root conf.Element) *Tree {
 		}
 	}
 	t.Groups, t.named = b.places(rm, nil, "/cluster/rm"), map[string]*Place{}
-	for _, p := range slices.Backward(t.Groups) { // of two the first
+	for _, p := range slices.Backward(t.Groups) { // backward, so that the first of two equal names wins
 		t.named[p.Resource.FullName()] = p
 	}
 	return t
 }
 
-// Find returns the resource that a reference, or a name in a command, means: the
-// one whose primary attribute is name, else the first with an attribute of that
-// value that is both unique and required.
+// Find returns the resource that a ref attribute or a command argument names, or nil. It prefers the
+// resource whose primary attribute equals name. Otherwise it returns the first resource that has this
+// value in an attribute that is both unique and required.
 func (t *Tree) Find(typ *Type, name string) *Resource {
 	for _, is := range []func(p Parameter) bool{
 		func(p Parameter) bool { return p.Primary },
@@ -95,8 +95,8 @@ func (t *Tree) Find(typ *Type, name string) *Resource {
 	return nil
 }
 
-// Uses returns the places of a resource, in an order; none that lies below
-// another.
+// Uses returns the places that use a resource, in the given order. It omits a place that is nested in
+// another use of the same resource.
 func (t *Tree) Uses(r *Resource, order Order) []*Place {
 	var all []*Place
 	var look func([]*Place)

@@ -14,13 +14,13 @@ import (
 	"fangnetz/internal/sys/mounts"
 )
 
-// mount is one of the kernel's table.
+// mount is an entry in the kernel's mount table.
 type mount struct {
 	id    uint64
 	point string
 }
 
-// below are the mount on a folder and those that lie on it, in their order.
+// below returns the mount at point, followed by its submounts.
 func (t *task) below(point string) ([]mount, error) {
 	out, err := t.run("findmnt", "--kernel", "--submounts", "--list", "--noheadings", "--output", "ID,TARGET", "--mountpoint", point)
 	if err != nil {
@@ -38,11 +38,11 @@ func (t *task) below(point string) ([]mount, error) {
 	return all, nil
 }
 
-// users are the processes that keep mounts busy: those with a working folder,
-// root, program, open or mapped file on one. The mount counts, not its device: a
-// bind mount shares that with all else on the disk, which fuser -m would name too.
+// users returns the processes that keep the mounts busy: those whose working directory, root directory,
+// executable, or an open or mapped file is on one of them. It compares mount IDs instead of devices. A
+// bind mount shares its device with the rest of the file system, whose users fuser -m would list too.
 func users(mounts []mount) ([]int, error) {
-	mounts = append(copies(mounts), mounts...) // not into what the caller has
+	mounts = append(copies(mounts), mounts...) // this order leaves the caller's slice unchanged
 	processes, err := filepath.Glob("/proc/[0-9]*")
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func users(mounts []mount) ([]int, error) {
 		for _, folder := range []string{"/fd/", "/map_files/"} {
 			names, err := os.ReadDir(dir + folder)
 			if err != nil {
-				continue // it has ended
+				continue // the process has exited
 			}
 			for _, n := range names {
 				files = append(files, dir+folder+n.Name())
@@ -73,10 +73,11 @@ func users(mounts []mount) ([]int, error) {
 	return found, nil
 }
 
-// copies are the mounts in other name spaces that are unmounted together with these, and keep them
-// busy: systemd gives a service with PrivateTmp= its own. They are in the peer group of ours, or
-// its slaves (mount_namespaces(7)). So is the whole disk from which a folder was bind-mounted:
-// what is mounted, and where, has to be the same too.
+// copies returns the mounts in other namespaces that are unmounted together with the given ones, and can
+// keep them busy. For example, systemd gives a service with PrivateTmp= its own namespace. A copy is in
+// the peer group of a given mount, or is a slave of that group (mount_namespaces(7)). The same is true of
+// the file system from which a directory was bind-mounted, so the device, root and mount point must match
+// too.
 func copies(mounts []mount) []mount {
 	ours, seen := map[string]bool{}, map[string]bool{}
 	for id, groups := range peers("/proc/self/mountinfo") {
@@ -89,7 +90,7 @@ func copies(mounts []mount) []mount {
 	for _, dir := range processes {
 		space, err := os.Readlink(dir + "/ns/mnt")
 		if err != nil || seen[space] {
-			continue // it has ended, or another one has the same mounts
+			continue // the process has exited, or its namespace has been read already
 		}
 		seen[space] = true
 		for id, groups := range peers(dir + "/mountinfo") {
@@ -104,7 +105,7 @@ func copies(mounts []mount) []mount {
 // peers returns the peer groups of a mount table by mount ID, each with the device, root and mount point.
 func peers(file string) map[uint64][]string {
 	all := map[uint64][]string{}
-	table, _ := mounts.Read(file) // its process may have ended
+	table, _ := mounts.Read(file) // the process may have exited
 	for _, m := range table {
 		for _, group := range m.Groups {
 			all[uint64(m.ID)] = append(all[uint64(m.ID)], strings.Join([]string{group, m.Number, m.Root, m.Point}, " "))
@@ -113,8 +114,9 @@ func peers(file string) map[uint64][]string {
 	return all
 }
 
-// usedBy says who keeps a mount busy, for people: they look for it when the stop has
-// failed, and often enough it is no process. It is empty when nobody is found.
+// usedBy describes what keeps a mount busy, for the error message of a failed stop. The cause is often
+// not a process, so it also lists submounts, NFS exports and loop devices. It returns "" if it finds
+// nothing.
 func (t *task) usedBy(point string) string {
 	mounts, err := t.below(point)
 	if err != nil {
@@ -131,7 +133,7 @@ func (t *task) usedBy(point string) string {
 	}
 	on := func(file string) bool { return file == point || strings.HasPrefix(file, point+"/") }
 	exports, _ := os.ReadFile("/proc/fs/nfsd/exports")
-	for line := range strings.Lines(string(exports)) { // /srv/web 10.0.0.0/24(rw,...)
+	for line := range strings.Lines(string(exports)) { // example: /srv/web 10.0.0.0/24(rw,...)
 		if path, _, _ := strings.Cut(line, "\t"); on(path) {
 			by = append(by, "the NFS server, which exports "+path)
 		}
@@ -149,7 +151,7 @@ func (t *task) usedBy(point string) string {
 	return strings.Join(by, ", ")
 }
 
-// mountOf says on which mount a file is, without asking a server.
+// mountOf returns the statx result with a file's mount ID. It does not contact a file server.
 func mountOf(file string) (unix.Statx_t, error) {
 	var st unix.Statx_t
 	err := unix.Statx(unix.AT_FDCWD, file, unix.AT_STATX_DONT_SYNC|unix.AT_NO_AUTOMOUNT, unix.STATX_MNT_ID, &st)
@@ -159,7 +161,7 @@ func mountOf(file string) (unix.Statx_t, error) {
 	return st, err
 }
 
-// end sends a signal to all users of a mount, and of those on it.
+// end sends a signal to all processes that use the mount at point or its submounts.
 func (t *task) end(point string, signal syscall.Signal) error {
 	mounts, err := t.below(point)
 	if err != nil {
@@ -167,7 +169,7 @@ func (t *task) end(point string, signal syscall.Signal) error {
 	}
 	pids, err := users(mounts)
 	for _, pid := range pids {
-		_ = syscall.Kill(pid, signal) // it may have ended
+		_ = syscall.Kill(pid, signal) // the process may have exited
 	}
 	return err
 }

@@ -23,7 +23,7 @@ func (t *Type) Attributes() []Parameter {
 	return slices.Concat(t.Parameters, t.later, CommonParameters)
 }
 
-// attribute returns the one of Attributes with that name, or nil.
+// attribute returns the entry of Attributes with the given name, or nil.
 func (t *Type) attribute(name string) *Parameter {
 	for _, list := range [][]Parameter{t.Parameters, t.later, CommonParameters} {
 		if i := slices.IndexFunc(list, func(p Parameter) bool { return p.Name == name }); i >= 0 {
@@ -41,14 +41,15 @@ func commonNames() string {
 	return strings.Join(names, ", ")
 }
 
-// expect reports an attribute that is not of that kind.
+// expect reports a fault if the value of the attribute key does not match kind.
 func (b *builder) expect(e conf.Element, key string, kind conf.Kind) {
 	if problem := kind.Mismatch(key, first(e, key)); problem != "" {
 		b.fault(e, key, "%s", problem)
 	}
 }
 
-// notImplemented are parameters that changed a server's behaviour under the RHCS agents.
+// notImplemented lists the parameters that affected a server under the RHCS agents, and that the built-in
+// agents ignore.
 var notImplemented = []string{"update_source", "statdport", "krbhost", "vhost"}
 
 // checkValue checks an attribute against its type in the agent's metadata.
@@ -82,7 +83,7 @@ func unusableValue(typ *Type, a conf.Attr) string {
 	case !typ.mounts() || a.Value == "":
 	case a.Key == "device" && !strings.HasPrefix(a.Value, "/") && !strings.Contains(a.Value, "="):
 		return fmt.Sprintf("device %q is not a device name: expected an absolute path, LABEL=NAME or UUID=ID", a.Value)
-	case a.Key == "options" && hasSpace: // not quoted, because it may contain a password
+	case a.Key == "options" && hasSpace: // the message omits the value, which may contain a password
 		return "options contains a space; separate mount options with commas only"
 	case a.Key == "fstype" && a.Value == "gfs" && typ.Name == "clusterfs":
 		return `current kernels cannot mount GFS version 1; move the data to GFS2 and set fstype="gfs2"`
@@ -90,7 +91,8 @@ func unusableValue(typ *Type, a conf.Attr) string {
 	return ""
 }
 
-// checkAddress finds addresses that are invalid, or another resource's with another prefix.
+// checkAddress reports an address that is invalid, or that another resource uses with a different prefix
+// length.
 func (b *builder) checkAddress(e conf.Element, a conf.Attr) {
 	address, _, ok := conf.Address(a.Value)
 	if !ok {
@@ -123,7 +125,7 @@ func (b *builder) checkAction(e conf.Element, typ *Type) {
 	}
 }
 
-// checkDefinition reports what has no effect on a definition in <resources>.
+// checkDefinition reports the attributes and children that have no effect on a definition in <resources>.
 func (b *builder) checkDefinition(e conf.Element) {
 	for _, p := range CommonParameters {
 		if v := first(e, p.Name); v != "" && !conf.IsNo(v) {
