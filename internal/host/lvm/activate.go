@@ -7,7 +7,7 @@ import (
 	"strings"
 )
 
-// Mode is the lock with which a volume is active.
+// Mode is the lock mode in which a volume is activated.
 type Mode int
 
 // The activation modes.
@@ -19,9 +19,10 @@ const (
 // ErrLocked means that another node holds a conflicting lock.
 var ErrLocked = errors.New("it is active on another node")
 
-// Activate activates a volume, or converts the lock of an active one. It first joins the
-// lockspace of a group that was created after this node started its storage. sysfs does not show
-// the lockspaces of sanlock, so those are always joined; that is harmless, and waits for a join in progress.
+// Activate activates a volume, or converts the lock of an active one. If this node has not joined the
+// group's lockspace, for example because the group is new, Activate joins it first. sysfs does not show
+// sanlock lockspaces, so for sanlock the join always runs. A repeated join is harmless, and waits for one
+// that is in progress.
 func (sh Shell) Activate(ctx context.Context, v Volume, mode Mode) error {
 	script := fmt.Sprintf("[ -d %s ] || vgchange --lock-start %s || exit; ", v.lockspace(), v.Group)
 	switch {
@@ -70,14 +71,16 @@ func (sh Shell) Deactivate(ctx context.Context, v Volume) error {
 
 func (v Volume) lockspace() string { return lockspaceDir + "/lvm_" + v.Group }
 
-// leaseDevice holds the locks of a sanlock group. It is active while the group is started.
+// leaseDevice returns the device that stores the locks of a sanlock group. It is active while the group
+// is started.
 func (v Volume) leaseDevice() string {
 	return "/dev/mapper/" + Volume{Group: v.Group, Name: "lvmlock"}.mapperName()
 }
 
-// Acquire is Activate for a volume that may be active but unused on another node, as it is
-// after lvcreate or an interrupted migration. If the volume is locked, Acquire deactivates it
-// on the peers, which are keyed by name. An unreachable peer does not delay a success.
+// Acquire is like Activate, but handles a volume that is active and unused on another node, as after
+// lvcreate or an interrupted migration. If the volume is locked, Acquire deactivates it on the peers,
+// which are keyed by node name. It returns as soon as the activation succeeds, without waiting for
+// unreachable peers.
 func (sh Shell) Acquire(ctx context.Context, v Volume, mode Mode, peers map[string]Shell) error {
 	err := sh.Activate(ctx, v, mode)
 	if !errors.Is(err, ErrLocked) {

@@ -18,7 +18,8 @@ import (
 // Shell runs a Bourne shell script on a node and returns its standard output.
 type Shell func(ctx context.Context, script string) (string, error)
 
-// environment starts every script, because an SSH login may lack the sbin directories.
+// environment is prepended to every script, because the PATH of an SSH login may lack the sbin
+// directories.
 const environment = "export LC_ALL=C LVM_SUPPRESS_FD_WARNINGS=1 PATH=$PATH:/usr/sbin:/sbin; "
 
 const lockspaceDir = "/sys/kernel/dlm"
@@ -36,8 +37,8 @@ func runLocally(ctx context.Context, script string) (string, error) {
 	return stdout.String(), nil
 }
 
-// Enabled reports whether this node has lvmlockd and a lock manager. It runs no program, so clusters
-// without shared groups pay nothing. root is empty except in tests.
+// Enabled reports whether this node has lvmlockd and a lock manager. It runs no program, so it is cheap
+// on clusters without shared groups. root is empty except in tests.
 func Enabled(root string) bool {
 	hasManager := exists(root+lockspaceDir) || exists(root+"/run/sanlock/sanlock.sock")
 	return hasManager && exists(root+"/run/lvm/lvmlockd.socket")
@@ -51,9 +52,9 @@ func exists(path string) bool {
 // Volume is a logical volume, or all volumes of a group if Name is empty.
 type Volume struct {
 	Group, Name string
-	uuid        string // of group and volume, as device mapper writes it
+	uuid        string // UUIDs of the group and the volume, concatenated as in device mapper
 	attributes  string // lv_attr; see lvs(8)
-	pool        string // of a thin volume
+	pool        string // the thin pool; empty unless this is a thin volume
 }
 
 func (v Volume) String() string { return strings.TrimSuffix(v.Group+"/"+v.Name, "/") }
@@ -73,12 +74,13 @@ func (v Volume) Active(root string) bool {
 	return slices.ContainsFunc(devices, func(d string) bool { return d != root+v.leaseDevice() })
 }
 
-// plain matches the attributes of a linear or striped volume: it has no volume type, no
-// target type, and an allocation policy in lower case, which pvmove would capitalize.
+// plain matches the lv_attr of a linear or striped volume. Such a volume has no volume type and no target
+// type. Its allocation policy is in lower case; during pvmove it is in upper case.
 var plain = regexp.MustCompile(`^-[wrR][acinl](...-.*)?$`)
 
-// CheckShareable returns why the volume must not be active on two nodes. LVM 2.03.16 does not
-// refuse that for a volume with snapshots or under pvmove, although writes would corrupt data.
+// CheckShareable returns an error if the volume must not be active on two nodes. LVM 2.03.16 allows
+// shared activation of a volume that has snapshots or is being moved by pvmove, although writes would
+// corrupt data.
 func (v Volume) CheckShareable() error {
 	switch a := v.attributes + "   "; {
 	case plain.MatchString(v.attributes):
@@ -94,9 +96,9 @@ func (v Volume) CheckShareable() error {
 // Volumes is the result of List.
 type Volumes []Volume
 
-// CheckReleasable returns why deactivating the given volumes would not free them for another node.
-// lvmlockd locks a thin pool as a whole, for as long as any of its volumes is active. root is
-// empty except in tests.
+// CheckReleasable returns an error if deactivating the volumes in own would not free them for another
+// node. lvmlockd locks a thin pool as a whole, for as long as any of its volumes is active. root is empty
+// except in tests.
 func (vs Volumes) CheckReleasable(root string, own Volumes) error {
 	for _, v := range own {
 		for _, other := range vs {
@@ -110,7 +112,8 @@ func (vs Volumes) CheckReleasable(root string, own Volumes) error {
 	return nil
 }
 
-// listLine accepts only LVM's own character set, so names need no quoting in scripts.
+// listLine matches a line of the lvs output in List. It accepts only the characters that LVM allows in
+// names, so names need no quoting in scripts.
 var listLine = regexp.MustCompile(`^(?:dlm|sanlock):([\w+.][\w+.-]*):([\w+.][\w+.-]*):([^:]+):([^:]+):([^:\s]+)(?::\[?([\w+.-]*)\]?)?$`)
 
 // List returns the volumes of all shared groups. It takes no lock, so it works during DLM recovery.

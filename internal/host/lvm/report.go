@@ -7,11 +7,12 @@ import (
 	"strings"
 )
 
-// Command runs a program on this node and returns its standard output. Its reports take no
-// locks, so they work while DLM is blocked.
+// Command runs a program on this node and returns its standard output. Its methods run LVM reports
+// without taking locks, so they work while DLM is blocked.
 type Command func(ctx context.Context, argv ...string) (string, error)
 
-// report returns the rows that have all columns. Only the last column may contain a comma.
+// report runs an LVM report command and returns the rows that have all columns. Only the last column may
+// contain a comma.
 func (run Command) report(ctx context.Context, program, columns string, options ...string) (rows [][]string, err error) {
 	text, err := run(ctx, slices.Concat([]string{program, "--nolocking", "--shared", "--noheadings", "--binary", "--separator", ",", "-o", columns}, options)...)
 	n := strings.Count(columns, ",") + 1
@@ -47,7 +48,7 @@ func (run Command) States(ctx context.Context) (states []State, err error) {
 	return states, err
 }
 
-// PhysicalVolume is a device of a volume group. Group is empty if it belongs to none.
+// PhysicalVolume is an LVM physical volume. Group is empty if it belongs to no volume group.
 type PhysicalVolume struct{ Group, GroupUUID, LockType, SystemID, Device string }
 
 // PhysicalVolumes returns the devices of all groups.
@@ -59,7 +60,8 @@ func (run Command) PhysicalVolumes(ctx context.Context) (all []PhysicalVolume, e
 	return all, err
 }
 
-// SharedDevice is a device of a shared group. Cluster is the name of a DLM group's cluster.
+// SharedDevice is a physical volume of a shared group. Cluster is the cluster name stored in a DLM group,
+// and is empty for sanlock.
 type SharedDevice struct{ Group, Cluster, Device string }
 
 // SharedDevices returns the devices of all shared groups, including those that the devices file hides.
@@ -70,7 +72,7 @@ func (run Command) SharedDevices(ctx context.Context, hasDevicesFile bool) (all 
 	}
 	rows, err := run.report(ctx, "pvs", "vg_name,vg_lock_type,vg_lock_args,pv_name", options...)
 	for _, f := range rows {
-		switch _, cluster, _ := strings.Cut(f[2], ":"); f[1] { // VERSION:CLUSTER
+		switch _, cluster, _ := strings.Cut(f[2], ":"); f[1] { // vg_lock_args is VERSION:CLUSTER
 		case "dlm":
 			all = append(all, SharedDevice{f[0], cluster, f[3]})
 		case "sanlock":
@@ -82,7 +84,8 @@ func (run Command) SharedDevices(ctx context.Context, hasDevicesFile bool) (all 
 
 var skippedGroup = regexp.MustCompile(`(?i)skipping clustered (?:VG|volume group) ([\w+.-]*[\w+-])`)
 
-// ClusteredGroups returns the volume groups of clvmd. LVM mentions them only in a warning, and then fails.
+// ClusteredGroups returns the volume groups that were created for clvmd. It parses a warning, because LVM
+// skips such groups and then fails.
 func (run Command) ClusteredGroups(ctx context.Context) (names []string) {
 	text, _ := run(ctx, "sh", "-c", "vgs --nolocking -o vg_name 2>&1")
 	for _, match := range skippedGroup.FindAllStringSubmatch(text, -1) {
@@ -91,10 +94,10 @@ func (run Command) ClusteredGroups(ctx context.Context) (names []string) {
 	return names
 }
 
-// Layout holds the devices of shared groups, by group and by group/volume.
+// Layout lists the physical volumes of shared groups. Its keys are both "group" and "group/volume".
 type Layout map[string][]string
 
-// Layout reads where the volumes of all shared groups are. Like List, it takes no lock.
+// Layout reads which physical volumes hold the volumes of all shared groups. Like List, it takes no lock.
 func (sh Shell) Layout(ctx context.Context) (Layout, error) {
 	run := Command(func(ctx context.Context, argv ...string) (string, error) {
 		return sh(ctx, environment+strings.Join(argv, " ")+" || [ $? = 5 ]")
@@ -111,8 +114,8 @@ func (sh Shell) Layout(ctx context.Context) (Layout, error) {
 	return layout, err
 }
 
-// Devices returns the physical volumes of a volume. For one that is built from hidden volumes,
-// such as a thin volume, it returns those of the whole group.
+// Devices returns the physical volumes of a logical volume. If the volume is built from hidden volumes,
+// as a thin volume is, Devices returns the physical volumes of the whole group.
 func (l Layout) Devices(v Volume) []string {
 	if own := l[v.String()]; len(own) > 0 {
 		return own
