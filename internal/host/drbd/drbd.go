@@ -1,6 +1,6 @@
-// Package drbd reads the state of DRBD devices, and judges whether a VM may use them.
-// It parses `drbdsetup events2`, whose format DRBD 8.4 and 9 share. DRBD 9 lists no devices
-// in /proc/drbd, and 8.4 has no JSON output.
+// Package drbd reads the state of DRBD devices, and decides whether a VM may use them. It parses
+// `drbdsetup events2`, whose format DRBD 8.4 and 9 share. DRBD 9 lists no devices in /proc/drbd, and 8.4
+// has no JSON output.
 package drbd
 
 import (
@@ -24,14 +24,14 @@ const (
 type Device struct {
 	Path, Resource string
 	Role, Disk     string
-	Client         bool // it has no disk on purpose
+	Client         bool // the device is intentionally diskless
 	Suspended      bool
 	Peers          []Peer
 }
 
 // Peer is another node's replica, as this node sees it.
 type Peer struct {
-	Name                   string // its host name; DRBD 8.4 says "peer"
+	Name                   string // the peer's host name; always "peer" in DRBD 8.4
 	Connection, Role, Disk string
 	Replication            string
 	Client                 bool
@@ -57,7 +57,7 @@ func Read(ctx context.Context) ([]Device, error) {
 // Parse reads the output of `drbdsetup events2 --now`.
 func Parse(text string) (devices []Device, err error) {
 	type object = map[string]string
-	objects := map[string][]object{} // by kind
+	objects := map[string][]object{} // keyed by object type, such as "device"
 	for line := range strings.Lines(text) {
 		if words := strings.Fields(line); len(words) > 1 && words[0] == "exists" {
 			o := object{}
@@ -111,8 +111,9 @@ func (d Device) HasData() bool {
 // Current reports whether DRBD considers this replica up to date.
 func (d Device) Current() bool { return d.Disk == upToDate || d.Client && d.HasData() }
 
-// Isolated reports whether a peer may have newer data without this node knowing. With a fencing
-// policy that ends when the peer is fenced, because DRBD then marks the peer's disk as outdated.
+// Isolated reports whether a peer may have newer data without this node knowing. If the resource has a
+// fencing policy, isolation ends when the peer is fenced, because DRBD then marks the peer's disk as
+// outdated.
 func (d Device) Isolated() bool {
 	unknown := func(p Peer) bool {
 		return !p.Connected() && !p.Client && !slices.Contains([]string{"Outdated", "Inconsistent", "Diskless"}, p.Disk)
@@ -121,8 +122,8 @@ func (d Device) Isolated() bool {
 	return !slices.ContainsFunc(d.Peers, Peer.servesData) && (len(d.Peers) == 0 || slices.ContainsFunc(d.Peers, unknown))
 }
 
-// PeersNamed returns the peer with the host name of a node. If the names differ, it returns all
-// peers, because any of them could be that node.
+// PeersNamed returns the peer whose host name matches node. If none matches, it returns all peers,
+// because any of them could be that node.
 func (d Device) PeersNamed(node string) []Peer {
 	if i := slices.IndexFunc(d.Peers, func(p Peer) bool { return SameHost(p.Name, node) }); i >= 0 {
 		return d.Peers[i : i+1]
@@ -130,15 +131,15 @@ func (d Device) PeersNamed(node string) []Peer {
 	return d.Peers
 }
 
-// SameHost compares two host names without their domains.
+// SameHost reports whether two host names are equal, ignoring case and their domains.
 func SameHost(a, b string) bool {
 	a, _, _ = strings.Cut(a, ".")
 	b, _, _ = strings.Cut(b, ".")
 	return strings.EqualFold(a, b)
 }
 
-// CheckMigration returns why a VM on the device cannot be live-migrated to a node now.
-// An empty name stands for every peer.
+// CheckMigration returns an error if a VM on the device cannot currently be live-migrated to node. If
+// node is empty, every peer is checked.
 func (d Device) CheckMigration(node string) error {
 	refuse := func(reason, remedy string) error {
 		return fmt.Errorf("DRBD device %s (resource %s) %s; %s", d.Path, d.Resource, reason, remedy)
