@@ -1,4 +1,4 @@
-// Package dlm reads this node's lockspaces from dlm_tool.
+// Package dlm lists this node's DLM (distributed lock manager) lockspaces by running dlm_tool.
 package dlm
 
 import (
@@ -13,7 +13,7 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// Lockspace is one block of dlm_tool ls.
+// Lockspace is one entry in the output of dlm_tool ls.
 type Lockspace struct {
 	Name, ID      string
 	Members       []string // node IDs
@@ -29,7 +29,7 @@ func List(ctx context.Context, st cluster.Status) string {
 	defer cancel()
 	out, cmd := proc.Head(1<<20), exec.Command("dlm_tool", "ls")
 	cmd.Stdout = out
-	_ = proc.Run(ctx, cmd) // as in RHCS, a daemon that does not answer contributes nothing
+	_ = proc.Run(ctx, cmd) // as in RHCS, the output is empty if dlm_controld does not respond
 	return out.String()
 }
 
