@@ -17,14 +17,14 @@ import (
 )
 
 const (
-	workers     = 4                      // fewer than libvirtd's max_workers, which starts and stops need too
-	vmTimeout   = 20 * time.Second       // after which the check of a VM is abandoned
-	accessLimit = 5 * time.Second        // after which storage counts as hung
-	patience    = 100 * time.Millisecond // after which a VM that waits for storage lets another one be checked
+	workers     = 4                      // concurrent checks; below libvirtd's max_workers, to leave room for starts
+	vmTimeout   = 20 * time.Second       // time after which the check of a VM is abandoned
+	accessLimit = 5 * time.Second        // time after which storage counts as hung
+	patience    = 100 * time.Millisecond // wait for storage after which a check yields its slot to another VM
 )
 
-// Check examines the VMs of a request and returns within its timeout. System calls on
-// storage that hangs are left behind, so a daemon should call it in a child process.
+// Check examines the VMs of a request and returns within its timeout. It abandons system calls that are
+// blocked on hung storage, so a daemon should call it in a child process.
 func Check(ctx context.Context, n Node, req Request) Report {
 	ctx, cancel := context.WithTimeout(ctx, req.Timeout)
 	defer cancel()
@@ -51,14 +51,14 @@ type round struct {
 	Node
 	req     Request
 	survey  *storage.Survey
-	slots   chan struct{} // one for each VM that is being checked and does not wait for storage
-	answers sync.Map      // see cached
+	slots   chan struct{} // semaphore; holds a token for each running check that is not waiting for storage
+	answers sync.Map      // cached lookups; see cached
 
 	mu     sync.Mutex // guards report and every result
 	report Report
 }
 
-// result is what the check of a VM has found so far.
+// result holds the problems and probe targets that the check of a VM has found so far.
 type result struct {
 	problems Problems
 	uses     []Target
@@ -71,10 +71,11 @@ type vmCheck struct {
 	svc      conf.Service
 	slot     *atomic.Bool // set while the check holds one of the round's slots
 	document *domxml.Document
-	domain   *domxml.Domain // that of document
+	domain   *domxml.Domain // points into document
 	libvirt  Libvirt
-	subject  string // of the step that runs
-	// targetsOnly suppresses problems: a start needs neither an optional disk nor the XML of the running VM.
+	subject  string // Problem.Check for the current step
+	// targetsOnly makes the check record probe targets but no problems. It is set for an optional disk
+	// and for the XML of the running VM, because a start needs neither.
 	targetsOnly bool
 }
 
@@ -92,7 +93,8 @@ func (c *vmCheck) freeSlot() {
 	}
 }
 
-// onStorage runs a function that may wait for storage, without delaying the other VMs.
+// onStorage runs access, which may block on storage. If that takes longer than patience, the check
+// releases its slot until access returns, so that other VMs are not delayed.
 func (c *vmCheck) onStorage(ctx context.Context, access func()) {
 	freed := make(chan struct{})
 	timer := time.AfterFunc(patience, func() { c.freeSlot(); close(freed) })
@@ -157,7 +159,7 @@ func (c *vmCheck) connect(ctx context.Context) bool {
 		return false
 	}
 	t := libvirtTarget(c.svc.VM)
-	if t.Need.Name != "" { // the default one is among the HostTargets
+	if t.Need.Name != "" { // HostTargets already includes the default libvirtd
 		c.use(t)
 	}
 	if slices.Contains(c.req.Hung, t.Need) {
@@ -175,7 +177,7 @@ func (c *vmCheck) connect(ctx context.Context) bool {
 	return true
 }
 
-// definitionResponds reports whether the VM's XML file can be looked for without hanging.
+// definitionResponds reports whether the storage that may hold the VM's XML file responds.
 func (c *vmCheck) definitionResponds(ctx context.Context) bool {
 	for _, path := range append(filepath.SplitList(c.svc.VM.Path), c.svc.VM.XMLFile) {
 		if c.req.Live == "" && filepath.IsAbs(path) && c.isOutage(c.stat(ctx, path)) {
@@ -217,10 +219,11 @@ func need(kind, name string) cluster.Need {
 	return cluster.Need{Kind: cluster.NeedKind(kind), Name: name}
 }
 
-// quotedKinds have names that can be ordinary words.
+// quotedKinds are the kinds of needs whose names are quoted in messages, because they can be ordinary
+// words.
 var quotedKinds = []cluster.NeedKind{"storage pool", "volume", "network", "network filter", "machine type"}
 
-// describe names a need whose kind is a noun.
+// describe formats a need for a message, as its kind followed by its name. The kind must be a noun.
 func describe(n cluster.Need) string {
 	if slices.Contains(quotedKinds, n.Kind) {
 		return fmt.Sprintf("%s %q", n.Kind, n.Name)
@@ -252,22 +255,22 @@ func (c *vmCheck) use(targets ...Target) {
 	}
 }
 
-// isOutage records an error that is the outage of a storage target, and reports whether it is one.
+// isOutage reports whether err is a *storage.Outage, and if so records it as a problem.
 func (c *vmCheck) isOutage(err error) bool {
 	outage, ok := errors.AsType[*storage.Outage](err)
 	if ok {
-		c.use(outage.Target) // so that its end is noticed
+		c.use(outage.Target) // keep probing, so that the recovery is noticed
 		c.note(storageProblem(outage.Target, outage))
 	}
 	return ok
 }
 
-// require turns the error of a lookup into a problem, and reports whether there was none.
+// require records the error of a lookup as a problem with the need n. It reports whether err is nil.
 func (c *vmCheck) require(err error, n cluster.Need, command string) bool {
 	return c.requireAs(cluster.Blocker, err, n, command)
 }
 
-// requireAs is require for a need whose absence has another severity.
+// requireAs is like require, but gives an unmet need the severity s instead of Blocker.
 func (c *vmCheck) requireAs(s cluster.Severity, err error, n cluster.Need, command string) bool {
 	if unmet, ok := errors.AsType[Unmet](err); ok {
 		c.add(n, s, command, "%s %s", describe(n), unmet)
@@ -277,7 +280,8 @@ func (c *vmCheck) requireAs(s cluster.Severity, err error, n cluster.Need, comma
 	return err == nil
 }
 
-// cached asks each question once per round and libvirtd: VMs share most requirements.
+// cached calls ask once per round for each combination of libvirtd, question and about, and returns the
+// stored result afterwards. VMs share most of their requirements.
 func cached[K comparable, T any](c *vmCheck, question string, about K, ask func() (T, error)) (T, error) {
 	once, _ := c.answers.LoadOrStore([...]any{c.svc.VM.HypervisorURI, question, about}, sync.OnceValues(ask))
 	return once.(func() (T, error))()

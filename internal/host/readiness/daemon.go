@@ -5,9 +5,9 @@ import (
 	"path/filepath"
 )
 
-// RestartLibvirt returns the command that restarts the daemon with libvirt's QEMU driver. RHEL
-// installs both libvirtd and the modular virtqemud, and starting one stops the other.
-// libvirt-sock does not tell them apart, because virtproxyd listens on it for virtqemud.
+// RestartLibvirt returns the command that restarts the daemon that hosts libvirt's QEMU driver. RHEL
+// installs both libvirtd and the modular virtqemud, and starting one stops the other. The socket
+// libvirt-sock does not show which one runs, because virtproxyd listens on it for virtqemud.
 func RestartLibvirt(root string) string {
 	exists := func(path string) bool {
 		_, err := os.Lstat(filepath.Join(root, path))
@@ -20,8 +20,8 @@ func RestartLibvirt(root string) string {
 	return "systemctl restart libvirtd"
 }
 
-// HostUUIDCommand gives a node a host UUID of its own. It chooses the daemon itself, because it
-// is advice for any node.
+// HostUUIDCommand is a shell command that gives a node a unique host UUID. The command detects the
+// libvirt daemon when it runs, because it may be suggested for any node.
 const HostUUIDCommand = `d=libvirtd; [ ! -S /run/libvirt/virtqemud-sock ] || d=virtqemud; ` +
 	`echo "host_uuid = \"$(cat /proc/sys/kernel/random/uuid)\"" >>/etc/libvirt/$d.conf; systemctl restart $d` +
 	" # remove an existing host_uuid line first"

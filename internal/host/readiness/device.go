@@ -54,7 +54,7 @@ func (c *vmCheck) hostDevice(ctx context.Context, h domxml.HostDevice) {
 	}
 }
 
-// hostDeviceType reports the types that neither hostDevice nor a rule checks.
+// hostDeviceType reports a <hostdev> as not checked if neither hostDevice nor a rule handles its type.
 func (c *vmCheck) hostDeviceType(ctx context.Context, v domxml.Value) {
 	if !slices.Contains([]string{"pci", "mdev", "scsi_host", "scsi", "usb", "storage", "misc"}, v.Text) {
 		c.notChecked(ctx, v)
@@ -67,7 +67,7 @@ func (c *vmCheck) iscsiDevice(ctx context.Context, v domxml.Value) {
 	c.image(ctx, domxml.Disk{Type: "network", Source: source}, role{"disk", cluster.Blocker})
 }
 
-// nvmeDisk checks a disk that QEMU drives through its PCI address.
+// nvmeDisk checks an NVMe disk that QEMU accesses directly by its PCI address.
 func (c *vmCheck) nvmeDisk(ctx context.Context, v domxml.Value) {
 	at := func(key string) string { return v.Attr("address", key) }
 	c.pciDevice(ctx, domxml.Address{Domain: at("domain"), Bus: at("bus"), Slot: at("slot"), Function: at("function")}, false)
@@ -76,7 +76,7 @@ func (c *vmCheck) nvmeDisk(ctx context.Context, v domxml.Value) {
 	}
 }
 
-// pciDevice requires a device for passthrough. Only a failover NIC or a device with a
+// pciDevice checks that a PCI device is available for passthrough. Only a failover NIC or a device with a
 // VFIO variant driver is migratable.
 func (c *vmCheck) pciDevice(ctx context.Context, a domxml.Address, migratable bool) {
 	id := fmt.Sprintf("%04x:%02x:%02x.%x", number(a.Domain), number(a.Bus), number(a.Slot), number(a.Function))
@@ -89,13 +89,13 @@ func (c *vmCheck) pciDevice(ctx context.Context, a domxml.Address, migratable bo
 	}
 }
 
-// number reads a decimal, octal or hexadecimal attribute; an absent one is 0.
+// number parses a decimal, octal or hexadecimal attribute. It returns 0 for a missing attribute.
 func number(s string) uint64 {
 	n, _ := strconv.ParseUint(s, 0, 64)
 	return n
 }
 
-// attribute reads a file of sysfs; an absent one is empty.
+// attribute returns the trimmed content of a file in sysfs or procfs, or "" if the file is missing.
 func attribute(file string) string {
 	b, _ := os.ReadFile(file)
 	return strings.TrimSpace(string(b))

@@ -8,11 +8,12 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// instance examines the domain that has the VM's name on this node. If it is another VM,
-// libvirt refuses the definition. That happens when a VM was created separately on each node.
+// instance examines the libvirt domain that has the VM's name on this node. If that domain has a
+// different UUID, libvirt refuses the VM's definition. That happens when a VM was created separately on
+// each node.
 func (c *vmCheck) instance(ctx context.Context) {
 	if c.hangs() {
-		return // libvirtd may hold the domain's lock, and each question would occupy one of its workers
+		return // libvirtd may hold the domain's lock, and each call would block one of its workers
 	}
 	name := need("VM", c.svc.Name)
 	uuid, active, err := c.libvirt.Domain(ctx, c.svc.Name)
@@ -49,7 +50,8 @@ func (c *vmCheck) liveDocument(ctx context.Context) (live *domxml.Document, know
 	return live, err == nil
 }
 
-// running adds what a running VM uses beyond its definition, and the job that would prevent its migration.
+// running records the probe targets that a running VM uses in addition to those in its definition. It
+// also reports a libvirt job that would prevent a migration.
 func (c *vmCheck) running(ctx context.Context) {
 	document, _ := c.liveDocument(ctx)
 	if document == nil {

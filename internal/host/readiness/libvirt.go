@@ -6,8 +6,8 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// Unmet is the error for a requirement that is known not to be met. It completes a
-// sentence about the object. Every other error means that the answer is unknown.
+// Unmet is the error for a requirement that is known not to be met. Its text completes a sentence whose
+// subject is the required object. Every other error means that the result is unknown.
 type Unmet string
 
 func (u Unmet) Error() string { return string(u) }
@@ -24,14 +24,16 @@ type Libvirt interface {
 	HostUUID(ctx context.Context) (string, error)
 	// Ping makes the cheapest call that libvirtd answers.
 	Ping(ctx context.Context) error
-	// Definition returns the XML for the VM's next start, or that with which it runs.
+	// Definition returns the XML for the VM's next start or, if live is set, the XML of the running VM.
 	Definition(ctx context.Context, vm string, live bool) (string, error)
-	// Domain returns an empty UUID if no domain has the name.
+	// Domain returns the UUID and state of a domain. The UUID is empty if no domain has the name.
 	Domain(ctx context.Context, vm string) (uuid string, active bool, err error)
-	// Job describes the job that prevents a migration, with the remedy. It is empty if there is none.
+	// Job describes the libvirt job that prevents a migration, and the remedy. It returns "" if there is
+	// none.
 	Job(ctx context.Context, vm string) (string, error)
 	Pool(ctx context.Context, name string) (Object, error)
-	// VolumePath refreshes the pool if refresh is set and the volume is unknown.
+	// VolumePath returns the path of a volume. If refresh is set and the volume is unknown, it refreshes
+	// the pool.
 	VolumePath(ctx context.Context, pool, volume string, refresh bool) (string, error)
 	Network(ctx context.Context, name string) (Object, error)
 	// Filter returns the XML of a network filter.

@@ -14,7 +14,8 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// networks checks what the VM's interfaces and its graphical console connect to.
+// networks checks the networks, host interfaces and addresses that the VM's NICs and graphical console
+// use.
 func (c *vmCheck) networks(ctx context.Context) {
 	for _, n := range c.domain.Interfaces {
 		switch {
@@ -36,7 +37,7 @@ func (c *vmCheck) networks(ctx context.Context) {
 	}
 }
 
-// interfaceDevice checks the host device of the interface types other than direct.
+// interfaceDevice checks the host device of a vdpa or user interface. networks handles the type direct.
 func (c *vmCheck) interfaceDevice(ctx context.Context, v domxml.Value) {
 	switch v.Attr("..", "type") {
 	case "vdpa":
@@ -46,7 +47,8 @@ func (c *vmCheck) interfaceDevice(ctx context.Context, v domxml.Value) {
 	}
 }
 
-// existingTap requires a tap device that libvirt does not create. It has no carrier until the VM runs.
+// existingTap checks that a tap device exists if libvirt does not create it. The carrier is not checked,
+// because the device has none until the VM runs.
 func (c *vmCheck) existingTap(_ context.Context, v domxml.Value) {
 	if name := v.Attr(".", "dev"); v.Text == "no" {
 		links, err := cached(c, "interfaces", "", readLinks)
@@ -56,7 +58,8 @@ func (c *vmCheck) existingTap(_ context.Context, v domxml.Value) {
 	}
 }
 
-// listenAddress requires that the node has an address, and returns it. It is zero for a host name.
+// listenAddress checks that host is one of this node's IP addresses, and returns the parsed address. It
+// returns the zero Addr if host is a name.
 func (c *vmCheck) listenAddress(kind, host string) netip.Addr {
 	ip, err := netip.ParseAddr(host)
 	if err == nil {
@@ -79,7 +82,8 @@ func bindable(ip netip.Addr) error {
 	return conn.Close()
 }
 
-// network also requires the bridge: a network in bridge mode is active without it.
+// network checks that a libvirt network is active, and that its bridge or interface exists. libvirt shows
+// a network in bridge mode as active even if the bridge is missing.
 func (c *vmCheck) network(ctx context.Context, name string) {
 	var def struct {
 		Bridge struct {
@@ -115,7 +119,7 @@ func (c *vmCheck) link(kind, name string) {
 	}
 }
 
-// filters requires network filters and the filters that they refer to.
+// filters checks that the given network filters exist, and recursively the filters that they refer to.
 func (c *vmCheck) filters(ctx context.Context, refs []domxml.FilterRef, seen map[string]bool) {
 	for _, ref := range refs {
 		if seen[ref.Name] {

@@ -63,14 +63,16 @@ func (c *vmCheck) platform(ctx context.Context) {
 	}
 }
 
-// supported requires that QEMU offers a type of device. Distributions build or package some separately.
+// supported checks that QEMU offers a type of device. Distributions omit some types or package them
+// separately.
 func (c *vmCheck) supported(kind, name string, offered []string) {
 	if name != "" && name != "none" && len(offered) > 0 && !slices.Contains(offered, name) {
 		c.add(need(kind, name), cluster.Blocker, "virsh domcapabilities", "the installed QEMU does not support the %s %s", kind, name)
 	}
 }
 
-// customCPU compares a named CPU model with the host in the cases where a start does.
+// customCPU compares a named CPU model with the host's CPU, but only if libvirt would do so at the VM's
+// start.
 func (c *vmCheck) customCPU(ctx context.Context, p Platform, models []cpuModel) error {
 	want := c.domain.CPU
 	known := slices.ContainsFunc(models, func(m cpuModel) bool { return m.Name == want.Model })

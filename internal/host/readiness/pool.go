@@ -14,8 +14,8 @@ import (
 // directoryPools are the types of pools whose volumes are the files in one directory.
 var directoryPools = []string{"dir", "fs", "netfs", "vstorage"}
 
-// volume returns the path of a disk's volume, or the empty string after a problem. libvirtd is
-// asked to refresh a pool only if a probe has just shown that the pool's storage responds.
+// volume returns the path of a disk's volume, or "" after a problem. It asks libvirtd to refresh a pool
+// only if a probe has just shown that the pool's storage responds.
 func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 	pool, name := d.Source.Pool, d.Source.Volume
 	if r.missing == "" {
@@ -26,7 +26,7 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 	o, _ := cached(c, "storage pool", pool, func() (Object, error) { return c.libvirt.Pool(ctx, pool) })
 	def := domxml.ParsePool(o.XML)
 	if storage.Bypasses(c.Root, def) {
-		if c.req.Live != "" { // a start by cmand would have left the device path there
+		if c.req.Live != "" { // cmand would have replaced the volume with its device path at the start
 			c.add(need("volume", pool+"/"+name), cluster.MigrationBlocker, "clusvcadm -R "+quote(c.svc.FullName()),
 				"the VM was started outside the cluster, so it needs the logical pool %q, which would lock all its volumes; restart the VM", pool)
 		}
@@ -55,8 +55,8 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 	return path
 }
 
-// RelocationBlocker marks a problem of a running VM that could not start on another node after a
-// stop. It is not replicated.
+// RelocationBlocker is the severity of a problem that would prevent a running VM from starting on another
+// node after it has stopped. Such problems are not replicated to other nodes.
 const RelocationBlocker cluster.Severity = "relocation"
 
 // releasable reports locks that this node would keep after it has stopped the running VM.
@@ -67,7 +67,8 @@ func (c *vmCheck) releasable(ctx context.Context, live domxml.Domain) {
 	}
 }
 
-// directoryResponds probes the storage of a pool's directory, with the disk's own file if that exists.
+// directoryResponds reports whether the storage of a pool's directory responds. It probes the disk's own
+// file if that exists.
 func (c *vmCheck) directoryResponds(ctx context.Context, dir string, d domxml.Disk) bool {
 	var l storage.Location
 	c.onStorage(ctx, func() {
@@ -80,7 +81,8 @@ func (c *vmCheck) directoryResponds(ctx context.Context, dir string, d domxml.Di
 	return !c.isOutage(l.Err)
 }
 
-// active requires a running pool or network. prefix is that of its virsh commands.
+// active checks that a storage pool or network is active. prefix is the prefix of its virsh commands:
+// "pool" or "net".
 func (c *vmCheck) active(ctx context.Context, kind, prefix, name string, lookup func(context.Context, string) (Object, error)) (Object, bool) {
 	o, err := cached(c, kind, name, func() (Object, error) { return lookup(ctx, name) })
 	autostart := fmt.Sprintf("virsh %s-autostart %s", prefix, quote(name))

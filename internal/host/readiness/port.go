@@ -14,7 +14,8 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// consolePort checks a fixed VNC or SPICE port. libvirt reserves those regardless of the address.
+// consolePort checks a fixed VNC or SPICE port. libvirt reserves such ports regardless of the listen
+// address.
 func (c *vmCheck) consolePort(ctx context.Context, v domxml.Value) {
 	automatic := v.Attr(".", "autoport") == "yes" && !strings.HasSuffix(v.Place, "@websocket")
 	onSocket := v.Attr(".", "socket") != "" || slices.Contains([]string{"socket", "none"}, v.Attr("listen", "type"))
@@ -29,7 +30,8 @@ func (c *vmCheck) characterPort(ctx context.Context, v domxml.Value) {
 	case protocol != "tcp" && protocol != "udp":
 	case v.Attr(".", "mode") == "bind":
 		c.port(ctx, v, protocol, host, v.Text)
-	case protocol == "tcp" && v.Attr("reconnect", "enabled") != "yes": // a trial connection could take the peer's only one
+	case protocol == "tcp" && v.Attr("reconnect", "enabled") != "yes":
+		// Do not connect as a test, because the server may accept only one connection.
 		v.Text = "the TCP server " + host + ":" + v.Text
 		c.notChecked(ctx, v)
 	}
@@ -41,14 +43,16 @@ func (c *vmCheck) interfacePort(ctx context.Context, v domxml.Value) {
 	}
 }
 
-// forwardedPorts checks a range of passt, which starts if it can bind any port of it.
+// forwardedPorts checks a port range that passt forwards, if it consists of one port. passt starts as
+// long as it can bind any port of a range.
 func (c *vmCheck) forwardedPorts(ctx context.Context, v domxml.Value) {
 	if v.Attr(".", "exclude") != "yes" && cmp.Or(v.Attr(".", "end"), v.Text) == v.Text {
 		c.port(ctx, v, v.Attr("..", "proto"), v.Attr("..", "address"), v.Text)
 	}
 }
 
-// port requires that no other process listens on a port. It binds nothing, which could make a start fail.
+// port checks that no other process listens on a port. It does not bind the port, because that could make
+// a concurrent start fail.
 func (c *vmCheck) port(ctx context.Context, v domxml.Value, protocol, host, service string) {
 	address := c.listenAddress("listen address", host)
 	port, err := strconv.ParseUint(service, 10, 16)
@@ -60,14 +64,16 @@ func (c *vmCheck) port(ctx context.Context, v domxml.Value, protocol, host, serv
 		return l.Port() == uint16(port) && (anywhere || l.Addr() == address)
 	}
 	earlier, _ := cached(c, "listeners", protocol, func() ([]netip.AddrPort, error) { return listeners(c.Root, protocol), nil })
-	// The second look excludes the VM's own QEMU if that has ended since the first.
+	// The listeners are read again because the cached list may include the VM's own QEMU, which may have
+	// exited since.
 	if slices.ContainsFunc(earlier, conflicts) && !c.holds(ctx, v) && slices.ContainsFunc(listeners(c.Root, protocol), conflicts) {
 		n := need(strings.ToUpper(protocol)+" port", service)
 		c.add(n, cluster.Blocker, "ss -lnp --"+protocol+" sport = "+service, "%s is in use", describe(n))
 	}
 }
 
-// holds reports whether the VM may be running on this node with the same value.
+// holds reports whether the VM may be running on this node with the same value v, in which case its own
+// QEMU uses the port.
 func (c *vmCheck) holds(ctx context.Context, v domxml.Value) bool {
 	live, known := c.liveDocument(ctx)
 	if live == nil {
@@ -87,7 +93,7 @@ func listeners(root, protocol string) (bound []netip.AddrPort) {
 		}
 		digits, portDigits, _ := strings.Cut(f[1], ":")
 		ip, _ := hex.DecodeString(digits)
-		for i := 0; i+4 <= len(ip); i += 4 { // the kernel prints words in its own byte order
+		for i := 0; i+4 <= len(ip); i += 4 { // the kernel prints 32-bit words in host byte order
 			binary.NativeEndian.PutUint32(ip[i:], binary.BigEndian.Uint32(ip[i:]))
 		}
 		port, err := strconv.ParseUint(portDigits, 16, 16)

@@ -29,12 +29,13 @@ func HostTargets(dirs ...string) []Target {
 	return []Target{libvirtTarget(&conf.VM{}), SystemDisk(dirs...)}
 }
 
-// SystemDisk returns the second of the HostTargets.
+// SystemDisk returns the target for the file systems that hold dirs and the systemDirectories.
 func SystemDisk(dirs ...string) Target {
 	return Target{Need: cluster.Need{Kind: cluster.NeedSystemDisk}, Path: strings.Join(slices.Concat(dirs, systemDirectories), "\n")}
 }
 
-// libvirtTarget returns the VM's libvirtd. The default one has no name.
+// libvirtTarget returns the target for the VM's libvirtd. The need of the default libvirtd has an empty
+// name.
 func libvirtTarget(vm *conf.VM) Target {
 	uri, _ := vm.ConnectURI("")
 	if uri == conf.DefaultURI {
@@ -43,7 +44,7 @@ func libvirtTarget(vm *conf.VM) Target {
 	return Target{Need: cluster.Need{Kind: cluster.NeedLibvirt, Name: uri}}
 }
 
-// Probe examines one target cheaply, and returns nil if it works. It hangs if the target does.
+// Probe examines one target cheaply, and returns nil if it works. Probe blocks if the target hangs.
 func Probe(ctx context.Context, n Node, t Target) *Problem {
 	switch t.Need.Kind {
 	case cluster.NeedLibvirt:
@@ -77,7 +78,8 @@ func libvirtProblem(root string, t Target, err error) *Problem {
 	return nil
 }
 
-// storageProblem converts the result of a probe. An outage names its own target.
+// storageProblem converts the error of a storage probe to a Problem, or returns nil. For an *Outage it
+// uses the outage's target instead of t.
 func storageProblem(t Target, err error) *Problem {
 	if outage, ok := errors.AsType[*storage.Outage](err); ok {
 		command := "dmesg | tail"
@@ -100,12 +102,13 @@ func storageProblem(t Target, err error) *Problem {
 	return nil
 }
 
-// minFree is the free space, in bytes, below which a file system counts as full. Some never reach zero.
+// minFree is the free space, in bytes, below which a file system counts as full. Some file systems never
+// report zero free space.
 const minFree = 256 << 10
 
-// probeSystemDisk asks the kernel whether it would accept writes, and writes nothing.
+// probeSystemDisk checks that the target's directories are writable and not full. It writes nothing.
 func probeSystemDisk(root string, t Target) *Problem {
-	table, _ := mounts.Active(root) // access(2) finds most faults without it
+	table, _ := mounts.Active(root) // access(2) finds most faults even without the table
 	for dir := range strings.SplitSeq(t.Path, "\n") {
 		var space unix.Statfs_t
 		err := errors.Join(unix.Access(root+dir, unix.W_OK), unix.Statfs(root+dir, &space))

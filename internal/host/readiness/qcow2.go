@@ -18,8 +18,8 @@ const (
 	extDataFile      = 0x44415441
 )
 
-// ReadQcow2 bypasses the page cache where it can: another node writes to the image, and
-// a cached header would be stale when the VM starts here.
+// ReadQcow2 reads the header of an image. It bypasses the page cache if possible, because another node
+// writes to the image, and a cached header would be stale when the VM starts on this node.
 func ReadQcow2(path string) (Qcow2, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECT, 0)
 	if errors.Is(err, unix.EINVAL) {
@@ -35,13 +35,13 @@ func ReadQcow2(path string) (Qcow2, error) {
 	}
 	defer unix.Munmap(aligned)
 	n, err := f.Read(aligned)
-	if _, failed := errors.AsType[*os.PathError](err); failed { // unlike the end of an empty file
+	if _, failed := errors.AsType[*os.PathError](err); failed { // io.EOF from an empty file is not a read error
 		return Qcow2{}, err
 	}
 	return parseQcow2(aligned[:n])
 }
 
-// parseQcow2 follows docs/interop/qcow2 of QEMU.
+// parseQcow2 parses a header as specified in QEMU's docs/interop/qcow2.
 func parseQcow2(b []byte) (Qcow2, error) {
 	if len(b) < 104 || string(b[:4]) != "QFI\xfb" {
 		return Qcow2{}, Unmet("is not in qcow2 format")

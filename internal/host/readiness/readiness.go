@@ -17,15 +17,15 @@ import (
 type Problem struct {
 	Need     cluster.Need // zero if the check of the VM did not finish
 	Severity cluster.Severity
-	Check    string // the subject, as in the findings of cmand doctor
+	Check    string // the name of the check, as in the findings of cmand doctor
 	Text     string // names the object, but neither the VM nor the node
-	Command  string `json:",omitempty"` // fixes the problem or shows more
+	Command  string `json:",omitempty"` // shell command that fixes or diagnoses the problem
 }
 
-// Problems are the result for one VM. None means that the VM is ready.
+// Problems is the result for one VM. An empty list means that the VM is ready.
 type Problems []Problem
 
-// maxSummary limits a summary, which every node keeps in memory, in bytes.
+// maxSummary is the maximum length of a summary in bytes. Every node keeps the summaries in memory.
 const maxSummary = 400
 
 // Summary joins the texts of the problems of the given severities.
@@ -43,12 +43,13 @@ func (ps Problems) Summary(of ...cluster.Severity) string {
 	return text
 }
 
-// Request says what to check.
+// Request specifies what to check.
 type Request struct {
 	VMs []conf.Service
 	// MigrateTo names, by service, the nodes to which this node might migrate the VM.
 	MigrateTo map[string][]string
-	// Live is the definition with which the only VM runs. It replaces that of the next start.
+	// Live is the XML of a running VM, which must be the only entry in VMs. If set, it is checked instead
+	// of the definition for the next start.
 	Live string
 	// Pinned names the services that only one node may run. Their disks need not be shared.
 	Pinned []string `json:",omitempty"`
@@ -67,15 +68,15 @@ func Pinned(c *conf.Config) (services []string) {
 	return services
 }
 
-// Report is one node's answer.
+// Report is the result of Check on one node.
 type Report struct {
-	HostUUID string              `json:",omitempty"` // libvirt's; empty if unknown
+	HostUUID string              `json:",omitempty"` // libvirt's host UUID; empty if unknown
 	Problems map[string]Problems `json:",omitempty"` // by service; ready VMs are left out
-	Uses     map[string][]Target `json:",omitempty"` // by service, what must be probed continuously
+	Uses     map[string][]Target `json:",omitempty"` // by service; the targets to probe continuously
 	Hooks    bool                `json:",omitempty"` // libvirt has QEMU hook scripts
 }
 
-// Node is what the check may use of the local node.
+// Node gives the check access to the local node.
 type Node struct {
 	Root string // prefix of all paths; empty except in tests
 	// Definition returns the XML from which the cluster would start the VM. If it is
@@ -87,7 +88,7 @@ type Node struct {
 	Login func(ctx context.Context, svc conf.Service, node string) error
 }
 
-// quote makes a name one word of a suggested shell command.
+// quote quotes a name as a single argument of a suggested shell command.
 func quote(s string) string { return cluster.ShellWord(s) }
 
 // MigrationProblem returns why a VM cannot be live-migrated between the nodes of two

@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// rule checks one kind of reference from a definition to the host.
+// rule checks one kind of host resource that a VM definition can refer to.
 type rule struct {
 	subject string // as in Problem.Check
 	check   func(c *vmCheck, ctx context.Context, v domxml.Value)
@@ -118,8 +118,8 @@ var rules = map[string]rule{
 	"memory/source/pagesize":     {"devices", (*vmCheck).devicePages},
 }
 
-// needsNoRule matches the kinds of values that can look like a path, but that another step
-// checks or that do not refer to the host.
+// needsNoRule matches the kinds of values that can look like a path but need no rule, because another
+// step checks them or because they do not refer to the host.
 var needsNoRule = regexp.MustCompile(`^(name|title|description|emulator|resource/partition|os/(cmdline|init.*|root)|bootloader_args|` +
 	`(sysinfo|seclabel)\b.*|.*/seclabel\b.*|char@tty|char/(target@name|source@channel)|filesystem/(source|target)@dir|graphics@passwd|` +
 	`disk/(source@(file|dev|dir|name|query|volume)|source/cookies/.*|mirror\b.*|serial|vendor|product))$`)
@@ -129,17 +129,18 @@ var (
 	imageLayer      = regexp.MustCompile(`^(disk|os/nvram)(/backingStore|/source/dataStore)*/source`)
 )
 
-// kindOf gives one name to the places that have the same syntax.
+// kindOf returns the key in rules for the location of a value in the XML. Locations with the same syntax,
+// such as the sources of all character devices, get the same key.
 func kindOf(place string) string {
 	place = strings.TrimPrefix(place, "devices/")
 	if !strings.Contains(place, "/source") && !strings.Contains(place, "/log@") && !strings.Contains(place, "/target@") && !strings.HasSuffix(place, "@tty") {
-		return place // most are, and patterns are slow
+		return place // fast path for most values, because regular expressions are slow
 	}
 	return imageLayer.ReplaceAllString(characterDevice.ReplaceAllString(place, "char$2"), "disk/source")
 }
 
-// references applies the rules to every value of the definition. What looks like a reference
-// to the host and has no rule is reported as not checked.
+// references applies the rules to every value in the definition. A value that looks like a host path and
+// has no rule is reported as not checked.
 func (c *vmCheck) references(ctx context.Context) {
 	values, foreign := c.document.Values()
 	for _, v := range values {
@@ -153,7 +154,7 @@ func (c *vmCheck) references(ctx context.Context) {
 		}
 	}
 	c.subject = "devices"
-	for _, place := range foreign { // their values can be secrets
+	for _, place := range foreign { // report only the location, because the values can be secrets
 		c.add(need("element", place), cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), "<%s> is not checked; make sure that every node has what it refers to", place)
 	}
 }
@@ -163,7 +164,7 @@ func (c *vmCheck) notChecked(_ context.Context, v domxml.Value) {
 	c.add(n, cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), "%s is not checked; make sure that every node has it", n.Name)
 }
 
-// exists is the rule for a file that QEMU opens.
+// exists returns the rule for a file that QEMU opens, and that must therefore exist.
 func exists(subject, kind string) rule {
 	return rule{subject, func(c *vmCheck, ctx context.Context, v domxml.Value) {
 		if filepath.IsAbs(v.Text) {
@@ -174,17 +175,17 @@ func exists(subject, kind string) rule {
 	}}
 }
 
-// fixed is the rule for a value that makes the VM need one particular file.
+// fixed returns the rule for a value whose presence makes the VM need the file at path.
 func fixed(kind, path string) rule {
 	return rule{"devices", func(c *vmCheck, ctx context.Context, _ domxml.Value) { c.file(ctx, kind, path) }}
 }
 
-// created is the rule for a file that libvirt or QEMU creates.
+// created returns the rule for a file that libvirt or QEMU creates. Only its directory must exist.
 func created(kind string) rule {
 	return rule{"devices", func(c *vmCheck, ctx context.Context, v domxml.Value) { c.directory(ctx, kind, v.Text) }}
 }
 
-// programFor is the rule for a value that makes libvirt run programs.
+// programFor returns the rule for a setting that makes libvirt run the given programs if it equals value.
 func programFor(value string, programs ...string) rule {
 	return rule{"devices", func(c *vmCheck, ctx context.Context, v domxml.Value) {
 		for _, program := range programs {
@@ -198,7 +199,7 @@ func programFor(value string, programs ...string) rule {
 // privateDirectory matches the directories that libvirt creates for each run of a domain.
 var privateDirectory = regexp.MustCompile(`^(/var/lib|/run|/var/run)/libvirt/qemu/(domain-|channel/)`)
 
-// directory requires the directory in which a file will be created.
+// directory checks that the directory in which file will be created exists.
 func (c *vmCheck) directory(ctx context.Context, kind, file string) {
 	if filepath.IsAbs(file) && !privateDirectory.MatchString(file) {
 		dir := filepath.Dir(file)
@@ -206,7 +207,7 @@ func (c *vmCheck) directory(ctx context.Context, kind, file string) {
 	}
 }
 
-// packages name the package of a program if that differs from the program's name.
+// packages maps a program to its package, where the two names differ.
 var packages = map[string]string{"swtpm": "swtpm-tools", "swtpm_setup": "swtpm-tools"}
 
 func (c *vmCheck) program(ctx context.Context, name string) bool {
@@ -224,7 +225,8 @@ func (c *vmCheck) variableStore(ctx context.Context, v domxml.Value) {
 	c.directory(ctx, "UEFI variable", v.Text)
 }
 
-// variableTemplate requires the template if libvirt would have to create the variable store, as it does in a migration.
+// variableTemplate checks that the UEFI variable template exists if libvirt would have to create the
+// variable store, as it does in a migration.
 func (c *vmCheck) variableTemplate(ctx context.Context, v domxml.Value) {
 	nvram := c.domain.OS.NVRAM
 	store := cmp.Or(strings.TrimSpace(nvram.File), nvram.Source.File)
@@ -238,12 +240,12 @@ func (c *vmCheck) variableTemplate(ctx context.Context, v domxml.Value) {
 
 func (c *vmCheck) characterPath(ctx context.Context, v domxml.Value) {
 	switch v.Attr("..", "type") {
-	case "", "pty": // the path is that of the last run
+	case "", "pty": // the path is left over from the last run
 	case "dev":
 		c.file(ctx, "character device", v.Text)
 	case "file":
 		c.directory(ctx, "log", v.Text)
-	case "pipe": // QEMU takes either one pipe or a pair
+	case "pipe": // QEMU accepts either one pipe or a pair named .in and .out
 		if c.stat(ctx, v.Text+".in") != nil {
 			c.file(ctx, "pipe", v.Text)
 		}
@@ -264,7 +266,8 @@ func (c *vmCheck) socket(ctx context.Context, v domxml.Value) {
 	}
 }
 
-// audioDevice requires an OSS device. ALSA has names instead of paths.
+// audioDevice checks that an OSS device exists. ALSA devices have names instead of paths, and are
+// skipped.
 func (c *vmCheck) audioDevice(ctx context.Context, v domxml.Value) {
 	if filepath.IsAbs(v.Text) {
 		c.file(ctx, "audio device", v.Text)

@@ -37,13 +37,14 @@ func (c *vmCheck) storage(ctx context.Context) {
 	}
 }
 
-// role says what an image is to the VM.
+// role describes how the VM uses an image.
 type role struct {
 	kind    string
-	missing cluster.Severity // if the image does not exist; empty: the VM does without it
+	missing cluster.Severity // severity if the image does not exist; empty if the image is optional
 }
 
-// severityOf returns the effect of a missing object that has a startupPolicy.
+// severityOf returns the severity of a missing object with the given startupPolicy, or "" if it is
+// optional.
 func severityOf(policy string) cluster.Severity {
 	switch policy {
 	case "optional":
@@ -54,7 +55,8 @@ func severityOf(policy string) cluster.Severity {
 	return cluster.Blocker
 }
 
-// file requires a path unless it is empty, and reports whether it exists.
+// file reports whether path exists, and records a problem if it does not. For an empty path it returns
+// false and records nothing.
 func (c *vmCheck) file(ctx context.Context, kind, path string) bool {
 	return path != "" && c.require(c.stat(ctx, path), need(kind, path), "ls -lL "+quote(path))
 }
@@ -65,7 +67,8 @@ func (c *vmCheck) stat(ctx context.Context, path string) (err error) {
 	return lookupError(err)
 }
 
-// lookupError turns the definite answers of a file system into Unmet.
+// lookupError converts a file system error to Unmet if it proves that the file is unusable. It returns
+// other errors unchanged.
 func lookupError(err error) error {
 	errno, ok := errors.AsType[unix.Errno](err)
 	switch {
@@ -98,7 +101,8 @@ func (c *vmCheck) disk(ctx context.Context, d domxml.Disk, r role) {
 	}
 }
 
-// likeDisk returns an image that is written whenever its disk is.
+// likeDisk returns image with the access settings of disk d, so that the image counts as writable if d
+// is.
 func likeDisk(image, d domxml.Disk) domxml.Disk {
 	image.Device, image.ReadOnly, image.Transient = d.Device, d.ReadOnly, d.Transient
 	return image
@@ -112,7 +116,8 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.L
 	c.onStorage(ctx, func() { l = c.survey.Locate(ctx, d) })
 	c.use(l.Targets...)
 	for _, node := range c.req.MigrateTo[c.svc.FullName()] {
-		if err := c.survey.CheckReplicas(ctx, l, node); err != nil { // like a login, it concerns one target
+		if err := c.survey.CheckReplicas(ctx, l, node); err != nil {
+			// NeedLogin is used because, like a failed login, the problem affects only this target node.
 			c.add(cluster.Need{Kind: cluster.NeedLogin, Name: node}, cluster.MigrationBlocker, "drbdadm status", "%v", err)
 		}
 	}
@@ -162,7 +167,7 @@ func (c *vmCheck) unsafeMigration(d domxml.Disk, l storage.Location) {
 	}
 }
 
-// spareServers warns of the unreachable servers of a disk that has others.
+// spareServers warns about the unreachable servers of a disk that has several.
 func (c *vmCheck) spareServers(ctx context.Context, servers []Target) {
 	problems := make([]*Problem, len(servers))
 	var wg sync.WaitGroup
@@ -180,8 +185,8 @@ func (c *vmCheck) spareServers(ctx context.Context, servers []Target) {
 // maxChain is libvirt's limit for the length of a backing chain.
 const maxChain = 200
 
-// backingChain follows the headers from a qcow2 image. It never reads the header of an
-// image that is declared raw, because a guest can write anything there.
+// backingChain checks the backing chain of a qcow2 image by reading the image headers. It never reads the
+// header of an image that is declared raw, because a guest can write anything there.
 func (c *vmCheck) backingChain(ctx context.Context, d domxml.Disk, l storage.Location, missing cluster.Severity) {
 	top := d.Path()
 	command := "qemu-img info -U --backing-chain " + quote(top)
@@ -206,7 +211,7 @@ func (c *vmCheck) backingChain(ctx context.Context, d domxml.Disk, l storage.Loc
 	c.add(need("backing chain", top), cluster.Blocker, command, "the backing chain of %s is circular or longer than %d images", top, maxChain)
 }
 
-// backingPath resolves the backing file name in an image. It is empty for a URL.
+// backingPath resolves the backing file name that is stored in an image. It returns "" for a URL.
 func backingPath(image, name string) string {
 	first, _, _ := strings.Cut(name, "/")
 	switch {

@@ -44,7 +44,8 @@ func (c *vmCheck) absent(kind string, wanted []int) []int {
 	return slices.DeleteFunc(slices.Clone(wanted), func(n int) bool { _, ok := slices.BinarySearch(online, n); return ok })
 }
 
-// pinnedCPUs requires all CPUs of a set if libvirt writes it to a cgroup. sched_setaffinity(2) needs only one.
+// pinnedCPUs checks that the CPUs of a set are online. All of them are required if libvirt writes the set
+// to a cgroup. Otherwise libvirt calls sched_setaffinity(2), which needs only one.
 func (c *vmCheck) pinnedCPUs(ctx context.Context, v domxml.Value) {
 	wanted := parseSet(v.Text)
 	missing := c.absent("cpu", wanted)
@@ -67,10 +68,12 @@ func (c *vmCheck) numaNodes(_ context.Context, v domxml.Value) {
 
 var defaultPageSize = regexp.MustCompile(`Hugepagesize: *(\d+) kB`)
 
-// kibibytes converts a page size. Scaling it first keeps sizes below 1 MiB exact.
+// kibibytes converts a page size to KiB. domxml.Memory returns MiB, so the size is first multiplied by
+// 1024, which keeps sizes below 1 MiB exact.
 func kibibytes(size, unit string) uint64 { return uint64(domxml.Memory(number(size)<<10, unit)) }
 
-// hugePages requires enough free pages of each size, unless the VM already has them.
+// hugePages checks that enough huge pages of each size are free, unless the running VM already holds
+// them.
 func (c *vmCheck) hugePages(ctx context.Context) {
 	if c.domain.HugePages == nil {
 		return
@@ -95,7 +98,7 @@ func (c *vmCheck) hugePages(ctx context.Context) {
 	}
 }
 
-// pageDemand returns the KiB of memory by the size of the huge pages that back it.
+// pageDemand returns the VM's memory in KiB, keyed by the size in KiB of the huge pages that back it.
 func (c *vmCheck) pageDemand() map[uint64]uint64 {
 	pages, standard := c.domain.HugePages.Pages, uint64(2048)
 	if m := defaultPageSize.FindStringSubmatch(attribute(c.Root + "/proc/meminfo")); m != nil {
@@ -131,7 +134,7 @@ func (c *vmCheck) pageDirectory(size uint64) string {
 	return fmt.Sprintf("%s/sys/kernel/mm/hugepages/hugepages-%dkB/", c.Root, size)
 }
 
-// pageSize requires that the kernel has huge pages of a size, and that QEMU can get at them.
+// pageSize checks that the kernel supports huge pages of a size, and that QEMU can allocate them.
 func (c *vmCheck) pageSize(size uint64) bool {
 	n := need("huge page size", fmt.Sprint(size, " KiB"))
 	if _, err := os.Stat(c.pageDirectory(size)); err != nil {

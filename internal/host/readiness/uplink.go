@@ -26,7 +26,7 @@ type Links []Link
 // GuestPorts are the kinds of bridge ports that lead to a guest and not to the network.
 var GuestPorts = []string{"tun", "tap", "veth", "macvtap"}
 
-// uplinkTarget returns the target for a link. kind is what messages call it.
+// uplinkTarget returns the target for a link. kind is the noun for it in messages, such as "bridge".
 func uplinkTarget(kind, name string) Target {
 	return Target{Need: cluster.Need{Kind: cluster.NeedUplink, Name: name}, Path: kind}
 }
@@ -49,8 +49,8 @@ func (all Links) probe(t Target) *Problem {
 	return &Problem{t.Need, cluster.Blocker, "bridges", t.Path + " " + name + " does not exist", command}
 }
 
-// LostUplink returns the problem of a link whose guests cannot reach the network, or nil.
-// The carrier of a bridge says nothing, because the ports of running VMs keep it up.
+// LostUplink returns a problem if the guests on a link cannot reach the network, and nil otherwise. It
+// ignores the carrier of a bridge itself, because the ports of running VMs keep that carrier up.
 func (all Links) LostUplink(l Link) *Problem {
 	lost := func(command, cause string) *Problem {
 		return &Problem{uplinkTarget("", l.Name).Need, cluster.Failing, "uplinks", cause + " cannot reach the network", command}
@@ -75,14 +75,15 @@ func (all Links) LostUplink(l Link) *Problem {
 	return nil
 }
 
-// readLinks asks the kernel through rtnetlink(7). sysfs does not name the kind of a link.
+// readLinks lists the network interfaces through rtnetlink(7), because sysfs does not show the kind of a
+// link.
 func readLinks() (all Links, err error) {
 	dump, err := syscall.NetlinkRIB(unix.RTM_GETLINK, unix.AF_UNSPEC)
 	if err != nil {
 		return nil, err
 	}
 	messages, err := syscall.ParseNetlinkMessage(dump)
-	names, masters := map[string]string{}, []string{} // interface indexes, as they are encoded
+	names, masters := map[string]string{}, []string{} // interface indexes are kept as raw bytes
 	for _, m := range messages {
 		if m.Header.Type != unix.RTM_NEWLINK || len(m.Data) < unix.SizeofIfInfomsg {
 			continue
