@@ -17,18 +17,18 @@ const (
 	checkDelay    = 2 * time.Second  // collects a burst of changes into one check
 	checkTimeout  = time.Minute      // for one batch
 	checkBatch    = 200              // VMs per request, which bounds the memory of both processes
-	retryInterval = time.Minute      // between checks of VMs with problems, per batch of them
+	retryInterval = time.Minute      // between checks of VMs with problems; multiplied by their number of batches
 )
 
 // vm is the latest result of the check of one VM.
 type vm struct {
 	svc        conf.Service
-	problems   readiness.Problems // only those that are replicated
+	problems   readiness.Problems // only the problems whose severity is replicated
 	uses       []readiness.Target
-	retry      bool   // the VM has a problem, or a need was not checked
+	retry      bool   // check again later: the VM has a problem, or a need was not checked
 	unfinished bool   // the check ended early
-	suspected  bool   // a fault awaits its confirmation
-	check      uint64 // the number of the check that gave the result; 0: none yet
+	suspected  bool   // a failure was seen once, and a second check must confirm it
+	check      uint64 // sequence number of the check that gave this result; 0 before the first
 }
 
 // Recheck schedules a check of a VM, such as vm:web. It does not block.
@@ -53,15 +53,15 @@ func (m *Monitor) recheckWhere(wanted func(*vm) bool) {
 	}
 }
 
-// failsAlone reports whether the check of a VM has found a fault that no probe sees, such as I/O errors
-// in one file. Such a VM is checked as often as a need is probed.
+// failsAlone reports whether the check of a VM has found a fault that no probe detects, such as I/O
+// errors in one file. Such a VM is rechecked every probeInterval.
 func (m *Monitor) failsAlone(v *vm) bool {
 	return slices.ContainsFunc(v.problems, func(p readiness.Problem) bool { return isFailing(p) && !m.probeCovers(p) })
 }
 
 func isFailing(p readiness.Problem) bool { return p.Severity == cluster.Failing }
 
-// runChecks checks VMs when they are due, until ctx ends.
+// runChecks checks VMs when they are due, until ctx is canceled.
 func (m *Monitor) runChecks(ctx context.Context) {
 	m.RecheckAll()
 	m.checkDue(ctx)
@@ -107,7 +107,7 @@ func (m *Monitor) checkDue(ctx context.Context) {
 	}
 }
 
-// configure adopts the active configuration.
+// configure updates the set of monitored VMs from the active configuration.
 func (m *Monitor) configure(ctx context.Context) error {
 	m.configuring <- struct{}{}
 	defer func() { <-m.configuring }()
@@ -133,7 +133,7 @@ func (m *Monitor) configure(ctx context.Context) error {
 	return nil
 }
 
-// selectVMs returns the wanted VMs of this node, sorted by name.
+// selectVMs returns the VMs of this node for which wanted returns true, sorted by name.
 func (m *Monitor) selectVMs(wanted func(*vm) bool) (selected []conf.Service) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -146,8 +146,8 @@ func (m *Monitor) selectVMs(wanted func(*vm) bool) (selected []conf.Service) {
 	return selected
 }
 
-// check runs one check. It keeps the results, unless they are about a live definition.
-// If damped is set, a VM that begins to fail must do so in a second check too.
+// check runs one check and stores the results, unless the request has a live definition. If damped is
+// set, a new failure of a VM is stored only after a second check confirms it.
 func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool) (readiness.Report, error) {
 	if len(req.VMs) == 0 || m.o.Prober == nil {
 		return readiness.Report{}, nil
@@ -193,7 +193,7 @@ func (v *vm) beginsToFail(found readiness.Problems) bool {
 	return v.check > 0 && slices.ContainsFunc(found, isFailing) && !slices.ContainsFunc(v.problems, isFailing)
 }
 
-// take replaces the VM's results. What the check could not decide keeps its previous result.
+// take stores the results of a check. A need that the check could not evaluate keeps its previous result.
 func (v *vm) take(found readiness.Problems, uses []readiness.Target) {
 	unknown, unfinished := map[cluster.Need]bool{}, false
 	var problems readiness.Problems
@@ -218,7 +218,8 @@ func (v *vm) take(found readiness.Problems, uses []readiness.Target) {
 			uses = append(slices.Clip(uses), old)
 		}
 	}
-	mayEnd := func(p readiness.Problem) bool { return p.Severity != cluster.Unshared } // without a new definition
+	// Only a new definition can resolve an Unshared problem, so a retry is pointless.
+	mayEnd := func(p readiness.Problem) bool { return p.Severity != cluster.Unshared }
 	v.problems, v.uses, v.unfinished = problems, uses, unfinished
 	v.retry = unfinished || len(unknown) > 0 || slices.ContainsFunc(problems, mayEnd)
 }

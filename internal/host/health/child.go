@@ -20,14 +20,15 @@ import (
 )
 
 const (
-	// maxChildren limits the processes of a Child, because one that waits for storage may survive SIGKILL.
+	// maxChildren limits the number of processes of a Child. A process that is blocked on storage may
+	// survive SIGKILL.
 	maxChildren = 4
 	// childGrace is the time beyond a request's timeout after which the process counts as stuck.
 	childGrace = 10 * time.Second
 	// abandonAfter is how long a probe may hang before its process is replaced. The probe of a
 	// mount that has been detached and mounted again never returns.
 	abandonAfter = 2 * time.Minute
-	// maxExamination limits the findings of cmand doctor, which are multicast, in bytes.
+	// maxExamination is the maximum size in bytes of the findings of cmand doctor, which are multicast.
 	maxExamination = 1 << 20
 )
 
@@ -43,13 +44,13 @@ type Child struct {
 	log *slog.Logger
 
 	mu      sync.Mutex
-	current *process // nil: the next request starts one
+	current *process // if nil, the next request starts a process
 	alive   int      // processes that have not exited
 }
 
 // process is one run of the child.
 type process struct {
-	ctx    context.Context // ends with the reason why the process answers no more requests
+	ctx    context.Context // canceled when the process stops answering requests; the cause gives the reason
 	end    context.CancelCauseFunc
 	client *rpc.Client
 }
@@ -85,13 +86,16 @@ func (c *Child) Probe(ctx context.Context, t readiness.Target, timeout time.Dura
 	result, err := call[Result](ctx, c, "Probe", probeArgs{t, timeout}, timeout)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if result.Outstanding >= abandonAfter && c.alive == 1 { // otherwise an earlier process has survived the same attempt
+	if result.Outstanding >= abandonAfter && c.alive == 1 {
+		// With more live processes, an earlier one has survived being killed, so another attempt would
+		// not help.
 		c.current.end(errReplaced)
 	}
 	return result, err
 }
 
-// Examine runs the checks of cmand doctor until ctx ends, and then ends the process.
+// Examine runs the checks of cmand doctor until they finish or ctx is canceled, and then kills the
+// process.
 func (c *Child) Examine(ctx context.Context) (cluster.Examination, error) {
 	p, err := c.process()
 	if err != nil {
@@ -105,8 +109,8 @@ func (c *Child) Examine(ctx context.Context) (cluster.Examination, error) {
 	return found, err
 }
 
-// call sends a request, and kills the process if it does not answer in time. That says nothing
-// about the storage, because the process answers even for a probe that hangs.
+// call sends a request, and kills the process if it does not answer in time. Such a timeout does not
+// imply a storage fault, because a working process answers even if a probe hangs.
 func call[T any](ctx context.Context, c *Child, method string, args any, timeout time.Duration) (none T, _ error) {
 	p, err := c.process()
 	if err != nil {

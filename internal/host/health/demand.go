@@ -14,8 +14,8 @@ import (
 // gateTimeout is how long an operation on a VM waits for the VM's storage to respond.
 const gateTimeout = 5 * time.Second
 
-// Gate probes the storage of a VM now. If some of it hangs, Gate submits that problem and
-// returns it. It returns nil if the storage responds, even with an error, or cannot be probed.
+// Gate probes the storage of a VM immediately. If any of it hangs, Gate submits that problem and returns
+// it. It returns nil if the storage responds, even with an error, or cannot be probed.
 func (m *Monitor) Gate(ctx context.Context, service string) *cluster.Problem {
 	if m.hungStorage(service) == nil && m.configure(ctx) == nil {
 		m.probeStorage(ctx, service)
@@ -65,7 +65,8 @@ func (m *Monitor) hungStorage(service string) *cluster.Problem {
 	return nil
 }
 
-// probeNow probes needs in parallel, and records without confirmation the results that count.
+// probeNow probes needs in parallel. It records each result for which counts returns true, without
+// waiting for a second probe to confirm it.
 func (m *Monitor) probeNow(ctx context.Context, needs []*need, counts func(found *readiness.Problem) bool) {
 	var wg sync.WaitGroup
 	for _, n := range needs {
@@ -81,13 +82,13 @@ func (m *Monitor) probeNow(ctx context.Context, needs []*need, counts func(found
 
 // Question asks a node for fresh results, on behalf of a dry run, a migration or cmand doctor.
 type Question struct {
-	Services  []string            `json:",omitempty"` // empty: all VMs
+	Services  []string            `json:",omitempty"` // empty means all VMs
 	MigrateTo map[string][]string `json:",omitempty"` // as in readiness.Request
 	Live      string              `json:",omitempty"` // as in readiness.Request
 }
 
-// CheckNow probes and checks VMs, submits the changes, and returns the problems of all severities.
-// The check takes at most the given time, of which the probes use up to 5 s.
+// CheckNow probes and checks VMs, submits the changes, and returns the problems of all severities. It
+// takes at most limit, of which the probes use up to 5 s.
 func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration) (readiness.Report, error) {
 	deadline := time.Now().Add(limit)
 	if err := m.configure(ctx); err != nil {
@@ -102,7 +103,7 @@ func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration)
 	m.mu.Lock()
 	for id, n := range m.needs {
 		switch concerned := len(n.services) == 0 || slices.ContainsFunc(n.services, asked); {
-		case !concerned || n.hangs(): // its outstanding probe returns as soon as the need recovers
+		case !concerned || n.hangs(): // the blocked probe of a hung need returns as soon as the need recovers
 		case id.Kind.IsStorage():
 			storage = append(storage, n)
 		default:
@@ -111,7 +112,8 @@ func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration)
 	}
 	m.mu.Unlock()
 	var wg sync.WaitGroup
-	wg.Go(func() { m.probeNow(ctx, storage, func(*readiness.Problem) bool { return true }) }) // as Gate would judge it
+	// As in Gate, storage that does not respond within gateTimeout counts as hung.
+	wg.Go(func() { m.probeNow(ctx, storage, func(*readiness.Problem) bool { return true }) })
 	m.probeNow(ctx, others, func(found *readiness.Problem) bool { return severityOf(found) != cluster.Hung })
 	wg.Wait()
 	vms := m.selectVMs(func(v *vm) bool { return asked(v.svc.FullName()) })

@@ -11,7 +11,7 @@ import (
 
 const (
 	fenceInterval = time.Hour
-	fenceRetry    = 5 * time.Minute // after a failure, or a change of members or configuration
+	fenceRetry    = 5 * time.Minute // delay after a failure, or after a change of members or configuration
 )
 
 // Fencing is what a Monitor needs in order to query fence devices.
@@ -21,7 +21,7 @@ type Fencing interface {
 	QueryDevices(ctx context.Context, c *conf.Config, victim conf.Node)
 }
 
-// FenceView is the state of the cluster that decides whether fence devices are queried.
+// FenceView is the part of the cluster state that determines whether fence devices are queried.
 type FenceView struct {
 	Conf    *conf.Config
 	Cluster cluster.Info // changes with the membership and the configuration
@@ -31,8 +31,9 @@ type FenceView struct {
 	Quiet bool
 }
 
-// watchFencing queries the fence devices of the next member until ctx ends. Many devices accept
-// only one session, so members begin at different times, and wait while a node awaits fencing.
+// watchFencing periodically queries the fence devices of the next member in the member list, until ctx is
+// canceled. Many devices accept only one session, so the members start at different times, and none
+// queries while a node awaits fencing.
 func (m *Monitor) watchFencing(ctx context.Context) {
 	var checked cluster.Info
 	var checkedAt time.Time
@@ -53,7 +54,8 @@ func (m *Monitor) watchFencing(ctx context.Context) {
 	}
 }
 
-// YieldFenceDevices cancels the periodic query, which must not keep a device from fencing. It does not block.
+// YieldFenceDevices cancels a running status query, so that it cannot block a device that is needed for
+// fencing. It does not block.
 func (m *Monitor) YieldFenceDevices() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

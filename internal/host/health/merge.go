@@ -11,7 +11,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// maxText limits the text of a problem, which every node keeps in memory, in bytes.
+// maxText is the maximum length of a problem's text in bytes. Every node keeps these texts in memory.
 const maxText = 400
 
 // problemKey identifies the problems that VMs have in common.
@@ -49,22 +49,24 @@ func (m *Monitor) merge() cluster.NodeHealth {
 	return report
 }
 
-// probeCovers reports whether a probe has found a fault of the need that a problem from a check
-// is about. That fault explains the problem.
+// probeCovers reports whether a probe has found the need of p hung or failing. That fault then explains
+// p, which comes from a check.
 func (m *Monitor) probeCovers(p readiness.Problem) bool {
 	n := m.needs[p.Need]
 	return n != nil && (n.hangs() || severityOf(n.problem) == cluster.Failing)
 }
 
-// display returns a text without secrets and of bounded length.
+// display redacts secrets from a text and truncates it to maxText.
 func (m *Monitor) display(text string) string {
 	if text = m.conf.Secrets.Redact(text); len(text) > maxText {
 		text = text[:maxText] + "..."
 	}
-	return strings.ToValidUTF8(text, "") // JSON would change invalid bytes, and the report would never equal its replica
+	// JSON encoding would change invalid bytes, so the report would never equal its replicated copy.
+	return strings.ToValidUTF8(text, "")
 }
 
-// logChanges logs one line for each need that has become unmet, unmet in another way, or met.
+// logChanges logs one line for each need that has become unmet, has changed its severity, or is met
+// again.
 func (m *Monitor) logChanges(before, after cluster.NodeHealth) {
 	seen, unmet := map[problemKey]bool{}, map[cluster.Need]bool{}
 	for _, p := range before.Problems {

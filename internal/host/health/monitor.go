@@ -1,6 +1,6 @@
-// Package health keeps the cluster informed of what this node lacks for running VMs. It checks
-// definitions after changes, probes each need that VMs use, and submits the merged problems.
-// It makes no decisions.
+// Package health reports to the cluster what this node lacks for running VMs. It checks VM definitions
+// after changes, and periodically probes each need. A need is something that VMs depend on, such as a
+// mount, a bridge or libvirtd. The package submits the merged problems, and makes no decisions.
 package health
 
 import (
@@ -14,11 +14,13 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Cluster is what a Monitor needs of the daemon.
+// Cluster is the Monitor's interface to the daemon.
 type Cluster interface {
-	// ActiveConfig returns the active configuration. It fails only if ctx ends or the daemon stops.
+	// ActiveConfig returns the active configuration. It fails only if ctx is canceled or the daemon
+	// stops.
 	ActiveConfig(ctx context.Context) (*conf.Config, error)
-	// SubmitHealth hands over a report, which the daemon multicasts whenever the replicated state differs.
+	// SubmitHealth passes a report to the daemon, which multicasts it whenever it differs from the
+	// replicated state.
 	SubmitHealth(ctx context.Context, report cluster.NodeHealth)
 }
 
@@ -26,22 +28,22 @@ type Cluster interface {
 type Options struct {
 	Node        cluster.NodeID
 	Cluster     Cluster
-	Prober      Prober             // nil: no VM is checked
+	Prober      Prober             // if nil, no VM is checked
 	HostTargets []readiness.Target // needs of the whole node
-	Fencing     Fencing            // nil: fence devices are not queried
+	Fencing     Fencing            // if nil, fence devices are not queried
 	Log         *slog.Logger
 }
 
-// firstRoundWait is how long a node that joins waits for its first results. A node without them
-// counts as fit, and could attract a VM whose data is on another node's disk.
+// firstRoundWait is how long a joining node waits for its first results. A node without results counts as
+// healthy, so it could be chosen for a VM whose data is on another node's disk.
 const firstRoundWait = 10 * time.Second
 
 // Monitor keeps this node's health report current. Its methods are safe for concurrent use.
 type Monitor struct {
 	o           Options
-	wake        chan struct{} // holds one when a check is due
-	submitting  chan struct{} // holds one, so that an older report cannot overtake a newer one
-	configuring chan struct{} // likewise for configurations
+	wake        chan struct{} // signaled when a check is due
+	submitting  chan struct{} // a lock that keeps an older report from overtaking a newer one
+	configuring chan struct{} // a lock that does the same for configurations
 	firstRound  chan struct{} // closed when all VMs and their needs have a first result
 	lifetime    context.Context
 	stop        func()
@@ -60,7 +62,7 @@ type Monitor struct {
 	stopFenceQuery func()
 }
 
-// New returns a Monitor that probes nothing before Run or a call that asks for a result.
+// New returns a Monitor. It starts probing only when Run or a method that needs a result is called.
 func New(o Options) *Monitor {
 	m := &Monitor{o: o, wake: make(chan struct{}, 1), submitting: make(chan struct{}, 1), firstRound: make(chan struct{}),
 		configuring: make(chan struct{}, 1), stopFenceQuery: func() {},
@@ -69,7 +71,7 @@ func New(o Options) *Monitor {
 	return m
 }
 
-// Run monitors the node until ctx ends.
+// Run monitors the node until ctx is canceled.
 func (m *Monitor) Run(ctx context.Context) {
 	defer m.stop()
 	var wg sync.WaitGroup
@@ -108,7 +110,7 @@ func (m *Monitor) submit(ctx context.Context) {
 	m.o.Cluster.SubmitHealth(ctx, report)
 }
 
-// sleep waits for a duration or until wake is ready. It returns false if ctx has ended.
+// sleep waits for a duration or until wake is ready. It returns false if ctx is canceled.
 func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	select {
 	case <-ctx.Done():

@@ -13,7 +13,7 @@ import (
 
 const (
 	probeInterval = 10 * time.Second // between probes of a need that is met
-	unmetInterval = 5 * time.Second  // between probes of a need that is not
+	unmetInterval = 5 * time.Second  // between probes of an unmet need
 	confirmDelay  = 2 * time.Second  // before the probe that must confirm a change
 	// probeTimeout is how long a probe may take before its need counts as hung. A busy disk or
 	// libvirtd responds well within it, and an incident still shows after at most 30 s.
@@ -23,10 +23,10 @@ const (
 // need is the state of one probed need. Monitor.mu guards it.
 type need struct {
 	target   readiness.Target
-	services []string           // the VMs that use it, sorted; empty: the whole node
-	problem  *readiness.Problem // nil: the need is met
+	services []string           // the VMs that use the need, sorted; empty if the whole node does
+	problem  *readiness.Problem // nil if the need is met
 	probed   chan struct{}      // closed after the first probe
-	wake     chan struct{}      // holds one when the next probe should not wait
+	wake     chan struct{}      // signaled to run the next probe immediately
 	stop     func()
 }
 
@@ -68,8 +68,8 @@ func (m *Monitor) assignNeeds() {
 	}
 }
 
-// watch probes a need until ctx ends. A change counts when two consecutive probes agree on it.
-// A hang needs no confirmation, because it has lasted for probeTimeout.
+// watch probes a need until ctx is canceled. A change is recorded when two consecutive probes agree on
+// it. A hang needs no confirmation, because it has already lasted for probeTimeout.
 func (m *Monitor) watch(ctx context.Context, n *need) {
 	found, known := m.probe(ctx, n, probeTimeout)
 	if known {
@@ -109,7 +109,8 @@ func (m *Monitor) probe(ctx context.Context, n *need, timeout time.Duration) (fo
 		return nil, false
 	case !severity.Replicated():
 		return nil, true
-	case severity == cluster.Blocker && target.Need.Kind == cluster.NeedLibvirt: // no hook can supply it
+	case severity == cluster.Blocker && target.Need.Kind == cluster.NeedLibvirt:
+		// Unlike other missing objects, libvirtd cannot be supplied by a libvirt hook.
 		failing := *result.Problem
 		failing.Severity = cluster.Failing
 		return &failing, true
@@ -117,7 +118,7 @@ func (m *Monitor) probe(ctx context.Context, n *need, timeout time.Duration) (fo
 	return result.Problem, true
 }
 
-// record makes a result count. The text of a problem stays the same until its severity changes.
+// record stores the result of a probe. The text of a problem stays the same until its severity changes.
 func (m *Monitor) record(ctx context.Context, n *need, found *readiness.Problem) {
 	if severityOf(found) == m.severity(n) {
 		return
@@ -151,7 +152,7 @@ func severityOf(p *readiness.Problem) cluster.Severity {
 	return p.Severity
 }
 
-// awaitFirstProbes ends the first round.
+// awaitFirstProbes closes firstRound when every need has been probed once.
 func (m *Monitor) awaitFirstProbes() {
 	defer close(m.firstRound)
 	m.mu.Lock()

@@ -11,20 +11,20 @@ import (
 
 // Prober runs checks and probes. An error means that there is no result.
 type Prober interface {
-	// Check returns shortly after the request's timeout at the latest.
+	// Check checks the VMs of a request. It returns at most shortly after the request's timeout.
 	Check(ctx context.Context, req readiness.Request) (readiness.Report, error)
-	// Probe probes a target, or joins the outstanding probe of its need. A probe that has not
-	// returned within the timeout gives a Hung problem.
+	// Probe probes a target, or waits for a probe of the same need that is already running. A probe that
+	// does not return within the timeout results in a Hung problem.
 	Probe(ctx context.Context, t readiness.Target, timeout time.Duration) (Result, error)
 }
 
 // Result is the outcome of a probe.
 type Result struct {
-	Problem     *readiness.Problem `json:",omitempty"` // nil: the need is met
-	Outstanding time.Duration      `json:",omitempty"` // how long the probe has hung; 0: it has returned
+	Problem     *readiness.Problem `json:",omitempty"` // nil if the need is met
+	Outstanding time.Duration      `json:",omitempty"` // how long the probe has hung; 0 if it has returned
 }
 
-// Local is the Prober that works in this process, and leaves calls that hang behind.
+// Local is the Prober that works in this process. It abandons calls that hang.
 type Local struct {
 	CheckVMs    func(context.Context, readiness.Request) readiness.Report
 	ProbeTarget func(context.Context, readiness.Target) *readiness.Problem
@@ -46,8 +46,8 @@ func (l *Local) Check(ctx context.Context, req readiness.Request) (readiness.Rep
 	return l.CheckVMs(ctx, req), nil
 }
 
-// Probe implements Prober. It repeats a failed probe that it has joined, because the fault may
-// have been repaired since that probe began.
+// Probe implements Prober. If it waited for a probe that was already running and that probe failed, it
+// probes again, because the fault may have been repaired in the meantime.
 func (l *Local) Probe(ctx context.Context, t readiness.Target, timeout time.Duration) (Result, error) {
 	var earlier *readiness.Problem
 	for limit := time.After(timeout); ; {

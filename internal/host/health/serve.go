@@ -18,20 +18,22 @@ func (l *Local) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err := server.RegisterName("Local", methods{ctx, l}); err != nil {
 		return err
 	}
-	requests, relay := io.Pipe() // the server itself would wait for outstanding requests
+	// The pipe lets Serve detect the end of the input. ServeCodec would first wait for outstanding
+	// requests.
+	requests, relay := io.Pipe()
 	defer relay.Close()
 	go server.ServeCodec(jsonrpc.NewServerCodec(duplex{requests, out}))
 	_, err := io.Copy(relay, in)
 	return err
 }
 
-// duplex joins two pipes to a connection.
+// duplex combines two pipes into one connection.
 type duplex struct {
 	io.ReadCloser
 	io.Writer
 }
 
-// methods is a Local in the form that net/rpc requires.
+// methods adapts a Local to the method signatures that net/rpc requires.
 type methods struct {
 	ctx   context.Context
 	local *Local
