@@ -54,7 +54,7 @@ type library struct {
 	cpg    C.cpg_handle_t
 	quorum C.quorum_handle_t
 	local  cluster.NodeID
-	fds    [2]int // to poll: cpg, quorum
+	fds    [2]int // descriptors to poll: cpg, then quorum
 }
 
 // open connects to corosync without joining the process group. library.dispatch delivers the events to c.

@@ -70,7 +70,7 @@ func (c *Corosync) serve() error {
 	c.wg.Go(func() { c.quorumStates.run(ctx.Done()) })
 	c.wg.Go(func() { c.retryReloads(ctx) })
 	go c.watchSilence(ctx) // not awaited: it blocks while corosync hangs
-	go c.saveRingIDs(ctx)  // not awaited either
+	go c.saveRingIDs(ctx)  // not awaited: it blocks while the disk hangs
 	c.wg.Go(func() { c.multicastVerdicts(ctx) })
 	return nil
 }

@@ -30,7 +30,7 @@ func (c *Corosync) Key() ([]byte, error) { return os.ReadFile(c.opts.key()) }
 
 func (o Options) stagedKey() string { return o.key() + "-staged" }
 
-// StageKey prepares a key, so that LoadKey needs no free space.
+// StageKey writes a new key to a staging file, so that LoadKey needs no free space.
 func (c *Corosync) StageKey(key []byte) error {
 	return atomicfile.Replace(c.opts.stagedKey(), key, 0o600)
 }

@@ -31,7 +31,7 @@ func (c *Corosync) NeedsRestart(ctx context.Context, s RingConfig) (against []st
 		was[n.ID] = n
 	}
 	at, failed := locate(ctx, c.resolve, s.names(), c.addresses(), len(s.Nodes) == 1)
-	if _, conflict := s.linkMTU(at); conflict != "" && s.MTU != set.MTU { // an unchanged value is already lowered
+	if _, conflict := s.linkMTU(at); conflict != "" && s.MTU != set.MTU { // linkMTU already lowers an unchanged value
 		fault("%s", conflict)
 	}
 	holder := map[string]string{} // node name by address

@@ -27,7 +27,7 @@ func (o Options) copyRingID(from, to string) error {
 	if err := os.MkdirAll(to, 0o755); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(filepath.Join(to, name), os.O_WRONLY|os.O_CREATE, 0o600) // in place: it needs no free space
+	f, err := os.OpenFile(filepath.Join(to, name), os.O_WRONLY|os.O_CREATE, 0o600) // overwrite in place, which needs no free space
 	if err != nil {
 		return err
 	}

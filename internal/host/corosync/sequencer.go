@@ -57,7 +57,7 @@ type sequencer struct {
 	events       []any         // not handled yet, in order
 	quorumStates []quorumState // not handled yet, in order
 
-	view         cluster.View   // last one delivered; Ring is zero before the first
+	view         cluster.View   // last view delivered; its Ring is zero before the first
 	shared       bool           // all members have the same quorum state of view.Ring
 	quorate      bool           // votequorum's latest state of view.Ring
 	announced    cluster.RingID // the latest ring for which announce returned true

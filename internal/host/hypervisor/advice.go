@@ -54,7 +54,7 @@ func LibvirtGuests(etc string) (on bool, where string) {
 		return false, ""
 	}
 	if unit, err := os.Stat(filepath.Join(etc, "systemd/system/libvirt-guests.service")); err == nil && unit.Size() == 0 {
-		return false, "" // masked
+		return false, "" // the systemd unit is masked
 	}
 	units, _ := filepath.Glob(filepath.Join(etc, "systemd/system/*.wants/libvirt-guests.service"))
 	links, _ := filepath.Glob(filepath.Join(etc, "rc[2-5].d/S[0-9][0-9]libvirt-guests"))

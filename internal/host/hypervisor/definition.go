@@ -50,7 +50,7 @@ func (s source) xmlFile() vmrecord.XMLFile {
 func namesLibvirtFile(svc conf.Service) bool {
 	own, err := os.Stat(filepath.Join(definitionDir, svc.Name+".xml"))
 	if err != nil {
-		return !errors.Is(err, os.ErrNotExist) && svc.VM.XMLFile+svc.VM.Path != "" // a shared directory may be failing
+		return !errors.Is(err, os.ErrNotExist) && svc.VM.XMLFile+svc.VM.Path != "" // assume yes if shared storage fails
 	}
 	files := []string{svc.VM.XMLFile}
 	for _, dir := range filepath.SplitList(svc.VM.Path) {

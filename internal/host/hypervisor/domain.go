@@ -99,8 +99,8 @@ func act(ctx context.Context, c *conn, limit time.Duration, name string, f func(
 	return err
 }
 
-// read returns the state of d. It makes no call that waits for the domain's job, as reading the
-// XML does from libvirt 11.0: an incoming migration holds that job from beginning to end.
+// read returns the state of d. It avoids calls that wait for the domain's job lock, which an incoming
+// migration holds from beginning to end. Since libvirt 11.0, reading the XML is such a call.
 func read(d *libvirt.Domain) (cluster.VM, error) {
 	m, err := readState(d)
 	if err == nil {

@@ -21,7 +21,7 @@ type login struct {
 	to ssh.Destination
 }
 
-// keep takes over a connection, and closes it unless it is taken within limit.
+// keep stores an idle connection for reuse, and closes it unless take returns it within limit.
 func (l *logins) keep(to ssh.Destination, r remote, limit time.Duration) {
 	kept := &login{r, to}
 	l.mu.Lock()

@@ -27,8 +27,8 @@ func target(vm *conf.VM, node string) (ssh.Destination, error) {
 	return to, nil
 }
 
-// mapped looks node up in member:target,member2:target2 (rgmanager, "Virtual
-// machines: attributes").
+// mapped returns the host name for node in a mapping of the form member:target,member2:target2, or node
+// itself if it is not listed (rgmanager, "Virtual machines: attributes").
 func mapped(mapping, node string) string {
 	for entry := range strings.SplitSeq(mapping, ",") {
 		member, name, ok := strings.Cut(strings.TrimSpace(entry), ":")

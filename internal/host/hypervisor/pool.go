@@ -30,13 +30,13 @@ func onPool(ctx context.Context, c *conn, name string, f func(*link) error) erro
 	return err
 }
 
-// startPools starts the autostart pools of images that libvirtd could not start at boot, such as an
-// NFS export.
+// startPools starts the inactive autostart pools that images use. libvirtd may have failed to start such a
+// pool at boot, for example one on an NFS export.
 func (h *Host) startPools(ctx context.Context, c *conn, images []domxml.Disk) (err error) {
 	if len(images) == 0 {
 		return nil
 	}
-	inactive, _ := query(ctx, c, "/pools", inactivePools) // the start reports a pool that stays inactive
+	inactive, _ := query(ctx, c, "/pools", inactivePools) // starting the VM reports a pool that stays inactive
 	for _, p := range inactive {
 		uses := func(d domxml.Disk) bool {
 			return d.Source.Pool == p.Name || strings.HasPrefix(d.Path(), filepath.Clean(p.Path)+"/")
@@ -50,7 +50,7 @@ func (h *Host) startPools(ctx context.Context, c *conn, images []domxml.Disk) (e
 				return err
 			}
 			defer pool.Free()
-			return ignore(pool.Create(0), libvirt.ERR_OPERATION_INVALID) // another start was faster
+			return ignore(pool.Create(0), libvirt.ERR_OPERATION_INVALID) // the pool was started concurrently
 		})
 		if failure != nil {
 			err = fmt.Errorf("cannot start storage pool %q: %w", p.Name, failure)
@@ -131,7 +131,7 @@ func startNetworks(ctx context.Context, c *conn, definition string) (err error) 
 		_, failure := query(ctx, c, "/network/"+name, func(_ context.Context, l *link) (none struct{}, _ error) {
 			n, err := l.LookupNetworkByName(name)
 			if err != nil {
-				return none, nil // the start of the VM reports that
+				return none, nil // starting the VM reports the missing network
 			}
 			defer n.Free()
 			active, err := n.IsActive()

@@ -66,7 +66,7 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 			}
 		}
 		nvram, tpm := nvramPath(live.Domain, svc.Name), tpmPath(live.Domain, local.UUID)
-		if !local.Exists && local.OtherName != "" { // the files belong to that domain
+		if !local.Exists && local.OtherName != "" { // the files belong to the domain named OtherName
 			local.NVRAM, local.TPM = absent(base.NVRAM), absent(base.TPM)
 			return local, nil
 		}

@@ -18,7 +18,7 @@ const (
 	// for QEMU, so it inherits that SELinux type and disappears at reboot.
 	DefaultSocketDir = "/run/libvirt/qemu/cmand"
 
-	// qemuDir belongs to the user and the group that libvirt runs QEMU as.
+	// qemuDir is a directory owned by the user and group that libvirt runs QEMU as.
 	qemuDir = "/var/lib/libvirt/qemu"
 
 	// forIncoming precedes the VM's name in the name of a migration socket. libvirt's AppArmor profiles

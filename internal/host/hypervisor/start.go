@@ -130,7 +130,8 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	if from.devices = h.bypassPools(ctx, own, images); len(from.devices) > 0 {
 		from.xml = definition // startXML needs the text
 	}
-	// A pool or network that does not start is no error yet, because a hook may supply what is missing.
+	// A pool or network that fails to start is not an error yet, because a hook may supply what is
+	// missing.
 	inactive := cmp.Or(h.startPools(ctx, own, images), startNetworks(ctx, own, definition))
 	defer func() {
 		if !begun {

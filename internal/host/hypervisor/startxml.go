@@ -43,7 +43,7 @@ func (h *Host) startXML(l *link, name string, from source) (string, error) {
 	return domain.String(), nil
 }
 
-// origin names the place where the definition is edited.
+// origin returns where an administrator edits the definition, for use in error messages.
 func (s source) origin(name string) string {
 	if s.transient {
 		return s.file
@@ -51,7 +51,7 @@ func (s source) origin(name string) string {
 	return "the definition ('virsh edit " + name + "')"
 }
 
-// canonicalImage is a vmrecord.Resolver.
+// canonicalImage resolves a pool volume or symbolic link to its real path. It is a vmrecord.Resolver.
 func (l *link) canonicalImage(image string) string {
 	if rest, ok := strings.CutPrefix(image, domxml.VolumePrefix); ok {
 		pool, volume, _ := strings.Cut(rest, "/")

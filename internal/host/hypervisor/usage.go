@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	usageWindow = time.Second // between the two readings of the CPU times
+	usageWindow = time.Second // interval between the two readings of the CPU times
 	usageQuery  = "/usage"    // query key; like sizeQuery, not a valid domain name
 )
 

@@ -149,7 +149,7 @@ func (e *Election) expireLease(now time.Duration) {
 	}
 }
 
-// RaiseStamp includes the stamp in all later blocks, unless a later one is known.
+// RaiseStamp includes stamp in all future blocks, unless a newer stamp is already known.
 func (e *Election) RaiseStamp(stamp cluster.Stamp) { e.stamp = e.stamp.Merge(stamp) }
 
 // Stamp returns the latest stamp that this node has read or was given.

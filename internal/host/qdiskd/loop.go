@@ -167,7 +167,8 @@ func (l *loop) tick() {
 	}
 }
 
-// enforceTimeouts applies io_timeout and paranoid. A disk that never worked causes no reset.
+// enforceTimeouts resets the node if the io_timeout or paranoid setting of <quorumd> requires it. A disk
+// that has never worked causes no reset.
 func (l *loop) enforceTimeouts() {
 	switch now := l.now(); {
 	case l.succeeded == 0:

@@ -20,7 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Config is what a Client asks the process to do.
+// Config is the configuration that a Client sends to the watchdog process.
 type Config struct {
 	// VMs lists the guests to kill when keepalives stop, by the name on QEMU's command line. Other QEMU
 	// processes are left alone.
