@@ -15,7 +15,7 @@ import (
 func (r *Runner) Repair(ctx context.Context, found Report) (survived []error, err error) {
 	for _, p := range slices.Backward(found.GiveUp) { // later subtrees may depend on earlier ones
 		if err := r.Stop(ctx, p); err != nil {
-			//lint:ignore ST1005 the original's words
+			//lint:ignore ST1005 the message is from RHCS
 			survived = append(survived, fmt.Errorf("Failed to stop subtree %s during non-critical recovery operation: %w", p.Resource.FullName(), err))
 		}
 		err = errors.Join(err, r.disable(p))

@@ -122,8 +122,6 @@ type FenceMethod struct {
 type Device struct {
 	Name  string // name of the FenceDevice
 	Attrs []Attr // all attributes except name, in file order
-	// Implied marks an unfence device that the file does not list.
-	Implied bool `json:",omitempty"`
 }
 
 // FenceDevice is one <fencedevice>.

@@ -20,7 +20,7 @@ func (c *Config) implyUnfence() {
 			}
 			own, _ := n.fenceLine(fd.Name) // the node's own <device> may set the key or the disks
 			attrs := slices.DeleteFunc(slices.Clone(own.Attrs), func(a Attr) bool { return a.Key == "action" || a.Key == "option" || a.Key == "delay" })
-			n.Unfence = append(n.Unfence, Device{Name: fd.Name, Attrs: append(attrs, Attr{"action", "on"}), Implied: true})
+			n.Unfence = append(n.Unfence, Device{Name: fd.Name, Attrs: append(attrs, Attr{"action", "on"})})
 		}
 	}
 }

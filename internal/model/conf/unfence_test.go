@@ -15,7 +15,7 @@ func TestImpliedUnfence(t *testing.T) {
 		t.Fatal(err)
 	}
 	c, _ := doc.Config()
-	for i, want := range []string{"[{san [{key a} {action on}] true}]", "[{san [{key b} {action on}] false}]", "[{san [{action on}] true}]"} {
+	for i, want := range []string{"[{san [{key a} {action on}]}]", "[{san [{key b} {action on}]}]", "[{san [{action on}]}]"} {
 		if got := fmt.Sprint(c.Nodes[i].Unfence); got != want {
 			t.Errorf("unfence of %s = %s; want %s", c.Nodes[i].Name, got, want)
 		}
