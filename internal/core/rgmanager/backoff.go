@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -11,7 +12,7 @@ import (
 // and resumes after I/O errors share one set of delays and one timer per service. The timer is
 // derived from the state after each event, so no path that stops a VM can forget it.
 
-var whyCrashLoop = define("crash-loop", "the VM keeps stopping; the next start is in {0}")
+var whyCrashLoop = reason.Define("crash-loop", "the VM keeps stopping; the next start is in {0}")
 
 // retryDelays are the pauses before consecutive attempts. The last one repeats.
 var retryDelays = [...]time.Duration{5 * time.Second, 10 * time.Second, 20 * time.Second, 30 * time.Second}
@@ -151,7 +152,7 @@ func (m *Manager) restartNow(s *service) {
 	switch b := &s.Backoff; {
 	case b.Crashes > 1:
 		b.Origin, b.Relocating = j.Origin, j.Relocating
-		m.addReason(j, m.because(whyCrashLoop, b.delay()))
+		j.addReason(reason.New(whyCrashLoop, b.delay()))
 		m.giveUp(s, cluster.TryAgain)
 	case j.Relocating:
 		m.tryNextNode(s)

@@ -1,6 +1,9 @@
 package rgmanager
 
-import "fangnetz/internal/model/cluster"
+import (
+	"fangnetz/internal/core/reason"
+	"fangnetz/internal/model/cluster"
+)
 
 // Candidates says of every configured node, sorted, how well it suits a
 // service and why not better; nil when there is no such service.
@@ -16,7 +19,7 @@ func (m *Manager) Candidates(name string) []cluster.Candidate {
 			v := rate(id)
 			why := m.explain(s, v)
 			if text := m.notReady(s, id); text != "" && v.Rule != whyNotReady {
-				why = m.combine(whyAnd, why, m.because(whyNotReady, text))
+				why = reason.Combine(reason.And, why, reason.New(whyNotReady, text))
 			}
 			list = append(list, cluster.Candidate{Node: id, Score: v.Score.String(), Reason: why.String()})
 		}
@@ -25,29 +28,29 @@ func (m *Manager) Candidates(name string) []cluster.Candidate {
 }
 
 // explain returns the reason for a verdict.
-func (m *Manager) explain(s *service, v verdict) reason {
+func (m *Manager) explain(s *service, v verdict) reason.Reason {
 	switch v.Rule {
 	case "":
-		return reason{}
+		return reason.Reason{}
 	case whyExclusive:
-		return m.because(v.Rule, v.Rival)
+		return reason.New(v.Rule, v.Rival)
 	case whyNotReady:
-		return m.because(v.Rule, m.problems(s, v.Node, anyProblem))
+		return reason.New(v.Rule, m.problems(s, v.Node, anyProblem))
 	case whyNoMemory:
-		return m.because(v.Rule, s.Demand.Memory, max(0, m.freeFor(s, v.Node)))
+		return reason.New(v.Rule, s.Demand.Memory, max(0, m.freeFor(s, v.Node)))
 	case whyAntiAffinity:
-		return m.because(v.Rule, s.group.name, cluster.Abbreviate(s.peersOn(v.Node)))
+		return reason.New(v.Rule, s.group.name, cluster.Abbreviate(s.peersOn(v.Node)))
 	case whyNoFailback:
-		return m.because(v.Rule, s.domain.Name, m.nodeName(s.Owner))
+		return reason.New(v.Rule, s.domain.Name, m.nodeName(s.Owner))
 	case whyRestricted, whyOutsideDomain, whyLowerPriority:
-		return m.because(v.Rule, s.domain.Name)
+		return reason.New(v.Rule, s.domain.Name)
 	}
-	return m.because(v.Rule)
+	return reason.New(v.Rule)
 }
 
 // why explains why a service goes to the chosen node and not to another.
-func (m *Manager) why(s *service, chosen cluster.NodeID, online cluster.NodeIDs) reason {
-	var others reason
+func (m *Manager) why(s *service, chosen cluster.NodeID, online cluster.NodeIDs) reason.Reason {
+	var others reason.Reason
 	count, rate := 0, m.rater(s, online)
 	for _, id := range m.nodeIDs() {
 		if count == maxOthers || id == chosen || m.conf.NodeByID(id) == nil {
@@ -65,10 +68,10 @@ func (m *Manager) why(s *service, chosen cluster.NodeID, online cluster.NodeIDs)
 		default:
 			continue
 		}
-		others = m.combine(whyComma, others, m.because(whyDetail, m.nodeName(id), m.explain(s, v)))
+		others = reason.Combine(whyComma, others, reason.New(whyDetail, m.nodeName(id), m.explain(s, v)))
 		count++
 	}
-	return m.combine(whyAside, m.because(whyRated, m.nodeName(chosen), rate(chosen).Score), others)
+	return reason.Combine(whyAside, reason.New(whyRated, m.nodeName(chosen), rate(chosen).Score), others)
 }
 
 // maxOthers is how many nodes a reason speaks of that were not chosen.

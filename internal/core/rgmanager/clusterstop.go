@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -17,8 +18,8 @@ import (
 // again. The cluster resumes as soon as enough nodes return.
 
 var (
-	whyClusterStopping = define("cluster-stopping", "the cluster is stopping, because the nodes that stay would have no quorum")
-	whyDestroyed       = define("destroyed-without-quorum", "forced power-off: {0} lost quorum")
+	whyClusterStopping = reason.Define("cluster-stopping", "the cluster is stopping, because the nodes that stay would have no quorum")
+	whyDestroyed       = reason.Define("destroyed-without-quorum", "forced power-off: {0} lost quorum")
 )
 
 // DeviceChanged reports whether a node has lost the vote of the quorum device.
@@ -183,6 +184,6 @@ func (m *Manager) stopsLater(s *service, id cluster.NodeID) bool {
 func (m *Manager) recordDestroyed(s *service, id cluster.NodeID) {
 	if s.hasGuest() && s.Owner == id {
 		m.note(id, "warning", "Destroying %s without a shutdown, because this node has lost quorum", s.name)
-		m.record(cluster.Entry{Service: s.name, What: "destroy", From: id, Reason: m.because(whyDestroyed, m.nodeName(id)).String()})
+		m.record(cluster.Entry{Service: s.name, What: "destroy", From: id, Reason: reason.New(whyDestroyed, m.nodeName(id)).String()})
 	}
 }

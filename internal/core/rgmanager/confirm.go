@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -78,8 +79,8 @@ func (m *Manager) stillInRing(id cluster.NodeID) {
 }
 
 // untrue says why a success that was reported is none.
-func (m *Manager) untrue(id cluster.NodeID) reason {
-	return m.because(whyFalseSuccess, m.nodeName(id), m.conf.RingTimeout())
+func (m *Manager) untrue(id cluster.NodeID) reason.Reason {
+	return reason.New(whyFalseSuccess, m.nodeName(id), m.conf.RingTimeout())
 }
 
 // fencingConfirmed ends a fencing: the agent reported success, and the victim is gone.

@@ -1,6 +1,9 @@
 package rgmanager
 
-import "fangnetz/internal/model/cluster"
+import (
+	"fangnetz/internal/core/reason"
+	"fangnetz/internal/model/cluster"
+)
 
 // dependencyMet reports whether what a service depends on is started, on a node that
 // can say so; what cluster.conf does not have counts as met.
@@ -10,11 +13,11 @@ func (m *Manager) dependencyMet(s *service) bool {
 }
 
 // unmet says in words why dependencyMet is false.
-func (m *Manager) unmet(s *service) reason {
+func (m *Manager) unmet(s *service) reason.Reason {
 	if o := m.Services[s.conf.Depend]; o.State == cluster.Started {
-		return m.because(whyDependencyUnreachable, s.conf.Depend, m.nodeName(o.Owner))
+		return reason.New(whyDependencyUnreachable, s.conf.Depend, m.nodeName(o.Owner))
 	}
-	return m.because(whyDependencyStopped, s.conf.Depend)
+	return reason.New(whyDependencyStopped, s.conf.Depend)
 }
 
 // dependants starts what waits for a service that may have been started.
@@ -40,13 +43,13 @@ func (m *Manager) enforceDependencies() {
 			continue
 		}
 		if j := s.Job; j != nil && j.Phase == queued && j.Then == migrating {
-			m.addReason(j, m.because(whyDependencyStopped, s.conf.Depend))
+			j.addReason(reason.New(whyDependencyStopped, s.conf.Depend))
 			m.finish(s, cluster.DependencyRule)
 			continue // it is looked at again when what follows has been done
 		}
 		if s.Job == nil {
 			m.note(s.Owner, "warning", "Stopping service %s: Dependency missing", s.name)
-			m.begin(s, &job{Kind: stop, Origin: s.Owner, Why: m.because(whyDependsOn, s.conf.Depend)})
+			m.begin(s, &job{Kind: stop, Origin: s.Owner, Why: reason.New(whyDependsOn, s.conf.Depend)})
 		}
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -24,7 +25,7 @@ func (m *Manager) drain(r Request) {
 		m.refuse(&r, cluster.TryAgain, 0, m.nodeName(r.Target)+" is being drained or undrained")
 		return
 	}
-	n.Drained, n.Drain = r.Verb == cluster.Drain, &drain{Request: r, Began: m.Now, Failed: map[string]reason{}}
+	n.Drained, n.Drain = r.Verb == cluster.Drain, &drain{Request: r, Began: m.Now, Failed: map[string]reason.Reason{}}
 	m.intentChanged()
 	if n.Drained {
 		for _, s := range m.ranked {
@@ -45,12 +46,12 @@ type drain struct {
 	Request Request
 	Began   Time
 	// Failed is why a service was not moved, or why its move failed, by full name.
-	Failed map[string]reason
+	Failed map[string]reason.Reason
 }
 
 // noteUnmoved notes why a service is not where a drain of id wants it, for the answer
 // to that drain.
-func (m *Manager) noteUnmoved(id cluster.NodeID, name string, why reason) {
+func (m *Manager) noteUnmoved(id cluster.NodeID, name string, why reason.Reason) {
 	if n := m.node(id); n.Drain != nil {
 		n.Drain.Failed[name] = why
 	}
@@ -69,23 +70,23 @@ func (m *Manager) evacuate(s *service) {
 	k := s.moveKind()
 	switch {
 	case s.Frozen:
-		m.noteUnmoved(id, s.name, m.because(whyFrozen))
+		m.noteUnmoved(id, s.name, reason.New(whyFrozen))
 	case len(s.DuplicateOn) > 1:
-		m.noteUnmoved(id, s.name, m.because(whyDuplicate))
+		m.noteUnmoved(id, s.name, reason.New(whyDuplicate))
 	case !ok:
-		m.noteUnmoved(id, s.name, m.combine(whyDetail, m.because(whyNoTarget), m.stuck(s)))
+		m.noteUnmoved(id, s.name, reason.Combine(whyDetail, reason.New(whyNoTarget), m.stuck(s)))
 	case m.storageHangs(s):
 		m.noteUnmoved(id, s.name, m.whyPinned(s))
 	case k == relocate && !m.safeToMove(s, target):
-		m.noteUnmoved(id, s.name, m.combine(whyDetail, m.because(whyNoTarget), m.whyUnfit(s, target)))
+		m.noteUnmoved(id, s.name, reason.Combine(whyDetail, reason.New(whyNoTarget), m.whyUnfit(s, target)))
 	case m.Locked && k == relocate:
-		m.noteUnmoved(id, s.name, m.because(whyLockedNoMigration))
+		m.noteUnmoved(id, s.name, reason.New(whyLockedNoMigration))
 	case !n.takesPart():
-		m.noteUnmoved(id, s.name, m.because(whyUnreachable, m.nodeName(id)))
+		m.noteUnmoved(id, s.name, reason.New(whyUnreachable, m.nodeName(id)))
 	default:
 		m.setHome(s, id)
 		m.begin(s, &job{Kind: k, Origin: id, Target: target, Drain: id,
-			Why: m.because(whyNodeDrained, m.nodeName(id), m.why(s, target, online))})
+			Why: reason.New(whyNodeDrained, m.nodeName(id), m.why(s, target, online))})
 	}
 }
 
@@ -124,40 +125,40 @@ func (m *Manager) bringBack(s *service) {
 	staysOff := s.State == cluster.Disabled || s.State == cluster.Failed
 	switch online := m.eligible(); {
 	case s.Job != nil:
-		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterJob))
+		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterJob))
 	case n.leaves():
-		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterJoin, m.nodeName(id)))
+		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterJoin, m.nodeName(id)))
 	case !m.lists(id) || s.Owner == id || staysOff:
 		s.Home = 0
 	case s.State != cluster.Started || m.dependencyLost(s):
-		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterStart))
+		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterStart))
 	case dependency != nil && dependency.Job != nil:
-		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterDependency, s.conf.Depend))
+		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterDependency, s.conf.Depend))
 	case s.Frozen:
-		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterUnfreeze))
+		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterUnfreeze))
 	case len(s.DuplicateOn) > 1:
-		m.noteUnmoved(id, s.name, m.because(whyDuplicate))
+		m.noteUnmoved(id, s.name, reason.New(whyDuplicate))
 	case m.Locked && k == relocate:
-		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterUnlock))
+		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterUnlock))
 	case !online.Has(id):
-		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterJoin, m.nodeName(id)))
+		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterJoin, m.nodeName(id)))
 	case m.storageHangs(s):
 		m.noteUnmoved(id, s.name, m.whyPinned(s))
 	case !m.safeToMove(s, id):
-		m.noteUnmoved(id, s.name, m.because(whyReturnsWhenFit, m.problems(s, id, anyProblem)))
+		m.noteUnmoved(id, s.name, reason.New(whyReturnsWhenFit, m.problems(s, id, anyProblem)))
 	case m.onProbation(id):
-		m.noteUnmoved(id, s.name, m.because(whyReturnsAfterDelay))
+		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterDelay))
 	case !m.fit(s, id, online).allowed() || s.comparePeers(id, s.Owner) > 0:
 		s.Home = 0
 		why := m.explain(s, m.rater(s, online)(id))
-		m.noteUnmoved(id, s.name, m.because(whyHomeIneligible, why))
+		m.noteUnmoved(id, s.name, reason.New(whyHomeIneligible, why))
 	default:
 		s.Home = 0
 		why := whyNodeBack
 		if n.Drain != nil {
 			why = whyNodeUndrained
 		}
-		m.begin(s, &job{Kind: k, Origin: s.Owner, Target: id, Drain: id, Why: m.because(why, m.nodeName(id))})
+		m.begin(s, &job{Kind: k, Origin: s.Owner, Target: id, Drain: id, Why: reason.New(why, m.nodeName(id))})
 	}
 }
 
@@ -205,13 +206,13 @@ func (m *Manager) remains(id cluster.NodeID) (failed, later []string) {
 		case there && n.Drained && !n.takesPart():
 			why = "the service may be running there until " + m.nodeName(id) + " has been fenced"
 		case s.State == cluster.Failed:
-			why = m.combine(whyDetail, literal("the service has failed"), cause).String()
+			why = reason.Combine(whyDetail, reason.Literal("the service has failed"), cause).String()
 		case s.State == cluster.Disabled && there:
 			why = "the service is disabled but may be running there"
 		case there && s.Frozen:
 			why = "the service is frozen"
 		case s.State != cluster.Started:
-			why = m.combine(whyDetail, literal("the service is "+s.State.String()), cause).String()
+			why = reason.Combine(whyDetail, reason.Literal("the service is "+s.State.String()), cause).String()
 		}
 		line := s.name + ": " + cmp.Or(why, "the service may be running there")
 		if !n.Drained && s.Home == id {

@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -52,7 +53,7 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	blocked := m.Locked || m.paused() || len(online) == 0 || m.awaitsStorage(s)
 	if transitional(s.State) || m.unaccounted(s, blocked) {
 		if len(s.MayRun) > 0 {
-			m.begin(s, &job{Kind: look, Origin: s.MayRun[0], Why: m.because(whyStateUnknown)})
+			m.begin(s, &job{Kind: look, Origin: s.MayRun[0], Why: reason.New(whyStateUnknown)})
 			return
 		}
 		m.transition(s, cluster.Stopped)
@@ -76,7 +77,7 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 			m.awaitRoom(s, online)
 		}
 		if len(s.MayRun) > 0 && m.startable(s) {
-			m.begin(s, &job{Kind: look, Origin: s.MayRun[0], Why: m.because(whyNoNodeMayRun)})
+			m.begin(s, &job{Kind: look, Origin: s.MayRun[0], Why: reason.New(whyNoNodeMayRun)})
 		}
 		return
 	}

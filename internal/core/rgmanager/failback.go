@@ -1,11 +1,14 @@
 package rgmanager
 
-import "fangnetz/internal/model/cluster"
+import (
+	"fangnetz/internal/core/reason"
+	"fangnetz/internal/model/cluster"
+)
 
 // With failback_delay, a node that has failed is on probation until it has worked for that long.
 // It accepts services, but none moves back to it.
 
-var whyReturnsAfterDelay = define("returns-after-delay", "will move back when failback_delay has passed")
+var whyReturnsAfterDelay = reason.Define("returns-after-delay", "will move back when failback_delay has passed")
 
 // noteNodeFailed records that a node was lost, or that its storage or uplink has failed.
 func (m *Manager) noteNodeFailed(id cluster.NodeID) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -11,7 +12,7 @@ import (
 // that. With fault_timeout, the VM is moved once its owner has been unfit, and another node fit,
 // for that long. If all nodes have the same fault, nothing is done.
 
-var whyOwnerUnfit = define("owner-unfit", "fault_timeout expired on {0}: {1}")
+var whyOwnerUnfit = reason.Define("owner-unfit", "fault_timeout expired on {0}: {1}")
 
 // minFaultTimeout exceeds the time by which the probes of two nodes can differ. A shorter timeout
 // could mistake a fault of all nodes for one of the owner.
@@ -53,7 +54,7 @@ func (m *Manager) impaired(ev Impaired) {
 		return
 	}
 	if current := s.Owner == ev.Node && s.State == cluster.Started && s.LastOp == ev.Op; current {
-		s.Impairment.Fault, s.Impairment.Detail = ev.Fault, shorten(ev.Detail)
+		s.Impairment.Fault, s.Impairment.Detail = ev.Fault, reason.Shorten(ev.Detail)
 	}
 }
 
@@ -148,7 +149,7 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 func (m *Manager) faultTimedOut(s *service) {
 	r, target := m.remedy(s)
 	j := &job{Kind: relocate, Origin: s.Owner, Target: target, Remedy: true,
-		Why: m.because(whyOwnerUnfit, m.nodeName(s.Owner), m.problems(s, s.Owner, harmsRunningVM))}
+		Why: reason.New(whyOwnerUnfit, m.nodeName(s.Owner), m.problems(s, s.Owner, harmsRunningVM))}
 	switch r {
 	case noRemedy:
 		return
@@ -156,7 +157,7 @@ func (m *Manager) faultTimedOut(s *service) {
 		m.condemn(s.MayRun[0], s)
 		return
 	case restartGuest:
-		j.Kind, j.Target, j.Why = recovery, 0, m.because(whyStatusCheck, m.nodeName(s.Owner), s.Impairment.Detail)
+		j.Kind, j.Target, j.Why = recovery, 0, reason.New(whyStatusCheck, m.nodeName(s.Owner), s.Impairment.Detail)
 	case moveAway:
 		j.Kind = s.moveKind()
 	}

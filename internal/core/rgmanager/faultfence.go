@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -13,8 +14,8 @@ import (
 // from the membership, and from there on it is fenced like any lost node.
 
 var (
-	whyCondemned     = define("condemned", "about to be fenced by fault_fencing")
-	whyNodeCondemned = define("node-condemned", "{0} is about to be fenced by fault_fencing; {1}")
+	whyCondemned     = reason.Define("condemned", "about to be fenced by fault_fencing")
+	whyNodeCondemned = reason.Define("node-condemned", "{0} is about to be fenced by fault_fencing; {1}")
 )
 
 // condemnation is the state of a member that fault_fencing has chosen.

@@ -1,6 +1,9 @@
 package rgmanager
 
-import "fangnetz/internal/model/cluster"
+import (
+	"fangnetz/internal/core/reason"
+	"fangnetz/internal/model/cluster"
+)
 
 // byHand is a fence_node that succeeded before the node was missed.
 type byHand struct {
@@ -42,7 +45,7 @@ func (m *Manager) fenceNode(id cluster.NodeID, h ByHand) {
 	}
 	if hand.Fabric && n.Online {
 		n.apply(onUnfenceRequired)
-		n.Problem = m.because(whyFencedManually, m.nodeName(id))
+		n.Problem = reason.New(whyFencedManually, m.nodeName(id))
 		m.do(Evict{On: h.From, Victim: id})
 	}
 	m.stopTimer(byHandTimer, id)

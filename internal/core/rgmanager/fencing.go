@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -29,7 +30,7 @@ func (m *Manager) nodeLost(id cluster.NodeID, delay time.Duration) {
 		m.startTimer(GraceTime, graceTimer, id)
 	default:
 		m.note(0, "info", "State change: %s DOWN", m.nodeName(id))
-		m.scheduleFencing(id, delay, m.because(whyNodeLost))
+		m.scheduleFencing(id, delay, reason.New(whyNodeLost))
 	}
 }
 
@@ -39,7 +40,7 @@ func (m *Manager) nodeLost(id cluster.NodeID, delay time.Duration) {
 func (m *Manager) ringLost(delay time.Duration) {
 	for _, id := range m.nodeIDs() {
 		if n := m.node(id); n.State == lost && !n.Online {
-			m.scheduleFencing(id, delay, m.because(whyNodeLostAfterDaemon))
+			m.scheduleFencing(id, delay, reason.New(whyNodeLostAfterDaemon))
 		}
 	}
 	for _, id := range m.nodeIDs() {
@@ -52,12 +53,12 @@ func (m *Manager) ringLost(delay time.Duration) {
 // graceOver has a node fenced whose cmand did not come back within GraceTime.
 func (m *Manager) graceOver(id cluster.NodeID) {
 	m.note(0, "info", "State change: %s DOWN", m.nodeName(id))
-	m.scheduleFencing(id, m.conf.FenceDaemon.PostFailDelay, m.because(whyDaemonLost))
+	m.scheduleFencing(id, m.conf.FenceDaemon.PostFailDelay, reason.New(whyDaemonLost))
 }
 
 // scheduleFencing decides that a node is to be fenced, after a delay in which it may
 // still come back (cman, "Fencing semantics").
-func (m *Manager) scheduleFencing(id cluster.NodeID, delay time.Duration, why reason) {
+func (m *Manager) scheduleFencing(id cluster.NodeID, delay time.Duration, why reason.Reason) {
 	n := m.node(id)
 	if n.victim() {
 		return
@@ -84,7 +85,7 @@ func (m *Manager) scheduleFencing(id cluster.NodeID, delay time.Duration, why re
 func (m *Manager) abandonNode(id cluster.NodeID) {
 	for _, s := range m.order {
 		if s.Job != nil && s.Job.Node == id {
-			m.addReason(s.Job, m.because(whyNodeDown, m.nodeName(id)))
+			s.Job.addReason(reason.New(whyNodeDown, m.nodeName(id)))
 			k := s.Job.Kind
 			m.abandon(s, cluster.TargetDead)
 			if k == disable || k == remove { // it must not be recovered elsewhere
@@ -107,7 +108,7 @@ func (m *Manager) abandonNode(id cluster.NodeID) {
 type victim struct {
 	// Since is when that was decided, and Why the reason.
 	Since Time
-	Why   reason
+	Why   reason.Reason
 	// Op is the operation of the Fence that is under way. Only used while fencing.
 	Op Op
 	// By is the member that carries it out, or did last.
@@ -124,7 +125,7 @@ type victim struct {
 	// Attempts counts the rounds that failed: all methods, by one member.
 	Attempts int
 	// Error is the latest failure, and Tried are the attempts of the latest round.
-	Error reason
+	Error reason.Reason
 	Tried []attempt `json:",omitempty"`
 	// Told are the failures that the history has already.
 	Told []string `json:",omitempty"`
@@ -134,7 +135,7 @@ type victim struct {
 type attempt struct {
 	cluster.Attempt
 	// Rejected replaces Error when the manager, and not the agent, declared the failure.
-	Rejected reason `json:",omitzero"`
+	Rejected reason.Reason `json:",omitzero"`
 }
 
 func (a attempt) shown() cluster.Attempt {

@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -25,7 +26,7 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	j := s.Job
 	q := j.Request
 	if enableFailed := q != nil && q.Verb == cluster.Enable && r == cluster.Failure; enableFailed {
-		m.do(Reply{On: q.From, ID: q.ID, Result: r, Owner: owner, Problem: j.Why.summary()})
+		m.do(Reply{On: q.From, ID: q.ID, Result: r, Owner: owner, Problem: j.Why.Summary()})
 	} else if notMoved := q != nil && r != cluster.Success && (q.Verb == cluster.Migrate || m.storageHangs(s)); notMoved {
 		m.do(Reply{On: q.From, ID: q.ID, Result: r, Owner: owner, Problem: j.Fault.String()})
 	} else {
@@ -36,7 +37,7 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	s.Job = nil
 	m.freeSlot()
 	if r != cluster.Success {
-		m.noteUnmoved(j.Drain, s.name, m.combine(whyDetail, literal(r.String()), j.Fault))
+		m.noteUnmoved(j.Drain, s.name, reason.Combine(whyDetail, reason.Literal(r.String()), j.Fault))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -25,9 +26,9 @@ func (s score) String() string { return [...]string{"illegal", "good", "better",
 type verdict struct {
 	Node  cluster.NodeID
 	Score score
-	Rival string // the service that excludes this one from the node; empty: none
-	Full  bool   // only a lack of room rejects the node
-	Rule  code   // the first rule that rejects or demotes the node; empty: none
+	Rival string      // the service that excludes this one from the node; empty: none
+	Full  bool        // only a lack of room rejects the node
+	Rule  reason.Code // the first rule that rejects or demotes the node; empty: none
 }
 
 func (v verdict) allowed() bool { return v.Score != illegal && v.Rival == "" }
@@ -61,7 +62,7 @@ func (m *Manager) fitBeside(s *service, id cluster.NodeID, online cluster.NodeID
 }
 
 // unavailable returns why a node accepts no services; empty if it accepts them.
-func (m *Manager) unavailable(id cluster.NodeID) code {
+func (m *Manager) unavailable(id cluster.NodeID) reason.Code {
 	switch n := m.node(id); {
 	case n.victim():
 		return whyBeingFenced
@@ -124,7 +125,7 @@ func resolveDomain(c *conf.Config, name string) *domain {
 }
 
 // score rates an available node for a service of this domain that owner runs (0: no node).
-func (d *domain) score(id, owner cluster.NodeID, online cluster.NodeIDs) (score, code) {
+func (d *domain) score(id, owner cluster.NodeID, online cluster.NodeIDs) (score, reason.Code) {
 	var self, first *domainNode
 	for i, n := range d.nodes {
 		if n.id == id && n.member {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/conf"
 )
 
@@ -58,13 +59,13 @@ func (m *Manager) handover(c *conf.Config) string {
 
 // awaitsRemoval says which service that is being stopped for good still has a resource of
 // this one; empty: none.
-func (m *Manager) awaitsRemoval(s *service) reason {
+func (m *Manager) awaitsRemoval(s *service) reason.Reason {
 	for _, from := range m.Removed {
 		for _, name := range from.Resources {
 			if from.FullName() != s.conf.FullName() && slices.Contains(s.conf.Resources, name) {
-				return m.because(whyResourceHeld, name, from.FullName())
+				return reason.New(whyResourceHeld, name, from.FullName())
 			}
 		}
 	}
-	return reason{}
+	return reason.Reason{}
 }

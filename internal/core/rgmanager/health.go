@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -14,10 +15,10 @@ import (
 // proves that a VM is off.
 
 var (
-	whyNotReady       = define("not-ready", "not ready: {0}")
-	whyNoLibvirt      = define("no-libvirt", "libvirtd has not reported its VMs yet")
-	whyStorageHangs   = define("storage-hangs", "{1} on {0}; stopping or moving the VM would block libvirtd there")
-	whyReturnsWhenFit = define("returns-when-fit", "will move back when the node is ready for it: {0}")
+	whyNotReady       = reason.Define("not-ready", "not ready: {0}")
+	whyNoLibvirt      = reason.Define("no-libvirt", "libvirtd has not reported its VMs yet")
+	whyStorageHangs   = reason.Define("storage-hangs", "{1} on {0}; stopping or moving the VM would block libvirtd there")
+	whyReturnsWhenFit = reason.Define("returns-when-fit", "will move back when the node is ready for it: {0}")
 )
 
 // HealthChanged replaces the problems of a node. It precedes the node's Probed.
@@ -144,18 +145,18 @@ func (m *Manager) problems(s *service, id cluster.NodeID, class func(*cluster.Pr
 			texts = append(texts, p.Text)
 		}
 	}
-	return shorten(strings.Join(texts, "; "))
+	return reason.Shorten(strings.Join(texts, "; "))
 }
 
 // storageHangs reports whether the owner of a VM cannot stop or migrate it without blocking libvirtd.
 func (m *Manager) storageHangs(s *service) bool { return m.suffers(s, s.Owner, isHungStorage) }
 
-func (m *Manager) whyPinned(s *service) reason {
-	return m.because(whyStorageHangs, m.nodeName(s.Owner), m.problems(s, s.Owner, isHungStorage))
+func (m *Manager) whyPinned(s *service) reason.Reason {
+	return reason.New(whyStorageHangs, m.nodeName(s.Owner), m.problems(s, s.Owner, isHungStorage))
 }
 
-func (m *Manager) whyUnfit(s *service, id cluster.NodeID) reason {
-	return m.because(whyDetail, m.nodeName(id), m.because(whyNotReady, m.problems(s, id, anyProblem)))
+func (m *Manager) whyUnfit(s *service, id cluster.NodeID) reason.Reason {
+	return reason.New(whyDetail, m.nodeName(id), reason.New(whyNotReady, m.problems(s, id, anyProblem)))
 }
 
 // alternative returns the best node other than id that accepts a VM and is no less fit than limit.

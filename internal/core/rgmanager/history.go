@@ -1,13 +1,8 @@
 package rgmanager
 
 import (
-	"strings"
-
 	"fangnetz/internal/model/cluster"
 )
-
-// maxReason bounds the words of one entry of the history, in bytes.
-const maxReason = 1000
 
 // record adds an entry to the history of every node. It ends now, and began
 // now when it does not say otherwise.
@@ -27,7 +22,7 @@ func (m *Manager) recordJob(s *service, j *job, r cluster.Result, owner cluster.
 	if j.Retry && s.State == cluster.Stopped {
 		return // the incident has the latest cause
 	}
-	e := cluster.Entry{Began: j.Began, Service: s.name, What: j.what(), From: j.From, To: owner, Result: r, Reason: j.Why.summary(),
+	e := cluster.Entry{Began: j.Began, Service: s.name, What: j.what(), From: j.From, To: owner, Result: r, Reason: j.Why.Summary(),
 		Failure: m.shownFailure(s, j.Began)}
 	if j.Request != nil {
 		e.By = j.Request.By
@@ -59,12 +54,4 @@ func (j *job) what() string {
 		return "failback"
 	}
 	return string(j.Kind)
-}
-
-// shorten cuts a text to maxReason.
-func shorten(text string) string {
-	if text = strings.TrimSpace(text); len(text) > maxReason {
-		text = text[:maxReason] + "..."
-	}
-	return strings.ToValidUTF8(text, "")
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -87,7 +88,7 @@ func (m *Manager) downCause(s *service) string {
 		return "its dependency " + s.conf.Depend + " is not started"
 	}
 	if why := m.whyFull(s, s.AwaitsRoom); !why.IsZero() {
-		return m.because(whyAwaitsRoom, why).String()
+		return reason.New(whyAwaitsRoom, why).String()
 	}
 	var reasons []string
 	rate := m.rater(s, m.eligible())

@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"fmt"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -72,9 +73,9 @@ type job struct {
 	// From is the owner when it began.
 	From cluster.NodeID
 	// Why are its reasons, for the history.
-	Why reason
+	Why reason.Reason
 	// Fault is what went wrong last.
-	Fault reason `json:",omitzero"`
+	Fault reason.Reason `json:",omitzero"`
 
 	// Phase is what it waits for; Then follows when that is a slot.
 	Phase phase
@@ -115,6 +116,12 @@ func (j *job) acts() bool {
 		return true
 	}
 	return false
+}
+
+// addReason appends to the reasons that the history shows for a job.
+func (j *job) addReason(r reason.Reason) {
+	j.Why = reason.Combine(reason.And, j.Why, r)
+	j.Why.Text = reason.Shorten(j.Why.Text)
 }
 
 // begin starts a job on a service that has none. It does not end it: what ends at

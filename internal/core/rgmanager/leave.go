@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -80,7 +81,7 @@ func (m *Manager) vacateNode(id cluster.NodeID, stranded bool) {
 		case s.Owner == id && (!s.Frozen || stranded):
 			m.vacate(s)
 		case stranded && s.State == cluster.Disabled && s.MayRun.Has(id) && s.PendingMigration == nil:
-			m.begin(s, &job{Kind: disable, Origin: id, Relocating: true, Why: m.because(whyClusterStopping)})
+			m.begin(s, &job{Kind: disable, Origin: id, Relocating: true, Why: reason.New(whyClusterStopping)})
 		}
 	}
 }
@@ -108,7 +109,7 @@ func (m *Manager) vacate(s *service) {
 				why = whyNodeCondemned
 			}
 			m.begin(s, &job{Kind: migrate, Origin: id, Target: target, Drain: id,
-				Why: m.because(why, m.nodeName(id), m.why(s, target, online))})
+				Why: reason.New(why, m.nodeName(id), m.why(s, target, online))})
 			return
 		}
 	}
@@ -117,7 +118,7 @@ func (m *Manager) vacate(s *service) {
 	}
 	j := &job{Kind: leave, Origin: id}
 	if m.Stopping && !n.leaves() {
-		j.Why = m.because(whyClusterStopping)
+		j.Why = reason.New(whyClusterStopping)
 	}
 	m.begin(s, j)
 }
@@ -132,7 +133,7 @@ func (m *Manager) evacuationOver(id cluster.NodeID) {
 	n.Policy = ""
 	for _, s := range m.order {
 		if j := s.Job; j != nil && j.Kind == migrate && j.Phase == queued && s.Owner == id {
-			m.addReason(j, m.because(whyShutdownTimeout, m.nodeName(id)))
+			j.addReason(reason.New(whyShutdownTimeout, m.nodeName(id)))
 			m.finish(s, cluster.Failure)
 		}
 	}
@@ -144,7 +145,7 @@ func (m *Manager) holdFor(id cluster.NodeID, s *service) {
 	unwanted := slices.ContainsFunc(s.Queue, func(r Request) bool { return r.Verb == cluster.Stop || r.Verb == cluster.Disable })
 	if n := m.node(id); n.Policy == conf.ShutdownFreeze && !unwanted {
 		s.Frozen, s.FrozenUntil = true, id
-		m.addReason(s.Job, m.because(whyAwaitsNode, m.nodeName(id)))
+		s.Job.addReason(reason.New(whyAwaitsNode, m.nodeName(id)))
 	}
 }
 
@@ -159,7 +160,7 @@ func (m *Manager) thaw(s *service, id cluster.NodeID) {
 	idle := s.Job == nil && s.State == cluster.Stopped
 	mayStart := !m.Locked && !m.paused() && m.dependencyMet(s) && len(m.blockers(s, 0)) == 0
 	if idle && mayStart && m.fit(s, id, m.eligible()).allowed() && !m.passedOver(s, id) {
-		m.begin(s, &job{Kind: start, Origin: id, Why: m.because(whyNodeBack, m.nodeName(id))})
+		m.begin(s, &job{Kind: start, Origin: id, Why: reason.New(whyNodeBack, m.nodeName(id))})
 	}
 }
 
@@ -176,7 +177,7 @@ func (m *Manager) departAgain(id cluster.NodeID) {
 		if len(s.DuplicateOn) > 1 { // an administrator has started it there a second time
 			m.do(Stop{Op: m.nextOp(), On: id, Service: s.name})
 		}
-		m.begin(s, &job{Kind: look, Origin: id, Why: m.because(whyNodeLeaving, m.nodeName(id))})
+		m.begin(s, &job{Kind: look, Origin: id, Why: reason.New(whyNodeLeaving, m.nodeName(id))})
 	}
 }
 

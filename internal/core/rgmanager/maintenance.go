@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -147,7 +148,7 @@ func (m *Manager) leaveMaintenance() {
 		m.intentChanged()
 		for _, id := range m.nodesWhere(func(n *node) bool { return n.State == awaitAck }) {
 			m.move(id, fencePending)
-			m.node(id).Victim.Error = reason{}
+			m.node(id).Victim.Error = reason.Reason{}
 			m.fence(id)
 		}
 	}
@@ -157,7 +158,7 @@ func (m *Manager) leaveMaintenance() {
 // suspendFencing parks a node that would be fenced until the mode ends.
 func (m *Manager) suspendFencing(id cluster.NodeID) {
 	m.move(id, awaitAck)
-	m.node(id).Victim.Error = m.because(whyMaintenance)
+	m.node(id).Victim.Error = reason.New(whyMaintenance)
 	m.note(0, "warning", "not fencing %s: maintenance mode is on", m.nodeName(id))
 }
 

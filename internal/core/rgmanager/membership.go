@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -141,7 +142,7 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 	n.Incarnation, n.Stored = m.nextOp().N, Revision{}
 	n.rejoin(member)
 	n.Shared.Evicted = false
-	n.Watchdog, n.Unfence, n.Problem = member.Watchdog, Op{}, reason{}
+	n.Watchdog, n.Unfence, n.Problem = member.Watchdog, Op{}, reason.Reason{}
 }
 
 // neverOff raises the alarm: a node is back that was said to be off, and has not been
@@ -236,10 +237,10 @@ func (m *Manager) form(unclean bool) {
 			continue
 		case unclean:
 			m.move(id, awaitAck)
-			n.Victim.Error = m.because(whyUncleanStart)
+			n.Victim.Error = reason.New(whyUncleanStart)
 			m.note(0, "warning", "not fencing %s: %s", m.nodeName(id), n.Victim.Error)
 		default:
-			m.scheduleFencing(id, m.conf.FenceDaemon.PostJoinDelay, m.because(whyNeverJoined))
+			m.scheduleFencing(id, m.conf.FenceDaemon.PostJoinDelay, reason.New(whyNeverJoined))
 		}
 		mayRun = mayRun.With(id)
 	}
@@ -264,9 +265,9 @@ func (m *Manager) form(unclean bool) {
 func (m *Manager) forgetQuorum(stop bool) {
 	if u := m.Update; u != nil && u.Active { // it is in force on some
 		for _, id := range u.Waiting {
-			u.Errors[id] = m.because(whyUpdateUnconfirmed)
+			u.Errors[id] = reason.New(whyUpdateUnconfirmed)
 		}
-		m.do(Reply{On: u.From, ID: u.ID, Result: cluster.Warning, From: u.Old, To: u.Version, Errors: mapValues(u.Errors, reason.String)})
+		m.do(Reply{On: u.From, ID: u.ID, Result: cluster.Warning, From: u.Old, To: u.Version, Errors: mapValues(u.Errors, reason.Reason.String)})
 		m.Update = nil
 	} else if u != nil {
 		m.do(Reply{On: u.From, ID: u.ID, Result: cluster.NoQuorum})

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -123,22 +124,22 @@ func (m *Manager) fabric(method conf.FenceMethod) bool {
 // ineffective says why a method cannot cut the victim off, although its agent
 // would report success; empty: it can. Where a node has not been unfenced,
 // no key is registered that could be removed (fencing-quorum, "Unfencing").
-func (m *Manager) ineffective(method conf.FenceMethod, victim, by cluster.NodeID) reason {
+func (m *Manager) ineffective(method conf.FenceMethod, victim, by cluster.NodeID) reason.Reason {
 	if m.Maintenance.Disarmed.Has(victim) && (m.fabric(method) || m.selfFencing(method)) {
-		return m.because(whyDisarmed, m.nodeName(victim))
+		return reason.New(whyDisarmed, m.nodeName(victim))
 	}
 	if m.selfFencing(method) && m.anyNode((*node).runsDLM) {
-		return m.because(whyWatchdogKeepsLocks, m.nodeName(victim))
+		return reason.New(whyWatchdogKeepsLocks, m.nodeName(victim))
 	}
 	if !m.fabric(method) {
-		return reason{}
+		return reason.Reason{}
 	}
 	for _, id := range []cluster.NodeID{victim, by} {
 		if n := m.node(id); !n.unfenced() && !(id == victim && n.Registered) {
-			return m.because(whyNeverUnfenced, m.nodeName(id))
+			return reason.New(whyNeverUnfenced, m.nodeName(id))
 		}
 	}
-	return reason{}
+	return reason.Reason{}
 }
 
 // fenced ends the method under way. A success is a claim: the victim must also
@@ -165,13 +166,13 @@ func (m *Manager) fenced(ev Fenced) {
 	v := &n.Victim
 	v.Op = Op{}
 	for _, a := range ev.Attempts {
-		m.attempted(ev.Victim, a, literal(a.Error))
+		m.attempted(ev.Victim, a, reason.Literal(a.Error))
 	}
 	if ev.Error == "" {
 		m.fencingClaimed(ev.Victim)
 		return
 	}
-	if v.Error = literal(ev.Error); len(ev.Attempts) == 0 {
+	if v.Error = reason.Literal(ev.Error); len(ev.Attempts) == 0 {
 		m.tell(ev.Victim, "", v.Error)
 	}
 	if ev.CutOff {
@@ -199,10 +200,10 @@ func (m *Manager) selfCutOff(id cluster.NodeID) {
 
 // attempted adds one run of an agent to the victim's record, and a failure to
 // the history, once: attempts may continue for days.
-func (m *Manager) attempted(id cluster.NodeID, a cluster.Attempt, failure reason) {
+func (m *Manager) attempted(id cluster.NodeID, a cluster.Attempt, failure reason.Reason) {
 	v := &m.node(id).Victim
 	a.By, a.At, a.Error = v.By, m.shown(m.Now), failure.Text
-	v.Tried = append(v.Tried, attempt{a, reason{Code: failure.Code, Args: failure.Args}})
+	v.Tried = append(v.Tried, attempt{a, reason.Reason{Code: failure.Code, Args: failure.Args}})
 	if !failure.IsZero() {
 		v.Error = failure
 		m.tell(id, describe(a)+": ", failure)
@@ -222,7 +223,7 @@ func describe(a cluster.Attempt) string {
 const maxTold = 64
 
 // tell adds a failure to the history that it does not have yet.
-func (m *Manager) tell(id cluster.NodeID, prefix string, why reason) {
+func (m *Manager) tell(id cluster.NodeID, prefix string, why reason.Reason) {
 	v := &m.node(id).Victim
 	timeless := strings.Map(func(r rune) rune { // agents stamp their words with the time
 		if r >= '0' && r <= '9' {

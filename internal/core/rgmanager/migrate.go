@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -15,7 +16,7 @@ func (m *Manager) migrateOn(s *service) {
 	j.Node = s.Owner
 	m.book(s)
 	if others := s.MayRun.Without(s.Owner); len(others) > 0 { // seen there, while the owner could not tell
-		m.addReason(j, m.because(whyMayAlsoRun, m.names(others)))
+		j.addReason(reason.New(whyMayAlsoRun, m.names(others)))
 		m.laterFor(s, func(s *service) { m.finish(s, cluster.Failure) })
 		return
 	}
@@ -63,7 +64,7 @@ func (m *Manager) migrationResolved(s *service, from cluster.NodeID) {
 	case n.down():
 		m.clearOwner(s, to)
 	case n.answers() && s.Job == nil && s.State == cluster.Disabled && !s.Frozen:
-		m.begin(s, &job{Kind: disable, Origin: to, Why: m.because(whyDisabledInMigration, m.nodeName(to))})
+		m.begin(s, &job{Kind: disable, Origin: to, Why: reason.New(whyDisabledInMigration, m.nodeName(to))})
 	case n.answers() && s.Job != nil && s.Job.Phase == finding:
 		m.locate(s, finding, m.answering())
 	}
@@ -148,7 +149,7 @@ func (m *Manager) arrived(s *service) {
 			m.transition(s, cluster.Stopped)
 			s.MayRun = nil
 		}
-		m.addReason(j, m.because(whyNodeDown, m.nodeName(j.Target)))
+		j.addReason(reason.New(whyNodeDown, m.nodeName(j.Target)))
 		m.finish(s, cluster.TargetDead)
 		m.considerLater(s)
 		return
@@ -179,14 +180,14 @@ func (m *Manager) resolveMigration(s *service) {
 	case !sure && !slices.ContainsFunc(j.Unknown, m.answering().Has): // they will be heard, or fenced
 		m.disown(s, source, cluster.Recoverable)
 		s.Changed = m.Now
-		m.addReason(j, m.because(whyNotYetKnownOn, m.names(j.Unknown)))
+		j.addReason(reason.New(whyNotYetKnownOn, m.names(j.Unknown)))
 		m.finish(s, cluster.Failure)
 		m.considerLater(s)
 	case !sure:
 		m.disown(s, source, cluster.Failed)
 		s.Changed = m.Now
 		m.note(source, "crit", "cannot determine where %s is running; intervention required", s.name)
-		m.addReason(j, m.because(whyLocationUnknown))
+		j.addReason(reason.New(whyLocationUnknown))
 		m.finish(s, cluster.Failure)
 	case j.RunningOn.Has(j.Target):
 		m.arrived(s)
@@ -195,7 +196,7 @@ func (m *Manager) resolveMigration(s *service) {
 	default: // gone at both ends: recovered like any other that failed
 		m.answer(j.Request, cluster.Failure, 0)
 		m.recordJob(s, j, cluster.Failure, 0)
-		m.begin(s, &job{Kind: recovery, Origin: source, Drain: j.Drain, Why: m.because(whyLostInMigration)})
+		m.begin(s, &job{Kind: recovery, Origin: source, Drain: j.Drain, Why: reason.New(whyLostInMigration)})
 	}
 }
 

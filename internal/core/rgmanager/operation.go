@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"strings"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -23,19 +24,19 @@ func (m *Manager) done(ev Done) {
 // jobDone takes the end of the operation that a job waits for, and begins its
 // next phase. An error never leads to a start: first it must be certain that
 // nothing runs (stopFailed, or the Stop of the phase cleaning).
-func (m *Manager) jobDone(s *service, ev Done) { m.endOperation(s, ev, literal(ev.Error)) }
+func (m *Manager) jobDone(s *service, ev Done) { m.endOperation(s, ev, reason.Literal(ev.Error)) }
 
 // interrupt fails the operation that a job waits for.
-func (m *Manager) interrupt(s *service, why reason) {
+func (m *Manager) interrupt(s *service, why reason.Reason) {
 	m.endOperation(s, Done{Error: why.String()}, why)
 }
 
-func (m *Manager) endOperation(s *service, ev Done, cause reason) {
+func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 	m.freeSlot()
 	j := s.Job
 	if ev.Error != "" {
-		j.Fault = m.because(whyOperationFailed, j.Phase, m.nodeName(j.Node), cause)
-		m.addReason(j, j.Fault)
+		j.Fault = reason.New(reason.OperationFailed, j.Phase, m.nodeName(j.Node), cause)
+		j.addReason(j.Fault)
 		m.failed(s, j.Node, ev.Failure)
 	}
 	switch j.Phase {
@@ -190,10 +191,10 @@ func (m *Manager) resumeJob(s *service, runs bool) {
 		if runs && s.conf.VM == nil { // some of it
 			switch {
 			case m.Locked: // the rest may not be started
-				m.interrupt(s, m.because(whyRestartedAnd, m.because(whyLocked)))
+				m.interrupt(s, reason.New(whyRestartedAnd, reason.New(whyLocked)))
 				return
 			case !m.dependencyMet(s):
-				m.interrupt(s, m.because(whyRestartedAnd, m.unmet(s)))
+				m.interrupt(s, reason.New(whyRestartedAnd, m.unmet(s)))
 				return
 			case m.ready().Has(j.Node): // the node resumes the start
 				m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name})
@@ -220,9 +221,9 @@ func (m *Manager) resumeJob(s *service, runs bool) {
 		}
 		m.sendStop(s, m.opOf(s))
 	case migrating:
-		m.addReason(j, m.because(whyRestartedOn, m.nodeName(j.Node)))
+		j.addReason(reason.New(whyRestartedOn, m.nodeName(j.Node)))
 		m.migrated(s, Done{Op: j.Op, Node: j.Node, Error: "cmand was restarted"})
 	case convalescing:
-		m.interrupt(s, m.because(whyRestarted))
+		m.interrupt(s, reason.New(whyRestarted))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -96,7 +97,7 @@ func (m *Manager) poweredOn(ev PoweredOn) {
 	m.Reboots = slices.Delete(m.Reboots, i, i+1)
 	if ev.Error != "" {
 		m.note(0, "err", "%s may still be off after fencing; switch it on manually: %s", m.nodeName(r.Victim), ev.Error)
-		m.record(cluster.Entry{What: "power-on", From: r.By, To: r.Victim, Result: cluster.Failure, Reason: shorten(ev.Error)})
+		m.record(cluster.Entry{What: "power-on", From: r.By, To: r.Victim, Result: cluster.Failure, Reason: reason.Shorten(ev.Error)})
 	}
 }
 

@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -114,7 +115,7 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 	case runs && s.State == cluster.Disabled && m.paused() && s.MayRun.Has(id): // decided when the mode ends
 	case runs && s.State == cluster.Disabled && s.Job == nil:
 		if s.MayRun.Has(id) && !s.Frozen && s.UnmanagedOn != id { // it was disabled while the node was away
-			m.begin(s, &job{Kind: disable, Origin: id, Why: m.because(whyDisabledButRunning, m.nodeName(id))})
+			m.begin(s, &job{Kind: disable, Origin: id, Why: reason.New(whyDisabledButRunning, m.nodeName(id))})
 			return
 		}
 		s.MayRun = s.MayRun.With(id)
@@ -128,12 +129,12 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 			m.adopt(s, id)
 		}
 	case s.Owner == id && s.State == cluster.Started && s.Job == nil && !s.Frozen:
-		m.fail(s, m.because(whyNotRunningOn, m.nodeName(id)))
+		m.fail(s, reason.New(whyNotRunningOn, m.nodeName(id)))
 	case s.Owner == id && s.State == cluster.Started && s.Job != nil && s.Job.Phase == queued && !s.Frozen:
 		m.finish(s, cluster.Failure) // there is nothing left to move
 		m.later(func() {
 			if s.Job == nil && s.State == cluster.Started { // no queued request took over
-				m.fail(s, m.because(whyNotRunningOn, m.nodeName(id)))
+				m.fail(s, reason.New(whyNotRunningOn, m.nodeName(id)))
 			}
 		})
 	default: // also what was being started or stopped when its cmand died

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"fangnetz/internal/core/reason"
 )
 
 var newProtocol = flag.Bool("new-protocol", false, "write testdata/protocol for a version that has no file yet")
@@ -80,8 +82,8 @@ func fill(v reflect.Value) {
 		v.Set(reflect.New(v.Type().Elem()))
 		fill(v.Elem())
 	case reflect.Struct:
-		if v.Type() == reflect.TypeFor[reason]() { // it is recursive
-			v.Set(reflect.ValueOf(reason{Code: "x"}))
+		if v.Type() == reflect.TypeFor[reason.Reason]() { // it is recursive
+			v.Set(reflect.ValueOf(reason.Reason{Code: "x"}))
 			return
 		}
 		for i := range v.NumField() {

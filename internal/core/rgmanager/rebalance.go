@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -91,7 +92,7 @@ func (m *Manager) advanceRebalance() {
 	case m.paused():
 		m.endRebalance(cluster.TryAgain, m.maintenancePhase().Notice())
 	case m.Locked:
-		m.endRebalance(cluster.TryAgain, m.because(whyLocked).String())
+		m.endRebalance(cluster.TryAgain, reason.New(whyLocked).String())
 	case m.anyNode((*node).victim):
 		m.endRebalance(cluster.FencePending, "")
 	default:
@@ -105,9 +106,9 @@ func (m *Manager) improve(next improvement, skipped []string) {
 		m.endRebalance(cluster.Success, "", skipped...)
 		return
 	}
-	why := m.because(whyUneven, m.nodeName(s.Owner), m.nodeName(next.target))
+	why := reason.New(whyUneven, m.nodeName(s.Owner), m.nodeName(next.target))
 	if next.separated > 0 {
-		why = m.because(whySeparate, s.group.name)
+		why = reason.New(whySeparate, s.group.name)
 	}
 	m.Rebalance.Service, m.Rebalance.Target = s.name, next.target
 	m.begin(s, &job{Kind: migrate, Origin: s.Owner, Target: next.target, Why: why})
@@ -115,7 +116,7 @@ func (m *Manager) improve(next improvement, skipped []string) {
 
 // rebalances reports whether the job is a migration of a rebalance.
 func (j *job) rebalances() bool {
-	first := j.Why.parts()[0].Code
+	first := j.Why.Parts()[0].Code
 	return first == whyUneven || first == whySeparate
 }
 
@@ -134,7 +135,7 @@ func (m *Manager) endRebalance(result cluster.Result, interruption string, skipp
 		lines = append(lines, v.Describe(m.nodeName(v.Node)))
 	}
 	m.do(Reply{On: r.Request.From, ID: r.Request.ID, Result: result, Problem: strings.Join(lines, "\n")})
-	m.record(cluster.Entry{Began: r.Began, What: string(cluster.Rebalance), By: r.Request.By, Result: result, Reason: shorten(strings.Join(lines, "; "))})
+	m.record(cluster.Entry{Began: r.Began, What: string(cluster.Rebalance), By: r.Request.By, Result: result, Reason: reason.Shorten(strings.Join(lines, "; "))})
 }
 
 // bestImprovement returns the most useful migration; its service is nil if there is none.

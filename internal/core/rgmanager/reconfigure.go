@@ -4,6 +4,7 @@ import (
 	"reflect"
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -136,7 +137,7 @@ func (m *Manager) stopRemoved() {
 	}
 	for _, s := range m.removedServices() {
 		if s.Job == nil && s.State == cluster.Started && m.ready().Has(s.Owner) && !m.storageHangs(s) {
-			m.begin(s, &job{Kind: remove, Origin: s.Owner, Why: m.because(whyRemoved)})
+			m.begin(s, &job{Kind: remove, Origin: s.Owner, Why: reason.New(whyRemoved)})
 		}
 		stopped := len(s.MayRun) == 0 && s.State != cluster.Failed
 		disabled := s.State == cluster.Disabled && len(m.blockers(s, s.UnmanagedOn)) == 0

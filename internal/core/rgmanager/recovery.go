@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -36,10 +37,10 @@ func (m *Manager) broken(ev Broken) {
 		m.note(ev.Node, "notice", "%s", ev.Reason) // it names the resource
 	}
 	if len(s.DuplicateOn) > 0 {
-		m.begin(s, &job{Kind: look, Origin: ev.Node, Why: m.because(whyEndedOn, m.nodeName(ev.Node))})
+		m.begin(s, &job{Kind: look, Origin: ev.Node, Why: reason.New(whyEndedOn, m.nodeName(ev.Node))})
 		return
 	}
-	m.fail(s, m.because(whyStatusCheck, m.nodeName(ev.Node), ev.Reason))
+	m.fail(s, reason.New(whyStatusCheck, m.nodeName(ev.Node), ev.Reason))
 }
 
 // failed notes what has failed of a service on a node, for clustat.
@@ -63,7 +64,7 @@ func (m *Manager) shownFailure(s *service, since Time) *cluster.ResourceFailure 
 }
 
 // fail stops a service whose check failed; recover decides what is next.
-func (m *Manager) fail(s *service, why reason) {
+func (m *Manager) fail(s *service, why reason.Reason) {
 	if m.paused() {
 		return
 	}
@@ -95,12 +96,12 @@ func (m *Manager) recover(s *service) {
 		m.restartNow(s)
 	case strings.Contains(policy, "disable"):
 		m.note(j.Origin, "notice", "Restart threshold for %s exceeded; disabling", s.name)
-		m.addReason(j, m.because(whyRestartLimit))
+		j.addReason(reason.New(whyRestartLimit))
 		m.transition(s, cluster.Disabled)
 		m.finish(s, cluster.Success)
 	default:
 		m.note(j.Origin, "notice", "Restart threshold for %s exceeded; attempting to relocate", s.name)
-		m.addReason(j, m.because(whyRestartLimit))
+		j.addReason(reason.New(whyRestartLimit))
 		j.Relocating = true
 		m.restartNow(s)
 	}

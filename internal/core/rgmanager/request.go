@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -39,7 +40,7 @@ func (m *Manager) request(r Request) {
 	case m.Quorate && m.paused() && !r.allowedInMaintenance():
 		m.refuse(&r, cluster.TryAgain, 0, m.maintenancePhase().Notice())
 	case m.Stopping && !r.allowedInMaintenance():
-		m.refuse(&r, cluster.TryAgain, 0, m.because(whyClusterStopping).String())
+		m.refuse(&r, cluster.TryAgain, 0, reason.New(whyClusterStopping).String())
 	case (r.Verb == cluster.Lock || r.Verb == cluster.Unlock) && r.Service == "":
 		m.lock(r)
 	case (r.Verb == cluster.Drain || r.Verb == cluster.Undrain) && r.Service == "":
@@ -114,7 +115,7 @@ func (m *Manager) objection(r Request, s *service, result cluster.Result) string
 	case result == cluster.Success || result == cluster.AlreadyRunning || result == cluster.FrozenService:
 		return ""
 	case len(s.DuplicateOn) > 1:
-		return m.because(whyDuplicateOn, m.names(s.DuplicateOn)).String()
+		return reason.New(whyDuplicateOn, m.names(s.DuplicateOn)).String()
 	case len(blocked) > 0 && !slices.ContainsFunc(blocked, func(id cluster.NodeID) bool { return !m.node(id).takesPart() }):
 		return "waiting for the service status from " + m.names(blocked)
 	case len(m.unreportedVoters(s)) > 0:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -18,7 +19,7 @@ func (m *Manager) constrains() bool { return m.byMemory() || len(m.groups) > 0 }
 func (m *Manager) constrained(s *service) bool { return m.byMemory() || s.group != nil }
 
 // noRoom returns why a node has no room for a service; empty if it has.
-func (m *Manager) noRoom(s *service, id cluster.NodeID) code {
+func (m *Manager) noRoom(s *service, id cluster.NodeID) reason.Code {
 	switch {
 	case !m.constrained(s) || s.keepsPlace(id):
 		return ""
@@ -75,24 +76,24 @@ func (m *Manager) rater(s *service, online cluster.NodeIDs) func(cluster.NodeID)
 }
 
 // whyFull explains the lack of room on the full node with the most free memory.
-func (m *Manager) whyFull(s *service, full cluster.NodeIDs) reason {
+func (m *Manager) whyFull(s *service, full cluster.NodeIDs) reason.Reason {
 	small := filter(full, func(id cluster.NodeID) bool { return m.noRoom(s, id) == whyNoMemory })
 	switch {
 	case len(small) > 0:
 		return m.shortfall(s, slices.MaxFunc(small, func(a, b cluster.NodeID) int { return cmp.Compare(m.freeFor(s, a), m.freeFor(s, b)) }))
 	case len(full) > 0 && s.group != nil:
-		return m.because(whyGroupEverywhere, s.group.name)
+		return reason.New(whyGroupEverywhere, s.group.name)
 	}
-	return reason{}
+	return reason.Reason{}
 }
 
-func (m *Manager) shortfall(s *service, id cluster.NodeID) reason {
-	return m.because(whyShortfall, s.Demand.Memory, m.nodeName(id), max(0, m.freeFor(s, id)))
+func (m *Manager) shortfall(s *service, id cluster.NodeID) reason.Reason {
+	return reason.New(whyShortfall, s.Demand.Memory, m.nodeName(id), max(0, m.freeFor(s, id)))
 }
 
 // stuck returns why no other node has room for a service. It is empty if another node accepts
 // the service, or if neither room nor a hung probe is the obstacle.
-func (m *Manager) stuck(s *service) reason {
+func (m *Manager) stuck(s *service) reason.Reason {
 	others := m.eligible().Without(s.Owner)
 	if full := m.fullNodes(s, others); len(full) > 0 && len(m.shortlist(s, others)) == 0 {
 		return m.whyFull(s, full)
@@ -101,7 +102,7 @@ func (m *Manager) stuck(s *service) reason {
 	if len(hung) > 0 && len(m.shortlist(s, others)) == 0 {
 		return m.whyUnfit(s, hung[0])
 	}
-	return reason{}
+	return reason.Reason{}
 }
 
 // awaitRoom lets a stopped service wait for the nodes that are full, if there are any.
@@ -110,10 +111,10 @@ func (m *Manager) awaitRoom(s *service, online cluster.NodeIDs) {
 	if s.AwaitsRoom = m.fullNodes(s, online); len(s.AwaitsRoom) == 0 || waited || s.Job != nil && s.Job.Retry {
 		return
 	}
-	why := m.because(whyAwaitsRoom, m.whyFull(s, s.AwaitsRoom))
+	why := reason.New(whyAwaitsRoom, m.whyFull(s, s.AwaitsRoom))
 	m.note(0, "warning", "cannot start %s: %s", s.name, why)
 	if s.Job != nil {
-		m.addReason(s.Job, why)
+		s.Job.addReason(why)
 	} else {
 		m.record(cluster.Entry{Service: s.name, What: string(start), Result: cluster.Failure, Reason: why.String()})
 	}

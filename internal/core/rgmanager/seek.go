@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -78,7 +79,7 @@ func (m *Manager) located(s *service) {
 	case len(j.RunningOn) == 1 && len(s.MayRun.Without(j.RunningOn[0])) == 0:
 		id := j.RunningOn[0]
 		m.note(id, "notice", "Migration: %s is running on %d", s.name, id)
-		m.addReason(j, m.because(whyFoundOn, m.nodeName(id)))
+		j.addReason(reason.New(whyFoundOn, m.nodeName(id)))
 		m.adopt(s, id)
 		m.duplicateCleared(s)
 		m.finish(s, cluster.Success)
@@ -96,11 +97,11 @@ func (m *Manager) located(s *service) {
 	case len(s.MayRun.Without(j.Node)) > 0: // a ready node that could not tell
 		id := s.MayRun.Without(j.Node)[0]
 		m.note(j.Node, "err", "cannot determine whether %s is running on %s; not starting it", s.name, m.nodeName(id))
-		m.addReason(j, m.because(whyUnknownOn, m.nodeName(id)))
+		j.addReason(reason.New(whyUnknownOn, m.nodeName(id)))
 		m.askAgain(id)
 		m.giveUp(s, cluster.Failure)
 	case s.removed:
-		m.addReason(j, m.because(whyRemoved))
+		j.addReason(reason.New(whyRemoved))
 		m.giveUp(s, cluster.NoService)
 	case m.startNodeLost(s):
 		m.transition(s, cluster.Recovering)
@@ -111,13 +112,13 @@ func (m *Manager) located(s *service) {
 		m.transition(s, cluster.Disabled)
 		m.finish(s, cluster.Success)
 	case m.Locked:
-		m.addReason(j, m.because(whyLocked))
+		j.addReason(reason.New(whyLocked))
 		m.giveUp(s, cluster.TryAgain)
 	case !m.dependencyMet(s):
-		m.addReason(j, m.unmet(s))
+		j.addReason(m.unmet(s))
 		m.giveUp(s, cluster.DependencyRule)
 	case !m.awaitsRemoval(s).IsZero():
-		m.addReason(j, m.awaitsRemoval(s))
+		j.addReason(m.awaitsRemoval(s))
 		m.giveUp(s, cluster.TryAgain)
 	case m.noRoom(s, j.Node) != "": // a size has changed during the search
 		j.Phase, j.Relocating, j.LastResort = "", true, false

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -12,9 +13,9 @@ import (
 // Only a later report of its own, or confirmed fencing, clears the flag.
 
 var (
-	whyStorageNotReady    = define("storage-not-ready", "storage not ready")
-	whyHoldsLocks         = define("holds-locks", "it left the cluster without releasing its DLM locks")
-	whyWatchdogKeepsLocks = define("watchdog-keeps-locks", "the watchdog of {0} does not release DLM locks; use power or storage fencing")
+	whyStorageNotReady    = reason.Define("storage-not-ready", "storage not ready")
+	whyHoldsLocks         = reason.Define("holds-locks", "it left the cluster without releasing its DLM locks")
+	whyWatchdogKeepsLocks = reason.Define("watchdog-keeps-locks", "the watchdog of {0} does not release DLM locks; use power or storage fencing")
 )
 
 // sharedStorage is what is known about a node's DLM, shared volume groups and GFS2 mounts.
@@ -102,7 +103,7 @@ func (m *Manager) showStorage(member *cluster.Member) {
 	if report := n.Shared.Report; n.takesPart() && report.State != "" {
 		member.Storage = &report
 		if report.Blocks() && member.Problem == "" {
-			member.Problem = m.because(whyDetail, m.because(whyStorageNotReady), report.Reason).String()
+			member.Problem = reason.New(whyDetail, reason.New(whyStorageNotReady), report.Reason).String()
 		}
 	}
 }
@@ -166,7 +167,7 @@ func (m *Manager) dlmFenceRequested(ev DLMFenceRequested) {
 	m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.Success})
 	switch n, holder := m.node(ev.Node), m.LockHolder(ev.Node); {
 	case holder == HolderUnfenced:
-		m.scheduleFencing(ev.Node, 0, m.because(whyHoldsLocks))
+		m.scheduleFencing(ev.Node, 0, reason.New(whyHoldsLocks))
 	case holder == HolderMember && ev.Evict == n.Incarnation && !m.paused():
 		m.note(ev.From, "err", "evicting %s: DLM cannot recover its locks until it is fenced", m.nodeName(ev.Node))
 		n.Shared.Evicted = true

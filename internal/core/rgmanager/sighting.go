@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -40,7 +41,7 @@ func (m *Manager) sighted(ev Sighted) {
 		}
 		s.MayRun = s.MayRun.With(ev.Node)
 	}
-	m.begin(s, &job{Kind: look, Origin: ev.Node, Why: m.because(whySeenOn, m.nodeName(ev.Node))})
+	m.begin(s, &job{Kind: look, Origin: ev.Node, Why: reason.New(whySeenOn, m.nodeName(ev.Node))})
 }
 
 // looked ends a look: a VM that was moved with virsh is adopted, one
@@ -63,7 +64,7 @@ func (m *Manager) looked(s *service) {
 	switch {
 	case len(j.RunningOn) == 0 && s.State == cluster.Started && !s.Frozen && !s.MayRun.Has(s.Owner) && !m.paused():
 		s.Job = nil
-		m.fail(s, m.because(whyNotRunning))
+		m.fail(s, reason.New(whyNotRunning))
 		return
 	case len(s.MayRun) == 0 && (transitional(s.State) || s.State == cluster.Uninitialized):
 		m.transition(s, cluster.Stopped)
@@ -90,7 +91,7 @@ func (m *Manager) duplicateFound(s *service) {
 		s.DuplicateOn = s.Job.RunningOn
 		m.note(0, "crit", "%s is active on %d nodes (%s); it is unmanaged until you stop all instances but one", s.name, len(s.DuplicateOn), m.names(s.DuplicateOn))
 	}
-	m.addReason(s.Job, m.because(whyDuplicateOn, m.names(s.DuplicateOn)))
+	s.Job.addReason(reason.New(whyDuplicateOn, m.names(s.DuplicateOn)))
 	if s.State != cluster.Started && s.State != cluster.Failed && s.State != cluster.Disabled {
 		m.transition(s, cluster.Started) // it does run
 		s.Owner = s.DuplicateOn[0]

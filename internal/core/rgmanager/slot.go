@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"slices"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -101,7 +102,7 @@ func (m *Manager) resume(s *service) {
 	case j.Phase != queued:
 	case j.Then == stopping && m.Locked && j.starts():
 		m.transition(s, cluster.Started) // it has not been stopped yet
-		m.addReason(j, m.because(whyLocked))
+		j.addReason(reason.New(whyLocked))
 		m.finish(s, cluster.TryAgain)
 	case j.Then == stopping:
 		m.stopNow(s)

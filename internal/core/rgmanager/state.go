@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -143,7 +144,7 @@ type node struct {
 	// Unfence is the operation of the Unfence that is under way; zero: none is.
 	Unfence Op
 	// Problem is why it is given nothing, for clustat.
-	Problem reason `json:",omitzero"`
+	Problem reason.Reason `json:",omitzero"`
 	// Watchdog is how many milliseconds after its last feeding the armed watchdog
 	// resets the host; 0: it has none.
 	Watchdog int64 `json:",omitempty"`

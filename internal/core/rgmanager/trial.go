@@ -97,8 +97,8 @@ func (t *trial) take(actions []Action) {
 			}
 		case Start, Stop, Migrate, Convalesce:
 			t.Steps = append(t.Steps, t.m.Named(a.String())) // of other services too: it has led to them
-			if reason := t.failure(a); reason != "" {
-				t.Steps[len(t.Steps)-1] += " (would fail: " + reason + ")"
+			if failure := t.failure(a); failure != "" {
+				t.Steps[len(t.Steps)-1] += " (would fail: " + failure + ")"
 				t.NotReady = true
 			} else if start, ok := a.(Start); ok {
 				t.warnOfDefect(start)
@@ -151,13 +151,13 @@ func (t *trial) end(a Action) {
 	now := t.m.Now
 	switch a := a.(type) {
 	case Start:
-		reason := t.failure(a)
-		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: reason, Unstarted: reason != ""})
+		failure := t.failure(a)
+		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: failure, Unstarted: failure != ""})
 	case Stop:
 		t.step(Done{Op: a.Op, Node: a.On, At: now})
 	case Migrate:
-		reason := t.failure(a)
-		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: reason, Running: reason != "", Unstarted: reason != ""})
+		failure := t.failure(a)
+		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: failure, Running: failure != "", Unstarted: failure != ""})
 	case Convalesce:
 		t.step(Done{Op: a.Op, Node: a.On, At: now})
 	case Probe:

@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"time"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -25,7 +26,7 @@ func (m *Manager) admit(id cluster.NodeID) {
 	n := m.node(id)
 	switch {
 	case n.cutOff():
-		n.Problem = m.because(whyNeedsReboot, m.nodeName(id))
+		n.Problem = reason.New(whyNeedsReboot, m.nodeName(id))
 		m.note(id, "err", "%s cannot run services: %s", m.nodeName(id), n.Problem)
 		for _, s := range m.order {
 			m.do(Stop{Op: m.nextOp(), On: id, Service: s.name, Hard: true})
@@ -94,7 +95,7 @@ func (m *Manager) unfenced(ev Unfenced) {
 			m.record(cluster.Entry{What: "unfence", To: ev.Node, By: ev.ByHand, Result: cluster.Failure, Reason: ev.Error})
 		}
 		n.apply(onUnfenceRequired)
-		n.Problem = literal(ev.Error)
+		n.Problem = reason.Literal(ev.Error)
 		m.startTimer(unfencePause, unfenceTimer, ev.Node)
 		return
 	}
@@ -106,7 +107,7 @@ func (m *Manager) unfenced(ev Unfenced) {
 	m.record(cluster.Entry{What: "unfence", To: ev.Node, By: ev.ByHand})
 	m.stopTimer(unfenceTimer, ev.Node)
 	n.apply(onUnfenced)
-	n.Registered, n.Problem = true, reason{}
+	n.Registered, n.Problem = true, reason.Reason{}
 	if n.answers() && m.Quorate {
 		m.nodeAvailable(ev.Node)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -29,7 +30,7 @@ type update struct {
 	Op      Op
 	Waiting cluster.NodeIDs
 	// Errors are what members have reported in this phase.
-	Errors map[cluster.NodeID]reason
+	Errors map[cluster.NodeID]reason.Reason
 	// Stored are the members that have stored it. One that joins meanwhile has not, and is
 	// not waited for: it may fail again and again.
 	Stored cluster.NodeIDs `json:",omitempty"`
@@ -68,7 +69,7 @@ func (m *Manager) proposed(ev Proposed) {
 		return
 	}
 	m.Update = &update{ID: ev.ID, From: ev.From, By: ev.By, Began: m.Now, Text: ev.Text, Version: c.Version, Old: m.conf.Version,
-		Errors: map[cluster.NodeID]reason{}, LowersQuorum: m.lowersQuorum(c)}
+		Errors: map[cluster.NodeID]reason.Reason{}, LowersQuorum: m.lowersQuorum(c)}
 	m.updatePhase(func(op Op, id cluster.NodeID) Action { return Stage{Op: op, On: id, Text: ev.Text} })
 }
 
@@ -160,7 +161,7 @@ func (m *Manager) updateDone(ev Done) bool {
 		return false
 	}
 	if ev.Error != "" {
-		u.Errors[ev.Node] = literal(ev.Error)
+		u.Errors[ev.Node] = reason.Literal(ev.Error)
 	}
 	u.Waiting = u.Waiting.Without(ev.Node)
 	if !u.Active && ev.Error == "" {
@@ -182,7 +183,7 @@ func (m *Manager) updateMembers(joined []cluster.NodeID) {
 		}
 		m.Update.Waiting = m.Update.Waiting.Without(id)
 		if m.Update.Active {
-			m.Update.Errors[id] = m.because(whyUpdateMissed)
+			m.Update.Errors[id] = reason.New(whyUpdateMissed)
 		}
 	}
 	for _, id := range joined { // in a new incarnation
@@ -208,7 +209,7 @@ func (m *Manager) updateNext() {
 		return
 	}
 	reply := Reply{On: u.From, ID: u.ID, From: u.Old, To: u.Version}
-	reply.Errors = mapValues(u.Errors, reason.String)
+	reply.Errors = mapValues(u.Errors, reason.Reason.String)
 	entry := cluster.Entry{Began: u.Began, What: "update", By: u.By, From: u.From, Reason: fmt.Sprintf("version %d to %d", u.Old, u.Version)}
 	for _, id := range slices.Sorted(maps.Keys(u.Errors)) {
 		entry.Reason += fmt.Sprintf(", %s: %s", m.nodeName(id), u.Errors[id])
