@@ -7,12 +7,13 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/core/clock"
 	"fangnetz/internal/model/cluster"
 )
 
 // Time is milliseconds since the epoch: by the clock of the sender in events and
 // stamps, by Manager.Clock in what the manager remembers.
-type Time = int64
+type Time = clock.Time
 
 // Op names an operation or a timer.
 type Op struct {

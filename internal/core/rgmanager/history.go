@@ -10,7 +10,7 @@ func (m *Manager) record(e cluster.Entry) {
 	if e.Began == 0 {
 		e.Began = m.Now
 	}
-	e.Began, e.Ended = min(m.shown(e.Began), m.shown(m.Now)), m.shown(m.Now)
+	e.Began, e.Ended = min(m.Shown(e.Began), m.Shown(m.Now)), m.Shown(m.Now)
 	m.do(History{e})
 }
 

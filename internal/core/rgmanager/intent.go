@@ -101,7 +101,7 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 func (m *Manager) intentChanged() {
 	if m.Quorate {
 		m.stateChanged()
-		m.Revision = Revision{max(m.Revision.Epoch, m.Latest()), max(m.Revision.Serial+1, m.shown(m.Now))}
+		m.Revision = Revision{max(m.Revision.Epoch, m.Latest()), max(m.Revision.Serial+1, m.Shown(m.Now))}
 	}
 }
 

@@ -202,7 +202,7 @@ func (m *Manager) selfCutOff(id cluster.NodeID) {
 // the history, once: attempts may continue for days.
 func (m *Manager) attempted(id cluster.NodeID, a cluster.Attempt, failure reason.Reason) {
 	v := &m.node(id).Victim
-	a.By, a.At, a.Error = v.By, m.shown(m.Now), failure.Text
+	a.By, a.At, a.Error = v.By, m.Shown(m.Now), failure.Text
 	v.Tried = append(v.Tried, attempt{a, reason.Reason{Code: failure.Code, Args: failure.Args}})
 	if !failure.IsZero() {
 		v.Error = failure

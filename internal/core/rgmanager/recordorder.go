@@ -22,7 +22,7 @@ type branch struct {
 func (m *Manager) quorumTerm() uint64 {
 	term := m.Latest() << 32
 	if !m.numbersQuorums() {
-		term += uint64(uint32(max(m.shown(m.Now)/1000, 0)))
+		term += uint64(uint32(max(m.Shown(m.Now)/1000, 0)))
 	}
 	return term
 }

@@ -59,7 +59,7 @@ func (m *Manager) shownFailure(s *service, since Time) *cluster.ResourceFailure 
 		return nil
 	}
 	f := *s.Failure
-	f.At = m.shown(f.At)
+	f.At = m.Shown(f.At)
 	return &f
 }
 

@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"fangnetz/internal/core/clock"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -89,12 +90,8 @@ type state struct {
 
 	// LastOp is the latest number that was given: an Op.N, or an incarnation.
 	LastOp uint64
-	// Now is the manager's own time (Clock); Shift is what most clocks show, less
-	// Now, in milliseconds.
-	Now   Time
-	Shift Time `json:",omitempty"`
-	// PastShifts are the earlier values of Shift, oldest first.
-	PastShifts []pastShift `json:",omitempty"`
+	// Shared is the cluster time.
+	clock.Shared
 }
 
 // node is what is known of one clusternode.
@@ -161,5 +158,5 @@ type node struct {
 	// Size is zero until the node has reported it.
 	Size HostSize `json:",omitzero"`
 	// Clock is what is known of its clock; nil: no stamp of it has come.
-	Clock *clock `json:",omitempty"`
+	Clock *clock.Node `json:",omitempty"`
 }

@@ -44,7 +44,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 			member(id, m.nodeName(id), false)
 		}
 		if v := n.Victim; n.victim() {
-			f := cluster.Fencing{Node: id, Since: m.shown(v.Since) / 1000, Attempts: v.Attempts, LastError: v.Error.String()}
+			f := cluster.Fencing{Node: id, Since: m.Shown(v.Since) / 1000, Attempts: v.Attempts, LastError: v.Error.String()}
 			for _, a := range v.Tried {
 				f.Tried = append(f.Tried, a.shown())
 			}
@@ -57,7 +57,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 	online, anyProblems := m.eligible(), m.anyProblems()
 	for _, s := range m.order {
 		svc := cluster.Service{Name: s.name, State: s.State, Flags: s.flags(),
-			Owner: s.Owner, LastOwner: s.LastOwner, Restarts: s.Restarts, LastTransition: m.shown(s.Changed) / 1000,
+			Owner: s.Owner, LastOwner: s.LastOwner, Restarts: s.Restarts, LastTransition: m.Shown(s.Changed) / 1000,
 			Failure: m.shownFailure(s, 0), Manual: !s.conf.Autostart, MaxRestarts: s.conf.MaxRestarts, Incident: m.incident(s)}
 		if len(s.DuplicateOn) > 1 {
 			svc.DuplicateOn = s.DuplicateOn

@@ -1,0 +1,79 @@
+package clock
+
+import "slices"
+
+// pastShift is the value that Shared.Shift had up to and including a cluster time.
+type pastShift struct{ Until, Shift Time }
+
+const (
+	// shiftTolerance is the largest change of the median clock that leaves Shared.Shift as it
+	// is. It absorbs network latency.
+	shiftTolerance = 1000
+	// maxPastShifts limits Shared.PastShifts. Synchronized clocks add no entries.
+	maxPastShifts = 256
+	// A skew is logged when it has changed by more than skewed, or has fallen to synchronized.
+	skewed, synchronized = 5000, 4000
+)
+
+// median returns the offset of the median clock. Of two middle clocks, the slower one counts.
+func (s *Shared) median(members []*Node) Time {
+	if len(members) == 0 {
+		return s.Shift
+	}
+	offsets := make([]Time, len(members))
+	for i, n := range members {
+		offsets[i] = n.Last
+	}
+	slices.Sort(offsets)
+	return offsets[(len(offsets)-1)/2]
+}
+
+// setShift changes how later times are shown. Earlier times keep their value.
+func (s *Shared) setShift(shift Time) {
+	if distance(shift, s.Shift) <= shiftTolerance {
+		return
+	}
+	past := append(slices.Clone(s.PastShifts), pastShift{s.Now, s.Shift})
+	if len(past) > maxPastShifts { // merge the two neighbours that differ least
+		least := 0
+		for i := range len(past) - 1 {
+			if distance(past[i].Shift, past[i+1].Shift) < distance(past[least].Shift, past[least+1].Shift) {
+				least = i
+			}
+		}
+		past = slices.Delete(past, least, least+1)
+	}
+	s.PastShifts, s.Shift = past, shift
+	s.Now++ // later records belong to the new shift
+}
+
+// Shown converts a cluster time to what the median clock showed at that time. 0 stays 0.
+func (s *Shared) Shown(t Time) Time {
+	if t == 0 {
+		return 0
+	}
+	for _, p := range s.PastShifts {
+		if t <= p.Until {
+			return t + p.Shift
+		}
+	}
+	return t + s.Shift
+}
+
+// Skew returns how far a clock is ahead of the median clock of the members.
+func (s *Shared) Skew(n *Node, members []*Node) Time { return n.Last - s.median(members) }
+
+// NewSkew reports each change in the skew of a clock once, for the log. A skew of 0 means that
+// the clock is synchronized again.
+func (s *Shared) NewSkew(n *Node) (skew Time, changed bool) {
+	skew = n.Last - s.Shift
+	recovered := n.Told != 0 && distance(skew, 0) <= synchronized
+	if distance(skew, n.Told) <= skewed && !recovered {
+		return 0, false
+	}
+	if distance(skew, 0) <= skewed {
+		skew = 0
+	}
+	n.Told = skew
+	return skew, true
+}
