@@ -21,7 +21,7 @@ func (changing) Status(context.Context) (cluster.Status, error) { return standin
 
 func (changing) Watch(_ context.Context, emit func(wire.Event) error) error {
 	for i, name := range []string{"node1", "node1", "node2"} { // the second is a migration's progress
-		if err := emit(wire.Event{Status: standing(name), Migrations: make([]wire.Migration, i%2)}); err != nil {
+		if err := emit(wire.Event{Status: standing(name), Migrations: make([]cluster.Migration, i%2)}); err != nil {
 			return err
 		}
 	}

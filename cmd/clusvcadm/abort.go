@@ -61,7 +61,7 @@ func (c *command) abort(ctx context.Context, q options) int {
 func (c *command) awaitMigrationEnd(ctx context.Context, service string) (st cluster.Status, err error) {
 	ended := errors.New("the migration has ended")
 	err = c.client.Watch(ctx, func(ev wire.Event) error {
-		if st = ev.Status; slices.ContainsFunc(ev.Migrations, func(m wire.Migration) bool { return m.Service == service }) {
+		if st = ev.Status; slices.ContainsFunc(ev.Migrations, func(m cluster.Migration) bool { return m.Service == service }) {
 			return nil
 		}
 		return ended

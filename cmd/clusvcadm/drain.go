@@ -141,7 +141,9 @@ func (m *moves) lines(ev wire.Event) []string {
 	return lines
 }
 
-func (m *moves) concerns(g wire.Migration) bool { return g.From == m.node || m.back && g.To == m.node }
+func (m *moves) concerns(g cluster.Migration) bool {
+	return g.From == m.node || m.back && g.To == m.node
+}
 
 // count returns the "[n/total moved]" prefix for a drain. Unlike progress, it includes relocations, and
 // migrations that finish before their first progress report.

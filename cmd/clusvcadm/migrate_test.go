@@ -38,7 +38,7 @@ func (m *moving) Act(context.Context, wire.Action) (wire.Answer, error) {
 }
 
 func (m *moving) Watch(ctx context.Context, emit func(wire.Event) error) error {
-	err := emit(wire.Event{Migrations: []wire.Migration{{Service: "vm:web", From: 1, To: 2,
+	err := emit(wire.Event{Migrations: []cluster.Migration{{Service: "vm:web", From: 1, To: 2,
 		Progress: cluster.Progress{Total: 400 << 20, Remaining: 100 << 20, Rate: 50 << 20, DirtyRate: 25 << 20, Pass: 2, Throttle: 30}}}})
 	if m.shown != nil {
 		<-m.shown
@@ -205,7 +205,7 @@ func TestDrainProgressCoversAllVMs(t *testing.T) {
 	m := newMoves(st, 1, false)
 	var ev wire.Event
 	for _, name := range []string{"vm:done", "vm:moving"} {
-		ev.Migrations = []wire.Migration{{Service: name, From: 1, Progress: cluster.Progress{Total: 800 << 20, Remaining: 400 << 20, Rate: 10 << 20}}}
+		ev.Migrations = []cluster.Migration{{Service: name, From: 1, Progress: cluster.Progress{Total: 800 << 20, Remaining: 400 << 20, Rate: 10 << 20}}}
 		m.lines(ev)
 	}
 	if got, want := m.progress(ev), " 50 %, 10 MiB/s, 2m0s left (vm:moving 50 %)"; got != want {

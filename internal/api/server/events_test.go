@@ -12,7 +12,7 @@ import (
 
 // Fifty open pages cost the encoding of one.
 func TestEventIsEncodedOnce(t *testing.T) {
-	ev := wire.Event{Status: cluster.Status{Local: 2}, Migrations: []wire.Migration{{Service: "vm:web", From: 1, To: 2}}}.Shared()
+	ev := wire.Event{Status: cluster.Status{Local: 2}, Migrations: []cluster.Migration{{Service: "vm:web", From: 1, To: 2}}}.Shared()
 	first, err := ev.Line()
 	if err != nil {
 		t.Fatal(err)

@@ -11,8 +11,8 @@ import (
 
 // Event is one line of the status stream that [Client.Watch] reads.
 type Event struct {
-	Status     cluster.Status `json:"status"`
-	Migrations []Migration    `json:"migrations,omitempty"` // in progress, sorted by service
+	Status     cluster.Status      `json:"status"`
+	Migrations []cluster.Migration `json:"migrations,omitempty"` // in progress, sorted by service
 
 	line func() ([]byte, error) // caches the encoding for all copies; nil unless Shared was called
 }
@@ -29,14 +29,6 @@ func (ev Event) Line() ([]byte, error) {
 		return json.Marshal(ev)
 	}
 	return ev.line()
-}
-
-// Migration is the progress of a VM migration.
-type Migration struct {
-	Service string         `json:"service"`
-	From    cluster.NodeID `json:"from"`
-	To      cluster.NodeID `json:"to"`
-	cluster.Progress
 }
 
 // Watch calls f with the current status, and again after every change. It returns when ctx is done, f

@@ -69,7 +69,7 @@ type Aside struct {
 // because a later release has sent it.
 func (c *Core) aside(out replica.Output) {
 	if out.Progress != nil {
-		var m wire.Migration
+		var m cluster.Migration
 		if json.Unmarshal(out.Progress, &m) == nil {
 			c.emit(Progress{m})
 		}
@@ -102,7 +102,7 @@ func (l *link) broadcastAside(ctx context.Context, a aside) {
 }
 
 // broadcastProgress multicasts how far a migration has come.
-func (l *link) broadcastProgress(ctx context.Context, m wire.Migration) {
+func (l *link) broadcastProgress(ctx context.Context, m cluster.Migration) {
 	l.broadcast(ctx, m, func(data []byte) replica.Message { return replica.Message{Progress: data} })
 }
 

@@ -196,12 +196,12 @@ type Daemon struct {
 	lastView      time.Time             // when the membership last changed
 	device        *cluster.QuorumDevice // nil: none
 	late          lag
-	decisions     int                       // on messages of the ring
-	deciding      time.Duration             // what they took
-	watchers      map[chan struct{}]bool    // notified when something has changed
-	migrations    map[string]wire.Migration // under way, by service
-	shown         *wire.Event               // what the watchers saw last
-	stale         bool                      // shown is out of date
+	decisions     int                          // on messages of the ring
+	deciding      time.Duration                // what they took
+	watchers      map[chan struct{}]bool       // notified when something has changed
+	migrations    map[string]cluster.Migration // under way, by service
+	shown         *wire.Event                  // what the watchers saw last
+	stale         bool                         // shown is out of date
 
 	resized    chan struct{} // holds one when sizes may have changed
 	protection protectionCache
@@ -234,7 +234,7 @@ func New(o Options, config string) *Daemon {
 		replies: map[string]chan reply{}, asked: map[string]awaited{}}
 	d := &Daemon{
 		link: l, o: o, since: time.Now(), leave: make(chan bool, 1), resized: make(chan struct{}, 1), entered: joinTimes{},
-		cancels: map[*Task]context.CancelCauseFunc{}, watchers: map[chan struct{}]bool{}, migrations: map[string]wire.Migration{},
+		cancels: map[*Task]context.CancelCauseFunc{}, watchers: map[chan struct{}]bool{}, migrations: map[string]cluster.Migration{},
 	}
 	d.keyRotation = keyRotation{link: l, keyring: o.Keyring, act: d.Act, status: d.Status}
 	d.voting = voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}}
@@ -277,7 +277,7 @@ func (d *Daemon) Shutdown() { d.leaveOnce.Do(func() { d.leave <- true }) }
 // the services of this node are destroyed first: the others will take them over.
 func (d *Daemon) Run(ctx context.Context) error {
 	inner, cancel := context.WithCancel(ctx)
-	d.executor.Progress = func(m wire.Migration) { d.broadcastProgress(inner, m) }
+	d.executor.Progress = func(m cluster.Migration) { d.broadcastProgress(inner, m) }
 	d.wg.Go(func() { d.sender(inner) })
 	d.wg.Go(func() { d.watch(inner) })
 	d.files.Go(func() { d.begun(inner) })

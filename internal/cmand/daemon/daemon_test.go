@@ -405,7 +405,7 @@ func TestWatchersHearOfAMigration(t *testing.T) {
 	bubble(t, 2, 1, func(t *testing.T, c *daemontest.Cluster) {
 		ctx, cancel := context.WithCancel(t.Context())
 		var owners []cluster.NodeID
-		var migrations []wire.Migration
+		var migrations []cluster.Migration
 		done := make(chan error)
 		go func() {
 			done <- c.Node(2).Watch(ctx, func(ev wire.Event) error {

@@ -3,8 +3,8 @@ package daemon
 import (
 	"log/slog"
 
-	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
 
@@ -31,7 +31,7 @@ type (
 		Why  error // for its outcome; nil: nobody reads that
 	}
 	// Progress says how far a migration has come.
-	Progress struct{ Migration wire.Migration }
+	Progress struct{ Migration cluster.Migration }
 	// Log is a line for the log.
 	Log struct {
 		Level slog.Level

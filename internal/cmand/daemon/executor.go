@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -29,7 +28,7 @@ type Executor struct {
 	Cipher       vmrecord.Cipher
 	RecordStored func(service string)                    // called after a generation has been written
 	Kept         func(svc *conf.Service) (string, int64) // see vmrecord.Keeper.Legacy
-	Progress     func(wire.Migration)                    // of a migration; often
+	Progress     func(cluster.Migration)                 // of a migration; often
 	Log          func(text string, args ...any)          // nothing is wrong
 	Warn         func(text string, args ...any)          //
 	Health       Health                                  // nil: nothing is probed

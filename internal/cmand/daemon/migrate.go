@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"fangnetz/internal/api/wire"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -38,7 +37,7 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 			return
 		}
 		told = time.Now()
-		x.Progress(wire.Migration{Service: a.Service, From: a.On, To: a.To, Progress: p})
+		x.Progress(cluster.Migration{Service: a.Service, From: a.On, To: a.To, Progress: p})
 	})
 	if took := time.Since(began); err == nil {
 		mib := float64(last.Processed) / (1 << 20)

@@ -74,14 +74,14 @@ func (d *Daemon) LimitStorageStop() {
 
 // StorageDemand implements [storage.Cluster].
 func (d *Daemon) StorageDemand(ctx context.Context) (demand storage.Demand, err error) {
-	if !d.query(ctx, func() { demand = d.core.storageDemand(time.Now()) }) {
+	if !d.query(ctx, func() { demand = storage.Demand{Conf: d.conf(), StorageDemand: d.core.storageDemand(time.Now())} }) {
 		return demand, errStopping
 	}
 	return demand, nil
 }
 
-func (c *Core) storageDemand(now time.Time) storage.Demand {
-	demand := storage.Demand{Conf: c.Conf(), Wait: "waiting for quorum", Leave: c.stoppingStorage, Shutdown: c.host}
+func (c *Core) storageDemand(now time.Time) cluster.StorageDemand {
+	demand := cluster.StorageDemand{Wait: "waiting for quorum", Leave: c.stoppingStorage, Shutdown: c.host}
 	m := c.replica.Manager()
 	if m == nil || !c.InStep() || !c.hears(now) {
 		return demand

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -53,7 +54,7 @@ func (d *Daemon) event() *wire.Event {
 	}
 	d.stale = false
 	ev := wire.Event{Status: d.status(), Migrations: slices.SortedFunc(maps.Values(d.migrations),
-		func(a, b wire.Migration) int { return strings.Compare(a.Service, b.Service) })}
+		func(a, b cluster.Migration) int { return strings.Compare(a.Service, b.Service) })}
 	if d.shown == nil || !reflect.DeepEqual(ev.Status, d.shown.Status) || !reflect.DeepEqual(ev.Migrations, d.shown.Migrations) {
 		ev = ev.Shared()
 		d.shown = &ev
@@ -65,7 +66,7 @@ func (d *Daemon) event() *wire.Event {
 func (d *Daemon) changed() {
 	d.protection.current.Store(false)
 	d.stale = true
-	maps.DeleteFunc(d.migrations, func(name string, m wire.Migration) bool {
+	maps.DeleteFunc(d.migrations, func(name string, m cluster.Migration) bool {
 		record, ok := d.replica.Manager().Record(name)
 		return !ok || record.Started || record.Owner != m.From
 	})

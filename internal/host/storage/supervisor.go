@@ -32,14 +32,10 @@ const (
 // Valid reports whether s names a service.
 func (s Service) Valid() bool { return s == CLVMD || s == GFS2 }
 
-// Demand is what the cluster currently allows and requires of this node's storage.
+// Demand is a cluster.StorageDemand together with the configuration that was active at the same moment.
 type Demand struct {
-	Conf       *conf.Config
-	Wait       string   // why lockspaces must not be joined yet; empty if they may be
-	Announced  bool     // the cluster has recorded that this node runs DLM
-	Leave      bool     // the node has stopped its services and waits for its storage to stop
-	Shutdown   bool     // the host is shutting down
-	Lockspaces []string // the lockspaces of all members
+	Conf *conf.Config
+	cluster.StorageDemand
 }
 
 // Cluster is the supervisor's view of cmand.

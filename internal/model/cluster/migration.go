@@ -37,3 +37,11 @@ func (p Progress) TimeLeft() (time.Duration, bool) {
 	}
 	return time.Duration(float64(p.Remaining)/gain+0.5) * time.Second, true
 }
+
+// Migration is the progress of a VM migration.
+type Migration struct {
+	Service string `json:"service"`
+	From    NodeID `json:"from"`
+	To      NodeID `json:"to"`
+	Progress
+}

@@ -34,3 +34,12 @@ func (s Storage) Blocks() bool {
 func (s Storage) Equal(o Storage) bool {
 	return s.State == o.State && s.Reason == o.Reason && s.DLM == o.DLM && slices.Equal(s.Lockspaces, o.Lockspaces)
 }
+
+// StorageDemand is what the cluster currently allows and requires of a node's storage.
+type StorageDemand struct {
+	Wait       string   // why lockspaces must not be joined yet; empty if they may be
+	Announced  bool     // the cluster has recorded that this node runs DLM
+	Leave      bool     // the node has stopped its services and waits for its storage to stop
+	Shutdown   bool     // the host is shutting down
+	Lockspaces []string // the lockspaces of all members
+}

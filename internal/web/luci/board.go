@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -238,7 +237,7 @@ func (f *feed) suits(ctx context.Context) map[string][]cluster.Candidate {
 }
 
 // left returns the remaining time of a migration at its current rate, or "" if it is unknown.
-func left(m *wire.Migration) string {
+func left(m *cluster.Migration) string {
 	if d, ok := m.TimeLeft(); ok && m.Remaining > 0 {
 		return d.String()
 	}

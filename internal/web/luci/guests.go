@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -19,7 +18,7 @@ type guestLine struct {
 	State, Class string
 	Node, Note   string
 	Use          use
-	Migration    *wire.Migration
+	Migration    *cluster.Migration
 	Verbs        []cluster.Verb
 }
 

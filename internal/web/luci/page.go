@@ -238,7 +238,7 @@ func (p picture) find(name string) (cluster.Service, error) {
 }
 
 // migration returns the running migration of a service, or nil.
-func (p picture) migration(service string) *wire.Migration {
+func (p picture) migration(service string) *cluster.Migration {
 	for _, m := range p.Migrations {
 		if m.Service == service {
 			return &m

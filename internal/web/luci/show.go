@@ -9,7 +9,6 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -19,7 +18,7 @@ type row struct {
 	Node      string // the owner, or else the last owner
 	Runs      bool   // Node is the current owner
 	Class     string // CSS class: good, busy, off or bad
-	Migration *wire.Migration
+	Migration *cluster.Migration
 	Waits     string // the node that must be fenced before the service can start, if any
 }
 

@@ -50,7 +50,7 @@ func (f *fake) Watch(ctx context.Context, emit func(wire.Event) error) error {
 	if err != nil {
 		return err
 	}
-	if err := emit(wire.Event{Status: st, Migrations: []wire.Migration{{Service: name("vm:web"), From: 1, To: 2,
+	if err := emit(wire.Event{Status: st, Migrations: []cluster.Migration{{Service: name("vm:web"), From: 1, To: 2,
 		Progress: cluster.Progress{Total: 1 << 30, Processed: 1 << 29, Rate: 1 << 27}}}}); err != nil {
 		return err
 	}
