@@ -16,12 +16,12 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"fangnetz/internal/api/wire"
-	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/host/corosync"
-
-	"github.com/urfave/cli/v2"
 )
 
 // version is set by the linker.
@@ -251,7 +251,7 @@ func (e *ending) end(why purpose) {
 // aborted startup.
 func (e *ending) result(err error) error {
 	switch {
-	case errors.Is(err, daemon.ErrLeft):
+	case errors.Is(err, local.ErrLeft):
 		e.log.Info("Exiting")
 		return nil
 	case e.node == nil && e.told > 0:

@@ -14,6 +14,7 @@ import (
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/host/arbiter"
 	"fangnetz/internal/host/corosync"
 	"fangnetz/internal/host/hypervisor"
@@ -115,8 +116,8 @@ func (n *node) run(ctx context.Context) error {
 	if ctx.Err() != nil {
 		return nil // second signal: corosync and the watchdog keep running, and the other nodes fence this one unless its cmand returns
 	}
-	left := errors.Is(err, daemon.ErrLeft)
-	if errors.Is(err, daemon.ErrOverdue) && !n.watchdog.idle() {
+	left := errors.Is(err, local.ErrLeft)
+	if errors.Is(err, local.ErrOverdue) && !n.watchdog.idle() {
 		return fmt.Errorf("%w: the other nodes fence this node unless cmand is restarted", err) // same outcome as after a second signal
 	}
 	n.leaveGuard(left)

@@ -13,6 +13,7 @@ import (
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/host/corosync"
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/resource"
@@ -185,7 +186,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	agents := fencer{devices, n.channel, me.ID, mark, b.boot}
 	o := daemon.Options{
 		Config: p.config, StateDir: p.stateDir, RunDir: p.runDir, Log: b.log,
-		Self:    daemon.Self{Boot: rand.Text(), Host: b.boot, Unfenced: string(unfenced) == b.boot && !devices.Renumbered(b.conf), Expected: b.expected.read(), Watchdog: n.watchdog.armedTime()},
+		Self:    local.Self{Boot: rand.Text(), Host: b.boot, Unfenced: string(unfenced) == b.boot && !devices.Renumbered(b.conf), Expected: b.expected.read(), Watchdog: n.watchdog.armedTime()},
 		Channel: n.channel, Quorum: n.channel, Fencer: agents, FenceRunner: agents, Validate: validator(p, n.host),
 		Objections: func(ctx context.Context, next *conf.Document) []string {
 			c, _ := next.Config()

@@ -3,8 +3,6 @@ package daemon
 import (
 	"context"
 	"fmt"
-	"maps"
-	"slices"
 	"time"
 
 	"fangnetz/internal/api/server"
@@ -31,7 +29,7 @@ func (d *Daemon) AbortMigration(ctx context.Context, service string) error {
 	by := server.Caller(ctx) // asks for the user's name, which may take long: not on the loop
 	if !d.query(ctx, func() {
 		by = d.userAtNode(by)
-		if m := d.replica.Manager(); m != nil && m.Moving(service) {
+		if m := d.core.Manager(); m != nil && m.Moving(service) {
 			r, _ := m.Record(service)
 			source = r.Owner
 		}
@@ -41,7 +39,7 @@ func (d *Daemon) AbortMigration(ctx context.Context, service string) error {
 	problem := service + " is not being migrated"
 	switch source {
 	case 0:
-	case d.local:
+	case d.self:
 		if !d.query(ctx, func() { problem = d.abortHere(service, by) }) {
 			return errStopping
 		}
@@ -52,28 +50,6 @@ func (d *Daemon) AbortMigration(ctx context.Context, service string) error {
 		return &wire.Refusal{Code: wire.Invalid, Message: problem}
 	}
 	return nil
-}
-
-// abortMigrations ends the migrations from this node to one that is to be fenced: a VM
-// would arrive there although the node is cut off from its storage. It also ends those to
-// a node that is being emptied, where the VM could not stay.
-func (c *Core) abortMigrations() {
-	m := c.replica.Manager()
-	if m == nil {
-		return
-	}
-	for _, service := range slices.Sorted(maps.Keys(c.work)) {
-		t := c.work[service][0]
-		switch a, migrates := t.Action.(rgmanager.Migrate); {
-		case !migrates || t.aborted:
-		case m.MustBeFenced(a.To):
-			t.aborted = true
-			c.emit(Cancel{t, fmt.Errorf("%s is awaiting fencing", c.Conf().NodeName(a.To))})
-		case m.Empties(a.To):
-			t.aborted = true
-			c.emit(Cancel{t, fmt.Errorf("%s is stopping its services", c.Conf().NodeName(a.To))})
-		}
-	}
 }
 
 // abortHere ends a migration from this node. problem says why it could not; empty: it

@@ -2,18 +2,20 @@ package daemon
 
 import (
 	"context"
+	"log/slog"
 	"strings"
 	"time"
 
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 )
 
 // carryOut does what the core wants done. An error ends the loop.
-func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
+func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 	switch e := e.(type) {
-	case Send:
+	case local.Send:
 		d.send(ctx, e.Data)
-	case Applied:
+	case local.Applied:
 		if _, routine := e.Event.(rgmanager.RecordsReported); !routine && !rgmanager.Quiet(e.Event) {
 			d.log.Info("event", "what", e.Event.String())
 		}
@@ -21,16 +23,16 @@ func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
 			d.configHistory.proposed = p
 		}
 		d.changed()
-	case *Task:
+	case *local.Task:
 		switch e.Action.(type) {
-		case Look, Listen, Check, Compute, StoreIntent, RefreshRecord, rgmanager.StoreRecords: // often
+		case local.Look, local.Listen, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords: // often
 		default:
 			if !rgmanager.Quiet(e.Action) {
 				d.log.Info("action", "what", e.Action.String())
 			}
 		}
 		d.begin(ctx, e)
-	case Cancel:
+	case local.Cancel:
 		if cancel := d.cancels[e.Task]; cancel != nil {
 			cancel(e.Why)
 		}
@@ -49,7 +51,7 @@ func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
 			ch <- e
 			delete(d.replies, e.ID)
 		}
-	case ConfigActivated:
+	case local.ConfigActivated:
 		d.keepConfig(&d.files)
 		d.monitor.RecheckAll()
 		d.remeasure()
@@ -58,27 +60,27 @@ func (d *Daemon) carryOut(ctx context.Context, e Effect) error {
 				d.log.Error("cannot apply the new configuration to corosync or the watchdog", "version", e.Conf.Version, "err", err)
 			}
 		})
-	case Progress:
+	case local.Progress:
 		d.migrations[e.Migration.Service] = e.Migration
 		d.changed()
-	case LeaveRing:
+	case local.LeaveRing:
 		d.wg.Go(func() {
 			if err := d.o.Ring.Leave(ctx); err != nil {
 				d.log.Error("cannot leave the cluster membership", "err", err)
 			}
 		})
-	case Aside:
+	case local.Aside:
 		d.heard(ctx, e)
-	case Log:
-		d.log.Log(ctx, e.Level, e.Text, e.Args...)
-	case Exit:
+	case local.Log:
+		d.log.Log(ctx, slog.Level(e.Level), e.Text, e.Args...)
+	case local.Exit:
 		return e.Err
 	}
 	return nil
 }
 
 // begin carries a task out in a goroutine of its own.
-func (d *Daemon) begin(ctx context.Context, t *Task) {
+func (d *Daemon) begin(ctx context.Context, t *local.Task) {
 	inner, cancel := context.WithCancelCause(ctx)
 	d.cancels[t] = cancel
 	switch t.Action.(type) {
@@ -91,7 +93,7 @@ func (d *Daemon) begin(ctx context.Context, t *Task) {
 		if done, ok := end.(rgmanager.Done); ok && done.Error != "" {
 			d.recheckAfter(ctx, t.Action)
 		}
-		d.runOnLoop(ctx, func() []Effect {
+		d.runOnLoop(ctx, func() []local.Effect {
 			delete(d.cancels, t)
 			return d.core.Ended(time.Now(), t, end)
 		})
@@ -99,7 +101,7 @@ func (d *Daemon) begin(ctx context.Context, t *Task) {
 }
 
 // perform is Executor.Execute with the tasks that touch files.
-func (d *Daemon) perform(ctx context.Context, t *Task) rgmanager.Event {
+func (d *Daemon) perform(ctx context.Context, t *local.Task) rgmanager.Event {
 	switch a := t.Action.(type) {
 	case rgmanager.Stage:
 		if a.Text != "" {
@@ -123,9 +125,9 @@ func (d *Daemon) perform(ctx context.Context, t *Task) rgmanager.Event {
 			}
 			return nil
 		}))
-	case StoreIntent:
+	case local.StoreIntent:
 		return done(d.writeIntent(ctx, a.SavedIntent))
-	case Persist:
+	case local.Persist:
 		return done(d.persist(ctx, a))
 	}
 	d.awaitRecord(ctx, t)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/conf"
 )
@@ -12,7 +13,7 @@ import (
 // removed by the time it is carried out.
 func TestRemovedServiceIsNotTouched(t *testing.T) {
 	d := &Executor{}
-	if err := d.start(t.Context(), rgmanager.Start{}, &Task{Conf: &conf.Config{}}); !errors.Is(err, errRemoved) {
+	if err := d.start(t.Context(), rgmanager.Start{}, &local.Task{Conf: &conf.Config{}}); !errors.Is(err, errRemoved) {
 		t.Errorf("start = %v", err)
 	}
 	if err := d.stop(t.Context(), nil, true); !errors.Is(err, errRemoved) {

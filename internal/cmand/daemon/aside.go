@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
@@ -59,43 +60,6 @@ type awaited struct {
 	answer chan answer // holds one
 }
 
-// Aside is an aside as it was delivered.
-type Aside struct {
-	From cluster.NodeID
-	what *aside
-}
-
-// aside passes on what the replica has heard for the daemon, except what it cannot read
-// because a later release has sent it.
-func (c *Core) aside(out replica.Output) {
-	if out.Progress != nil {
-		var m cluster.Migration
-		if json.Unmarshal(out.Progress, &m) == nil {
-			c.emit(Progress{m})
-		}
-	}
-	for _, a := range out.Asides {
-		what := &aside{}
-		if json.Unmarshal(a.Data, what) == nil {
-			c.emit(Aside{a.From, what})
-		}
-		if q := what.Sync; q != nil && q.On == c.local {
-			c.answerSync(*q)
-		}
-	}
-}
-
-// sendInOrder multicasts an aside after the events that this node has sent, even if these are deferred.
-func (c *Core) sendInOrder(a aside) {
-	data, err := json.Marshal(a)
-	if err == nil {
-		data, err = json.Marshal(replica.Message{Aside: data})
-	}
-	if err == nil {
-		c.emit(Send{Data: data, event: true})
-	}
-}
-
 // broadcastAside multicasts an aside.
 func (l *link) broadcastAside(ctx context.Context, a aside) {
 	l.broadcast(ctx, a, func(data []byte) replica.Message { return replica.Message{Aside: data} })
@@ -125,36 +89,40 @@ const answerTime = 15 * time.Second
 var errLate = errors.New("the node did not answer in time")
 
 // heard takes an aside. The loop's alone.
-func (d *Daemon) heard(ctx context.Context, a Aside) {
-	if r := a.what.Removal; r != nil {
-		d.voting.leaving[a.From] = &departing{votes: r.Votes, known: d.replica.View().Members}
+func (d *Daemon) heard(ctx context.Context, a local.Aside) {
+	what := &aside{}
+	if json.Unmarshal(a.Data, what) != nil {
+		return // a later release has sent it
 	}
-	if q := a.what.Rehearse; q != nil && q.On == d.local {
+	if r := what.Removal; r != nil {
+		d.voting.leaving[a.From] = &departing{votes: r.Votes, known: d.core.View().Members}
+	}
+	if q := what.Rehearse; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.rehearseFor(ctx, *q) })
 	}
-	if q := a.what.Examine; q != nil && q.On == d.local {
+	if q := what.Examine; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.examineFor(ctx, *q) })
 	}
-	if q := a.what.Check; q != nil && q.On == d.local {
+	if q := what.Check; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerCheck(ctx, *q) })
 	}
-	if q := a.what.Observe; q != nil && q.On == d.local {
+	if q := what.Observe; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerObservation(ctx, *q) })
 	}
-	if q := a.what.Abort; q != nil && q.On == d.local {
+	if q := what.Abort; q != nil && q.On == d.self {
 		end := answer{ID: q.ID, Problem: d.abortHere(q.Service, q.By)}
 		d.wg.Go(func() { d.broadcastAside(ctx, aside{Answer: &end}) })
 	}
-	if r := a.what.Answer; r != nil {
+	if r := what.Answer; r != nil {
 		if q, ok := d.asked[r.ID]; ok && q.on == a.From {
 			q.answer <- *r
 			delete(d.asked, r.ID)
 		}
 	}
-	if p := a.what.PowerOff; p != nil {
+	if p := what.PowerOff; p != nil {
 		d.recordPowerOff(a.From, *p)
 	}
-	d.heardOfKey(ctx, a.From, a.what)
+	d.heardOfKey(ctx, a.From, what)
 }
 
 // viewed follows up a view. The loop's alone.
@@ -177,7 +145,7 @@ func (l *link) askMember(ctx context.Context, on cluster.NodeID, limit time.Dura
 	key := ""
 	if !l.query(ctx, func() {
 		l.lastID++
-		key = fmt.Sprintf("%s-%d", l.core.self.Boot, l.lastID)
+		key = fmt.Sprintf("%s-%d", l.boot, l.lastID)
 		l.asked[key] = a
 	}) {
 		return answer{Problem: errStopping.Error()}

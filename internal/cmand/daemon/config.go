@@ -56,7 +56,7 @@ func LastConfig(stateDir string) []byte {
 
 // keepConfig keeps the text that has just come into force. The loop's.
 func (h *configHistory) keepConfig(files *sync.WaitGroup) {
-	text, entry := h.replica.Config(), wire.ConfigEntry{Since: time.Now().Unix()}
+	text, entry := h.core.Text(), wire.ConfigEntry{Since: time.Now().Unix()}
 	if p := h.proposed; p.Text == text {
 		if n := h.conf().NodeByID(p.From); n != nil {
 			entry.Node = n.Name
@@ -169,7 +169,7 @@ func (h *configHistory) pruneConfigs(entries []wire.ConfigEntry) error {
 // that was.
 func (h *configHistory) Config(ctx context.Context, version int) (wire.ConfigText, error) {
 	var now wire.ConfigText
-	if !h.query(ctx, func() { now = wire.ConfigText{Version: h.conf().Version, Text: []byte(h.replica.Config())} }) {
+	if !h.query(ctx, func() { now = wire.ConfigText{Version: h.conf().Version, Text: []byte(h.core.Text())} }) {
 		return now, errStopping
 	}
 	if version == 0 || version == now.Version {

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/health"
@@ -118,7 +119,7 @@ type Options struct {
 	StateDir   string // has what outlives a boot: claim.json, definitions, config, history
 	RunDir     string // may have a file of an earlier release (earlierFiles)
 	Disk       atomicfile.Disk
-	Self       Self // New sets Node, Epoch and Unclean
+	Self       local.Self // New sets Node, Epoch and Unclean
 	Channel    Channel
 	Fencer     Fencer
 	Hypervisor Hypervisor
@@ -190,8 +191,8 @@ type Daemon struct {
 
 	// These are the loop's alone: others ask it (runOnLoop, query).
 
-	cancels       map[*Task]context.CancelCauseFunc // of what is under way
-	reconfiguring series                            // calls of Options.Reconfigure, which wait for no disk
+	cancels       map[*local.Task]context.CancelCauseFunc // of what is under way
+	reconfiguring series                                  // calls of Options.Reconfigure, which wait for no disk
 	entered       joinTimes
 	lastView      time.Time             // when the membership last changed
 	device        *cluster.QuorumDevice // nil: none
@@ -212,16 +213,13 @@ type Daemon struct {
 
 type reply = rgmanager.Reply
 
-// auditTime is how often replicas compare themselves.
-const auditTime = time.Minute
-
 // New returns a daemon that starts from the text of cluster.conf.
 func New(o Options, config string) *Daemon {
-	local := o.Channel.Local()
+	self := o.Channel.Local()
 	past, recorded := readRecord(o)
 	var older string
 	codec := replica.NewSmallCodec()
-	o.Self.Node, o.Self.Unclean = local, past.Unclean(o.Self.Host)
+	o.Self.Node, o.Self.Unclean = self, past.Unclean(o.Self.Host)
 	if o.Self.Epochs, older = past.Claim(codec.Conf(config)); older != "" {
 		o.Log.Warn(older)
 	}
@@ -230,11 +228,11 @@ func New(o Options, config string) *Daemon {
 	if past.Latest() > 0 {
 		o.Log.Info("last quorate membership of this node", "cluster", past.Cluster, "epoch", past.Epoch, "version", past.Version, "members", past.Members)
 	}
-	l := &link{local: local, log: o.Log, asks: make(chan func() []Effect), stopped: make(chan struct{}), outbox: make(chan []byte),
+	l := &link{self: self, boot: o.Self.Boot, log: o.Log, asks: make(chan func() []local.Effect), stopped: make(chan struct{}), outbox: make(chan []byte),
 		replies: map[string]chan reply{}, asked: map[string]awaited{}}
 	d := &Daemon{
 		link: l, o: o, since: time.Now(), leave: make(chan bool, 1), resized: make(chan struct{}, 1), entered: joinTimes{},
-		cancels: map[*Task]context.CancelCauseFunc{}, watchers: map[chan struct{}]bool{}, migrations: map[string]cluster.Migration{},
+		cancels: map[*local.Task]context.CancelCauseFunc{}, watchers: map[chan struct{}]bool{}, migrations: map[string]cluster.Migration{},
 	}
 	d.keyRotation = keyRotation{link: l, keyring: o.Keyring, act: d.Act, status: d.Status}
 	d.voting = voting{link: l, quorum: o.Quorum, counting: make(chan struct{}, 1), leaving: map[cluster.NodeID]*departing{}}
@@ -244,12 +242,11 @@ func New(o Options, config string) *Daemon {
 	d.observer = observer{link: l, host: o.Observer}
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine}
 	d.healthChecks = healthChecks{link: l, monitor: health.New(health.Options{
-		Node: local, Cluster: &d.healthChecks, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}
+		Node: self, Cluster: &d.healthChecks, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}
 	d.executor = Executor{vmLead: vmLead, Health: d.monitor, Fencer: o.Fencer, Network: o.Ring, EpochStore: o.EpochStore, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, record: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
-	d.core = NewCore(o.Self, config, codec, time.Now())
-	d.replica = d.core.replica
+	d.core = local.NewCore(o.Self, config, codec, time.Now())
 	d.history = openHistory(filepath.Join(o.StateDir, "history"), d.conf().Secrets, o.Log)
 	if o.Sizer != nil {
 		d.executor.meter = &meter{Sizer: o.Sizer}
@@ -302,17 +299,17 @@ func (d *Daemon) Run(ctx context.Context) error {
 		d.log.Error("local operations did not finish before the timeout", "for", tasksTime)
 	}
 	switch {
-	case errors.Is(err, ErrLeft) || ctx.Err() != nil:
+	case errors.Is(err, local.ErrLeft) || ctx.Err() != nil:
 	case d.core.Disarmed():
 		d.log.Error("cmand is exiting; services keep running because maintenance mode is on", "err", err)
-	case errors.Is(err, ErrOverdue):
+	case errors.Is(err, local.ErrOverdue):
 		d.stopServices(overdueTime)
 	default:
 		d.log.Error("this node cannot continue; stopping its services", "err", err)
 		d.destroyAll()
 	}
 	ends(&d.files, filesTime)
-	if errors.Is(err, ErrLeft) {
+	if errors.Is(err, local.ErrLeft) {
 		d.left()
 	}
 	return err

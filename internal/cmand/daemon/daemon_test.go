@@ -15,6 +15,7 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
@@ -291,7 +292,7 @@ func TestLeavingHandsServicesOver(t *testing.T) {
 		n := c.Node(1)
 		n.Leave()
 		c.Pass(20 * time.Second)
-		if !errors.Is(n.Err, daemon.ErrLeft) {
+		if !errors.Is(n.Err, local.ErrLeft) {
 			t.Errorf("Run = %v, want ErrLeft", n.Err)
 		}
 		runs(t, c, "a", 2)

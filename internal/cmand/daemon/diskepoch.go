@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 )
@@ -20,27 +20,7 @@ type EpochStore interface {
 // epochTimeout bounds one call of an EpochStore.
 const epochTimeout = 2 * time.Second
 
-// ReadDiskEpoch reads the epoch on the quorum disk. Answer: rgmanager.DiskEpoch.
-type ReadDiskEpoch struct {
-	On      cluster.NodeID
-	Ring    cluster.RingID
-	Quorate bool
-}
-
-// Node is this node.
-func (a ReadDiskEpoch) Node() cluster.NodeID { return a.On }
-
-func (ReadDiskEpoch) String() string { return "read the epoch on the quorum disk" }
-
-// requestDiskEpoch reads the quorum disk once per heartbeat while the manager waits for its epoch.
-func (c *Core) requestDiskEpoch() {
-	if m := c.replica.Manager(); c.InStep() && c.persisting == 0 && m.AwaitsDiskEpoch() && !c.now.Before(c.diskEpochAt) {
-		c.diskEpochAt = c.now.Add(replica.HeartbeatInterval / 2)
-		c.start(c.task(ReadDiskEpoch{c.local, m.Ring, m.Quorate}, ""))
-	}
-}
-
-func (x *Executor) readDiskEpoch(ctx context.Context, a ReadDiskEpoch) rgmanager.Event {
+func (x *Executor) readDiskEpoch(ctx context.Context, a local.ReadDiskEpoch) rgmanager.Event {
 	if x.EpochStore == nil {
 		return nil
 	}
@@ -58,7 +38,7 @@ func (x *Executor) readDiskEpoch(ctx context.Context, a ReadDiskEpoch) rgmanager
 
 // StoreDiskEpoch completes a Persist whose local record is durable. A failure delays only
 // acknowledgements. Nodes that need the disk's vote lose it unless a later heartbeat succeeds.
-func (x *Executor) StoreDiskEpoch(ctx context.Context, a Persist) {
+func (x *Executor) StoreDiskEpoch(ctx context.Context, a local.Persist) {
 	if !a.QuorumDisk || a.Latest() == 0 || x.EpochStore == nil {
 		return
 	}
@@ -66,12 +46,5 @@ func (x *Executor) StoreDiskEpoch(ctx context.Context, a Persist) {
 	defer cancel()
 	if err := x.EpochStore.StoreEpoch(ctx, a.Stamp()); err != nil {
 		x.Warn("cannot write the epoch to the quorum disk yet", "err", err)
-	}
-}
-
-// reportStoreFailure takes this node off the nodes that can start the cluster alone.
-func (c *Core) reportStoreFailure() {
-	if c.InStep() && c.replica.Manager().CountsAsComplete(c.local) {
-		c.multicast(rgmanager.StoreFailed{Node: c.local})
 	}
 }

@@ -25,7 +25,7 @@ func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error 
 		return errStopping
 	}
 	defer d.query(context.WithoutCancel(ctx), func() { delete(d.watchers, changed) })
-	if !known || r.Node == d.local {
+	if !known || r.Node == d.self {
 		return &wire.Refusal{Code: wire.UnknownNode, Message: fmt.Sprintf("node ID %d is not another node in cluster.conf", r.Node)}
 	}
 	// The request is ordered after the failure that DLM saw, so the state read below is not older.
@@ -68,7 +68,7 @@ func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error 
 // case DLM should cancel its request: dlm_controld evicts a node that joins while an answer is on its way.
 func (d *Daemon) lockHolder(ctx context.Context, id cluster.NodeID) (holder rgmanager.LockHolder, incarnation uint64) {
 	d.query(ctx, func() {
-		if m := d.replica.Manager(); m != nil {
+		if m := d.core.Manager(); m != nil {
 			holder = m.LockHolder(id)
 			starts := holder == rgmanager.HolderReleased && !m.KnownDown(id) && m.Storage(id).State == cluster.StorageStarting
 			if holder == rgmanager.HolderMember || starts {
@@ -81,7 +81,7 @@ func (d *Daemon) lockHolder(ctx context.Context, id cluster.NodeID) (holder rgma
 
 func (d *Daemon) requestDLMFence(ctx context.Context, node cluster.NodeID, evict uint64) error {
 	r, err := d.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.DLMFenceRequested{ID: id, From: d.local, Node: node, At: now(), Evict: evict}
+		return rgmanager.DLMFenceRequested{ID: id, From: d.self, Node: node, At: now(), Evict: evict}
 	})
 	if err == nil && r.Result != cluster.Success {
 		return &wire.Refusal{Code: wire.NoQuorum, Message: cmp.Or(r.Problem, r.Result.String())}

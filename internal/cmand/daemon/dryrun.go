@@ -31,7 +31,7 @@ func (h *healthChecks) Preview(ctx context.Context, actions []wire.Action) ([]wi
 func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wire.Answer, error) {
 	questions := map[cluster.NodeID]health.Question{}
 	for _, a := range actions {
-		h.query(ctx, func() { addQuestions(questions, h.replica.Manager(), h.replica.View().Members, a) })
+		h.query(ctx, func() { addQuestions(questions, h.core.Manager(), h.core.View().Members, a) })
 	}
 	p := preview{answers: h.askChecks(ctx, checkTime, questions)}
 	var requests []rgmanager.Request
@@ -163,7 +163,7 @@ func (d *Daemon) Objections(ctx context.Context, text []byte) ([]string, error) 
 	if err != nil || m == nil {
 		return nil, err
 	}
-	for _, a := range m.Step(rgmanager.Proposed{From: d.local, Text: string(text)}) {
+	for _, a := range m.Step(rgmanager.Proposed{From: d.self, Text: string(text)}) {
 		if r, ok := a.(rgmanager.Reply); ok && r.Result == cluster.Failure {
 			return []string{r.Problem}, nil
 		}

@@ -35,7 +35,7 @@ func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 	}
 	var c *conf.Config
 	var members cluster.NodeIDs
-	if !e.query(ctx, func() { c, members = e.conf(), e.replica.View().Members }) {
+	if !e.query(ctx, func() { c, members = e.conf(), e.core.View().Members }) {
 		return all, errStopping
 	}
 	e.log.Info("running cmand doctor on all members", "by", server.Caller(ctx))
@@ -48,7 +48,7 @@ func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 	wg.Go(func() { e.askChecks(ctx, examineTime-checkAnswerTime, allVMs) }) // so that the status agrees with the findings
 	for i, n := range c.Nodes {
 		switch {
-		case n.ID == e.local:
+		case n.ID == e.self:
 			wg.Go(func() { answers[i] = e.examine(ctx) })
 		case !members.Has(n.ID):
 			answers[i].Problem = "the node is not a member"

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -42,17 +43,17 @@ const findTime = 10 * time.Second
 // Execute carries out t, and returns when that has ended. The event is for
 // Core.Ended, which adds time and sender; it is nil when there is nothing to
 // tell: it is not known what runs here, or ctx was cancelled.
-func (x *Executor) Execute(ctx context.Context, t *Task) rgmanager.Event {
+func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 	switch a := t.Action.(type) {
 	case rgmanager.Probe:
 		return x.probe(ctx, a, t)
-	case Look:
+	case local.Look:
 		return x.look(ctx, a, t.Conf)
-	case Check:
+	case local.Check:
 		return x.check(ctx, a, t)
 	case rgmanager.Find:
 		return x.find(ctx, a, t)
-	case RefreshRecord:
+	case local.RefreshRecord:
 		return x.refreshRecord(ctx, a, t)
 	case rgmanager.StoreRecords:
 		return x.storeRecords(a)
@@ -70,7 +71,7 @@ func (x *Executor) Execute(ctx context.Context, t *Task) rgmanager.Event {
 				return rgmanager.Done{Error: err.Error(), Unstarted: true}
 			}
 		}
-		if a.Hard && !t.isolated && svc != nil && svc.VM == nil {
+		if a.Hard && !t.Isolated && svc != nil && svc.VM == nil {
 			x.awaitVMs(ctx, t.Conf)
 		}
 		err := x.stop(ctx, svc, a.Hard)
@@ -90,13 +91,13 @@ func (x *Executor) Execute(ctx context.Context, t *Task) rgmanager.Event {
 		return x.fence(ctx, a, t.Conf)
 	case rgmanager.PowerOn:
 		return x.powerOn(ctx, a, t.Conf)
-	case ReadDiskEpoch:
+	case local.ReadDiskEpoch:
 		return x.readDiskEpoch(ctx, a)
-	case Listen:
+	case local.Listen:
 		return x.listen(ctx, a)
 	case rgmanager.Unfence:
 		return x.unfence(ctx, a, t.Conf)
-	case Compute:
+	case local.Compute:
 		return a.Do()
 	case rgmanager.Evict:
 		if err := x.Fencer.Evict(ctx, a.Victim); err != nil {
@@ -192,16 +193,11 @@ func (x *Executor) services() []string {
 	return x.Services.Running()
 }
 
-// hasServices reports whether a configuration has services that are no machines.
-func hasServices(c *conf.Config) bool {
-	return slices.ContainsFunc(c.Services, func(s conf.Service) bool { return s.VM == nil })
-}
-
 // isResourceGroup reports whether a search is for a <service> rather than a <vm>.
 func isResourceGroup(q rgmanager.Sought) bool { return !strings.HasPrefix(q.Service, "vm:") }
 
 // probe says what runs here.
-func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *Task) rgmanager.Event {
+func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) rgmanager.Event {
 	if x.Health != nil {
 		x.Health.AwaitFirst(ctx)
 	}
@@ -250,8 +246,8 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *Task) rgmana
 }
 
 // look checks one machine, or all.
-func (x *Executor) look(ctx context.Context, a Look, c *conf.Config) rgmanager.Event {
-	seen := Looked{Services: x.services()}
+func (x *Executor) look(ctx context.Context, a local.Look, c *conf.Config) rgmanager.Event {
+	seen := local.Looked{Services: x.services()}
 	if a.Machine == "" {
 		seen.Machines, seen.Err = x.machines(ctx, c)
 		return seen
@@ -265,7 +261,7 @@ func (x *Executor) look(ctx context.Context, a Look, c *conf.Config) rgmanager.E
 }
 
 // find looks for services here.
-func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *Task) rgmanager.Event {
+func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rgmanager.Event {
 	c := t.Conf
 	var unsettled error
 	if x.Services != nil && slices.ContainsFunc(a.Services, isResourceGroup) {
@@ -297,7 +293,7 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *Task) rgmanage
 				break
 			}
 			seen.Running, seen.Defined = m.Running, m.Defined
-			if incoming(m) {
+			if m.Incoming() {
 				seen.Running, seen.Error = false, "the VM is being migrated"
 			}
 		}
@@ -315,7 +311,7 @@ func errNoAgents(name string) error {
 var errRemoved = errors.New("the service is no longer in cluster.conf")
 
 // start starts a VM by libvirt, any other service by its agents.
-func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *Task) error {
+func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *local.Task) error {
 	svc := t.Conf.Service(a.Service)
 	switch {
 	case svc == nil:
@@ -362,41 +358,21 @@ func (x *Executor) awaitVMs(ctx context.Context, c *conf.Config) {
 	}
 }
 
-func (x *Executor) fence(ctx context.Context, a rgmanager.Fence, c *conf.Config) rgmanager.Event {
-	a.Split = a.Split && x.Fencer.Splits(ctx, c, a.Victim, a.Method)
-	tried, err := x.Fencer.Fence(ctx, c, a)
-	x.attempts("fence "+c.NodeName(a.Victim), a.Method, tried)
-	ev := rgmanager.Fenced{Op: a.Op, Victim: a.Victim, Attempts: tried, LeftOff: a.Split && err == nil}
+// check asks the hypervisor how a machine is.
+func (x *Executor) check(ctx context.Context, a local.Check, t *local.Task) rgmanager.Event {
+	svc := t.Conf.Service(a.Service)
+	if svc == nil {
+		return local.Checked{Err: fmt.Errorf("%s is not configured", a.Service)}
+	}
+	var health cluster.Health
+	var err error
 	switch {
-	case ctx.Err() != nil && !a.Fabric:
-		return nil // not wanted any more
-	case err != nil:
-		x.Warn("fencing failed", "node", a.Victim, "err", err)
-		ev.Error, ev.Manual, ev.CutOff = err.Error(), errors.Is(err, cluster.ErrManual), errors.Is(err, cluster.ErrCutOff)
+	case svc.VM != nil:
+		health, err = x.Hypervisor.Check(ctx, *svc, a.Deep)
+	case x.Services == nil:
+		err = errNoAgents(svc.FullName())
+	default:
+		health, err = x.Services.Check(ctx, t.Text, a.Service)
 	}
-	return ev
-}
-
-func (x *Executor) unfence(ctx context.Context, a rgmanager.Unfence, c *conf.Config) rgmanager.Event {
-	tried, err := x.Fencer.Unfence(ctx, c, a.On)
-	x.attempts("unfence "+c.NodeName(a.On), 0, tried)
-	ev := rgmanager.Unfenced{Op: a.Op, Node: a.On}
-	switch {
-	case ctx.Err() != nil:
-		return nil
-	case err != nil:
-		ev.Error = err.Error()
-	}
-	return ev
-}
-
-// attempts logs each run of an agent (cman, "Fencing semantics": Log texts).
-func (x *Executor) attempts(what string, method int, tried []cluster.Attempt) {
-	for i, a := range tried {
-		log, result := x.Log, "success"
-		if a.Error != "" {
-			log, result = x.Warn, "error from agent"
-		}
-		log(fmt.Sprintf("%s dev %d.%d agent %s result: %s", what, method, i, a.Agent, result), "device", a.Device)
-	}
+	return local.Checked{Health: health, Err: err}
 }

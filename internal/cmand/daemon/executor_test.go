@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -58,7 +59,7 @@ func TestVMsAreDestroyedBeforeServicesStop(t *testing.T) {
 			l := &scriptedLibvirtd{delay: tt.delay}
 			x := Executor{Hypervisor: l, Services: libvirtdService{libvirtd: l}, vmLead: vmLead}
 			stop := func(service string) {
-				x.Execute(t.Context(), &Task{Action: rgmanager.Stop{Service: service, Hard: true}, Conf: config, isolated: tt.isolated})
+				x.Execute(t.Context(), &local.Task{Action: rgmanager.Stop{Service: service, Hard: true}, Conf: config, Isolated: tt.isolated})
 			}
 			var vm sync.WaitGroup
 			began := time.Now()

@@ -12,6 +12,7 @@ import (
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -57,13 +58,13 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	}
 	var incarnation uint64 // of the victim, before the agent is run
 	if !f.query(ctx, func() {
-		if m := f.replica.Manager(); m != nil {
+		if m := f.core.Manager(); m != nil {
 			incarnation = m.Incarnation(node.ID)
 		}
 	}) {
 		return wire.FenceAnswer{}, errStopping
 	}
-	r := fenceRun{f.runner, c, node, f.local}
+	r := fenceRun{f.runner, c, node, f.self}
 	by := server.Caller(ctx)
 	f.log.Warn("fence_node", "action", q.Action, "node", node.Name, "by", by)
 	var a wire.FenceAnswer
@@ -107,9 +108,9 @@ func (f *fenceCommands) survives(ctx context.Context, c *conf.Config, id cluster
 	for end := time.Now().Add(c.RingTimeout() + time.Second); ; {
 		there = false
 		f.query(ctx, func() {
-			m := f.replica.Manager()
+			m := f.core.Manager()
 			back = m != nil && m.Incarnation(id) != incarnation
-			there = f.replica.View().Online.Has(id) && !back
+			there = f.core.View().Online.Has(id) && !back
 		})
 		if !there || ctx.Err() != nil || time.Now().After(end) {
 			return there, back
@@ -129,7 +130,7 @@ func (f *fenceCommands) tellFenced(ctx context.Context, node conf.Node, by strin
 	ctx, cancel := context.WithTimeoutCause(ctx, toldTime, errLate)
 	defer cancel()
 	r, err := f.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.Fenced{Victim: node.ID, At: now(), ByHand: &rgmanager.ByHand{ID: id, From: f.local, By: f.userAtNode(by) + byFenceNode, Method: method, Incarnation: incarnation}}
+		return rgmanager.Fenced{Victim: node.ID, At: now(), ByHand: &rgmanager.ByHand{ID: id, From: f.self, By: f.userAtNode(by) + byFenceNode, Method: method, Incarnation: incarnation}}
 	})
 	switch {
 	case err == nil && r.Result == cluster.Failure && r.Problem != "":
@@ -147,7 +148,7 @@ func (d doubt) Error() string { return string(d) }
 
 // tellUnfenced tells the cluster that a node may use its storage again.
 func (f *fenceCommands) tellUnfenced(ctx context.Context, node conf.Node, by string) {
-	f.runOnLoop(ctx, func() []Effect {
+	f.runOnLoop(ctx, func() []local.Effect {
 		return f.core.Unfenced(time.Now(), node.ID, f.userAtNode(by)+byFenceNode)
 	})
 }
@@ -165,7 +166,7 @@ func (f *fenceCommands) acknowledge(ctx context.Context, name, by, how string) e
 		return err
 	}
 	r, err := f.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.Acknowledged{ID: id, From: f.local, At: now(), By: f.userAtNode(by) + how, Node: node.ID, Incarnation: f.replica.Manager().Incarnation(node.ID)}
+		return rgmanager.Acknowledged{ID: id, From: f.self, At: now(), By: f.userAtNode(by) + how, Node: node.ID, Incarnation: f.core.Manager().Incarnation(node.ID)}
 	})
 	switch {
 	case err != nil:
@@ -183,7 +184,7 @@ type fenceRun struct {
 	runner FenceRunner
 	conf   *conf.Config
 	node   conf.Node
-	local  cluster.NodeID
+	self   cluster.NodeID
 }
 
 // fence tries the methods in order, until one succeeds: that of the index
@@ -327,8 +328,8 @@ func (r fenceRun) runs(method int, devices []conf.Device, tried []cluster.Attemp
 // run is one device with the arguments that its agent is given, those that may
 // be secret left out (cman, "Fencing semantics").
 func (r fenceRun) run(method, index int, device conf.Device, result string) wire.FenceRun {
-	run := wire.FenceRun{Node: r.node.Name, From: r.local.String(), Method: method, Device: index, Name: device.Name, Result: result}
-	if n := r.conf.NodeByID(r.local); n != nil {
+	run := wire.FenceRun{Node: r.node.Name, From: r.self.String(), Method: method, Device: index, Name: device.Name, Result: result}
+	if n := r.conf.NodeByID(r.self); n != nil {
 		run.From = n.Name
 	}
 	if device.Name == "" {

@@ -6,8 +6,10 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/model/cluster"
@@ -34,32 +36,34 @@ func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, n
 	if ctx.Err() != nil { // an interrupted query says nothing about the device
 		return
 	}
-	f.update(ctx, func(core *Core) {
-		if f.replica.Manager() == nil {
-			return
+	f.runOnLoop(ctx, func() []local.Effect {
+		m := f.core.Manager()
+		if m == nil {
+			return nil
 		}
 		problems := map[cluster.NodeID]string{}
 		for _, n := range nodes {
 			problem := fenceProblem(c, n, runs)
-			if known, checked := core.Manager().FenceProblem(n.ID); !onlyNews || !checked || known != problem {
+			if known, checked := m.FenceProblem(n.ID); !onlyNews || !checked || known != problem {
 				problems[n.ID] = problem
 			}
 		}
-		if len(problems) > 0 {
-			core.multicast(rgmanager.FenceChecked{Node: f.local, Problems: problems})
+		if len(problems) == 0 {
+			return nil
 		}
+		return f.core.Multicast(time.Now(), rgmanager.FenceChecked{Node: f.self, Problems: problems})
 	})
 }
 
 // FenceView implements [health.Fencing].
 func (f *fenceCommands) FenceView(ctx context.Context) (v health.FenceView) {
 	f.query(ctx, func() {
-		if f.runner == nil || f.replica.Manager() == nil {
+		if f.runner == nil || f.core.Manager() == nil {
 			return
 		}
-		m := f.replica.Manager()
-		st := m.Status(f.local)
-		v = health.FenceView{Conf: m.Conf(), Cluster: st.Cluster, Members: f.replica.View().Members}
+		m := f.core.Manager()
+		st := m.Status(f.self)
+		v = health.FenceView{Conf: m.Conf(), Cluster: st.Cluster, Members: f.core.View().Members}
 		v.Quiet = st.Quorate && len(st.Fencing) == 0 && st.Manager.Maintenance == "" && !f.rehearsing.Load()
 		for _, id := range v.Members {
 			if problem, checked := m.FenceProblem(id); checked && problem == "" {
@@ -74,7 +78,7 @@ func (f *fenceCommands) FenceView(ctx context.Context) (v health.FenceView) {
 func (f *fenceCommands) QueryDevices(ctx context.Context, c *conf.Config, victim conf.Node) {
 	var runs []wire.FenceRun
 	for method := range victim.Fence {
-		runs = append(runs, fenceRun{f.runner, c, victim, f.local}.ask(ctx, method)...)
+		runs = append(runs, fenceRun{f.runner, c, victim, f.self}.ask(ctx, method)...)
 	}
 	f.shareFenceResults(ctx, c, []conf.Node{victim}, runs, true)
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"testing"
 
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -28,7 +29,7 @@ func TestSmallSearchAsksByName(t *testing.T) {
 		a.Services = append(a.Services, rgmanager.Sought{Service: "vm:" + name})
 	}
 	x := Executor{Hypervisor: namedLibvirtd{}}
-	found := x.Execute(t.Context(), &Task{Action: a, Conf: &c}).(rgmanager.Found)
+	found := x.Execute(t.Context(), &local.Task{Action: a, Conf: &c}).(rgmanager.Found)
 	for i, want := range []rgmanager.Sighting{{Running: true}, {Error: "no answer"}, {}} {
 		if got := found.Services[i]; got.Running != want.Running || got.Error != want.Error {
 			t.Errorf("%s: %+v; want %+v", a.Services[i].Service, got, want)

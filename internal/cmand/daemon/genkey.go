@@ -133,7 +133,7 @@ var errOnItsWay = errors.New("another key change is in progress")
 func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAnswer, error) {
 	var c *conf.Config
 	var v cluster.View
-	if !r.query(ctx, func() { c, v = r.conf(), r.replica.View() }) {
+	if !r.query(ctx, func() { c, v = r.conf(), r.core.View() }) {
 		return wire.GenkeyAnswer{}, errStopping
 	}
 	refuse := func(code wire.Code, format string, args ...any) (wire.GenkeyAnswer, error) {
@@ -195,7 +195,7 @@ func (r *keyRotation) lead(ctx context.Context, members cluster.NodeIDs) (postpo
 	key := make([]byte, keySize)
 	rand.Read(key) // never fails
 	id := rand.Text()
-	defer r.step(ctx, cluster.NodeIDs{r.local}, keyStep{ID: id, Do: keyEnd}) // its delivery here orders it before the next offer
+	defer r.step(ctx, cluster.NodeIDs{r.self}, keyStep{ID: id, Do: keyEnd}) // its delivery here orders it before the next offer
 	if err := r.distribute(ctx, id, key, members); err != nil {
 		return "", err
 	}

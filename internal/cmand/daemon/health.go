@@ -2,11 +2,13 @@ package daemon
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/host/readiness"
@@ -34,14 +36,14 @@ type checkQuestion struct {
 
 // SubmitHealth implements [health.Cluster].
 func (h *healthChecks) SubmitHealth(ctx context.Context, report cluster.NodeHealth) {
-	h.runOnLoop(context.WithoutCancel(ctx), func() []Effect { return h.core.SetHealth(time.Now(), report) })
+	h.runOnLoop(context.WithoutCancel(ctx), func() []local.Effect { return h.core.SetHealth(time.Now(), report) })
 }
 
 // askChecks asks members in parallel, and returns their answers. The local state then includes
 // the health of each member that has answered with a report.
 func (h *healthChecks) askChecks(ctx context.Context, limit time.Duration, questions map[cluster.NodeID]health.Question) map[cluster.NodeID]answer {
 	var members cluster.NodeIDs
-	h.query(ctx, func() { members = h.replica.View().Members })
+	h.query(ctx, func() { members = h.core.View().Members })
 	ctx, cancel := context.WithTimeoutCause(ctx, limit+checkAnswerTime, errLate)
 	defer cancel()
 	answers := map[cluster.NodeID]answer{}
@@ -64,11 +66,15 @@ func (h *healthChecks) askChecks(ctx context.Context, limit time.Duration, quest
 func (h *healthChecks) answerCheck(ctx context.Context, q checkQuestion) {
 	report, err := h.monitor.CheckNow(ctx, q.Question, q.Time)
 	a := answer{ID: q.ID, Ready: &report}
-	h.update(ctx, func(c *Core) {
+	h.runOnLoop(ctx, func() []local.Effect {
 		if err != nil {
-			a.Ready, a.Problem = nil, c.Conf().Secrets.Redact(err.Error())
+			a.Ready, a.Problem = nil, h.conf().Secrets.Redact(err.Error())
 		}
-		c.sendInOrder(aside{Answer: &a})
+		data, err := json.Marshal(aside{Answer: &a})
+		if err != nil {
+			return nil // the question times out
+		}
+		return h.core.SendAside(time.Now(), data) // must not overtake the submitted health
 	})
 }
 
@@ -95,8 +101,8 @@ func (h *healthChecks) CheckMigration(ctx context.Context, service, node, live s
 	}
 	var known []cluster.Problem
 	h.query(ctx, func() {
-		if h.replica.Manager() != nil {
-			known = h.replica.Manager().Health(target.ID).Problems
+		if h.core.Manager() != nil {
+			known = h.core.Manager().Health(target.ID).Problems
 		}
 	})
 	known = slices.DeleteFunc(slices.Clone(known), func(p cluster.Problem) bool { return !p.Affects(service) || !readiness.PreventsArrival(p.Severity) })

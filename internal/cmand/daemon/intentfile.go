@@ -9,38 +9,26 @@ import (
 	"os"
 	"path/filepath"
 
-	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
 )
-
-const intentFormat = 1
-
-// SavedIntent is the content of intent.json in the state directory.
-type SavedIntent struct {
-	Format  int
-	Cluster string // the cluster's name
-	Host    string // the boot ID when the file was written
-	// Restored is set by ccs --restorecluster. The intent then applies as if the host had not booted since.
-	Restored bool `json:",omitempty"`
-	rgmanager.Intent
-}
 
 func intentFile(o Options) string { return filepath.Join(o.StateDir, "intent.json") }
 
 // readIntent returns the stored intent. It is empty if the file is missing, unreadable or from
 // another cluster.
-func readIntent(o Options, c *conf.Config) (saved SavedIntent) {
+func readIntent(o Options, c *conf.Config) (saved local.SavedIntent) {
 	text, err := os.ReadFile(intentFile(o))
 	if errors.Is(err, fs.ErrNotExist) || c == nil {
-		return SavedIntent{}
+		return local.SavedIntent{}
 	}
 	if err == nil {
 		err = json.Unmarshal(text, &saved)
 	}
 	switch {
 	case err != nil:
-	case saved.Format != intentFormat:
+	case saved.Format != local.IntentFormat:
 		err = fmt.Errorf("format %d is not supported", saved.Format)
 	case saved.Cluster != c.Name:
 		err = fmt.Errorf("the file belongs to cluster %q", saved.Cluster)
@@ -51,12 +39,12 @@ func readIntent(o Options, c *conf.Config) (saved SavedIntent) {
 		return saved
 	}
 	o.Log.Error("ignoring the saved enable, disable, freeze, drain and lock settings; the other nodes' copies apply", "file", intentFile(o), "err", err)
-	return SavedIntent{}
+	return local.SavedIntent{}
 }
 
 // writeIntent replaces the file atomically. It has no timeout, because a write that finishes
 // late must not replace a newer one.
-func (s *stateFiles) writeIntent(ctx context.Context, saved SavedIntent) error {
+func (s *stateFiles) writeIntent(ctx context.Context, saved local.SavedIntent) error {
 	text, err := json.MarshalIndent(saved, "", "  ")
 	if err != nil {
 		return err

@@ -18,7 +18,7 @@ func (h *healthChecks) keptLocks(ctx context.Context, a wire.Action) string {
 	}
 	questions := map[cluster.NodeID]health.Question{}
 	h.query(ctx, func() {
-		if m := h.replica.Manager(); m != nil {
+		if m := h.core.Manager(); m != nil {
 			r, _ := m.Record(a.Service)
 			if leaves := r.Owner != 0 && r.Owner != a.Target; leaves && len(m.Storage(r.Owner).Lockspaces) > 0 {
 				questions[r.Owner] = health.Question{Services: []string{a.Service}}

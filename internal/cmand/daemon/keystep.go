@@ -42,14 +42,14 @@ func (r *keyRotation) heardOfKey(ctx context.Context, from cluster.NodeID, what 
 		}
 		r.answered(keyAnswer{from, *a})
 	}
-	if q := what.KeyLeft; q != nil && from != r.local && r.pending == nil {
+	if q := what.KeyLeft; q != nil && from != r.self && r.pending == nil {
 		r.wg.Go(func() {
 			if kept, waiting, err := r.keyring.Sums(); err == nil { // else the other one asks again
 				r.broadcastAside(ctx, aside{KeyFound: &keyFound{from, q.Sum, q.Sum == kept || q.Sum == waiting}})
 			}
 		})
 	}
-	if f := what.KeyFound; f != nil && f.To == r.local {
+	if f := what.KeyFound; f != nil && f.To == r.self {
 		r.known = true
 		if !f.Has && r.pending == nil {
 			r.wg.Go(func() { r.dropKey(f.Sum) })
@@ -77,7 +77,7 @@ func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keySt
 	}
 	k := r.pending
 	switch {
-	case s.Do == keyOffer && s.Members.Has(r.local):
+	case s.Do == keyOffer && s.Members.Has(r.self):
 		switching := r.change != nil && time.Since(r.change.since) < keyHeld
 		if switching || k != nil && !k.stale() {
 			r.wg.Go(func() { done(nil, errOnItsWay) })
@@ -95,7 +95,7 @@ func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keySt
 	case s.Do == keyStore && k != nil && k.id == s.ID:
 		k.steps.run(&r.wg, func() {
 			_, kdf, aead := keySuite()
-			key, err := hpke.Open(k.private, kdf, aead, []byte(s.ID), s.Sealed[r.local])
+			key, err := hpke.Open(k.private, kdf, aead, []byte(s.ID), s.Sealed[r.self])
 			if err == nil {
 				err = r.keyring.Store(key)
 			}
@@ -174,7 +174,7 @@ func (r *keyRotation) mindKeys(ctx context.Context) {
 		}
 		all, known, now := false, false, time.Now()
 		if !r.query(ctx, func() {
-			v := r.replica.View()
+			v := r.core.View()
 			all = !slices.ContainsFunc(r.conf().Nodes, func(n conf.Node) bool { return original[n.Name] && !v.Members.Has(n.ID) })
 			switch {
 			case !v.Quorate:

@@ -162,7 +162,7 @@ func (r *keyRotation) takeSwitchStep(ctx context.Context, from cluster.NodeID, s
 		if current {
 			r.change = nil
 		}
-		if from == r.local {
+		if from == r.self {
 			r.answered(keyAnswer{from, keyDone{ID: s.ID, Do: s.Do}})
 		}
 	}

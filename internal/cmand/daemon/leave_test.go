@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/testing/daemontest"
@@ -53,7 +54,7 @@ func TestShutdownMigrates(t *testing.T) {
 		default:
 			t.Fatal("it has not ended")
 		}
-		if !errors.Is(n.Err, daemon.ErrLeft) {
+		if !errors.Is(n.Err, local.ErrLeft) {
 			t.Errorf("Run = %v, want ErrLeft", n.Err)
 		}
 		runs(t, c, "a", 3)
@@ -76,7 +77,7 @@ func TestLeavingWithoutLibvirt(t *testing.T) {
 		c.World.Mute(1, true)
 		c.Start(1, 2, 3)
 		c.Pass(time.Minute)
-		if err := endsWithin(t, c, c.Node(1), 30*time.Second); !errors.Is(err, daemon.ErrOverdue) {
+		if err := endsWithin(t, c, c.Node(1), 30*time.Second); !errors.Is(err, local.ErrOverdue) {
 			t.Errorf("Run = %v, want ErrOverdue", err)
 		}
 	})
@@ -89,7 +90,7 @@ func TestLeavingWithoutRing(t *testing.T) {
 		n := c.Node(1)
 		c.World.Break(1, true)
 		c.Net.Hang(1, true)
-		if err := endsWithin(t, c, n, 120*time.Second+30*time.Second); !errors.Is(err, daemon.ErrOverdue) {
+		if err := endsWithin(t, c, n, 120*time.Second+30*time.Second); !errors.Is(err, local.ErrOverdue) {
 			t.Errorf("Run = %v, want ErrOverdue", err)
 		}
 		runs(t, c, "a", 1)
@@ -119,7 +120,7 @@ func TestLeavingWhenLibvirtHangs(t *testing.T) {
 		}
 	}, func(t *testing.T, c *daemontest.Cluster) {
 		n := c.Node(1)
-		if err := endsWithin(t, c, n, 120*time.Second+30*time.Second); !errors.Is(err, daemon.ErrOverdue) {
+		if err := endsWithin(t, c, n, 120*time.Second+30*time.Second); !errors.Is(err, local.ErrOverdue) {
 			t.Errorf("Run = %v, want ErrOverdue", err)
 		}
 		runs(t, c, "a", 1)

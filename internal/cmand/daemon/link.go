@@ -4,9 +4,8 @@ import (
 	"context"
 	"log/slog"
 	"sync"
-	"time"
 
-	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -14,16 +13,16 @@ import (
 
 // link is a feature's access to the event loop, and through it to the other members.
 type link struct {
-	local   cluster.NodeID
+	self    cluster.NodeID // this node
+	boot    string         // Self.Boot, which makes the IDs of questions unique
 	log     *slog.Logger
-	asks    chan func() []Effect // run by the loop, between deliveries
-	stopped chan struct{}        // closed when the loop has ended
-	outbox  chan []byte          // to be multicast, in order
-	wg      sync.WaitGroup       // goroutines that may touch VMs, nodes or corosync
+	asks    chan func() []local.Effect // run by the loop, between deliveries
+	stopped chan struct{}              // closed when the loop has ended
+	outbox  chan []byte                // to be multicast, in order
+	wg      sync.WaitGroup             // goroutines that may touch VMs, nodes or corosync
 
 	// Only the loop may use these; see runOnLoop and query.
-	core    *Core
-	replica *replica.Replica      // of core
+	core    *local.Core
 	replies map[string]chan reply // of requests that wait for one, by ID
 	asked   map[string]awaited    // questions to other members, by ID
 	lastID  uint64                // of the questions
@@ -31,10 +30,10 @@ type link struct {
 
 // runOnLoop has the loop run f and carry its effects out. It returns when f has
 // run, or false when it will not: ctx or the loop has ended.
-func (l *link) runOnLoop(ctx context.Context, f func() []Effect) bool {
+func (l *link) runOnLoop(ctx context.Context, f func() []local.Effect) bool {
 	done := make(chan struct{})
 	select {
-	case l.asks <- func() []Effect { defer close(done); return f() }:
+	case l.asks <- func() []local.Effect { defer close(done); return f() }:
 		<-done
 		return true
 	case <-ctx.Done():
@@ -46,7 +45,7 @@ func (l *link) runOnLoop(ctx context.Context, f func() []Effect) bool {
 
 // query is runOnLoop for what only looks.
 func (l *link) query(ctx context.Context, f func()) bool {
-	return l.runOnLoop(ctx, func() []Effect { f(); return nil })
+	return l.runOnLoop(ctx, func() []local.Effect { f(); return nil })
 }
 
 func (l *link) send(ctx context.Context, data []byte) {
@@ -58,15 +57,6 @@ func (l *link) send(ctx context.Context, data []byte) {
 
 // conf returns the active configuration. Only the event loop may call it, or Run after the loop.
 func (l *link) conf() *conf.Config { return l.core.Conf() }
-
-// update has the loop call f, and carry out the effects that f emits.
-func (l *link) update(ctx context.Context, f func(*Core)) bool {
-	return l.runOnLoop(ctx, func() []Effect {
-		l.core.begin(time.Now())
-		f(l.core)
-		return l.core.end()
-	})
-}
 
 // ActiveConfig returns the active configuration to a goroutine other than the loop.
 func (l *link) ActiveConfig(ctx context.Context) (c *conf.Config, err error) {
@@ -82,7 +72,7 @@ func (l *link) managerCopy(ctx context.Context, also func()) (*rgmanager.Manager
 	var state []byte
 	var err error
 	if !l.query(ctx, func() {
-		if m := l.replica.Manager(); m != nil {
+		if m := l.core.Manager(); m != nil {
 			state, err = m.Snapshot()
 			also()
 		}

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 )
@@ -17,7 +18,7 @@ func (d *Daemon) loop(ctx context.Context) error {
 	for {
 		due := d.core.Next()
 		timer.Reset(time.Until(due))
-		var effects []Effect
+		var effects []local.Effect
 		var began time.Time
 		select {
 		case <-ctx.Done():
@@ -106,7 +107,7 @@ func (d *Daemon) watch(ctx context.Context) {
 		if !ev.FilesOnly {
 			d.remeasure()
 		}
-		d.runOnLoop(ctx, func() []Effect { return d.core.Changed(time.Now(), ev) })
+		d.runOnLoop(ctx, func() []local.Effect { return d.core.Changed(time.Now(), ev) })
 	})
 	if err != nil && ctx.Err() == nil {
 		d.log.Error("cannot watch the hypervisor; relying on status checks", "err", err)

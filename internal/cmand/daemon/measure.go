@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -77,23 +78,23 @@ func (m *meter) measure(ctx context.Context, k vmrecord.Keeper, wanted func(serv
 }
 
 // vmSize prefers the XML file to libvirt's domain, and that to the record, as a start does.
-func (m *meter) vmSize(ctx context.Context, k vmrecord.Keeper, svc conf.Service, local cluster.Guest) cluster.Size {
-	fromLibvirt := svc.VM.XMLFile == "" && svc.VM.Path == "" && local.Memory > 0
+func (m *meter) vmSize(ctx context.Context, k vmrecord.Keeper, svc conf.Service, guest cluster.Guest) cluster.Size {
+	fromLibvirt := svc.VM.XMLFile == "" && svc.VM.Path == "" && guest.Memory > 0
 	if fromLibvirt || ctx.Err() != nil || m.readers.Load() >= maxSizeReaders {
-		return local.Size
+		return guest.Size
 	}
 	size, _ := wait.Call(ctx, func(ctx context.Context) (cluster.Size, error) {
 		m.readers.Add(1)
 		defer m.readers.Add(-1)
 		file, _ := k.Host.DefinitionFile(context.WithoutCancel(ctx), svc) // the readiness check reports errors
 		text := file.Text
-		if text == "" && local.Memory == 0 {
+		if text == "" && guest.Memory == 0 {
 			text = k.Definition(&svc)
 		}
 		return domxml.SizeOf(text), nil
 	})
-	if local.Running || size.Memory == 0 {
-		return size.Max(local.Size)
+	if guest.Running || size.Memory == 0 {
+		return size.Max(guest.Size)
 	}
 	return size
 }
@@ -129,15 +130,15 @@ func (d *Daemon) monitorSizes(ctx context.Context) {
 // reportSizes multicasts what is new. It returns false if the cluster cannot take a report yet.
 func (d *Daemon) reportSizes(ctx context.Context) (done bool) {
 	accepts := func(m *rgmanager.Manager) bool {
-		return m != nil && m.Quorate && d.replica.InStep()
+		return m != nil && m.Quorate && d.core.InStep()
 	}
 	var c *conf.Config
 	wanted := map[string]bool{}
 	d.query(ctx, func() {
-		if m := d.replica.Manager(); accepts(m) {
+		if m := d.core.Manager(); accepts(m) {
 			c = m.Conf()
 			for name := range m.Services {
-				wanted[name] = m.Measures(d.local, name)
+				wanted[name] = m.Measures(d.self, name)
 			}
 		}
 	})
@@ -145,14 +146,15 @@ func (d *Daemon) reportSizes(ctx context.Context) (done bool) {
 		return false
 	}
 	r := d.executor.meter.measure(ctx, d.executor.keeper(c), func(name string) bool { return wanted[name] })
-	d.update(ctx, func(core *Core) {
-		m := d.replica.Manager()
+	d.runOnLoop(ctx, func() []local.Effect {
+		m := d.core.Manager()
 		if done = accepts(m) && m.Conf().Version == c.Version; !done {
-			return
+			return nil
 		}
-		if news := m.News(d.local, r); !news.IsZero() {
-			core.multicast(rgmanager.Measured{Node: d.local, Measurement: news})
+		if news := m.News(d.self, r); !news.IsZero() {
+			return d.core.Multicast(time.Now(), rgmanager.Measured{Node: d.self, Measurement: news})
 		}
+		return nil
 	})
 	return done
 }

@@ -43,11 +43,11 @@ func (d *Daemon) Membership(ctx context.Context) (cluster.VoteTable, error) {
 	var awaitsState bool
 	if !d.query(ctx, func() {
 		c = d.conf()
-		m = membership(c, d.replica.View(), d.entered)
-		m.Local, m.Manager = d.local, d.replica.Manager() != nil
-		awaitsState = m.Manager && len(d.replica.Manager().Stale.Awaited) > 0
+		m = membership(c, d.core.View(), d.entered)
+		m.Local, m.Manager = d.self, d.core.Manager() != nil
+		awaitsState = m.Manager && len(d.core.Manager().Stale.Awaited) > 0
 		m.LoopLag = d.late.longest(time.Now()).Milliseconds()
-		m.Leaving, m.Device = d.core.leaving, d.device
+		m.Leaving, m.Device = d.core.Leaving(), d.device
 	}) {
 		return m, errStopping
 	}

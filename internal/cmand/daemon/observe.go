@@ -49,7 +49,7 @@ func (o *observer) Usage(ctx context.Context) ([]cluster.Usage, error) {
 		return o.usage, nil
 	}
 	var members cluster.NodeIDs
-	if !o.query(ctx, func() { members = o.replica.View().Members }) {
+	if !o.query(ctx, func() { members = o.core.View().Members }) {
 		return nil, errStopping
 	}
 	o.usage = wait.Map(members, len(members), func(id cluster.NodeID) (u cluster.Usage) {
@@ -68,7 +68,7 @@ func (o *observer) Usage(ctx context.Context) ([]cluster.Usage, error) {
 func (o *observer) Screenshot(ctx context.Context, service string) ([]byte, error) {
 	var owner cluster.NodeID
 	if !o.query(ctx, func() {
-		if m := o.replica.Manager(); m != nil {
+		if m := o.core.Manager(); m != nil {
 			r, _ := m.Record(service)
 			owner = r.Owner
 		}
@@ -87,7 +87,7 @@ func (o *observer) Screenshot(ctx context.Context, service string) ([]byte, erro
 }
 
 func (o *observer) askToObserve(ctx context.Context, on cluster.NodeID, screenshot string) answer {
-	if on == o.local {
+	if on == o.self {
 		return o.observe(ctx, screenshot)
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, observeTime+time.Second, errLate)

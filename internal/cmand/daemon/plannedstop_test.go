@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"fangnetz/internal/api/wire"
-	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/daemontest"
 )
@@ -46,7 +46,7 @@ func TestLeavingNodeWaitsForDLM(t *testing.T) {
 				staying.ReportStorage(cluster.Storage{State: cluster.StorageStopped})
 				wait = 5 * time.Second
 			}
-			if c.Pass(wait); !hasEnded(leaving) || !errors.Is(leaving.Err, daemon.ErrLeft) {
+			if c.Pass(wait); !hasEnded(leaving) || !errors.Is(leaving.Err, local.ErrLeft) {
 				t.Errorf("storage stops: %v: node2 has not left gracefully after %v", stops, wait)
 			}
 		})

@@ -26,7 +26,7 @@ func (d *Daemon) monitorDevice(ctx context.Context) {
 	for {
 		if last != nil && d.o.SetOutdated != nil {
 			d.query(ctx, func() {
-				m := d.replica.Manager()
+				m := d.core.Manager()
 				d.o.SetOutdated(m != nil && m.Outdated())
 			})
 		}
@@ -46,7 +46,7 @@ func (d *Daemon) monitorDevice(ctx context.Context) {
 func (d *Daemon) setDevice(device *cluster.QuorumDevice) {
 	if e := deviceEntry(d.conf(), d.device, device); e != nil {
 		at := now()
-		e.Began, e.Ended, e.From = at, at, d.local
+		e.Began, e.Ended, e.From = at, at, d.self
 		d.log.Info(e.Reason)
 		d.history.add(*e)
 	}

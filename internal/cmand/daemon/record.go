@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -43,6 +44,16 @@ func (r Record) text() ([]byte, error) {
 		text = append(text, bytes.Repeat([]byte(" "), pad)...)
 	}
 	return append(text, '\n'), err
+}
+
+// After returns the record that a Persist writes. host is the current Self.Host. If the Persist only
+// establishes the recorded quorum, the other fields stay: the active version may not be on disk yet.
+func (r Record) After(a local.Persist, host string) Record {
+	if a.Config == "" && a.Promised != 0 && a.Promised == r.Promised && a.Cluster == r.Cluster {
+		r.Epochs = a.Epochs
+		return r
+	}
+	return Record{Cluster: a.Cluster, Epochs: a.Epochs, Version: a.Version, Members: a.Members, Host: host}
 }
 
 // Unclean reports whether the host went down while cmand ran: its power was cut,

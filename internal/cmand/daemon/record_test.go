@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
@@ -25,7 +26,7 @@ const ofA, ofB = `<cluster name="a" config_version="7"/>`, `<cluster name="b" co
 // keeper returns state files in temporary directories, and their log.
 func keeper(t *testing.T) (*stateFiles, *bytes.Buffer) {
 	var log bytes.Buffer
-	o := Options{StateDir: t.TempDir(), RunDir: t.TempDir(), Self: Self{Host: "boot 2"}, Log: slog.New(slog.NewTextHandler(&log, nil))}
+	o := Options{StateDir: t.TempDir(), RunDir: t.TempDir(), Self: local.Self{Host: "boot 2"}, Log: slog.New(slog.NewTextHandler(&log, nil))}
 	return &stateFiles{o: &o, recording: make(chan struct{}, 1)}, &log
 }
 
@@ -35,7 +36,7 @@ func TestRecord(t *testing.T) {
 	if r, _ := readRecord(*d.o); !reflect.DeepEqual(r, Record{Clean: true}) || log.Len() > 0 {
 		t.Errorf("without a file: %+v, log %q", r, log)
 	}
-	if err := d.persistOnce(Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 42, Promised: 43}, Cluster: "a", Version: 7, Members: cluster.NodeIDs{1, 3}}); err != nil {
+	if err := d.persistOnce(local.Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 42, Promised: 43}, Cluster: "a", Version: 7, Members: cluster.NodeIDs{1, 3}}); err != nil {
 		t.Fatal(err)
 	}
 	want := Record{Cluster: "a", Epochs: rgmanager.Epochs{Epoch: 42, Promised: 43}, Version: 7, Members: cluster.NodeIDs{1, 3}, Host: "boot 2"}
@@ -49,7 +50,7 @@ func TestRecord(t *testing.T) {
 			t.Errorf("with %s it claims %+v (%s), want %+v", config, e, why, epochs)
 		}
 	}
-	if err := d.persistOnce(Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 43, Promised: 43}, Cluster: "a", Version: 8}); err != nil {
+	if err := d.persistOnce(local.Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 43, Promised: 43}, Cluster: "a", Version: 8}); err != nil {
 		t.Fatal(err)
 	}
 	if r, _ = readRecord(*d.o); r.Epoch != 43 || r.Version != 7 {
@@ -82,7 +83,7 @@ func TestRecordOnAFullDisk(t *testing.T) {
 		Create: func(string, string) (*os.File, error) { return nil, syscall.ENOSPC },
 		Sync:   func(*os.File) error { return nil },
 	}
-	if err := d.persistOnce(Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 43}, Cluster: "a", Members: cluster.NodeIDs{1}}); err != nil {
+	if err := d.persistOnce(local.Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 43}, Cluster: "a", Members: cluster.NodeIDs{1}}); err != nil {
 		t.Error(err)
 	}
 	if r, _ := readRecord(*d.o); r.Epoch != 43 || r.Clean {
@@ -95,7 +96,7 @@ func TestRecordOnAFullDisk(t *testing.T) {
 	if log.Len() > 0 {
 		t.Errorf("a record that says the same is written again: %q", log)
 	}
-	if err := d.persistOnce(Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 44}, Cluster: "a"}); err == nil || !strings.Contains(err.Error(), "no space") {
+	if err := d.persistOnce(local.Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 44}, Cluster: "a"}); err == nil || !strings.Contains(err.Error(), "no space") {
 		t.Errorf("without a file and without room: %v", err)
 	}
 }
@@ -158,7 +159,7 @@ func TestRoomOnAFullDisk(t *testing.T) {
 		}
 		return os.CreateTemp(dir, pattern)
 	}
-	if err := d.persistOnce(Persist{On: 1, Config: ofA, Version: 7}); err != nil {
+	if err := d.persistOnce(local.Persist{On: 1, Config: ofA, Version: 7}); err != nil {
 		t.Fatal(err)
 	}
 	if text, err := os.ReadFile(d.o.Config); err != nil || string(text) != ofA {
@@ -168,7 +169,7 @@ func TestRoomOnAFullDisk(t *testing.T) {
 		t.Errorf("kept: %v %v %v %v\n%s", kept(1), kept(2), kept(3), kept(4), log)
 	}
 	d.o.Disk.Create = func(string, string) (*os.File, error) { return nil, syscall.ENOSPC }
-	if err := d.persistOnce(Persist{On: 1, Config: ofA, Version: 7}); !errors.Is(err, syscall.ENOSPC) || !kept(4) {
+	if err := d.persistOnce(local.Persist{On: 1, Config: ofA, Version: 7}); !errors.Is(err, syscall.ENOSPC) || !kept(4) {
 		t.Errorf("with no room at all: %v, the latest is kept: %v", err, kept(4))
 	}
 }

@@ -38,7 +38,7 @@ func (f *fenceCommands) Rehearse(ctx context.Context, q wire.Rehearsal) (wire.Re
 	var c *conf.Config
 	var members cluster.NodeIDs
 	sampled := q.All && q.Sample
-	if !f.query(ctx, func() { c, members = f.conf(), f.replica.View().Members }) {
+	if !f.query(ctx, func() { c, members = f.conf(), f.core.View().Members }) {
 		return wire.RehearsalAnswer{}, errStopping
 	}
 	answer := wire.RehearsalAnswer{Runs: []wire.FenceRun{}}
@@ -48,7 +48,7 @@ func (f *fenceCommands) Rehearse(ctx context.Context, q wire.Rehearsal) (wire.Re
 		if sampled {
 			byNode, silent = f.sample(ctx, c, members)
 		} else {
-			byNode[f.local] = f.queryNodes(ctx, c, c.Nodes)
+			byNode[f.self] = f.queryNodes(ctx, c, c.Nodes)
 		}
 	})
 	switch {
@@ -58,7 +58,7 @@ func (f *fenceCommands) Rehearse(ctx context.Context, q wire.Rehearsal) (wire.Re
 		return answer, err
 	}
 	for _, id := range members {
-		if q.All && !sampled && id != f.local && ctx.Err() == nil {
+		if q.All && !sampled && id != f.self && ctx.Err() == nil {
 			r := f.askMember(ctx, id, rehearseTime, func(q *question) aside { return aside{Rehearse: &rehearseQuestion{question: *q}} })
 			byNode[id], silent[id] = r.Runs, r.Problem
 		}
@@ -128,13 +128,13 @@ func (f *fenceCommands) queryNodes(ctx context.Context, c *conf.Config, nodes []
 	room, device := make(chan struct{}, rehearseAtOnce), deviceLocks(c)
 	var wg sync.WaitGroup
 	for _, n := range nodes {
-		r := fenceRun{f.runner, c, n, f.local}
+		r := fenceRun{f.runner, c, n, f.self}
 		if len(n.Fence) == 0 {
 			all = append(all, r.run(0, 0, conf.Device{}, "error no method"))
 		}
 	}
 	for _, n := range nodes {
-		r := fenceRun{f.runner, c, n, f.local}
+		r := fenceRun{f.runner, c, n, f.self}
 		for method := range n.Fence {
 			wg.Go(func() {
 				defer acquire(ctx, append(locks(device, n.Fence[method].Devices), room))()

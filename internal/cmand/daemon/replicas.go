@@ -17,7 +17,7 @@ import (
 func (h *healthChecks) CheckRivals(ctx context.Context, service string) error {
 	questions, names := map[cluster.NodeID]health.Question{}, map[cluster.NodeID]string{}
 	if !h.query(ctx, func() {
-		for _, id := range h.replica.View().Members.Without(h.local) {
+		for _, id := range h.core.View().Members.Without(h.self) {
 			questions[id], names[id] = health.Question{Services: []string{service}}, h.conf().NodeName(id)
 		}
 	}) {
@@ -43,12 +43,12 @@ func (d *Daemon) awaitDown(ctx context.Context, id cluster.NodeID) error {
 		return errStopping
 	}
 	defer d.query(context.WithoutCancel(ctx), func() { delete(d.watchers, changed) })
-	if !known || id == d.local {
+	if !known || id == d.self {
 		return &wire.Refusal{Code: wire.UnknownNode, Message: fmt.Sprintf("node ID %d is not another node in cluster.conf", id)}
 	}
 	for {
 		down := false
-		d.query(ctx, func() { m := d.replica.Manager(); down = m != nil && m.KnownDown(id) })
+		d.query(ctx, func() { m := d.core.Manager(); down = m != nil && m.KnownDown(id) })
 		if down {
 			return nil
 		}

@@ -10,6 +10,7 @@ import (
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -34,7 +35,7 @@ const unsure = "the request may still take effect; check with clustat"
 func (l *link) request(ctx context.Context, event func(id string) rgmanager.Event) (reply, error) {
 	ch := make(chan reply, 1)
 	id, quorum := "", false
-	ok := l.runOnLoop(ctx, func() (effects []Effect) {
+	ok := l.runOnLoop(ctx, func() (effects []local.Effect) {
 		if id, effects, quorum = l.core.Request(time.Now(), event); quorum {
 			l.replies[id] = ch
 		}
@@ -52,7 +53,7 @@ func (l *link) request(ctx context.Context, event func(id string) rgmanager.Even
 	case <-ctx.Done():
 		withdrawn := false
 		if !l.query(context.WithoutCancel(ctx), func() { delete(l.replies, id); withdrawn = l.core.Withdraw(id) }) {
-			withdrawn = !l.core.handedOn(id) // the loop has ended, which owned the core
+			withdrawn = !l.core.HandedOn(id) // the loop has ended, which owned the core
 		}
 		select {
 		case r := <-ch: // at the same time
@@ -65,7 +66,7 @@ func (l *link) request(ctx context.Context, event func(id string) rgmanager.Even
 		}
 		return reply{}, fmt.Errorf("%w; the request was withdrawn", context.Cause(ctx))
 	case <-l.stopped:
-		if l.core.handedOn(id) {
+		if l.core.HandedOn(id) {
 			return reply{}, &wire.Refusal{Code: wire.Internal, Message: errStopping.Message + "; " + unsure}
 		}
 		return reply{}, errStopping
@@ -75,7 +76,7 @@ func (l *link) request(ctx context.Context, event func(id string) rgmanager.Even
 // Act carries out what clusvcadm asks for.
 func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 	if refusal := ""; a.Verb == cluster.MaintenanceOn && !a.Force {
-		if d.query(ctx, func() { refusal = d.core.maintenanceRefusal() }); refusal != "" {
+		if d.query(ctx, func() { refusal = d.core.MaintenanceRefusal() }); refusal != "" {
 			return wire.Answer{Result: cluster.InvalidOperation, Problem: refusal}, nil
 		}
 	}
@@ -122,7 +123,7 @@ const joinWait = 12 * time.Second
 func (d *Daemon) awaitJoiners(ctx context.Context) {
 	pending := false
 	check := func() {
-		m := d.core.replica.Manager()
+		m := d.core.Manager()
 		pending = m != nil && m.AwaitsProbe() && time.Since(d.lastView) < joinWait
 	}
 	for d.query(ctx, check) && pending && ctx.Err() == nil {
@@ -138,7 +139,7 @@ func (l *link) node(ctx context.Context, name string) (c *conf.Config, node conf
 	}
 	found := false
 	for _, n := range c.Nodes {
-		if strings.EqualFold(n.Name, name) || name == "" && n.ID == l.local {
+		if strings.EqualFold(n.Name, name) || name == "" && n.ID == l.self {
 			node, found = n, true
 		}
 	}
@@ -164,8 +165,8 @@ func suggestNodes(nodes []conf.Node, name string) string {
 
 // userAtNode names a user of this node: root@node1. The loop's alone.
 func (l *link) userAtNode(user string) string {
-	name := l.local.String()
-	if n := l.conf().NodeByID(l.local); n != nil {
+	name := l.self.String()
+	if n := l.conf().NodeByID(l.self); n != nil {
 		name = n.Name
 	}
 	return cmp.Or(user, "unknown") + "@" + name
@@ -173,6 +174,6 @@ func (l *link) userAtNode(user string) string {
 
 // toRequest is an action of clusvcadm as the manager hears it. The loop's alone.
 func (l *link) toRequest(id, user string, a wire.Action) rgmanager.Request {
-	return rgmanager.Request{ID: id, From: l.local, At: now(), By: l.userAtNode(user), Verb: a.Verb, Service: a.Service,
+	return rgmanager.Request{ID: id, From: l.self, At: now(), By: l.userAtNode(user), Verb: a.Verb, Service: a.Service,
 		Target: a.Target, ByDomain: a.ByDomain}
 }

@@ -5,12 +5,9 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
-	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -26,57 +23,6 @@ func hunter(t *testing.T) *conf.Secrets {
 	}
 	c, _ := doc.Config()
 	return c.Secrets
-}
-
-// fill puts text into every string below v that tells what went wrong, and
-// returns how many there are.
-func fill(v reflect.Value, text string) (n int) {
-	switch v.Kind() {
-	case reflect.Pointer:
-		v.Set(reflect.New(v.Type().Elem()))
-		n += fill(v.Elem(), text)
-	case reflect.Struct:
-		for i := range v.NumField() {
-			f, name := v.Field(i), v.Type().Field(i).Name
-			if f.Kind() == reflect.String && slices.Contains([]string{"Error", "Reason", "Problem", "Output"}, name) {
-				f.SetString(text)
-				n++
-			}
-			n += fill(f, text)
-		}
-	case reflect.Slice:
-		if v.Type().Elem().Kind() == reflect.Struct {
-			v.Set(reflect.MakeSlice(v.Type(), 2, 2))
-			n += fill(v.Index(0), text) + fill(v.Index(1), text)
-		}
-	}
-	return n
-}
-
-// Every event that a node sends is held to this, whatever it will say one day.
-func TestEventsHideSecrets(t *testing.T) {
-	secrets := hunter(t)
-	said := 0
-	for _, ev := range []rgmanager.Event{
-		rgmanager.View{}, rgmanager.Request{}, rgmanager.Done{}, rgmanager.Found{}, rgmanager.Fenced{}, rgmanager.Expected{}, rgmanager.Unfenced{},
-		rgmanager.Probed{}, rgmanager.Broken{}, rgmanager.Sighted{}, rgmanager.Acknowledged{}, rgmanager.Leaving{}, rgmanager.Elapsed{},
-	} {
-		v := reflect.New(reflect.TypeOf(ev)).Elem()
-		said += fill(v, "exit 1: tried hunter2 and of-the-program")
-		data, err := json.Marshal(hidden(v.Interface().(rgmanager.Event), secrets))
-		if err != nil {
-			t.Fatal(err)
-		}
-		if text := string(data); strings.Contains(text, "hunter2") || strings.Contains(text, "of-the-program") {
-			t.Errorf("%T shows a secret: %s", ev, text)
-		}
-		if again, _ := json.Marshal(v.Interface()); said > 0 && strings.Contains(string(again), conf.Redacted) {
-			t.Errorf("%T was changed itself: %s", ev, again)
-		}
-	}
-	if said < 10 {
-		t.Errorf("only %d texts were looked at", said)
-	}
 }
 
 func TestHistoryOfAnEarlierReleaseIsScrubbed(t *testing.T) {

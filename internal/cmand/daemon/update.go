@@ -53,7 +53,7 @@ func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.Upd
 	}
 	by := server.Caller(ctx)
 	r, err := d.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.Proposed{ID: id, From: d.local, At: now(), By: d.userAtNode(by), Text: string(text)}
+		return rgmanager.Proposed{ID: id, From: d.self, At: now(), By: d.userAtNode(by), Text: string(text)}
 	})
 	answer := wire.UpdateAnswer{From: r.From, To: r.To, Problem: r.Problem, Warnings: warnings}
 	switch {

@@ -10,6 +10,7 @@ import (
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -41,7 +42,7 @@ type recordSyncer struct {
 
 // openRecords opens the record store and connects it to the executor and to o.Self.
 func (s *recordSyncer) openRecords(o *Options) {
-	store, err := vmrecord.Open(vmrecord.InStateDir(o.StateDir, o.Disk), s.local)
+	store, err := vmrecord.Open(vmrecord.InStateDir(o.StateDir, o.Disk), s.self)
 	if err != nil {
 		s.log.Error("cannot read some VM records; requesting them from other nodes", "err", err)
 	}
@@ -62,7 +63,7 @@ func (s *recordSyncer) recordStored(service string) {
 }
 
 // awaitRecord waits for the record that a task needs.
-func (s *recordSyncer) awaitRecord(ctx context.Context, t *Task) {
+func (s *recordSyncer) awaitRecord(ctx context.Context, t *local.Task) {
 	if service, version := t.NeedsRecord(); !version.IsZero() {
 		ctx, cancel := context.WithTimeout(ctx, RecordWait)
 		defer cancel()
@@ -72,7 +73,7 @@ func (s *recordSyncer) awaitRecord(ctx context.Context, t *Task) {
 
 // recordRefusal returns why the record of a service cannot be used now. It runs on the loop.
 func (s *recordSyncer) recordRefusal(service string) wire.Answer {
-	switch m, svc := s.replica.Manager(), s.conf().Service(service); {
+	switch m, svc := s.core.Manager(), s.conf().Service(service); {
 	case svc == nil:
 		return wire.Answer{Result: cluster.NoService}
 	case svc.VM == nil:
@@ -110,7 +111,7 @@ func (s *recordSyncer) SyncRecord(ctx context.Context, service string) (wire.Ans
 
 // recordSources returns the nodes on which a VM can have changed. It runs on the loop.
 func (s *recordSyncer) recordSources(service string) (cluster.NodeIDs, wire.Answer) {
-	m, members := s.replica.Manager(), s.replica.Members()
+	m, members := s.core.Manager(), s.core.Members()
 	sources := m.MayRunOn(service)
 	for _, id := range sources {
 		if !members.Has(id) {
@@ -121,7 +122,7 @@ func (s *recordSyncer) recordSources(service string) (cluster.NodeIDs, wire.Answ
 		return sources, wire.Answer{}
 	}
 	if status := m.RecordStatus(service); status != nil && members.Has(status.Holder) {
-		return cluster.NodeIDs{s.local}.With(status.Holder), wire.Answer{}
+		return cluster.NodeIDs{s.self}.With(status.Holder), wire.Answer{}
 	}
 	return members, wire.Answer{}
 }
@@ -134,8 +135,8 @@ func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.
 		var status *cluster.RecordStatus
 		inStep, stamped := false, false
 		if !s.query(context.WithoutCancel(ctx), func() {
-			if inStep, refusal = s.replica.InStep(), s.recordRefusal(service); refusal.Result == cluster.Success {
-				status, stamped = s.replica.Manager().RecordStatus(service), s.replica.Manager().StampDurable()
+			if inStep, refusal = s.core.InStep(), s.recordRefusal(service); refusal.Result == cluster.Success {
+				status, stamped = s.core.Manager().RecordStatus(service), s.core.Manager().StampDurable()
 			}
 		}) {
 			return wire.Answer{}, errStopping
@@ -168,20 +169,6 @@ func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.
 	}
 }
 
-// answerSync refreshes a record for SyncRecord. The answer is sent like an event, so that it
-// cannot overtake the change.
-func (c *Core) answerSync(q recordSync) {
-	c.afterRefresh([]string{q.Service}, func(failed map[string]error) {
-		a := answer{ID: q.ID}
-		if _, ok := c.recordRole(q.Service); !ok {
-			a.Problem = "the cluster membership is changing; try again"
-		} else if err := failed[q.Service]; err != nil {
-			a.Problem = c.Conf().Secrets.Redact(err.Error())
-		}
-		c.sendInOrder(aside{Answer: &a})
-	})
-}
-
 // RestoreRecord makes a copy from this node's store the newest record of a stopped VM.
 func (s *recordSyncer) RestoreRecord(ctx context.Context, req wire.RestoreRecord) (wire.Answer, error) {
 	by := server.Caller(ctx)
@@ -190,7 +177,7 @@ func (s *recordSyncer) RestoreRecord(ctx context.Context, req wire.RestoreRecord
 	var recipients [][]byte
 	if !s.query(ctx, func() {
 		if refusal = s.recordRefusal(req.Service); refusal.Result == cluster.Success {
-			c, recipients = s.conf(), s.replica.Manager().RecordRecipients()
+			c, recipients = s.conf(), s.core.Manager().RecordRecipients()
 		}
 	}) {
 		return wire.Answer{}, errStopping
@@ -203,7 +190,7 @@ func (s *recordSyncer) RestoreRecord(ctx context.Context, req wire.RestoreRecord
 	if err = errors.Join(err, sealErr); err != nil {
 		return wire.Answer{Result: cluster.Failure, Problem: err.Error()}, nil
 	}
-	change.Node, change.Service = s.local, req.Service
+	change.Node, change.Service = s.self, req.Service
 	r, err := s.request(ctx, func(id string) rgmanager.Event {
 		return rgmanager.RecordRestored{ID: id, By: s.userAtNode(by), Copy: req.Copy, Change: change}
 	})
@@ -226,7 +213,7 @@ func (s *recordSyncer) Disks(ctx context.Context, service string) ([]cluster.VMD
 // relocationRefusal returns why a running VM must not be stopped for a relocation: its state
 // could not follow it. It runs on the loop.
 func (s *recordSyncer) relocationRefusal(service string) string {
-	m := s.replica.Manager()
+	m := s.core.Manager()
 	if m == nil || len(m.MayRunOn(service)) == 0 {
 		return ""
 	}

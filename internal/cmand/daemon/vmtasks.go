@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -20,54 +21,21 @@ const (
 	refreshTime = 10 * time.Second
 	// installTime limits the installation of a record before a start.
 	installTime = time.Minute
+	// sendBytes limits a message of records, which ends with the record that reaches this size.
+	sendBytes = 256 << 10
 )
-
-// RefreshRecord compares this node's libvirt with the record of a VM. Its result is Refreshed.
-type RefreshRecord struct {
-	On      cluster.NodeID
-	Service string
-	Role    cluster.RecordRole
-}
-
-// Node is this node.
-func (a RefreshRecord) Node() cluster.NodeID { return a.On }
-
-func (a RefreshRecord) String() string { return "refresh record of " + a.Service }
-
-// Refreshed is the result of RefreshRecord.
-type Refreshed struct {
-	rgmanager.Event                         // nil: the result is local
-	Change          rgmanager.RecordChanged // its Hash is empty if nothing has changed
-	Next            vmrecord.NextRefresh
-	Err             error
-}
-
-// NeedsRecord returns the record that should have arrived before a task is executed. The
-// caller waits for it for at most RecordWait. The version is zero if the task needs none.
-func (t *Task) NeedsRecord() (service string, version cluster.RecordVersion) {
-	if t.recordLost { // the wait would hold a start slot, and delay other VMs
-		return "", cluster.RecordVersion{}
-	}
-	switch a := t.Action.(type) {
-	case rgmanager.Start:
-		return a.Service, a.Record.Version
-	case RefreshRecord:
-		return a.Service, a.Role.Version
-	}
-	return "", cluster.RecordVersion{}
-}
 
 func (x *Executor) keeper(c *conf.Config) vmrecord.Keeper {
 	return vmrecord.Keeper{Host: x.Hypervisor, Store: x.Records, Conf: c, Legacy: x.Kept, Warn: x.Warn}
 }
 
-func (x *Executor) refreshRecord(ctx context.Context, a RefreshRecord, t *Task) rgmanager.Event {
+func (x *Executor) refreshRecord(ctx context.Context, a local.RefreshRecord, t *local.Task) rgmanager.Event {
 	ctx, cancel := context.WithTimeoutCause(ctx, refreshTime, fmt.Errorf("libvirt or the disk did not respond within %v", refreshTime))
 	defer cancel()
-	result, err := wait.Call(ctx, func(ctx context.Context) (r Refreshed, err error) {
+	result, err := wait.Call(ctx, func(ctx context.Context) (r local.Refreshed, err error) {
 		var change *vmrecord.Change
 		if change, r.Next, r.Err = x.keeper(t.Conf).Refresh(ctx, *t.Conf.Service(a.Service), a.Role); change != nil {
-			r.Change, err = x.proposal(*change, t.recipients)
+			r.Change, err = x.proposal(*change, t.Recipients)
 		}
 		return r, err
 	})
@@ -121,14 +89,14 @@ func (x *Executor) receive(r rgmanager.RecordData) error {
 	return x.Records.Receive(r.Service, vmrecord.Encoded{Version: r.Version, Payload: payload})
 }
 
-func (x *Executor) sendRecords(a rgmanager.SendRecords, t *Task) rgmanager.RecordsReported {
+func (x *Executor) sendRecords(a rgmanager.SendRecords, t *local.Task) rgmanager.RecordsReported {
 	var report rgmanager.RecordsReported
 	size := 0
 	for _, name := range a.Services {
 		e, err := x.Records.Load(name)
 		var sealed []byte
 		if err == nil {
-			sealed, err = x.Cipher.Seal(e.Payload, t.recipients)
+			sealed, err = x.Cipher.Seal(e.Payload, t.Recipients)
 		}
 		if err != nil {
 			x.Warn("cannot send the VM record", "service", name, "err", err)

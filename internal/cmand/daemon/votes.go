@@ -8,7 +8,7 @@ import (
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
-	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/wait"
 )
@@ -118,7 +118,7 @@ func (q *voting) SetExpected(ctx context.Context, n int) error {
 		return errStopping
 	}
 	if votes > 0 && !dissolves(n, votes) { // the members take the arbiter's vote again, and keep depending on it
-		q.runOnLoop(ctx, func() []Effect { return q.core.Expect(time.Now(), max(n, votes), by) })
+		q.runOnLoop(ctx, func() []local.Effect { return q.core.Expect(time.Now(), max(n, votes), by) })
 		return nil
 	}
 	if t, ok := q.tally(ctx); ok && !t.TwoNode {
@@ -133,8 +133,8 @@ func (q *voting) SetExpected(ctx context.Context, n int) error {
 // votesAfterWait returns the votes of the ring and its arbiter while the members wait for newer
 // state, and otherwise 0. It runs on the loop.
 func (q *voting) votesAfterWait() int {
-	if m, c := q.replica.Manager(), q.conf(); m != nil && m.Outdated() && c.Arbiter != nil {
-		return c.VotesOf(q.replica.View().Online) + c.Arbiter.Votes
+	if m, c := q.core.Manager(), q.conf(); m != nil && m.Outdated() && c.Arbiter != nil {
+		return c.VotesOf(q.core.View().Online) + c.Arbiter.Votes
 	}
 	return 0
 }
@@ -147,7 +147,7 @@ func dissolves(expected, total int) bool { return max(expected, total)/2+1 > tot
 func (q *voting) expect(ctx context.Context, n int, by string) error {
 	err := q.change(ctx, "cannot set the expected votes", func(ctx context.Context) error { return q.quorum.SetExpected(ctx, n) })
 	if err == nil {
-		q.runOnLoop(ctx, func() []Effect { return q.core.Expect(time.Now(), n, by) })
+		q.runOnLoop(ctx, func() []local.Effect { return q.core.Expect(time.Now(), n, by) })
 	}
 	return err
 }
@@ -190,24 +190,4 @@ func (q *voting) KillNode(ctx context.Context, name string) error {
 	}
 	q.log.Warn("evicting a node on request", "node", node.Name, "by", server.Caller(ctx))
 	return q.change(ctx, "cannot evict the node", func(ctx context.Context) error { return q.quorum.Kill(ctx, node.ID) })
-}
-
-// deviceLossDelay hides the pause in which a quorum device decides on a new membership.
-const deviceLossDelay = 5 * time.Second
-
-// SetDevice takes the status of the quorum device; nil: there is none.
-func (c *Core) SetDevice(now time.Time, device *cluster.QuorumDevice) {
-	if device == nil || device.Voting {
-		c.deviceLostAt = time.Time{}
-	} else if c.deviceLostAt.IsZero() {
-		c.deviceLostAt = now
-	}
-}
-
-// syncDevice tells the members whether they can count on the device's vote for this node.
-func (c *Core) syncDevice() {
-	ev := rgmanager.DeviceChanged{Node: c.local, Lost: !c.deviceLostAt.IsZero() && c.now.Sub(c.deviceLostAt) >= deviceLossDelay}
-	if m := c.replica.Manager(); m != nil && m.AwaitsDevice(ev) {
-		c.multicast(ev)
-	}
 }

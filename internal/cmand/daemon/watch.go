@@ -67,7 +67,7 @@ func (d *Daemon) changed() {
 	d.protection.current.Store(false)
 	d.stale = true
 	maps.DeleteFunc(d.migrations, func(name string, m cluster.Migration) bool {
-		record, ok := d.replica.Manager().Record(name)
+		record, ok := d.core.Manager().Record(name)
 		return !ok || record.Started || record.Owner != m.From
 	})
 	for notify := range d.watchers {

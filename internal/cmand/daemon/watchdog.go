@@ -48,25 +48,6 @@ func (d *Daemon) idle(machines []string) bool {
 	return err == nil && len(pids) == 0
 }
 
-// Feeds reports whether the watchdog of this node is to be fed: it has a quorum and its
-// storage, and hears itself. That last one counts because a corosync that hangs does
-// not tell of a lost quorum.
-func (c *Core) Feeds(now time.Time) bool {
-	if c.Disarmed() {
-		return true
-	}
-	if m := c.replica.Manager(); m != nil && m.CutOff(c.local) {
-		return false
-	}
-	return c.lostAt.IsZero() && now.Sub(c.replica.LastHeard(c.local)) <= c.timeouts().Lease
-}
-
-// hears reports whether this node has heard itself through the ring for as long
-// as a change of the ring takes.
-func (c *Core) hears(now time.Time) bool {
-	return now.Sub(c.replica.LastHeard(c.local)) <= c.timeouts().Stale
-}
-
 // Machines are the names of the configuration's machines, as QEMU has them, those
 // inside services too.
 func Machines(c *conf.Config) []string {

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 )
@@ -41,7 +41,7 @@ func TestStartAndStopOrder(t *testing.T) {
 		f.expectVM(2)
 		f.expectState(1, cluster.StorageFailed, "cannot leave the cluster: target is busy")
 		h.setFault("umount", "")
-		f.expectExit(1, daemon.ErrLeft)
+		f.expectExit(1, local.ErrLeft)
 		h.expect("umount /mnt/gfs", "vgchange -an vg", "lvmlockctl --stop-lockspaces --wait 1", "stop lvmlockd", "stop dlm_controld")
 	})
 }
@@ -67,8 +67,8 @@ func TestHungStorageDoesNotPreventShutdown(t *testing.T) {
 		f.Node(3).Leave()
 		f.settle()
 		f.Node(3).LimitStorageStop()
-		f.expectExit(2, daemon.ErrOverdue)
-		f.expectExit(3, daemon.ErrOverdue)
+		f.expectExit(2, local.ErrOverdue)
+		f.expectExit(3, local.ErrOverdue)
 	})
 }
 
@@ -159,7 +159,7 @@ func TestStorageStartedByAService(t *testing.T) {
 		f.control("clvmd", "stop", "")
 		f.expectState(1, cluster.StorageReady, "")
 		f.Node(1).Leave()
-		f.expectExit(1, daemon.ErrLeft)
+		f.expectExit(1, local.ErrLeft)
 	})
 }
 

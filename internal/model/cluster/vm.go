@@ -41,3 +41,6 @@ type Health struct {
 	// FailedResources names the failed non-critical resources, separated by commas.
 	FailedResources string
 }
+
+// Incoming reports whether the domain is only the target of a migration, which may still fail.
+func (m VM) Incoming() bool { return m.State == "paused" && m.Reason == "migrating" }

@@ -17,6 +17,7 @@ import (
 
 	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -83,7 +84,7 @@ func (c *Cluster) Start(ids ...cluster.NodeID) {
 		c.boots++
 		n := &Node{cancel: cancel, ended: make(chan struct{})}
 		o := daemon.Options{
-			Config: c.ConfigFile(id), StateDir: state, Self: daemon.Self{Boot: fmt.Sprint("boot", c.boots), Host: fmt.Sprint("host", c.World.Boots(id))},
+			Config: c.ConfigFile(id), StateDir: state, Self: local.Self{Boot: fmt.Sprint("boot", c.boots), Host: fmt.Sprint("host", c.World.Boots(id))},
 			Channel: c.Net.Join(id), Fencer: c.World, Hypervisor: simhost.Hypervisor{Host: host}, Services: simhost.Agents{Host: host},
 			Reconfigure: func(context.Context, *conf.Config, int) error { return nil },
 			Log:         slog.New(slog.NewTextHandler(c.logTo(), nil)).With("on", id),
@@ -95,7 +96,7 @@ func (c *Cluster) Start(ids ...cluster.NodeID) {
 		c.put(id, n)
 		go func() {
 			n.Err = n.Run(ctx)
-			if errors.Is(n.Err, daemon.ErrLeft) {
+			if errors.Is(n.Err, local.ErrLeft) {
 				c.Net.Leave(id, cluster.LeftCleanly)
 			}
 			close(n.ended) // the next one may join at once

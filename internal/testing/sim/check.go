@@ -6,7 +6,7 @@ import (
 	"maps"
 
 	"fangnetz/internal/admin/simhost"
-	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -92,7 +92,7 @@ func (s *Sim) lifecycles(m *rgmanager.Manager) {
 var seedOfDigest = maphash.MakeSeed()
 
 // stepped checks the effects of one delivery: I4.
-func (s *Sim) stepped(p *process, effects []daemon.Effect) {
+func (s *Sim) stepped(p *process, effects []local.Effect) {
 	m := p.core.Manager()
 	if m == nil || m == p.manager && p.core.Applied() == p.applied {
 		return
@@ -114,7 +114,7 @@ func (s *Sim) stepped(p *process, effects []daemon.Effect) {
 	}
 	told := 0
 	for _, e := range effects {
-		if _, ok := e.(daemon.Applied); ok {
+		if _, ok := e.(local.Applied); ok {
 			told++
 		}
 	}
@@ -123,7 +123,7 @@ func (s *Sim) stepped(p *process, effects []daemon.Effect) {
 	}
 	p.manager, p.applied = m, p.core.Applied()
 	for _, e := range effects {
-		if ev, ok := e.(daemon.Applied); ok {
+		if ev, ok := e.(local.Applied); ok {
 			if v, ok := ev.Event.(rgmanager.View); ok {
 				if m.Quorate && (!p.formed || v.Lapsed) {
 					s.quorumFormed(m, v)

@@ -9,7 +9,7 @@ import (
 
 	"fangnetz/internal/admin/scenario"
 	"fangnetz/internal/admin/simhost"
-	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 )
@@ -128,7 +128,7 @@ func (o order) happen(s *Sim, h *host) {
 	case "expected": // only as the override for stale state: the simulated corosync does not follow
 		if p := h.proc; p != nil {
 			s.wanted["wipe"] = true // changes are lost, as with a disk
-			p.input(func() []daemon.Effect { return p.core.Expect(s.time(), o.number, "root") })
+			p.input(func() []local.Effect { return p.core.Expect(s.time(), o.number, "root") })
 		}
 	case "upgrade":
 		h.upgrade(strings.Join(o.words, ""))
@@ -210,12 +210,12 @@ func (o order) change(s *Sim, h *host) {
 		s.left = true
 		if p := h.proc; p != nil {
 			h.shutdown = o.verb == "shutdown"
-			p.input(func() []daemon.Effect { return p.core.Leave(s.time(), h.shutdown) })
+			p.input(func() []local.Effect { return p.core.Leave(s.time(), h.shutdown) })
 		}
 	case "stopall":
 		s.left = true
 		if p := h.proc; p != nil {
-			p.input(func() []daemon.Effect { return p.core.LeaveAll(s.time()) })
+			p.input(func() []local.Effect { return p.core.LeaveAll(s.time()) })
 		}
 	case "fence_node":
 		s.fenceNode(o.at, h)
@@ -230,7 +230,7 @@ var errLost = errors.New("the cluster channel ended")
 // loseRing ends a host's corosync; its cmand notices that.
 func (h *host) loseRing() {
 	if p := h.proc; p != nil {
-		p.input(func() []daemon.Effect { return []daemon.Effect{daemon.Exit{Err: errLost}} })
+		p.input(func() []local.Effect { return []local.Effect{local.Exit{Err: errLost}} })
 	}
 	if h.corosync {
 		h.leaveRing()

@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/model/cluster"
 )
@@ -68,7 +69,7 @@ type host struct {
 type disk struct {
 	conf, staged string
 	record       daemon.Record
-	intent       daemon.SavedIntent
+	intent       local.SavedIntent
 	vmRecords    map[string]map[string][]byte
 }
 
@@ -179,7 +180,7 @@ func (h *host) kill() {
 // from an old backup.
 func (h *host) wipe(conf string) {
 	h.disk.conf, h.disk.staged, h.disk.record = conf, "", daemon.Record{}
-	h.disk.intent = daemon.SavedIntent{}
+	h.disk.intent = local.SavedIntent{}
 	clear(h.disk.vmRecords)
 }
 

@@ -9,7 +9,7 @@ import (
 
 	"fangnetz/internal/admin/scenario"
 	"fangnetz/internal/admin/simhost"
-	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/vmrecord"
@@ -135,7 +135,7 @@ func (p *process) monitor() {
 func (p *process) AwaitFirst(context.Context) {
 	if now := p.h.Health(); !p.dead && !now.Equal(p.health) {
 		p.health = now
-		p.input(func() []daemon.Effect { return p.core.SetHealth(p.h.s.time(), now) })
+		p.input(func() []local.Effect { return p.core.SetHealth(p.h.s.time(), now) })
 	}
 }
 

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -341,7 +341,7 @@ func (h *host) deliver(e *entry) {
 		}
 	case p.members != nil:
 		m := &cluster.Message{From: e.from.ID, Data: e.data}
-		p.input(func() []daemon.Effect { return p.take(cluster.Delivery{Message: m}) })
+		p.input(func() []local.Effect { return p.take(cluster.Delivery{Message: m}) })
 	}
 }
 
@@ -369,7 +369,7 @@ func (p *process) enter(c *change) {
 		v.Left = append(v.Left, cluster.Departure{Node: m.id, Reason: reason})
 	}
 	p.members = c.members
-	p.input(func() []daemon.Effect {
+	p.input(func() []local.Effect {
 		s.trace(p.h.ID, "view %s online %v members %v left %v quorate %v", v.Ring, v.Online, v.Members, v.Left, v.Quorate)
 		if p.viewAt = s.now; p.quorate != v.Quorate {
 			p.hadQuorum = p.hadQuorum || p.quorate && p.core.InStep()

@@ -6,6 +6,7 @@ import (
 
 	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -16,7 +17,7 @@ import (
 // while later its end is delivered.
 type op struct {
 	p     *process
-	task  *daemon.Task
+	task  *local.Task
 	ring  cluster.RingID // in which it was decided
 	began int64
 	boots int   // of a migration's target, when it began
@@ -30,7 +31,7 @@ type op struct {
 const briefest = 300
 
 // begin begins a task, whose effect comes later.
-func (p *process) begin(t *daemon.Task) {
+func (p *process) begin(t *local.Task) {
 	h, s := p.h, p.h.s
 	o := &op{p: p, task: t, ring: p.ring, began: s.now}
 	p.tasks = append(p.tasks, o)
@@ -74,13 +75,13 @@ func (p *process) begin(t *daemon.Task) {
 	case rgmanager.Evict:
 		s.checkEviction(p, a)
 		d = between(h.rng, 1, 50)
-	case daemon.Listen:
+	case local.Listen:
 		d = timing.KnetTick.Milliseconds()
 	case rgmanager.Unfence, rgmanager.PowerOn:
 		d = between(h.rng, 100, 3000)
-	case daemon.Persist, daemon.Compute:
+	case local.Persist, local.Compute:
 		d = h.writes(between(h.rng, 1, pick[int64](h.rng, 50, 50, 50, 5000)))
-	case rgmanager.Stage, rgmanager.Activate, daemon.StoreIntent:
+	case rgmanager.Stage, rgmanager.Activate, local.StoreIntent:
 		d = h.writes(between(h.rng, 1, 50))
 	default:
 		d = between(h.rng, 1, 50)
@@ -147,9 +148,9 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 		return h.write("stage", a.Text != "", func() { h.disk.staged = a.Text })
 	case rgmanager.Activate: // what was staged is there, and is only given its name
 		return h.write("stage", a.Text != h.disk.staged, func() { h.disk.conf, h.disk.staged, h.disk.record.Version = a.Text, "", a.Version })
-	case daemon.StoreIntent:
+	case local.StoreIntent:
 		return h.write("store", true, func() { h.disk.intent = a.SavedIntent })
-	case daemon.Persist:
+	case local.Persist:
 		if a.Watchdog != "" {
 			h.disarmed, h.switchedAt = a.Watchdog == rgmanager.Disarmed, h.s.now
 		}
@@ -161,7 +162,7 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 			h.disk.conf = a.Config
 		}
 		if a.Latest() != 0 {
-			h.disk.record = a.Record(h.disk.record, h.bootID())
+			h.disk.record = h.disk.record.After(a, h.bootID())
 		}
 		(&daemon.Executor{EpochStore: h, Warn: func(string, ...any) {}}).StoreDiskEpoch(ctx, a)
 		return rgmanager.Done{}
@@ -211,7 +212,7 @@ func (o *op) ended(end rgmanager.Event) {
 			break
 		}
 	}
-	p.input(func() []daemon.Effect {
+	p.input(func() []local.Effect {
 		p.h.s.taskEnded(o, end)
 		return p.core.Ended(p.h.s.time(), o.task, end)
 	})
@@ -282,5 +283,5 @@ func (o *op) orphan() {
 
 // changed passes a lifecycle event of libvirt to a core.
 func (p *process) changed(m cluster.VM) {
-	p.input(func() []daemon.Effect { return p.core.Changed(p.h.s.time(), cluster.VMEvent{VM: m}) })
+	p.input(func() []local.Effect { return p.core.Changed(p.h.s.time(), cluster.VMEvent{VM: m}) })
 }

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
@@ -18,15 +18,15 @@ import (
 type process struct {
 	h       *host
 	gen     int
-	core    *daemon.Core
+	core    *local.Core
 	records *vmrecord.Store
 
-	inbox        []func() []daemon.Effect // not looked at yet
-	woken        bool                     // a look is scheduled
-	stalledUntil int64                    // SIGSTOP
-	timerAt      int64                    // the next tick; 0: none is scheduled
-	crashAfter   int                      // crash before the n-th effect; 0: never
-	cut          bool                     // and its host's power with it
+	inbox        []func() []local.Effect // not looked at yet
+	woken        bool                    // a look is scheduled
+	stalledUntil int64                   // SIGSTOP
+	timerAt      int64                   // the next tick; 0: none is scheduled
+	crashAfter   int                     // crash before the n-th effect; 0: never
+	cut          bool                    // and its host's power with it
 	dead         bool
 
 	joined      bool     // the ring has ordered its join, or will
@@ -67,7 +67,7 @@ func (h *host) spawn() {
 	h.disk.record.Host, h.disk.record.Clean, h.disk.staged = h.bootID(), false, ""
 	latest, _ := h.disk.record.Claim(s.codec.Conf(h.disk.conf))
 	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, shown: map[string]string{}, condemned: map[cluster.NodeID]int64{}}
-	self := daemon.Self{Node: h.ID, Boot: p.boot(), Host: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Epochs: latest, InForce: h.disk.record.InForce(s.codec.Conf(h.disk.conf)), Versions: h.release}
+	self := local.Self{Node: h.ID, Boot: p.boot(), Host: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Epochs: latest, InForce: h.disk.record.InForce(s.codec.Conf(h.disk.conf)), Versions: h.release}
 	self.Intent = h.disk.intent
 	self.Clock = func(now time.Time) time.Time { return now.Add(h.skew) }
 	self.Disarmed = h.disarmed
@@ -75,7 +75,7 @@ func (h *host) spawn() {
 		self.Watchdog = time.Second
 	}
 	p.openRecords(&self)
-	p.core = daemon.NewCore(self, h.disk.conf, s.codec, s.time())
+	p.core = local.NewCore(self, h.disk.conf, s.codec, s.time())
 	h.proc = p
 	s.trace(h.ID, "cmand starts, wary %v", unclean)
 	if p.core.Conf().NodeByID(h.ID) == nil {
@@ -170,7 +170,7 @@ func (p *process) hasQuorum() bool {
 }
 
 // input gives p something to think about.
-func (p *process) input(f func() []daemon.Effect) {
+func (p *process) input(f func() []local.Effect) {
 	p.inbox = append(p.inbox, f)
 	p.wake()
 }
@@ -225,12 +225,12 @@ func (p *process) arm() {
 			return
 		}
 		p.timerAt = 0
-		p.input(func() []daemon.Effect { return p.core.Tick(s.time()) })
+		p.input(func() []local.Effect { return p.core.Tick(s.time()) })
 	})
 }
 
 // carryOut does what the core wants done, as daemon.Daemon does.
-func (p *process) carryOut(effects []daemon.Effect) {
+func (p *process) carryOut(effects []local.Effect) {
 	h, s := p.h, p.h.s
 	s.lockedUp(p, effects)
 	for _, e := range effects {
@@ -249,9 +249,9 @@ func (p *process) carryOut(effects []daemon.Effect) {
 			}
 		}
 		switch e := e.(type) {
-		case daemon.Send:
+		case local.Send:
 			h.send(e.Data)
-		case daemon.Applied:
+		case local.Applied:
 			if s.Trace != nil {
 				s.trace(h.ID, "event %d: %s", p.core.Applied(), e.Event)
 			}
@@ -261,9 +261,9 @@ func (p *process) carryOut(effects []daemon.Effect) {
 			s.checkFenceVerified(p, e.Event)
 			s.carriedOut(p, e.Event)
 			s.noteAcknowledgedRecords(p, e.Event)
-		case *daemon.Task:
+		case *local.Task:
 			p.begin(e)
-		case daemon.Cancel:
+		case local.Cancel:
 			for _, o := range p.tasks {
 				if o.task == e.Task {
 					o.cancel()
@@ -273,7 +273,7 @@ func (p *process) carryOut(effects []daemon.Effect) {
 			s.noteOverride(p, e.Entry)
 		case rgmanager.Reply:
 			s.replied(p, e)
-		case daemon.ConfigActivated:
+		case local.ConfigActivated:
 			s.configured(p, e.Conf)
 			text := p.core.Text()
 			s.after(between(h.rng, 0, pick[int64](h.rng, 50, 50, 50, 5000)), func() {
@@ -281,7 +281,7 @@ func (p *process) carryOut(effects []daemon.Effect) {
 					h.relist(text)
 				}
 			})
-		case daemon.Log:
+		case local.Log:
 			if s.Trace != nil {
 				s.trace(h.ID, "log: %s %v", e.Text, e.Args)
 			}
@@ -289,7 +289,7 @@ func (p *process) carryOut(effects []daemon.Effect) {
 			if s.Trace != nil {
 				s.trace(h.ID, "note: %s", e.Text)
 			}
-		case daemon.Exit:
+		case local.Exit:
 			p.end(e.Err)
 			return
 		}
@@ -299,7 +299,7 @@ func (p *process) carryOut(effects []daemon.Effect) {
 
 // typeName returns the name of an effect's type without its package, so that moving the type
 // does not change the trace hash.
-func typeName(e daemon.Effect) string {
+func typeName(e local.Effect) string {
 	name := fmt.Sprintf("%T", e)
 	return name[strings.LastIndex(name, ".")+1:]
 }
@@ -309,18 +309,18 @@ func typeName(e daemon.Effect) string {
 func (p *process) end(err error) {
 	h, s := p.h, p.h.s
 	s.trace(h.ID, "cmand ends: %v", err)
-	if s.planned.promised && errors.Is(err, daemon.ErrLeft) {
+	if s.planned.promised && errors.Is(err, local.ErrLeft) {
 		p.leaveSlowly()
 		return
 	}
 	if h.shutdown {
 		defer h.off()
 	}
-	if errors.Is(err, daemon.ErrOverdue) { // VMs and ring are left running
+	if errors.Is(err, local.ErrOverdue) { // VMs and ring are left running
 		h.kill()
 		return
 	}
-	left := errors.Is(err, daemon.ErrLeft)
+	left := errors.Is(err, local.ErrLeft)
 	if left {
 		h.disk.record.Clean = true
 	} else {

@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
@@ -50,7 +50,7 @@ func (s *Sim) understood(p *process, ev rgmanager.Event) {
 }
 
 // take gives a delivery to the process's core, and to who looks on.
-func (p *process) take(d cluster.Delivery) []daemon.Effect {
+func (p *process) take(d cluster.Delivery) []local.Effect {
 	effects := p.core.Deliver(p.h.s.time(), d)
 	if p.h.s.taken != nil {
 		p.h.s.taken(p, d)

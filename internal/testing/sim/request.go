@@ -3,7 +3,7 @@ package sim
 import (
 	"strings"
 
-	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 )
@@ -39,7 +39,7 @@ func (s *Sim) ask(h *host, w *request, event func(id string) rgmanager.Event) {
 		return
 	}
 	s.requested(w)
-	p.input(func() []daemon.Effect {
+	p.input(func() []local.Effect {
 		id, effects, ok := p.core.Request(s.time(), event)
 		if ok {
 			w.at = s.now
@@ -54,7 +54,7 @@ func (s *Sim) ask(h *host, w *request, event func(id string) rgmanager.Event) {
 
 // giveUp has an administrator wait no longer for an answer.
 func (s *Sim) giveUp(p *process, id string) {
-	p.input(func() []daemon.Effect {
+	p.input(func() []local.Effect {
 		if w := p.asked[id]; !w.answered && p.core.Withdraw(id) {
 			s.trace(p.h.ID, "withdraws %s %s", w.verb, w.service)
 			w.withdrawn, s.withdrawn[id] = true, true

@@ -3,7 +3,7 @@ package sim
 import (
 	"slices"
 
-	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -55,12 +55,12 @@ func (r *rules) saw(name string, rec rgmanager.Record, now int64) {
 
 // lockedUp looks whether a node is told to start something by an event before
 // and after which everything was locked.
-func (s *Sim) lockedUp(p *process, effects []daemon.Effect) {
+func (s *Sim) lockedUp(p *process, effects []local.Effect) {
 	m := p.core.Manager()
 	locked := m != nil && m.Locked
-	if event := func(e daemon.Effect) bool { _, ok := e.(daemon.Applied); return ok }; locked && p.locked && slices.ContainsFunc(effects, event) {
+	if event := func(e local.Effect) bool { _, ok := e.(local.Applied); return ok }; locked && p.locked && slices.ContainsFunc(effects, event) {
 		for _, e := range effects {
-			if t, ok := e.(*daemon.Task); ok {
+			if t, ok := e.(*local.Task); ok {
 				if a, ok := t.Action.(rgmanager.Start); ok {
 					s.fail("rule", "%s is started on node %d, though services are locked", a.Service, p.h.ID)
 				}

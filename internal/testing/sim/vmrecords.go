@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"fangnetz/internal/admin/simhost"
-	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/vmrecord"
@@ -32,7 +32,7 @@ func (c labelCipher) Open(sealed []byte) ([]byte, error) {
 	return payload, nil
 }
 
-func (p *process) openRecords(self *daemon.Self) {
+func (p *process) openRecords(self *local.Self) {
 	h := p.h
 	files := simhost.RecordFiles{Data: h.disk.vmRecords, Full: func() bool { return h.How("store", "") != simhost.Works }}
 	var err error
@@ -57,7 +57,7 @@ func (s *Sim) writeTPMs() {
 		h.WriteTPM(name)
 		s.trace(h.ID, "%s writes %d to its TPM", name, h.TPM[name])
 		if p := h.proc; p != nil && h.TPM[name]%3 != 0 {
-			p.input(func() []daemon.Effect {
+			p.input(func() []local.Effect {
 				return p.core.Changed(s.time(), cluster.VMEvent{VM: cluster.VM{Name: vmOf(name)}, FilesOnly: true})
 			})
 		}

@@ -11,6 +11,7 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/daemontest"
 )
@@ -206,7 +207,7 @@ func (w workday) shutDown() {
 	w.fits("stopped")
 	for id := range cluster.NodeID(3) {
 		n := w.Node(id + 1)
-		if <-n.Ended(); n.Err != daemon.ErrLeft || w.World.Boots(id+1) > 0 {
+		if <-n.Ended(); n.Err != local.ErrLeft || w.World.Boots(id+1) > 0 {
 			w.t.Errorf("node %d ended with %v, and was fenced %d times", id+1, n.Err, w.World.Boots(id+1))
 		}
 	}

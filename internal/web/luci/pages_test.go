@@ -198,7 +198,7 @@ func TestLoginLeadsToThePageThatWasAskedFor(t *testing.T) {
 		t.Errorf("after the login comes %s; want %s", got, path)
 	}
 	for _, to := range []string{"", "//evil.example", `/\evil.example`, "https://evil.example/", "evil", "javascript:alert(1)", "/\t/evil.example", "/\r\nSet-Cookie: a=b"} {
-		if got := local(to); got != "/" {
+		if got := localPath(to); got != "/" {
 			t.Errorf("the login leads from %q to %q", to, got)
 		}
 	}

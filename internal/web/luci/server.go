@@ -211,12 +211,12 @@ func (s *site) login(w http.ResponseWriter, r *http.Request) {
 	}
 	s.log.Info("login", "user", name, "address", address)
 	http.SetCookie(w, &http.Cookie{Name: cookieName, Value: id, Path: "/", Secure: true, HttpOnly: true, SameSite: http.SameSiteStrictMode})
-	http.Redirect(w, r, local(to), http.StatusSeeOther)
+	http.Redirect(w, r, localPath(to), http.StatusSeeOther)
 }
 
-// local returns the redirect target if it is a path on this site, and "/" otherwise. That prevents an open
+// localPath returns the redirect target if it is a path on this site, and "/" otherwise. That prevents an open
 // redirect after the login.
-func local(to string) string {
+func localPath(to string) string {
 	u, err := url.Parse(to)
 	if err != nil || len(to) < 2 || to[0] != '/' || to[1] == '/' || to[1] == '\\' || u.Host != "" || u.Scheme != "" {
 		return "/"

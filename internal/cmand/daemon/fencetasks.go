@@ -1,0 +1,81 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"fangnetz/internal/core/local"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+func (x *Executor) fence(ctx context.Context, a rgmanager.Fence, c *conf.Config) rgmanager.Event {
+	a.Split = a.Split && x.Fencer.Splits(ctx, c, a.Victim, a.Method)
+	tried, err := x.Fencer.Fence(ctx, c, a)
+	x.attempts("fence "+c.NodeName(a.Victim), a.Method, tried)
+	ev := rgmanager.Fenced{Op: a.Op, Victim: a.Victim, Attempts: tried, LeftOff: a.Split && err == nil}
+	switch {
+	case ctx.Err() != nil && !a.Fabric:
+		return nil // not wanted any more
+	case err != nil:
+		x.Warn("fencing failed", "node", a.Victim, "err", err)
+		ev.Error, ev.Manual, ev.CutOff = err.Error(), errors.Is(err, cluster.ErrManual), errors.Is(err, cluster.ErrCutOff)
+	}
+	return ev
+}
+
+func (x *Executor) unfence(ctx context.Context, a rgmanager.Unfence, c *conf.Config) rgmanager.Event {
+	tried, err := x.Fencer.Unfence(ctx, c, a.On)
+	x.attempts("unfence "+c.NodeName(a.On), 0, tried)
+	ev := rgmanager.Unfenced{Op: a.Op, Node: a.On}
+	switch {
+	case ctx.Err() != nil:
+		return nil
+	case err != nil:
+		ev.Error = err.Error()
+	}
+	return ev
+}
+
+// attempts logs each run of an agent (cman, "Fencing semantics": Log texts).
+func (x *Executor) attempts(what string, method int, tried []cluster.Attempt) {
+	for i, a := range tried {
+		log, result := x.Log, "success"
+		if a.Error != "" {
+			log, result = x.Warn, "error from agent"
+		}
+		log(fmt.Sprintf("%s dev %d.%d agent %s result: %s", what, method, i, a.Agent, result), "device", a.Device)
+	}
+}
+
+func (x *Executor) powerOn(ctx context.Context, a rgmanager.PowerOn, c *conf.Config) rgmanager.Event {
+	ran, err := x.Fencer.PowerOn(ctx, c, a.Victim, a.Method)
+	if err != nil {
+		return rgmanager.PoweredOn{Op: a.Op, Error: err.Error()}
+	}
+	if ran {
+		x.Log("power on " + c.NodeName(a.Victim) + " success")
+	}
+	return rgmanager.PoweredOn{Op: a.Op}
+}
+
+// Network observes the cluster network (package corosync).
+type Network interface {
+	// Reaches reports whether a node is in this node's membership, and whether packets arrive from it.
+	Reaches(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error)
+	// ReachedRecently is like Reaches, but answers at once if the node has already been silent for as long.
+	ReachedRecently(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error)
+}
+
+func (x *Executor) listen(ctx context.Context, a local.Listen) (l local.Listened) {
+	switch {
+	case x.Network == nil:
+	case !a.AfterAgent():
+		l.Member, l.Heard, l.Err = x.Network.Reaches(ctx, a.Victim)
+	default:
+		l.Member, l.Heard, l.Err = x.Network.ReachedRecently(ctx, a.Victim)
+	}
+	return l
+}

@@ -1,0 +1,59 @@
+package daemon
+
+import (
+	"context"
+	"fmt"
+
+	"fangnetz/internal/core/local"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// Health is the executor's view of the health monitor. Both methods return only after
+// Core.SetHealth has received what they have found.
+type Health interface {
+	// Gate probes the storage of a VM, and returns the problem if a probe hangs.
+	Gate(ctx context.Context, service string) *cluster.Problem
+	// AwaitFirst waits briefly for the first results.
+	AwaitFirst(ctx context.Context)
+}
+
+// gate returns an error if an operation on a VM would block libvirtd, because its storage hangs.
+// A blocked libvirtd can no longer check, start or migrate the other VMs of the node.
+func (x *Executor) gate(ctx context.Context, service string) error {
+	if x.Health == nil {
+		return nil
+	}
+	if p := x.Health.Gate(ctx, service); p != nil {
+		return notStarted{fmt.Errorf("%s; libvirtd would block on it", p.Text)}
+	}
+	return nil
+}
+
+// guardStop returns an error if a guarded stop must not begin. A VM that has ended needs no storage.
+func (x *Executor) guardStop(ctx context.Context, a rgmanager.Stop, name string) error {
+	hangs := x.gate(ctx, a.Service)
+	if hangs == nil && !a.Hard {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, findTime)
+	defer cancel()
+	switch vm, _, err := x.Hypervisor.VM(ctx, name); {
+	case err != nil && hangs == nil:
+		return notStarted{err}
+	case err == nil && !vm.Running:
+		return nil
+	}
+	return hangs
+}
+
+// resume lets a VM continue that an I/O error has paused.
+func (x *Executor) resume(ctx context.Context, a rgmanager.Resume, t *local.Task) {
+	svc := t.Conf.Service(a.Service)
+	if svc == nil || x.gate(ctx, a.Service) != nil {
+		return
+	}
+	if err := x.Hypervisor.Resume(ctx, svc.Name); err != nil {
+		x.Warn("cannot resume the VM", "service", a.Service, "err", err)
+	}
+}

@@ -1,0 +1,34 @@
+package local
+
+import (
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// ReadDiskEpoch reads the epoch on the quorum disk. Answer: rgmanager.DiskEpoch.
+type ReadDiskEpoch struct {
+	On      cluster.NodeID
+	Ring    cluster.RingID
+	Quorate bool
+}
+
+// Node is this node.
+func (a ReadDiskEpoch) Node() cluster.NodeID { return a.On }
+
+func (ReadDiskEpoch) String() string { return "read the epoch on the quorum disk" }
+
+// requestDiskEpoch reads the quorum disk once per heartbeat while the manager waits for its epoch.
+func (c *Core) requestDiskEpoch() {
+	if m := c.replica.Manager(); c.InStep() && c.persisting == 0 && m.AwaitsDiskEpoch() && !c.now.Before(c.diskEpochAt) {
+		c.diskEpochAt = c.now.Add(replica.HeartbeatInterval / 2)
+		c.start(c.task(ReadDiskEpoch{c.local, m.Ring, m.Quorate}, ""))
+	}
+}
+
+// reportStoreFailure takes this node off the nodes that can start the cluster alone.
+func (c *Core) reportStoreFailure() {
+	if c.InStep() && c.replica.Manager().CountsAsComplete(c.local) {
+		c.multicast(rgmanager.StoreFailed{Node: c.local})
+	}
+}

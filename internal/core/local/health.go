@@ -1,0 +1,39 @@
+package local
+
+import (
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// SetHealth takes a report from the health monitor.
+func (c *Core) SetHealth(now time.Time, h cluster.NodeHealth) []Effect {
+	c.begin(now)
+	c.health = h
+	c.syncHealth()
+	return c.end()
+}
+
+// syncHealth sends the report if the replicated state has a different one.
+func (c *Core) syncHealth() {
+	m := c.replica.Manager()
+	if m == nil || m.Member(c.local).Incarnation == 0 {
+		return
+	}
+	inFlight := c.healthSent.Equal(c.health) && c.now.Sub(c.healthSentAt) < healthResend
+	if outdated := !m.Health(c.local).Equal(c.health) || !c.healthSent.Equal(c.health); outdated && !inFlight {
+		c.healthSent, c.healthSentAt = c.health, c.now
+		c.multicast(rgmanager.HealthChanged{Node: c.local, Health: c.health})
+	}
+}
+
+// healthResend is the time after which a report counts as discarded by a view change.
+const healthResend = time.Second
+
+// reportFault tells all nodes of a change in the fault of a VM that runs here.
+func (c *Core) reportFault(service string, op rgmanager.Op, h cluster.Health) {
+	if c.replica.Manager().Fault(service) != h.Fault {
+		c.multicast(rgmanager.Impaired{Node: c.local, Service: service, Op: op, Fault: h.Fault, Detail: c.Conf().Secrets.Redact(h.Detail)})
+	}
+}

@@ -1,0 +1,35 @@
+package local
+
+import (
+	"time"
+
+	"fangnetz/internal/core/replica"
+)
+
+// nextHeartbeat returns a time at most one interval from now.
+//
+// After any message, corosync passes the token around 30 times before it rests (seqno_unchanged_const).
+// Members that beat at different times would keep it busy, at a cost that is quadratic in their number.
+// They therefore beat at multiples of the interval on the wall clock. A wrong clock only costs that saving.
+func (c *Core) nextHeartbeat() time.Time {
+	wait := replica.HeartbeatInterval
+	if c.self.AlignHeartbeats {
+		wait -= c.now.Sub(c.now.Truncate(replica.HeartbeatInterval))
+	}
+	return c.now.Add(wait) // unlike Truncate, Add keeps the monotonic reading
+}
+
+// heartbeat says that this daemon lives, and evicts the members that do not.
+func (c *Core) heartbeat() {
+	c.send(replica.Message{Beat: c.stamp()})
+	for _, s := range c.replica.Silent(c.now) {
+		c.log(LevelWarn, "no heartbeat; evicting member", "node", s.Node, "for", s.For.Round(time.Second))
+		c.send(s.Evict())
+	}
+}
+
+// hears reports whether this node has heard itself through the ring for as long
+// as a change of the ring takes.
+func (c *Core) hears(now time.Time) bool {
+	return now.Sub(c.replica.LastHeard(c.local)) <= c.timeouts().Stale
+}

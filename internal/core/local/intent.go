@@ -1,0 +1,136 @@
+package local
+
+import (
+	"slices"
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// IntentFormat is the version of the format of SavedIntent.
+const IntentFormat = 1
+
+// SavedIntent is the content of intent.json in the state directory.
+type SavedIntent struct {
+	Format  int
+	Cluster string // the cluster's name
+	Host    string // the boot ID when the file was written
+	// Restored is set by ccs --restorecluster. The intent then applies as if the host had not booted since.
+	Restored bool `json:",omitempty"`
+	rgmanager.Intent
+}
+
+// intentTimeout is how long a reply waits for a quorum to store the request.
+const intentTimeout = 15 * time.Second
+
+// intentPause is the time between a failed write of the intent and the next attempt.
+const intentPause = 5 * time.Second
+
+// StoreIntent writes the administrator's intent to disk. Unlike Persist it delays only replies,
+// so a full disk does not block a failover. Answer: rgmanager.Done.
+type StoreIntent struct {
+	On cluster.NodeID
+	SavedIntent
+}
+
+// Node is this node.
+func (a StoreIntent) Node() cluster.NodeID { return a.On }
+
+func (StoreIntent) String() string { return "store intent" }
+
+// intentStore is the Core's progress in storing the intent.
+type intentStore struct {
+	latest  rgmanager.IntentStored // what the latest write reports if it succeeds
+	writing bool
+	retryAt time.Time // zero unless the latest write failed
+	held    []heldReply
+}
+
+// heldReply is a successful reply that waits until a revision is durable.
+type heldReply struct {
+	reply    rgmanager.Reply
+	manager  *rgmanager.Manager
+	revision rgmanager.Revision
+	deadline time.Time
+}
+
+// changesIntent reports whether a request must be on disk before it is acknowledged.
+func changesIntent(ev rgmanager.Event) bool {
+	r, _ := ev.(rgmanager.Request)
+	switch r.Verb {
+	case cluster.Enable, cluster.Disable, cluster.Freeze, cluster.Unfreeze, cluster.Drain, cluster.Undrain, cluster.Lock, cluster.Unlock:
+		return true
+	}
+	return false
+}
+
+// answer sends the reply to a request, or holds it for releaseReplies.
+func (c *Core) answer(request rgmanager.Event, r rgmanager.Reply) {
+	m := c.replica.Manager()
+	_, isUpdate := request.(rgmanager.Proposed)
+	mustBeStored := changesIntent(request) || isUpdate && m.Conf().WaitsIfStale() // otherwise a majority has staged it
+	if r.Result != cluster.Success || !mustBeStored || m.Durable(m.Revision) {
+		c.emit(r)
+		return
+	}
+	c.intent.held = append(c.intent.held, heldReply{r, m, m.Revision, c.now.Add(intentTimeout)})
+}
+
+// releaseReplies sends the held replies that are durable, and a warning for those that will not be.
+func (c *Core) releaseReplies() {
+	m := c.replica.Manager()
+	c.intent.held = slices.DeleteFunc(c.intent.held, func(h heldReply) bool {
+		sameQuorum := m == h.manager && m.Quorate && m.Revision.Epoch == h.revision.Epoch
+		switch {
+		case !sameQuorum:
+			h.reply.Result = cluster.Warning
+			h.reply.Problem = "the cluster membership changed before the request was saved; check clustat and repeat the request"
+		case m.Durable(h.revision):
+		case c.now.Before(h.deadline):
+			return false
+		default:
+			h.reply.Result = cluster.Warning
+			h.reply.Problem = "the request took effect, but too few nodes have saved it and a restart may undo it; check cmand and its state directory on each node"
+		}
+		c.emit(h.reply)
+		return true
+	})
+}
+
+// syncIntent writes the intent if the disk is behind, and releases replies. Changes made during
+// a write are combined in the next one.
+func (c *Core) syncIntent() {
+	c.releaseReplies()
+	m, store := c.replica.Manager(), &c.intent
+	if !c.InStep() || !m.Quorate || store.writing {
+		return
+	}
+	next := rgmanager.IntentStored{Node: c.local, Incarnation: m.Incarnation(c.local), Revision: m.Revision}
+	retry := !store.retryAt.IsZero() && !c.now.Before(store.retryAt)
+	if next == store.latest && !retry {
+		return
+	}
+	saved := SavedIntent{Format: IntentFormat, Cluster: c.Conf().Name, Host: c.self.Host, Intent: m.Intent()}
+	store.latest, store.writing = next, true
+	c.replica.SetIntent(saved.Intent)
+	c.start(c.task(StoreIntent{c.local, saved}, ""))
+}
+
+// intentWritten takes the result of a StoreIntent.
+func (c *Core) intentWritten(ev rgmanager.Event) {
+	store := &c.intent
+	failedBefore := !store.retryAt.IsZero()
+	store.writing, store.retryAt = false, time.Time{}
+	switch end, ok := ev.(rgmanager.Done); {
+	case !ok || end.Error != "":
+		store.retryAt = c.now.Add(intentPause)
+		c.reportStoreFailure()
+		if !failedBefore {
+			c.log(LevelError, "cannot save the enable, disable, freeze, drain and lock settings; retrying", "err", end.Error)
+		}
+	default:
+		c.multicast(store.latest)
+	}
+	c.syncIntent()
+}

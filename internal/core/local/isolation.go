@@ -1,0 +1,71 @@
+package local
+
+import (
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/timing"
+)
+
+// isolation tracks a corosync that delivers nothing, and so cannot report the loss of quorum.
+type isolation struct {
+	// notBefore gives a cmand that was itself paused the time to read its pending messages.
+	notBefore time.Time
+	// stopping is set from the deadline until this node receives its own message again.
+	stopping bool
+}
+
+// isolationDeadline is when the local <service>s must be stopped unless corosync delivers a
+// message of this node. It is zero if there is no deadline.
+func (c *Core) isolationDeadline() time.Time {
+	if c.Disarmed() {
+		return time.Time{}
+	}
+	if c.isolation.stopping || !c.lostAt.IsZero() || c.replica.Manager() == nil || len(c.Conf().Nodes) == 1 {
+		return time.Time{}
+	}
+	deadline := c.replica.LastHeard(c.local).Add(c.timeouts().StopServices)
+	if deadline.Before(c.isolation.notBefore) {
+		return c.isolation.notBefore
+	}
+	return deadline
+}
+
+// stopIfIsolated stops the local <service>s at the deadline. The watchdog process kills the
+// VMs later, but it can end a <service> only by resetting the node.
+func (c *Core) stopIfIsolated() {
+	if paused := c.now.Sub(c.heartbeatAt) > time.Second; paused {
+		c.isolation.notBefore = c.now.Add(timing.Heartbeat)
+	}
+	if deadline := c.isolationDeadline(); deadline.IsZero() || c.now.Before(deadline) {
+		return
+	}
+	c.isolation.stopping = true
+	for _, svc := range c.Conf().Services {
+		name := svc.FullName()
+		if svc.VM != nil || !c.replica.Manager().MayRunOn(name).Has(c.local) {
+			continue
+		}
+		c.log(LevelError, "corosync delivers no messages; stopping the service, because other nodes may recover it",
+			"service", name, "for", c.now.Sub(c.replica.LastHeard(c.local)).Round(time.Second))
+		stop := rgmanager.Stop{On: c.local, Service: name, Hard: true}
+		if c.persisting > 0 { // execute would drop a deferred start, whose result the manager still awaits
+			c.queue(c.task(stop, name))
+		} else {
+			c.execute(stop)
+		}
+	}
+}
+
+// Feeds reports whether the watchdog of this node is to be fed: it has a quorum and its
+// storage, and hears itself. That last one counts because a corosync that hangs does
+// not tell of a lost quorum.
+func (c *Core) Feeds(now time.Time) bool {
+	if c.Disarmed() {
+		return true
+	}
+	if m := c.replica.Manager(); m != nil && m.CutOff(c.local) {
+		return false
+	}
+	return c.lostAt.IsZero() && now.Sub(c.replica.LastHeard(c.local)) <= c.timeouts().Lease
+}

@@ -1,0 +1,176 @@
+package local
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+const (
+	// lostTime is how long machines may still run that a cmand finds when it comes up
+	// without quorum.
+	lostTime = 30 * time.Second
+	// lookPause is how long a node without quorum waits before it looks again for a
+	// machine that it could not stop.
+	lookPause = 2 * time.Second
+)
+
+// Look asks what runs here: one machine, or all when Machine is empty.
+type Look struct {
+	On      cluster.NodeID
+	Machine string
+}
+
+// Node is this node.
+func (a Look) Node() cluster.NodeID { return a.On }
+
+func (a Look) String() string { return "look " + a.Machine }
+
+// Looked is the end of a Look.
+type Looked struct {
+	rgmanager.Event                       // none: no other node hears of it
+	Machines        map[string]cluster.VM // by name; after an error those that libvirt has told of
+	Services        []string              // of those that are no machines
+	Err             error
+}
+
+// Changed takes what libvirt says of its own accord.
+func (c *Core) Changed(now time.Time, ev cluster.VMEvent) []Effect {
+	c.begin(now)
+	m := c.replica.Manager()
+	if m == nil {
+		return nil
+	}
+	if ev.Refresh {
+		c.look("")
+		return c.end()
+	}
+	name := "vm:" + ev.VM.Name
+	record, ok := m.Record(name)
+	if !ok {
+		return nil
+	}
+	c.touch(name)
+	c.refreshRecords()
+	if ev.FilesOnly {
+		return c.end()
+	}
+	c.noteDestroyed(name, ev.VM)
+	delete(c.checks.stopped, name)
+	if !ev.VM.Running {
+		c.checks.stopped[name] = true
+		delete(c.looking, ev.VM.Name) // its result may predate the stop
+	}
+	if record.Started && record.Owner == c.local && !ev.VM.Running || !m.Expects(c.local, name, ev.VM.Running) {
+		c.look(ev.VM.Name)
+	}
+	if ev.VM.Running && (ev.VM.State != "running" || c.checks.said[name] != "") {
+		c.recheck(name)
+	}
+	return c.end()
+}
+
+// confirmStops checks the VMs that libvirt has reported as stopped while the cluster still shows
+// them as started here. The first report is discarded if another operation is in progress, such
+// as the search that the target of a manual migration starts.
+func (c *Core) confirmStops() {
+	m := c.replica.Manager()
+	if m == nil || c.paused() {
+		return
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.checks.stopped)) {
+		record, _ := m.Record(name)
+		switch {
+		case record.Owner != c.local || m.Services[name].Frozen:
+			delete(c.checks.stopped, name)
+		case record.Started && !c.now.Before(c.checks.graceEnd[name]):
+			c.look(strings.TrimPrefix(name, "vm:"))
+		}
+	}
+}
+
+// look begins a status check of one machine, or of all.
+func (c *Core) look(machine string) {
+	m := c.replica.Manager()
+	if m == nil || c.looking[machine] != nil {
+		return
+	}
+	t := c.task(Look{c.local, machine}, "")
+	t.records = map[string]rgmanager.Record{}
+	for i := range t.Conf.Services {
+		if svc := &t.Conf.Services[i]; machine == "" || svc.VM != nil && machine == svc.Name {
+			t.records[svc.FullName()], _ = m.Record(svc.FullName())
+		}
+	}
+	c.looking[machine] = t
+	c.start(t)
+}
+
+// looked tells all nodes what a status check has found that should not be.
+// What was begun meanwhile is left alone, and so are machines of which libvirt has
+// not told.
+func (c *Core) looked(t *Task, seen Looked) {
+	m := c.replica.Manager()
+	if m == nil {
+		return
+	}
+	c.checkRecords(seen.Machines)
+	if seen.Err != nil {
+		c.lookAgain()
+		c.log(LevelWarn, "status check got no answer", "service", t.Action.(Look).Machine, "err", seen.Err)
+	}
+	for i := range t.Conf.Services {
+		svc := &t.Conf.Services[i]
+		name := svc.FullName()
+		before, asked := t.records[name]
+		machine, found := seen.Machines[svc.Name]
+		if svc.VM != nil && seen.Err != nil && !found {
+			continue
+		}
+		if now, ok := m.Record(name); !asked || !ok || now.Op != before.Op {
+			continue
+		}
+		if svc.VM == nil {
+			machine = cluster.VM{Running: slices.Contains(seen.Services, name)}
+		}
+		if machine.Running && t.Action.(Look).Machine != "" { // a check of all VMs can predate the stop
+			delete(c.checks.stopped, name)
+		}
+		lost := !c.lostAt.IsZero() && (c.hadQuorum || c.now.Sub(c.lostAt) > lostTime)
+		isolated := c.isolation.stopping && svc.VM == nil
+		if machine.Running && (lost || isolated || m.CutOff(c.local)) { // its stop may have failed
+			if len(c.work[name]) == 0 { // else it is being stopped
+				c.execute(rgmanager.Stop{On: c.local, Service: name, Hard: true})
+			}
+			continue
+		}
+		switch {
+		case before.Started && before.Owner == c.local && !machine.Running:
+			if c.paused() {
+				continue
+			}
+			reason := "undefined"
+			if svc.VM == nil {
+				reason = "none of its resources were started on this node"
+			}
+			if machine.State != "" {
+				reason = machine.State + ", " + machine.Reason
+			}
+			c.broken(name, before.Op, cluster.Health{Detail: reason})
+		case machine.Incoming(): // it does not run here yet
+		case !m.Expects(c.local, name, machine.Running):
+			c.multicast(rgmanager.Sighted{Node: c.local, At: c.stamp(), Service: name, Running: machine.Running})
+		}
+	}
+}
+
+// lookAgain has a node without quorum look soon for what may still run.
+func (c *Core) lookAgain() {
+	if !c.lostAt.IsZero() && c.lookAt.IsZero() {
+		c.lookAt = c.now.Add(lookPause)
+	}
+}

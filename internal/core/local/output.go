@@ -1,0 +1,148 @@
+package local
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// applyOutput carries out what the replica says.
+func (c *Core) applyOutput(out replica.Output) {
+	for _, w := range out.Warn {
+		c.log(LevelWarn, w)
+	}
+	if out.Fatal != nil {
+		c.finish(out.Fatal)
+		return
+	}
+	if out.Reset {
+		c.reset()
+	}
+	if out.Config != "" || out.Epochs != (rgmanager.Epochs{}) { // before anything is done in it
+		c.persist(Persist{On: c.local, Config: out.Config, Epochs: out.Epochs, Version: c.Conf().Version, Cluster: c.Conf().Name, Members: c.replica.Members(),
+			QuorumDisk: c.Conf().QuorumDisk != nil})
+	}
+	c.followMaintenance()
+	if out.InForce {
+		c.rewriteAt = time.Time{}
+		c.configActivated()
+	}
+	for _, m := range out.Send {
+		c.send(m)
+	}
+	if out.Encoded != nil {
+		c.emit(Send{Data: out.Encoded})
+	}
+	for _, job := range out.Jobs {
+		c.start(c.task(Compute{c.local, job}, ""))
+	}
+	for _, ev := range out.Events {
+		c.emit(Applied{ev})
+	}
+	for _, a := range out.Actions {
+		if _, fences := a.(rgmanager.Fence); fences {
+			c.absentSinceFence = false
+		}
+		if note, _ := a.(rgmanager.Note); a.Node() == c.local || a.Node() == 0 || note.Everywhere {
+			c.execute(a)
+		}
+	}
+	if len(out.Events) > 0 {
+		c.abortMigrations()
+	}
+	for _, ev := range out.Refused {
+		c.refuse(rgmanager.RequestID(ev))
+	}
+	if out.Loaded {
+		c.loaded()
+	}
+	if key := c.replica.ViewChange(); key != c.viewChangeKey {
+		c.viewChangeKey, c.viewChangeAt = key, time.Time{}
+		if key != "" {
+			c.viewChangeAt = c.now.Add(replica.ViewChangeTimeout)
+		}
+	}
+	if slices.ContainsFunc(out.Events, c.probed) { // a cmand before this one may have left a start half-way
+		c.followServices()
+	}
+	if out.Loaded || out.Reset || len(out.Events) > 0 {
+		c.followRecords(out.Events, out.Loaded)
+	}
+	c.passOn(out)
+	if m := c.replica.Manager(); m != nil && m.ExpectedByHand != c.expected {
+		c.configActivated()
+	}
+	c.requestDiskEpoch()
+	c.syncIntent()
+	c.followLeaveAll(out.Events)
+	c.depart()
+	c.patience()
+}
+
+// configActivated tells of the configuration, and of what cman_tool expected has set
+// aside of it.
+func (c *Core) configActivated() {
+	c.expected = 0
+	if m := c.replica.Manager(); m != nil {
+		c.expected = m.ExpectedByHand
+	}
+	c.replica.SetExpected(c.expected)
+	c.emit(ConfigActivated{c.Conf(), c.expected})
+	c.followServices()
+}
+
+// loaded follows up what the others have decided while this node had no
+// manager.
+func (c *Core) loaded() {
+	if c.leaving { // they may not have heard it
+		c.multicast(rgmanager.Leaving{Node: c.local, At: c.stamp(), Host: c.host})
+	}
+	for _, id := range slices.Sorted(maps.Keys(c.pending)) {
+		if c.pending[id].ordered && !c.replica.Manager().ReplyPending(id) {
+			c.execute(rgmanager.Reply{On: c.local, ID: id, Result: cluster.TryAgain,
+				Problem: "this node lost contact with the cluster; the result of the request is unknown"})
+		}
+	}
+}
+
+// reset gives up what was under way: the manager that decided on it is gone. What
+// cannot be ended may tell of its end: the others drop that, as it is the answer
+// of an incarnation that is over.
+func (c *Core) reset() {
+	c.log(LevelWarn, "local state replaced by that of another member")
+	for key, tasks := range c.work {
+		c.work[key] = slices.DeleteFunc(tasks, func(t *Task) bool {
+			switch t.Action.(type) {
+			case Persist, rgmanager.Activate: // they write down what was in force
+				return false
+			}
+			return t != tasks[0]
+		})
+	}
+	c.dropDeferred()
+	c.queue(c.task(rgmanager.Stage{On: c.local}, configKey)) // an update may have come to nothing meanwhile
+	c.cancelFencing()
+	clear(c.fencing)
+	c.probing, c.probeAt, c.timers = nil, time.Time{}, nil
+	clear(c.looking)
+	clear(c.checks.running)
+}
+
+// cancelFencing cancels the running fence agents, the oldest first.
+func (c *Core) cancelFencing() {
+	byAge := func(a, b rgmanager.Op) int { return cmp.Compare(a.N, b.N) }
+	for _, op := range slices.SortedFunc(maps.Keys(c.fencing), byAge) {
+		c.emit(Cancel{Task: c.fencing[op]})
+	}
+}
+
+// probed reports whether an event says what runs here.
+func (c *Core) probed(ev rgmanager.Event) bool {
+	p, ok := ev.(rgmanager.Probed)
+	return ok && p.Node == c.local
+}

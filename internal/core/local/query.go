@@ -1,0 +1,67 @@
+package local
+
+import (
+	"time"
+
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/timing"
+)
+
+// Conf is the configuration in force.
+func (c *Core) Conf() *conf.Config {
+	if m := c.replica.Manager(); m != nil {
+		return m.Conf()
+	}
+	if c.parsed.conf == nil || c.parsed.text != c.replica.Config() {
+		c.parsed.text, c.parsed.conf = c.replica.Config(), c.codec.Conf(c.replica.Config())
+		if c.parsed.conf == nil {
+			c.parsed.conf = &conf.Config{StatusPollInterval: time.Minute}
+		}
+	}
+	return c.parsed.conf
+}
+
+// Text is the cluster.conf in force.
+func (c *Core) Text() string { return c.replica.Config() }
+
+// Manager is the replica's manager; nil before there is one. The caller may
+// only ask it.
+func (c *Core) Manager() *rgmanager.Manager { return c.replica.Manager() }
+
+// InStep reports whether the manager is up to date with what was delivered.
+func (c *Core) InStep() bool { return c.replica.InStep() }
+
+// View returns the latest membership that corosync has delivered.
+func (c *Core) View() cluster.View { return c.replica.View() }
+
+// Members returns the members of the view, except those that missed the view change or were evicted.
+func (c *Core) Members() cluster.NodeIDs { return c.replica.Members() }
+
+// CommonVersions returns the protocol versions that all members support. It is zero before the first view change.
+func (c *Core) CommonVersions() replica.Versions { return c.replica.Common() }
+
+// Leaving reports whether this node has been asked to leave the cluster.
+func (c *Core) Leaving() bool { return c.leaving }
+
+// Applied counts the events that the manager has seen.
+func (c *Core) Applied() uint64 { return c.replica.Applied() }
+
+// timeouts returns the safety timeouts of the active configuration.
+func (c *Core) timeouts() timing.Timeouts { return timing.Derive(c.Conf().Timing()) }
+
+// SetAge says how old a picture of the cluster is. One that is older than a change
+// of the ring takes is not passed off as today's: what runs where may have
+// changed since.
+func (c *Core) SetAge(st *cluster.Status, now time.Time) {
+	heard := c.replica.LastHeard(c.local)
+	if heard.IsZero() {
+		return // before the first view there is no manager either
+	}
+	st.Age = now.Sub(heard).Milliseconds()
+	if !c.hears(now) && st.Manager.ServiceRefusal == cluster.Success {
+		st.Manager.ServiceRefusal, st.Manager.MemberRefusal = cluster.TryAgain, cluster.TryAgain
+	}
+}

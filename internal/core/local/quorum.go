@@ -1,0 +1,47 @@
+package local
+
+import (
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// watchQuorum notes since when there is none.
+func (c *Core) watchQuorum(v cluster.View) {
+	m := c.replica.Manager()
+	switch {
+	case v.Quorate && (m != nil && m.ExpectedByHand > 0 || c.Conf().QuorumCounts(v.Online)):
+		c.lostAt, c.hadQuorum = time.Time{}, true
+	case c.lostAt.IsZero():
+		c.lostAt = c.now
+		c.lookAgain() // for what the manager has not told to stop
+	}
+}
+
+// Expect tells all replicas that the ring expects so many votes from now on.
+func (c *Core) Expect(now time.Time, votes int, by string) []Effect {
+	c.begin(now)
+	c.multicast(rgmanager.Expected{From: c.local, At: c.stamp(), By: by, Votes: votes})
+	return c.end()
+}
+
+// deviceLossDelay hides the pause in which a quorum device decides on a new membership.
+const deviceLossDelay = 5 * time.Second
+
+// SetDevice takes the status of the quorum device; nil: there is none.
+func (c *Core) SetDevice(now time.Time, device *cluster.QuorumDevice) {
+	if device == nil || device.Voting {
+		c.deviceLostAt = time.Time{}
+	} else if c.deviceLostAt.IsZero() {
+		c.deviceLostAt = now
+	}
+}
+
+// syncDevice tells the members whether they can count on the device's vote for this node.
+func (c *Core) syncDevice() {
+	ev := rgmanager.DeviceChanged{Node: c.local, Lost: !c.deviceLostAt.IsZero() && c.now.Sub(c.deviceLostAt) >= deviceLossDelay}
+	if m := c.replica.Manager(); m != nil && m.AwaitsDevice(ev) {
+		c.multicast(ev)
+	}
+}

@@ -1,0 +1,43 @@
+package local
+
+import (
+	"strings"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// rebootGrace delays the recovery of a VM that was destroyed through libvirt. fence_virtd
+// reboots a guest by destroying it and creating it again a second later. Recovering it in
+// between would start it on two hosts.
+const rebootGrace = 5 * time.Second
+
+// noteDestroyed takes a libvirt event. A VM that stopped for another reason needs no grace period.
+func (c *Core) noteDestroyed(service string, vm cluster.VM) {
+	switch {
+	case vm.Running:
+		delete(c.checks.graceEnd, service)
+	case vm.Reason == "destroyed":
+		c.checks.graceEnd[service] = c.now.Add(rebootGrace)
+	case vm.Reason != "":
+		c.checks.graceEnd[service] = c.now
+	}
+}
+
+// awaitReboot reports whether a VM is in its grace period, and if so schedules a status check
+// for the end of it. state is what a status check found, in libvirt's words. That can precede
+// the event, and a transient domain is then just undefined.
+func (c *Core) awaitReboot(service, state string) bool {
+	end, known := c.checks.graceEnd[service]
+	if mayBeDestroyed := state == "undefined" || strings.HasPrefix(state, "shut off, destroyed"); mayBeDestroyed && !known {
+		end = c.now.Add(rebootGrace)
+		c.checks.graceEnd[service] = end
+	}
+	if !c.now.Before(end) {
+		return false
+	}
+	if end.Before(c.checkAt) {
+		c.checkAt = end
+	}
+	return true
+}

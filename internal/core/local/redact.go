@@ -1,0 +1,64 @@
+package local
+
+import (
+	"slices"
+	"strings"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// hidden is an event without the secrets that a program may have quoted.
+func hidden(ev rgmanager.Event, secrets *conf.Secrets) rgmanager.Event {
+	switch e := ev.(type) {
+	case rgmanager.Done:
+		e.Error, e.Failure = secrets.Redact(e.Error), bare(e.Failure, secrets)
+		return e
+	case rgmanager.Found:
+		e.Services = slices.Clone(e.Services)
+		for i := range e.Services {
+			e.Services[i].Error = secrets.Redact(e.Services[i].Error)
+		}
+		return e
+	case rgmanager.Fenced:
+		e.Error, e.Attempts = secrets.Redact(e.Error), slices.Clone(e.Attempts)
+		for i := range e.Attempts {
+			e.Attempts[i].Error = secrets.Redact(e.Attempts[i].Error)
+		}
+		return e
+	case rgmanager.PoweredOn:
+		e.Error = secrets.Redact(e.Error)
+		return e
+	case rgmanager.Unfenced:
+		e.Error = secrets.Redact(e.Error)
+		return e
+	case rgmanager.Probed:
+		e.Storage.Reason = secrets.Redact(e.Storage.Reason)
+		return e
+	case rgmanager.Partial:
+		e.Failure = bare(e.Failure, secrets)
+		return e
+	case rgmanager.Broken:
+		e.Reason, e.Failure = secrets.Redact(e.Reason), bare(e.Failure, secrets)
+		return e
+	}
+	return ev
+}
+
+// maxOutput bounds what all nodes keep of an agent's last words, in bytes.
+const maxOutput = 1000
+
+// bare is a failure without secrets, and no longer than all nodes should keep.
+func bare(f *cluster.ResourceFailure, secrets *conf.Secrets) *cluster.ResourceFailure {
+	if f == nil {
+		return nil
+	}
+	of := *f
+	of.Output = secrets.Redact(of.Output)
+	if cut := len(of.Output) - maxOutput; cut > 0 {
+		of.Output = "..." + of.Output[cut:]
+	}
+	of.Output = strings.ToValidUTF8(of.Output, "")
+	return &of
+}

@@ -1,0 +1,48 @@
+package local
+
+import (
+	"encoding/json"
+	"time"
+
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// Multicast sends an event to the managers of all members. The event must be complete: Core adds no
+// node or time. Its secrets are redacted. If it cannot be sent, the only effect is a Log.
+func (c *Core) Multicast(now time.Time, ev rgmanager.Event) []Effect {
+	c.begin(now)
+	c.multicast(ev)
+	return c.end()
+}
+
+// Unfenced tells all replicas that an administrator has unfenced a node.
+func (c *Core) Unfenced(now time.Time, node cluster.NodeID, by string) []Effect {
+	c.begin(now)
+	c.multicast(rgmanager.Unfenced{Node: node, At: c.stamp(), ByHand: by})
+	return c.end()
+}
+
+func (c *Core) send(m replica.Message) {
+	data, err := json.Marshal(m)
+	if err != nil {
+		c.log(LevelError, "cannot encode a message", "err", err)
+		return
+	}
+	c.emit(Send{Data: data, event: m.Event != nil})
+}
+
+// multicast makes ev the next event of all nodes. What it says in words of a
+// child's goes into status, log and history everywhere: secrets are hidden here.
+// It reports whether it was sent.
+func (c *Core) multicast(ev rgmanager.Event) bool {
+	m, err := c.replica.Event(hidden(ev, c.Conf().Secrets))
+	if err != nil {
+		c.log(LevelError, "cannot send an event", "what", ev.String(), "err", err)
+		return false
+	}
+	m.Beat = c.stamp()
+	c.send(m)
+	return true
+}

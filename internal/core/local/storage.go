@@ -1,0 +1,81 @@
+package local
+
+import (
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// storageShutdownTimeout is how long a host that is shutting down waits for its storage to
+// stop. It then exits with its locks held, and the other nodes fence it.
+const storageShutdownTimeout = 2 * time.Minute
+
+// storageReport is what this node tells the others about its shared storage.
+func (c *Core) storageReport() cluster.Storage {
+	switch report := c.self.Storage; {
+	case report == nil:
+		return cluster.Storage{}
+	case report.State == "" && c.Conf().DLM.Wanted: // the supervisor has not seen the update yet
+		return cluster.Storage{State: cluster.StorageStarting, Reason: "starting DLM"}
+	default:
+		return *report
+	}
+}
+
+// SetStorage takes a report from the storage supervisor.
+func (c *Core) SetStorage(now time.Time, report cluster.Storage) []Effect {
+	c.begin(now)
+	c.self.Storage = &report
+	c.syncStorage()
+	c.depart()
+	c.patience()
+	return c.end()
+}
+
+// syncStorage sends the report if the replicated state has a different one.
+func (c *Core) syncStorage() {
+	m, report := c.replica.Manager(), c.storageReport()
+	report.Reason = c.Conf().Secrets.Redact(report.Reason) // before the comparison, or it would be sent forever
+	if m != nil && m.Member(c.local).Incarnation != 0 && !m.Storage(c.local).Equal(report) {
+		c.multicast(rgmanager.StorageChanged{Node: c.local, At: c.stamp(), Storage: report})
+	}
+}
+
+// awaitStorageStop reports whether a node that has stopped its services must remain a member,
+// because it still runs DLM. Only a host shutdown limits that wait.
+func (c *Core) awaitStorageStop() bool {
+	if !c.storageReport().DLM {
+		return false
+	}
+	if !c.stoppingStorage {
+		c.stoppingStorage, c.leaveBy = true, time.Time{}
+	}
+	if c.host && c.leaveBy.IsZero() {
+		c.leaveBy = c.now.Add(storageShutdownTimeout)
+	}
+	return true
+}
+
+// LimitStorageStop records that the host is shutting down, which limits the wait for the storage to stop.
+func (c *Core) LimitStorageStop() {
+	c.host = c.host || c.leaving // it may still be keeping its vote for the others
+	if c.stoppingStorage {
+		c.awaitStorageStop()
+	}
+}
+
+// StorageDemand returns what the cluster allows and requires of this node's storage.
+func (c *Core) StorageDemand(now time.Time) cluster.StorageDemand {
+	demand := cluster.StorageDemand{Wait: "waiting for quorum", Leave: c.stoppingStorage, Shutdown: c.host}
+	m := c.replica.Manager()
+	if m == nil || !c.InStep() || !c.hears(now) {
+		return demand
+	}
+	demand.Leave = demand.Leave || m.StopsStorage(c.local)
+	demand.Wait, demand.Announced = m.StorageWait(c.local), m.Storage(c.local).DLM
+	for _, id := range c.replica.Members() {
+		demand.Lockspaces = append(demand.Lockspaces, m.Storage(id).Lockspaces...)
+	}
+	return demand
+}

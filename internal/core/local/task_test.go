@@ -1,0 +1,56 @@
+package local
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+)
+
+// TestAgentThatWasEnded has a fencing end without an event, as one does that
+// was cancelled: the cluster must hear that it is not under way any more.
+func TestAgentThatWasEnded(t *testing.T) {
+	c := NewCore(Self{Node: 1, Boot: "boot"}, `<cluster name="c" config_version="1"><clusternodes>`+
+		`<clusternode name="node1" nodeid="1"/><clusternode name="node2" nodeid="2"/></clusternodes></cluster>`, nil, time.Now())
+	for _, stopped := range []bool{false, true} { // by a StopFencing
+		told, task := false, &Task{Action: rgmanager.Fence{On: 1, Victim: 2}}
+		if !stopped {
+			c.fencing[rgmanager.Op{}] = task
+		}
+		for _, e := range c.Ended(time.Now(), task, nil) {
+			s, ok := e.(Send)
+			told = told || ok && strings.Contains(string(s.Data), "the fence agent was aborted")
+		}
+		if told == stopped {
+			t.Errorf("stopped %v: told %v", stopped, told)
+		}
+	}
+}
+
+// TestProbeWaits has a node asked what it runs while it starts something: the answer would
+// be out of date at once.
+func TestProbeWaits(t *testing.T) {
+	c := NewCore(Self{Node: 1, Boot: "boot"}, `<cluster name="c" config_version="1"><clusternodes>`+
+		`<clusternode name="node1" nodeid="1"/></clusternodes><rm><vm name="a"/></rm></cluster>`, nil, time.Now())
+	asked := func(effects []Effect) bool {
+		return slices.ContainsFunc(effects, func(e Effect) bool {
+			t, ok := e.(*Task)
+			if !ok {
+				return false
+			}
+			_, ok = t.Action.(rgmanager.Probe)
+			return ok
+		})
+	}
+	c.execute(rgmanager.Start{On: 1, Service: "vm:a"})
+	start := c.effects[0].(*Task)
+	c.execute(rgmanager.Probe{On: 1})
+	if asked(c.effects) {
+		t.Error("it is asked during the start")
+	}
+	if !asked(c.Ended(time.Now(), start, rgmanager.Done{})) {
+		t.Error("it is not asked after the start")
+	}
+}

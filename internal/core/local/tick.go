@@ -1,0 +1,94 @@
+package local
+
+import (
+	"slices"
+	"time"
+
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/rgmanager"
+)
+
+// auditTime is how often replicas compare themselves.
+const auditTime = time.Minute
+
+// timer is an rgmanager.Wait whose time is counted here.
+type timer struct {
+	at    time.Time
+	id    rgmanager.Op
+	quiet bool
+}
+
+// Next is when Tick is to be called, unless something happens before.
+func (c *Core) Next() time.Time {
+	next := c.heartbeatAt
+	for _, at := range []time.Time{c.checkAt, c.auditAt, c.viewChangeAt, c.probeAt, c.rewriteAt, c.lookAt, c.isolationDeadline(), c.leaveBy} {
+		if !at.IsZero() && at.Before(next) {
+			next = at
+		}
+	}
+	for _, w := range c.timers {
+		if w.at.Before(next) {
+			next = w.at
+		}
+	}
+	return next
+}
+
+// Tick does what is due.
+func (c *Core) Tick(now time.Time) []Effect {
+	c.begin(now)
+	due := func(at *time.Time) bool {
+		if at.IsZero() || now.Before(*at) {
+			return false
+		}
+		*at = time.Time{}
+		return true
+	}
+	c.stopIfIsolated()
+	if due(&c.viewChangeAt) {
+		c.viewChangeAt = now.Add(replica.ViewChangeTimeout)
+		c.applyOutput(c.replica.Timeout(c.viewChangeKey))
+	}
+	for _, w := range slices.Clone(c.timers) {
+		if !now.Before(w.at) {
+			c.multicast(rgmanager.Elapsed{Wait: w.id, At: c.stamp(), Quiet: w.quiet})
+		}
+	}
+	c.timers = slices.DeleteFunc(c.timers, func(w timer) bool { return !now.Before(w.at) })
+	if due(&c.probeAt) && c.probing != nil {
+		c.probing.begun = false
+		c.probe()
+	}
+	if due(&c.rewriteAt) {
+		c.queue(c.task(rgmanager.Activate{On: c.local, Text: c.replica.Config(), Version: c.Conf().Version}, configKey))
+	}
+	if due(&c.lookAt) && !c.lostAt.IsZero() {
+		c.look("")
+	}
+	if due(&c.leaveBy) {
+		c.leaveTimedOut()
+	}
+	if due(&c.heartbeatAt) {
+		if !c.hears(now) { // another member fences them by now: an agent that ends later would hit a node that was let in again
+			c.cancelFencing() // Ended says that it has failed
+		}
+		c.heartbeat()
+		c.syncIntent()
+		c.syncStorage()
+		c.syncHealth()
+		c.syncDevice()
+		c.confirmStops()
+		c.heartbeatAt = c.nextHeartbeat()
+	}
+	if due(&c.checkAt) {
+		c.look("")
+		c.gather()
+		c.requestMissingRecords()
+		c.checkAt = now.Add(c.Conf().StatusPollInterval)
+	}
+	if due(&c.auditAt) {
+		c.applyOutput(c.replica.Audit())
+		c.auditAt = now.Add(auditTime)
+	}
+	return c.end()
+}

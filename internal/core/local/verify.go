@@ -1,0 +1,85 @@
+package local
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+)
+
+// A fence agent can report success while the victim keeps running, for example when it is
+// configured with the wrong outlet. The manager detects that while the victim is a member.
+// For a victim outside the membership, the fencing node holds the result back until the
+// victim stops sending on the cluster network.
+
+// Listen checks whether the victim of a fence operation sends packets.
+type Listen struct {
+	rgmanager.Fence
+	result   *rgmanager.Fenced // the success that is held back; nil while the agent runs
+	deadline time.Time         // for the victim to fall silent
+}
+
+// AfterAgent reports whether the fence agent has already reported success.
+func (a Listen) AfterAgent() bool { return a.result != nil }
+
+func (a Listen) String() string { return fmt.Sprintf("listen for node %d", a.Victim) }
+
+// Listened is the result of a Listen.
+type Listened struct {
+	rgmanager.Event // nil: it is never multicast
+	Member, Heard   bool
+	Err             error
+}
+
+// beginFence runs a fence method. It listens for the victim meanwhile, because a dead node may
+// boot again before a slow agent returns. A fabric-fenced node may keep sending.
+func (c *Core) beginFence(a rgmanager.Fence) {
+	t := c.task(a, "")
+	t.unverified = !a.Fabric
+	c.fencing[a.Op] = t
+	c.start(t)
+	if t.unverified {
+		c.start(c.task(Listen{Fence: a}, ""))
+	}
+}
+
+// holdForVerification reports whether the result of a fence method is a success that must be
+// verified first, and begins the verification.
+func (c *Core) holdForVerification(t *Task, a rgmanager.Fence, ev rgmanager.Event) bool {
+	result, ok := ev.(rgmanager.Fenced)
+	if !ok || result.Error != "" || !t.unverified || c.fencing[a.Op] != t {
+		return false
+	}
+	c.start(c.task(Listen{Fence: a, result: &result, deadline: c.now.Add(c.timeouts().Confirm)}, ""))
+	return true
+}
+
+// listened handles the result of a Listen. An error from corosync never counts as silence.
+func (c *Core) listened(a Listen, l Listened) {
+	t := c.fencing[a.Op]
+	if t == nil {
+		return // the fence operation was cancelled
+	}
+	if a.result == nil {
+		t.unverified = l.Err != nil || l.Heard
+		return
+	}
+	result := *a.result
+	if mayRunOutside := l.Err != nil || l.Heard && !l.Member; mayRunOutside {
+		if c.now.Before(a.deadline) {
+			c.start(c.task(a, ""))
+			return
+		}
+		result.Error = "the agent reported success, but the node still answers on the cluster network"
+		if l.Err != nil {
+			result.Error = "the agent reported success, but that cannot be verified: " + l.Err.Error()
+		}
+		if result.Attempts = slices.Clone(result.Attempts); len(result.Attempts) > 0 {
+			result.Attempts[len(result.Attempts)-1].Error = result.Error
+		}
+		c.log(LevelWarn, "fencing failed", "node", a.Victim, "err", result.Error)
+	}
+	delete(c.fencing, a.Op)
+	c.multicast(c.stamped(a.Fence, result))
+}

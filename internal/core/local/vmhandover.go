@@ -1,0 +1,123 @@
+package local
+
+import (
+	"errors"
+	"slices"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/vmrecord"
+)
+
+// endRecordTask takes the result of a task that concerns VM records. It reports false if the
+// caller is to process the result as usual.
+//
+// The results of a stop and of a search are delayed until this node has multicast its changes.
+// Every start follows a search on all nodes, so it uses the final state of the previous run.
+func (c *Core) endRecordTask(t *Task, ev rgmanager.Event) bool {
+	switch a := t.Action.(type) {
+	case RefreshRecord:
+		result, _ := ev.(Refreshed)
+		c.refreshed(t, a, result)
+		return true
+	case rgmanager.StoreRecords:
+		c.records.storing--
+		c.reportRecords(ev)
+		if slices.ContainsFunc(a.Records, c.lacksRecord) {
+			c.reportStoreFailure()
+		}
+		return true
+	case rgmanager.SendRecords:
+		c.recordsLoaded(a, ev)
+		return true
+	case rgmanager.Find:
+		if found, ok := ev.(rgmanager.Found); ok && c.replica.Manager() != nil {
+			c.answerAfterRefresh(t, a, found)
+			return true
+		}
+	case rgmanager.Stop:
+		if role, _ := c.recordRole(a.Service); role.Holder && !a.Hard && t.isVM(a.Service) {
+			c.afterRefresh([]string{a.Service}, func(map[string]error) { c.endTask(t, ev) })
+			return true
+		}
+	case rgmanager.Start:
+		if c.replica.Manager() != nil && t.isVM(a.Service) {
+			c.touch(a.Service)
+		}
+		if done, ok := ev.(rgmanager.Done); ok && done.Error != "" && !a.Record.Version.IsZero() { // the stored file may be damaged
+			c.storeRecords(rgmanager.StoreRecords{On: c.local, Records: []rgmanager.RecordData{{Service: a.Service, Version: a.Record.Version}}})
+		}
+	}
+	return false
+}
+
+func (c *Core) lacksRecord(r rgmanager.RecordData) bool {
+	return c.records.stored[r.Service].Compare(r.Version) < 0
+}
+
+func (t *Task) isVM(service string) bool {
+	svc := t.Conf.Service(service)
+	return svc != nil && svc.VM != nil
+}
+
+// answerAfterRefresh sends the result of a search. A holder that cannot read the final state
+// of a VM answers that it cannot tell.
+func (c *Core) answerAfterRefresh(t *Task, a rgmanager.Find, found rgmanager.Found) {
+	found.Services = slices.Clone(found.Services)
+	var names []string
+	for i, q := range a.Services {
+		seen := &found.Services[i]
+		role, _ := c.recordRole(q.Service)
+		mayHaveState := role.Holder || role.Version.IsZero() || seen.Defined || c.records.watched[q.Service] != nil
+		if t.isVM(q.Service) && seen.Error == "" && !seen.Running && mayHaveState {
+			names = append(names, q.Service)
+		}
+		seen.Defined = false
+	}
+	c.afterRefresh(names, func(failed map[string]error) {
+		for i, q := range a.Services {
+			role, _ := c.recordRole(q.Service)
+			if err := failed[q.Service]; err != nil && role.Holder && !conclusive(err) {
+				found.Services[i].Error = err.Error()
+			}
+		}
+		c.endTask(t, found)
+	})
+}
+
+// conclusive reports whether a refresh has recorded all that can be recorded.
+func conclusive(err error) bool {
+	return err == nil || errors.Is(err, vmrecord.ErrUnrecordable) || errors.Is(err, vmrecord.ErrIncomplete)
+}
+
+// refreshed proposes the change that a refresh has found.
+func (c *Core) refreshed(t *Task, a RefreshRecord, result Refreshed) {
+	vm, change := c.records.watched[a.Service], result.Change
+	failure := ""
+	if result.Err != nil {
+		if failure = c.Conf().Secrets.Redact(result.Err.Error()); failure != vm.failure {
+			c.log(LevelWarn, "cannot update the VM record; retrying at the next status check", "service", a.Service, "err", failure)
+		}
+	}
+	vm.task, vm.failure, vm.repeat = nil, failure, result.Next == vmrecord.Soon
+	if c.replica.Manager() != nil {
+		reported := ""
+		if status := c.replica.Manager().RecordStatus(a.Service); status != nil {
+			reported = status.Problem
+		}
+		problem := failure
+		if errors.Is(result.Err, vmrecord.ErrIncomplete) { // a problem would forbid the failover
+			problem = ""
+		}
+		if change.Hash != "" || a.Role.Holder && conclusive(result.Err) && problem != reported {
+			change.Node, change.Service, change.Problem = c.local, a.Service, problem
+			vm.proposed = c.multicast(change)
+		}
+	}
+	settled := !vm.dirty && !vm.proposed && failure == ""
+	mayHaveState := result.Next != vmrecord.Never || a.Role.Holder || a.Role.Version.Holder == c.local
+	if settled && !mayHaveState && a.Role.Quiet {
+		delete(c.records.watched, a.Service)
+	}
+	c.releaseWaiters(a.Service, t, result.Err)
+	c.refreshRecords()
+}

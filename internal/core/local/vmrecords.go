@@ -1,0 +1,265 @@
+package local
+
+import (
+	"slices"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/vmrecord"
+)
+
+// RefreshRecord compares this node's libvirt with the record of a VM. Its result is Refreshed.
+type RefreshRecord struct {
+	On      cluster.NodeID
+	Service string
+	Role    cluster.RecordRole
+}
+
+// Node is this node.
+func (a RefreshRecord) Node() cluster.NodeID { return a.On }
+
+func (a RefreshRecord) String() string { return "refresh record of " + a.Service }
+
+// Refreshed is the result of RefreshRecord.
+type Refreshed struct {
+	rgmanager.Event                         // nil: the result is local
+	Change          rgmanager.RecordChanged // its Hash is empty if nothing has changed
+	Next            vmrecord.NextRefresh
+	Err             error
+}
+
+// NeedsRecord returns the record that should have arrived before a task is executed. The
+// caller waits for it for at most RecordWait. The version is zero if the task needs none.
+func (t *Task) NeedsRecord() (service string, version cluster.RecordVersion) {
+	if t.recordLost { // the wait would hold a start slot, and delay other VMs
+		return "", cluster.RecordVersion{}
+	}
+	switch a := t.Action.(type) {
+	case rgmanager.Start:
+		return a.Service, a.Record.Version
+	case RefreshRecord:
+		return a.Service, a.Role.Version
+	}
+	return "", cluster.RecordVersion{}
+}
+
+// A refresh counts against these limits until its change has been delivered, which keeps the
+// channel free for heartbeats. The higher limit applies if an operation waits for the refresh.
+const (
+	maxRefreshes        = 2
+	maxAwaitedRefreshes = 8
+)
+
+// vmRecords is the Core's state for the replication of VM records (package vmrecord).
+type vmRecords struct {
+	stored    map[string]cluster.RecordVersion // on this node's disk, by service
+	reporting bool                             // the inventory was sent and is not delivered yet
+	storing   int                              // StoreRecords tasks in progress
+	watched   map[string]*watchedVM            // VMs of which this node's libvirt may have state
+	reports   reportQueue
+	waiters   []*refreshWaiter
+}
+
+// watchedVM serializes the refreshes of one VM, so that its changes are proposed in order.
+type watchedVM struct {
+	dirty    bool               // libvirt may differ from the record
+	role     cluster.RecordRole // at the last refresh
+	repeat   bool               // the last refresh could not compare libvirt with the record
+	revision uint64             // cluster.VM.Revision at the last status check
+	task     *Task              // the refresh in progress
+	proposed bool               // its change was sent and is not delivered yet
+	failure  string             // of the last refresh
+}
+
+// refreshWaiter delays something until the current state of some VMs has been multicast.
+type refreshWaiter struct {
+	pending map[string]*Task // by service; nil until a refresh begins
+	failed  map[string]error
+	then    func(failed map[string]error)
+}
+
+// touch notes that the state of a VM on this node may have changed.
+func (c *Core) touch(name string) *watchedVM {
+	vm := c.records.watched[name]
+	if vm == nil {
+		vm = &watchedVM{}
+		c.records.watched[name] = vm
+	}
+	vm.dirty = true
+	return vm
+}
+
+// followRecords reacts to applied events. loaded is true after a snapshot, which hides events.
+func (c *Core) followRecords(events []rgmanager.Event, loaded bool) {
+	m := c.replica.Manager()
+	for _, ev := range events {
+		switch ev := ev.(type) {
+		case rgmanager.View:
+			loaded = true // a view change can discard this node's events
+		case rgmanager.RecordChanged:
+			if vm := c.records.watched[ev.Service]; vm != nil && ev.Node == c.local {
+				vm.proposed = false
+			}
+		case rgmanager.RecordsReported:
+			if ev.Node == c.local && ev.Key != nil {
+				c.look("")
+			} else if ev.Node == c.local {
+				c.records.reports.inFlight = false
+			}
+		}
+	}
+	if loaded {
+		c.records.reporting, c.records.reports.inFlight = false, false
+		for _, vm := range c.records.watched {
+			vm.dirty, vm.proposed = vm.dirty || vm.proposed, false
+		}
+	}
+	if m != nil && m.Quorate && m.AwaitsInventory(c.local) && !c.records.reporting {
+		c.records.reporting = c.multicast(rgmanager.RecordsReported{Node: c.local, Key: c.self.RecordKey, Stored: c.records.stored})
+		for _, name := range slices.Concat(c.self.Definitions, c.self.Leftovers) {
+			c.touch(name) // a stored definition becomes the first record
+		}
+		for name, version := range c.records.stored {
+			if version.Holder == c.local { // a transient VM leaves files that no listing shows
+				c.touch(name)
+			}
+		}
+		c.self.Definitions, c.self.Leftovers = nil, nil
+	}
+	c.flushReports()
+	c.refreshRecords()
+}
+
+// refreshRecords begins the refreshes that are due and resumes what has waited for them.
+func (c *Core) refreshRecords() {
+	running := 0
+	var due []string
+	for name, vm := range c.records.watched {
+		role, ok := c.recordRole(name)
+		if !ok {
+			c.releaseWaiters(name, nil, nil)
+			vm.dirty = true
+		}
+		switch {
+		case vm.task != nil && vm.failure != "": // a VM that hangs must not hold up the others
+		case vm.task != nil, vm.proposed:
+			running++
+		case !ok && c.Conf().Service(name) == nil:
+			delete(c.records.watched, name)
+		case ok && (vm.dirty || roleChanged(vm.role, role)):
+			due = append(due, name)
+		}
+	}
+	slices.Sort(due)
+	for _, name := range due {
+		if running < maxRefreshes || running < maxAwaitedRefreshes && c.awaited(name) {
+			c.beginRefresh(name)
+			running++
+		}
+	}
+	for {
+		i := slices.IndexFunc(c.records.waiters, func(w *refreshWaiter) bool { return len(w.pending) == 0 })
+		if i < 0 {
+			return
+		}
+		w := c.records.waiters[i]
+		c.records.waiters = slices.Delete(c.records.waiters, i, i+1)
+		w.then(w.failed)
+	}
+}
+
+func (c *Core) recordRole(name string) (cluster.RecordRole, bool) {
+	if c.replica.Manager() == nil {
+		return cluster.RecordRole{}, false
+	}
+	role, ok := c.replica.Manager().RecordRole(name, c.local)
+	role.HolderAbsent = ok && role.Disabled && !c.replica.Members().Has(role.Version.Holder)
+	return role, ok
+}
+
+// roleChanged ignores further generations from the same holder.
+func roleChanged(before, now cluster.RecordRole) bool {
+	if before.Version.Term == now.Version.Term && before.Version.Holder == now.Version.Holder {
+		before.Version = now.Version
+	}
+	return before != now
+}
+
+func (c *Core) awaited(name string) bool {
+	return slices.ContainsFunc(c.records.waiters, func(w *refreshWaiter) bool {
+		_, waits := w.pending[name]
+		return waits
+	})
+}
+
+func (c *Core) beginRefresh(name string) {
+	vm := c.records.watched[name]
+	vm.role, _ = c.recordRole(name)
+	vm.dirty, vm.task = false, c.recordTask(RefreshRecord{On: c.local, Service: name, Role: vm.role})
+	for _, w := range c.records.waiters {
+		if t, waits := w.pending[name]; waits && t == nil {
+			w.pending[name] = vm.task
+		}
+	}
+	c.start(vm.task)
+}
+
+// recordTask makes a task that encrypts records for the current members.
+func (c *Core) recordTask(a rgmanager.Action) *Task {
+	t := c.task(a, "")
+	t.Recipients = c.replica.Manager().RecordRecipients()
+	return t
+}
+
+// releaseWaiters ends the wait for a refresh; task is nil if no refresh is possible.
+func (c *Core) releaseWaiters(name string, task *Task, err error) {
+	for _, w := range c.records.waiters {
+		if t, waits := w.pending[name]; waits && (t == task || task == nil) {
+			delete(w.pending, name)
+			w.failed[name] = err
+		}
+	}
+}
+
+// afterRefresh calls then once the present state of the named VMs has been multicast.
+func (c *Core) afterRefresh(names []string, then func(failed map[string]error)) {
+	w := &refreshWaiter{pending: map[string]*Task{}, failed: map[string]error{}, then: then}
+	for _, name := range names {
+		c.touch(name)
+		w.pending[name] = nil
+	}
+	c.records.waiters = append(c.records.waiters, w)
+	c.refreshRecords()
+}
+
+// checkRecords is the backstop for lost notifications and failed writes. It runs at every
+// status check and causes no traffic while all records are current.
+func (c *Core) checkRecords(listed map[string]cluster.VM) {
+	if c.replica.Manager() == nil {
+		return
+	}
+	for _, m := range listed {
+		name := "vm:" + m.Name
+		if vm := c.records.watched[name]; vm == nil || m.Revision != 0 && vm.revision != m.Revision {
+			c.touch(name).revision = m.Revision
+		}
+	}
+	for name, vm := range c.records.watched {
+		vm.dirty = vm.dirty || vm.failure != "" || vm.repeat && c.replica.Manager().RecordAvailable(name)
+	}
+	c.refreshRecords()
+}
+
+// requestMissingRecords stores or requests again what this node has not confirmed.
+func (c *Core) requestMissingRecords() {
+	if m := c.replica.Manager(); m != nil && m.Quorate && c.records.storing == 0 {
+		c.storeRecords(rgmanager.StoreRecords{On: c.local, Records: m.RecordsMissingOn(c.local)})
+	}
+}
+
+func (c *Core) storeRecords(a rgmanager.StoreRecords) {
+	if len(a.Records) > 0 {
+		c.records.storing++
+		c.start(c.task(a, ""))
+	}
+}

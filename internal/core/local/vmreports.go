@@ -1,0 +1,93 @@
+package local
+
+import (
+	"maps"
+	"slices"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// sendBatch is the maximum number of records in one message. The executor also limits their total size.
+const sendBatch = 100
+
+// reportQueue keeps at most one RecordsReported of this node undelivered, and merges the others.
+// Heartbeats share the channel: behind the records of a thousand VMs they would arrive too late.
+type reportQueue struct {
+	next      rgmanager.RecordsReported
+	inFlight  bool
+	requested []string // services whose records are to be sent, sorted
+	loading   bool     // a SendRecords task is in progress
+}
+
+// queueRecords schedules records to be sent to the members that lack them.
+func (c *Core) queueRecords(services []string) {
+	q := &c.records.reports
+	q.requested = slices.Compact(slices.Sorted(slices.Values(slices.Concat(q.requested, services))))
+	c.flushReports()
+}
+
+// recordsLoaded takes the result of SendRecords, and queues again what did not fit into the message.
+func (c *Core) recordsLoaded(a rgmanager.SendRecords, ev rgmanager.Event) {
+	report, _ := ev.(rgmanager.RecordsReported)
+	c.queueRecords(a.Services[len(report.Sent)+len(report.Missing):])
+	c.records.reports.loading = false
+	c.reportRecords(ev)
+}
+
+// reportRecords queues the result of StoreRecords or SendRecords.
+func (c *Core) reportRecords(ev rgmanager.Event) {
+	report, _ := ev.(rgmanager.RecordsReported)
+	next := &c.records.reports.next
+	if next.Stored == nil {
+		next.Stored = map[string]cluster.RecordVersion{}
+	}
+	for _, name := range report.Missing {
+		delete(c.records.stored, name)
+		delete(next.Stored, name)
+	}
+	for name, version := range report.Stored {
+		if version.Compare(c.records.stored[name]) > 0 {
+			if c.records.stored[name].Holder == c.local && version.Holder != c.local {
+				c.touch(name) // this node's state is now a leftover
+			}
+			c.records.stored[name] = version
+		}
+		next.Stored[name] = c.records.stored[name]
+	}
+	next.Missing, next.Sent = append(next.Missing, report.Missing...), append(next.Sent, report.Sent...)
+	c.flushReports()
+}
+
+// flushReports sends the next report, without what is known already, and loads the next records.
+func (c *Core) flushReports() {
+	q, m := &c.records.reports, c.replica.Manager()
+	if m == nil {
+		*q = reportQueue{loading: q.loading}
+		return
+	}
+	if q.inFlight {
+		return
+	}
+	report := q.next
+	q.next, report.Node = rgmanager.RecordsReported{}, c.local
+	maps.DeleteFunc(report.Stored, func(name string, _ cluster.RecordVersion) bool {
+		status := m.RecordStatus(name)
+		return status != nil && !status.Behind.Has(c.local)
+	})
+	if len(report.Stored)+len(report.Missing)+len(report.Sent) > 0 {
+		q.inFlight = c.multicast(report)
+	}
+	if q.loading {
+		return
+	}
+	var batch []string
+	for ; len(q.requested) > 0 && len(batch) < sendBatch; q.requested = q.requested[1:] {
+		if m.RecordNeeded(q.requested[0]) {
+			batch = append(batch, q.requested[0])
+		}
+	}
+	if q.loading = len(batch) > 0; q.loading {
+		c.start(c.recordTask(rgmanager.SendRecords{On: c.local, Services: batch}))
+	}
+}
