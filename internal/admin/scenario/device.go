@@ -47,7 +47,7 @@ func (w *World) votes() bool {
 
 // storeEpochs writes the epoch to the disks of the members, and to the quorum disk.
 func (w *World) storeEpochs() {
-	if !w.m.Quorate || w.m.Roster == "" {
+	if !w.m.Quorate || w.m.Roster.IsZero() {
 		return
 	}
 	for _, id := range w.up {
@@ -61,7 +61,7 @@ func (w *World) storeEpochs() {
 // confirmStores tells the manager that the members have stored their state, and reports the epoch on the
 // quorum disk if the manager is waiting for it.
 func (w *World) confirmStores() {
-	if w.confirming || !w.m.Quorate || w.m.Roster == "" {
+	if w.confirming || !w.m.Quorate || w.m.Roster.IsZero() {
 		return
 	}
 	w.confirming = true

@@ -67,7 +67,7 @@ func (w *World) end(a rgmanager.Action) {
 	h := w.hosts.Host(a.Node())
 	switch a := a.(type) {
 	case rgmanager.Probe:
-		if w.m.Roster != "" && w.m.AwaitsInventory(a.On) { // a node counts as up to date only after this report
+		if !w.m.Roster.IsZero() && w.m.AwaitsInventory(a.On) { // a node counts as up to date only after this report
 			w.step(rgmanager.RecordsReported{Node: a.On, Key: []byte(a.On.String())})
 		}
 		w.reportHealth(a.On)

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -41,7 +42,7 @@ type World struct {
 	confirmed  map[cluster.NodeID]rgmanager.IntentStored
 	confirming bool
 	diskStamp  cluster.Stamp
-	epochs     map[cluster.NodeID]rgmanager.Epochs // the epochs that each node has stored
+	epochs     map[cluster.NodeID]epoch.Epochs // the epochs that each node has stored
 
 	hosts        *simhost.World  // Run.ByHand marks services that the cluster does not know about yet
 	defined      bool            // the scenario specifies where VMs are defined; otherwise all nodes define them
@@ -69,7 +70,7 @@ const maxSteps = 100_000
 // New returns a cluster with all nodes down. config is the text of a cluster.conf.
 func New(config string) (*World, error) {
 	w := &World{config: config, now: 1_000_000, hosts: simhost.NewWorld(), sizes: newSizes(), known: map[string]bool{}, clockAhead: map[cluster.NodeID]rgmanager.Time{}, stuck: map[string]bool{}}
-	w.epochs, w.confirmed = map[cluster.NodeID]rgmanager.Epochs{}, map[cluster.NodeID]rgmanager.IntentStored{}
+	w.epochs, w.confirmed = map[cluster.NodeID]epoch.Epochs{}, map[cluster.NodeID]rgmanager.IntentStored{}
 	doc, err := conf.Parse("cluster.conf", []byte(config))
 	if err != nil {
 		return nil, err

@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/local"
-	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -23,12 +23,12 @@ import (
 // state directory): which node may form a cluster rests on it (replica.Claim). It is
 // durable before anything is done in a new quorum.
 type Record struct {
-	Cluster          string          // name of the cluster that Epoch, Version and Members are of
-	rgmanager.Epochs                 // of the latest quorums with this node; zero: none
-	Version          int             // config_version in force there, when last seen
-	Members          cluster.NodeIDs // of that quorum
-	Host             string          // Self.Host when cmand ran last; empty: never
-	Clean            bool            // cmand has left since, in good order
+	Cluster      string          // name of the cluster that Epoch, Version and Members are of
+	epoch.Epochs                 // of the latest quorums with this node; zero: none
+	Version      int             // config_version in force there, when last seen
+	Members      cluster.NodeIDs // of that quorum
+	Host         string          // Self.Host when cmand ran last; empty: never
+	Clean        bool            // cmand has left since, in good order
 }
 
 // recordSize is the size of the file in bytes. It is always the same, and that of
@@ -64,12 +64,12 @@ func (r Record) Unclean(host string) bool { return !r.Clean && r.Host != "" && r
 // without one, and when the record is of another cluster. No quorum was established when the
 // file is older than the one that was in force there: one from a backup, or an update that could
 // not be written. Its holder must not bring it to the others as the latest.
-func (r Record) Claim(c *conf.Config) (claimed rgmanager.Epochs, why string) {
+func (r Record) Claim(c *conf.Config) (claimed epoch.Epochs, why string) {
 	switch {
 	case r.Latest() == 0 || c == nil || c.Name != r.Cluster:
-		return rgmanager.Epochs{}, ""
+		return epoch.Epochs{}, ""
 	case c.Version < r.Version:
-		return rgmanager.Epochs{Promised: r.Latest()}, fmt.Sprintf("cluster.conf has config_version %d, but version %d was active when this node last had quorum; the other nodes' configuration takes precedence", c.Version, r.Version)
+		return epoch.Epochs{Promised: r.Latest()}, fmt.Sprintf("cluster.conf has config_version %d, but version %d was active when this node last had quorum; the other nodes' configuration takes precedence", c.Version, r.Version)
 	}
 	return r.Epochs, ""
 }

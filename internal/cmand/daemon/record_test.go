@@ -14,9 +14,9 @@ import (
 	"testing"
 
 	"fangnetz/internal/api/wire"
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
-	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/atomicfile"
 )
@@ -36,21 +36,21 @@ func TestRecord(t *testing.T) {
 	if r, _ := readRecord(*d.o); !reflect.DeepEqual(r, Record{Clean: true}) || log.Len() > 0 {
 		t.Errorf("without a file: %+v, log %q", r, log)
 	}
-	if err := d.persistOnce(local.Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 42, Promised: 43}, Cluster: "a", Version: 7, Members: cluster.NodeIDs{1, 3}}); err != nil {
+	if err := d.persistOnce(local.Persist{On: 1, Epochs: epoch.Epochs{Epoch: 42, Promised: 43}, Cluster: "a", Version: 7, Members: cluster.NodeIDs{1, 3}}); err != nil {
 		t.Fatal(err)
 	}
-	want := Record{Cluster: "a", Epochs: rgmanager.Epochs{Epoch: 42, Promised: 43}, Version: 7, Members: cluster.NodeIDs{1, 3}, Host: "boot 2"}
+	want := Record{Cluster: "a", Epochs: epoch.Epochs{Epoch: 42, Promised: 43}, Version: 7, Members: cluster.NodeIDs{1, 3}, Host: "boot 2"}
 	r, _ := readRecord(*d.o)
 	if !reflect.DeepEqual(r, want) {
 		t.Errorf("read back as %+v, want %+v", r, want)
 	}
 	older, newer := strings.Replace(ofA, "7", "6", 1), strings.Replace(ofA, "7", "8", 1)
-	for config, epochs := range map[string]rgmanager.Epochs{ofA: want.Epochs, newer: want.Epochs, older: {Promised: 43}, ofB: {}} {
-		if e, why := r.Claim(replica.NewSmallCodec().Conf(config)); e != epochs || (why != "") != (config == older) {
+	for config, epochs := range map[string]epoch.Epochs{ofA: want.Epochs, newer: want.Epochs, older: {Promised: 43}, ofB: {}} {
+		if e, why := r.Claim(replica.NewSmallCodec().Conf(config)); !reflect.DeepEqual(e, epochs) || (why != "") != (config == older) {
 			t.Errorf("with %s it claims %+v (%s), want %+v", config, e, why, epochs)
 		}
 	}
-	if err := d.persistOnce(local.Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 43, Promised: 43}, Cluster: "a", Version: 8}); err != nil {
+	if err := d.persistOnce(local.Persist{On: 1, Epochs: epoch.Epochs{Epoch: 43, Promised: 43}, Cluster: "a", Version: 8}); err != nil {
 		t.Fatal(err)
 	}
 	if r, _ = readRecord(*d.o); r.Epoch != 43 || r.Version != 7 {
@@ -83,7 +83,7 @@ func TestRecordOnAFullDisk(t *testing.T) {
 		Create: func(string, string) (*os.File, error) { return nil, syscall.ENOSPC },
 		Sync:   func(*os.File) error { return nil },
 	}
-	if err := d.persistOnce(local.Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 43}, Cluster: "a", Members: cluster.NodeIDs{1}}); err != nil {
+	if err := d.persistOnce(local.Persist{On: 1, Epochs: epoch.Epochs{Epoch: 43}, Cluster: "a", Members: cluster.NodeIDs{1}}); err != nil {
 		t.Error(err)
 	}
 	if r, _ := readRecord(*d.o); r.Epoch != 43 || r.Clean {
@@ -96,7 +96,7 @@ func TestRecordOnAFullDisk(t *testing.T) {
 	if log.Len() > 0 {
 		t.Errorf("a record that says the same is written again: %q", log)
 	}
-	if err := d.persistOnce(local.Persist{On: 1, Epochs: rgmanager.Epochs{Epoch: 44}, Cluster: "a"}); err == nil || !strings.Contains(err.Error(), "no space") {
+	if err := d.persistOnce(local.Persist{On: 1, Epochs: epoch.Epochs{Epoch: 44}, Cluster: "a"}); err == nil || !strings.Contains(err.Error(), "no space") {
 		t.Errorf("without a file and without room: %v", err)
 	}
 }

@@ -23,7 +23,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	if out.Reset {
 		c.reset()
 	}
-	if out.Config != "" || out.Epochs != (rgmanager.Epochs{}) { // before anything is done in it
+	if out.Config != "" || out.Epochs.Latest() != 0 { // before anything is done in it
 		c.persist(Persist{On: c.local, Config: out.Config, Epochs: out.Epochs, Version: c.Conf().Version, Cluster: c.Conf().Name, Members: c.replica.Members(),
 			QuorumDisk: c.Conf().QuorumDisk != nil})
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 )
@@ -17,14 +18,14 @@ import (
 // of cluster.conf (writeVital). At its end the daemon stops the machines of this
 // node, so that the others start them at once: without that they would fence it.
 type Persist struct {
-	On               cluster.NodeID
-	Config           string                 // cluster.conf; empty: it stays
-	rgmanager.Epochs                        // of the record; zero: it stays
-	Cluster          string                 // its name
-	Version          int                    // config_version in force
-	Members          cluster.NodeIDs        // of the quorum
-	QuorumDisk       bool                   // the epoch is also written there
-	Watchdog         rgmanager.WatchdogMode // to apply and record; empty: it stays
+	On           cluster.NodeID
+	Config       string                 // cluster.conf; empty: it stays
+	epoch.Epochs                        // of the record; zero: it stays
+	Cluster      string                 // its name
+	Version      int                    // config_version in force
+	Members      cluster.NodeIDs        // of the quorum
+	QuorumDisk   bool                   // the epoch is also written there
+	Watchdog     rgmanager.WatchdogMode // to apply and record; empty: it stays
 }
 
 // Node is this node.

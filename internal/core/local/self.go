@@ -3,6 +3,7 @@ package local
 import (
 	"time"
 
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
@@ -17,7 +18,7 @@ type Self struct {
 	Intent   SavedIntent                   // as read from disk
 	Disarmed bool                          // by maintenance mode, since the host was booted
 	Unclean  bool                          // this host went down without cmand having left
-	Epochs   rgmanager.Epochs              // that were remembered
+	Epochs   epoch.Epochs                  // that were remembered
 	Expected int                           // votes, by cman_tool expected, since the host was booted; 0: as cluster.conf says
 	InForce  bool                          // its cluster.conf was in force in that quorum
 	Clock    func(now time.Time) time.Time // what this node's clock shows, where that is not now; for simulations

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"strconv"
 
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -111,7 +112,7 @@ type hello struct {
 	Blank   bool   // no manager that is up to date, or one that has nothing to tell
 	Config  string // blank: its cluster.conf
 	Version int    // config_version in force, or of Config
-	rgmanager.Epochs
+	epoch.Epochs
 	Expected int    // votes, by cman_tool expected; 0: as cluster.conf says
 	Chain    []byte // Replica.digest
 	Applied  uint64 // events that its manager has seen

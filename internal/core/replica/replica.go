@@ -15,6 +15,7 @@ import (
 	"slices"
 	"time"
 
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 )
@@ -30,8 +31,8 @@ import (
 type Replica struct {
 	local  cluster.NodeID
 	self   Self
-	config string           // cluster.conf in force, or that this node came with
-	epochs rgmanager.Epochs // that are on this node's disk, or about to be
+	config string       // cluster.conf in force, or that this node came with
+	epochs epoch.Epochs // that are on this node's disk, or about to be
 
 	status  Status
 	view    cluster.View
@@ -75,7 +76,7 @@ type Self struct {
 	Intent   rgmanager.Intent // the latest that this node has stored
 	Warm     bool             // it was stored since the host booted
 	Unclean  bool             // this host went down without cmand having left
-	Epochs   rgmanager.Epochs // that were remembered
+	Epochs   epoch.Epochs     // that were remembered
 	Expected int              // votes, by cman_tool expected, since the host was booted; 0: as cluster.conf says
 	InForce  bool             // its cluster.conf was in force in that quorum
 	Versions                  // of another release, for tests; zero: Spoken
@@ -89,7 +90,7 @@ type Output struct {
 	Fatal    error              // this node cannot take part; the rest does not count
 	Reset    bool               // the manager was given up: what it has begun does not count
 	Config   string             // cluster.conf, to be made durable before what follows; empty: it stays
-	Epochs   rgmanager.Epochs   // when a quorum has formed or was established, likewise; zero: they stay
+	Epochs   epoch.Epochs       // when a quorum has formed or was established, likewise; zero: they stay
 	InForce  bool               // there is another configuration in force
 	Send     []Message          // to be multicast
 	Encoded  []byte             // likewise; nil: nothing
@@ -168,9 +169,10 @@ func (r *Replica) output() Output {
 
 // remember has the numbers of the quorums written that this node was in. What it was told
 // once is never taken back.
-func (r *Replica) remember(e rgmanager.Epochs) {
+func (r *Replica) remember(e epoch.Epochs) {
 	// A node whose disk has begun to fail is not asked to write to it. Its older epoch proves nothing.
-	if r.epochs.Roster.Complete(r.local) && e.Roster.Lags(r.local) && e.QuorateIn == r.epochs.QuorateIn && e.Roster.HasComplete() {
+	storeFailed := r.epochs.Roster.Of(r.local) == epoch.Complete && e.Roster.Of(r.local) == epoch.Lagging
+	if storeFailed && e.QuorateIn == r.epochs.QuorateIn && e.Roster.HasComplete() {
 		return
 	}
 	if e.Epoch > r.epochs.Epoch || r.manager.Quorate && e.Promised > r.epochs.Latest() {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -14,8 +14,8 @@ import (
 func TestCompatible(t *testing.T) {
 	old, both, apart := Versions{6, 6}, Versions{6, 7}, Versions{7, 7}
 	live := func(v Versions) hello { return hello{Oldest: v.Oldest, Newest: v.Newest, Quorate: true, Votes: 1} }
-	blank := func(v Versions, epoch uint64) hello {
-		return hello{Oldest: v.Oldest, Newest: v.Newest, Blank: true, Epochs: rgmanager.Epochs{Epoch: epoch}, Votes: 1}
+	blank := func(v Versions, number uint64) hello {
+		return hello{Oldest: v.Oldest, Newest: v.Newest, Blank: true, Epochs: epoch.Epochs{Epoch: number}, Votes: 1}
 	}
 	for name, tt := range map[string]struct {
 		hellos   []hello // of nodes 1, 2, ...

@@ -100,7 +100,7 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 // intentChanged begins a new revision, which the daemons then store.
 func (m *Manager) intentChanged() {
 	if m.Quorate {
-		m.stateChanged()
+		m.Tracker.StateChanged(m.epochView())
 		m.Revision = Revision{max(m.Revision.Epoch, m.Latest()), max(m.Revision.Serial+1, m.Shown(m.Now))}
 	}
 }

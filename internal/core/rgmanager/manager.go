@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/timing"
@@ -134,10 +135,10 @@ func union(a, b cluster.NodeIDs) cluster.NodeIDs {
 func (m *Manager) Formed() bool { return m.state.Formed }
 
 // Epochs are those of the quorums that there were.
-func (m *Manager) Epochs() Epochs { return m.state.Epochs }
+func (m *Manager) Epochs() epoch.Epochs { return m.state.Epochs }
 
 // SetEpochs says, before the first event, which they were.
-func (m *Manager) SetEpochs(e Epochs) { m.state.Epochs = e }
+func (m *Manager) SetEpochs(e epoch.Epochs) { m.state.Epochs = e }
 
 // Conf is the configuration in force. The caller may not change it.
 func (m *Manager) Conf() *conf.Config { return m.conf }
@@ -160,7 +161,7 @@ func (m *Manager) Step(ev Event) []Action {
 		m.supervise()
 	}
 	m.ledger = nil
-	m.updateRoster()
+	m.Tracker.AfterEvent(m.epochView())
 	return m.actions
 }
 
@@ -180,7 +181,8 @@ func (m *Manager) apply(ev Event) {
 	case PoweredOn:
 		m.poweredOn(ev)
 	case Expected:
-		m.ExpectedByHand, m.Stale.Overridden = ev.Votes, !m.Quorate && m.keepsRoster()
+		m.ExpectedByHand = ev.Votes
+		m.Tracker.Override(m.quorumView())
 		m.note(0, "warning", "expected votes set to %d by %s", ev.Votes, ev.By)
 		m.record(cluster.Entry{What: "expected", By: ev.By, Reason: cluster.Plural(ev.Votes, "vote")})
 	case Unfenced:
@@ -214,9 +216,9 @@ func (m *Manager) apply(ev Event) {
 	case IntentStored:
 		m.intentStored(ev)
 	case StoreFailed:
-		m.storeFailed(ev)
+		m.Tracker.StoreFailed(m.epochView(), ev.Node)
 	case DiskEpoch:
-		m.diskEpoch(ev)
+		m.Tracker.DiskRead(m.quorumView(), ev.Ring, cluster.Stamp{Epoch: ev.Epoch, Missed: ev.Missed})
 	case Measured:
 		m.measured(ev.Node, ev.Measurement)
 	case HealthChanged:

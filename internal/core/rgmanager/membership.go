@@ -42,7 +42,7 @@ func (m *Manager) membership(ev View) {
 	if m.Quorate && !wasQuorate && (m.lacksOwnQuorum() || m.mayBeStale(ev.Latest)) {
 		m.Quorate = false
 	}
-	if m.Quorate && wasQuorate && m.lostSyncedNodes() && m.mayBeStale(ev.Latest) {
+	if m.Quorate && wasQuorate && m.Tracker.LostSyncedNodes(m.epochView()) && m.mayBeStale(ev.Latest) {
 		m.Quorate = false
 	}
 	switch {
@@ -52,18 +52,16 @@ func (m *Manager) membership(ev View) {
 		}
 		return
 	case !wasQuorate:
-		m.number(max(ev.Latest, m.Stale.DiskEpoch))
-		m.Stale, m.DiskStamped = staleCheck{}, 0
+		m.Tracker.Form(m.quorumView(), ev.Latest)
 		m.form(ev.Unclean && m.conf.TwoNode)
 		m.intentChanged()
 		return
 	}
-	if m.keepsRoster() && len(left)+len(joined) > 0 {
-		m.number(ev.Latest)
-		m.membersLeft(left)
+	if len(left)+len(joined) > 0 {
+		m.Tracker.MembersChanged(m.epochView(), left, ev.Latest)
 	}
-	if m.provesByRoster() && len(joined) > 0 {
-		m.intentChanged() // see joinStored
+	if m.quorumView().ProvesByRoster() && len(joined) > 0 {
+		m.intentChanged() // a node that confirms this revision has stored the new roster
 	}
 	delay := m.conf.FenceDaemon.PostFailDelay
 	if len(joined) > 0 { // fenced: a join at the same time has its delay count
@@ -184,16 +182,6 @@ func (m *Manager) KeepsQuorum(ring, rest cluster.NodeIDs) bool {
 	return m.Quorate && (kept.EnoughWithoutDevice() || len(rest) == len(ring) || !had.Enough())
 }
 
-// number gives a quorum that forms the next number. latest is the greatest that one of its
-// members was told.
-func (m *Manager) number(latest uint64) {
-	if m.numbersQuorums() {
-		m.state.Promised = max(m.state.Latest(), latest) + 1
-	}
-}
-
-func (m *Manager) numbersQuorums() bool { return !m.conf.TwoNode || m.keepsRoster() }
-
 // establish notes that a quorum's number is on the disks of enough of its members: a node sends
 // no event before it is on its own (daemon.Persist). Each later quorum has one of them in
 // it, and gets a higher number. Where their votes are not what gives the quorum, all must
@@ -201,7 +189,7 @@ func (m *Manager) numbersQuorums() bool { return !m.conf.TwoNode || m.keepsRoste
 func (m *Manager) establish() {
 	heard, online := m.nodesWhere((*node).answers), m.online()
 	if m.tally(m.conf, heard).Enough() || len(heard) == len(online) {
-		m.state.Epoch = m.state.Latest()
+		m.Tracker.Establish()
 	}
 }
 

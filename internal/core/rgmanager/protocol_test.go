@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"bytes"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -13,10 +14,14 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/reason"
 )
 
 var newProtocol = flag.Bool("new-protocol", false, "write testdata/protocol for a version that has no file yet")
+
+// anyRoster is encoded as a string. A recording has "x" for every string; package epoch tests the syntax.
+var anyRoster = epoch.Roster{Entries: []epoch.Entry{{Node: 7, Holding: epoch.Complete}}}
 
 // TestProtocol holds state and events, with everything in them set, to what each
 // protocol version had when it was released: a field that came later is not written
@@ -40,6 +45,7 @@ func TestProtocol(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		text = bytes.ReplaceAll(text, []byte(strconv.Quote(anyRoster.String())), []byte(`"x"`))
 		file := fmt.Sprintf("testdata/protocol/%d.json", version)
 		want, err := os.ReadFile(file)
 		if os.IsNotExist(err) && *newProtocol {
@@ -84,6 +90,10 @@ func fill(v reflect.Value) {
 	case reflect.Struct:
 		if v.Type() == reflect.TypeFor[reason.Reason]() { // it is recursive
 			v.Set(reflect.ValueOf(reason.Reason{Code: "x"}))
+			return
+		}
+		if v.Type() == reflect.TypeFor[epoch.Roster]() {
+			v.Set(reflect.ValueOf(anyRoster))
 			return
 		}
 		for i := range v.NumField() {

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -21,7 +22,7 @@ type branch struct {
 // Where quorums have no epochs, its lower half is the time in seconds, as in a Revision.
 func (m *Manager) quorumTerm() uint64 {
 	term := m.Latest() << 32
-	if !m.numbersQuorums() {
+	if !epoch.Numbered(m.conf) {
 		term += uint64(uint32(max(m.Shown(m.Now)/1000, 0)))
 	}
 	return term

@@ -2,35 +2,11 @@ package rgmanager
 
 import (
 	"fangnetz/internal/core/clock"
+	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
-
-// Epochs number the quorums, as terms do in Raft. Each that forms gets a higher number than
-// its members have been told before; with two_node none does by default, for both nodes may have a
-// quorum at the same time. Where a Roster is kept, each change of members begins an epoch too.
-type Epochs struct {
-	// Epoch is of the latest quorum that was established: a majority had its number on
-	// their disks. Whose is greater knows better.
-	Epoch uint64
-	// Promised is of the latest quorum that has formed. It says nothing of what is known: its other
-	// members may have been lost before they heard of it. 0: Epoch.
-	Promised uint64 `json:",omitempty"`
-	// Roster has the nodes that could continue the cluster after the latest epoch. It is
-	// kept only if conf.Config.WaitsIfStale.
-	Roster Roster `json:",omitempty"`
-	// QuorateIn is the latest ring in which the members had quorum. It is kept with the Roster.
-	QuorateIn cluster.RingID `json:",omitzero"`
-	// Missed is as in cluster.Stamp. It is kept only with a quorum disk.
-	Missed uint64 `json:",omitempty"`
-}
-
-// Stamp is what the quorum disk is to hold.
-func (e Epochs) Stamp() cluster.Stamp { return cluster.Stamp{Epoch: e.Latest(), Missed: e.Missed} }
-
-// Latest is the greatest number that was given.
-func (e Epochs) Latest() uint64 { return max(e.Epoch, e.Promised) }
 
 // state is all that replicas must agree on, and what a Snapshot carries.
 type state struct {
@@ -46,11 +22,8 @@ type state struct {
 	ExpectedByHand int `json:"Forced,omitempty"`
 	// Formed: there is a quorum, or was. Before, there is nothing to tell.
 	Formed bool
-	Epochs
-	// DiskStamped is the Missed that this quorum has read from the quorum disk.
-	DiskStamped uint64 `json:",omitempty"`
-	// Stale is used only without quorum.
-	Stale staleCheck `json:",omitzero"`
+	// Tracker holds the epochs and the roster.
+	epoch.Tracker
 	// Locked: nothing is started (clusvcadm -l).
 	Locked bool
 	// Stopping: the nodes that stay would have no quorum, see clusterstop.go.

@@ -224,7 +224,7 @@ func (m *Manager) updateNext() {
 	switch failed := len(u.Errors) > 0 || reply.Problem != ""; {
 	case !u.Active && !failed:
 		u.Active = true
-		m.state.Epoch = m.state.Latest() // a quorum has said that it stored the file
+		m.Tracker.Establish() // a quorum has said that it stored the file
 		m.updatePhase(func(op Op, id cluster.NodeID) Action {
 			return Activate{Op: op, On: id, Text: u.Text, Version: u.Version}
 		})
@@ -233,7 +233,7 @@ func (m *Manager) updateNext() {
 	case !u.Active:
 		m.unstage()
 		if len(u.Errors) == 0 { // a member that is lost now may have it in force: it was the last to store it
-			m.number(0)
+			m.Tracker.Begin(m.quorumView(), 0)
 		}
 		reply.Result = cluster.Failure
 	case failed:

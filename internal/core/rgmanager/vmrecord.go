@@ -145,7 +145,7 @@ func (m *Manager) recordChanged(ev RecordChanged) {
 func (m *Manager) nextGeneration(ev RecordChanged) {
 	old, work := m.VMRecords[ev.Service].Version, m.VMRecords[ev.Service].Branch
 	if ev.Hash != old.Hash && !ev.OnlyMoved {
-		m.stateChanged()
+		m.Tracker.StateChanged(m.epochView())
 	}
 	next := cluster.RecordVersion{Term: old.Term, Generation: old.Generation + 1, Hash: ev.Hash, Holder: ev.Node, Modified: ev.Modified}
 	if ev.Partial {

@@ -1,0 +1,115 @@
+package epoch
+
+import (
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// Epochs is what each node stores about the quorums that it was in. An epoch numbers a quorum, like
+// a term in Raft. Where a roster is kept, each change of the roster begins an epoch too.
+type Epochs struct {
+	// Epoch is the latest established epoch: a majority has stored it. The node with the higher
+	// one has the newer state.
+	Epoch uint64
+	// Promised is the latest epoch that has begun, or 0 if that is Epoch. It proves nothing about
+	// the state, because the other members may have been lost before they stored it.
+	Promised uint64 `json:",omitempty"`
+	// Roster is kept only if conf.Config.WaitsIfStale is true.
+	Roster Roster `json:",omitzero"`
+	// QuorateIn is the latest ring in which the members had quorum. It is kept with the Roster.
+	QuorateIn cluster.RingID `json:",omitzero"`
+	// Missed is as in cluster.Stamp. It is kept only with a quorum disk.
+	Missed uint64 `json:",omitempty"`
+}
+
+// Latest returns the highest epoch that has begun. It is 0 if there has been no numbered quorum.
+func (e Epochs) Latest() uint64 { return max(e.Epoch, e.Promised) }
+
+// Stamp returns what the quorum disk must hold.
+func (e Epochs) Stamp() cluster.Stamp { return cluster.Stamp{Epoch: e.Latest(), Missed: e.Missed} }
+
+// Numbered reports whether the quorums of a cluster get epochs. With two_node they do not by
+// default, because both nodes can have quorum at the same time.
+func Numbered(c *conf.Config) bool { return !c.TwoNode || c.WaitsIfStale() }
+
+// Tracker is the replicated state of this package. The order of its fields is part of the protocol.
+type Tracker struct {
+	Epochs
+	// DiskStamped is the Missed that this quorum has read back from the quorum disk.
+	DiskStamped uint64 `json:",omitempty"`
+	// Stale is used only without quorum.
+	Stale Check `json:",omitzero"`
+}
+
+// Begin begins an epoch after latest, which is the highest epoch that a member has stored.
+func (t *Tracker) Begin(v View, latest uint64) {
+	if Numbered(v.Conf) {
+		t.Promised = max(t.Latest(), latest) + 1
+	}
+}
+
+// Form is Begin for a new quorum. It ends the proof.
+func (t *Tracker) Form(v View, latest uint64) {
+	t.Begin(v, max(latest, t.Stale.DiskEpoch))
+	t.Stale, t.DiskStamped = Check{}, 0
+}
+
+// Establish records that enough members have stored the latest epoch.
+func (t *Tracker) Establish() { t.Epoch = t.Latest() }
+
+// MembersChanged begins an epoch after nodes have joined or left a quorum, if a roster is kept.
+// What a departed node had not confirmed counts as a change that it has missed.
+func (t *Tracker) MembersChanged(v View, left cluster.NodeIDs, latest uint64) {
+	if !v.keepsRoster() {
+		return
+	}
+	t.Begin(v, latest)
+	unconfirmed := func(n Node) bool {
+		return left.Has(n.ID) && (v.Updating || !n.HasIntent || v.Missing(n.ID).Any)
+	}
+	if v.StampsDisk() && v.any(unconfirmed) {
+		t.changeMissed(v)
+	}
+}
+
+// StateChanged must follow every change of the durable state.
+func (t *Tracker) StateChanged(v View) {
+	if len(v.absent()) > 0 {
+		t.changeMissed(v)
+	}
+}
+
+// CountsAsComplete reports whether the quorum relies on a node to have stored all of the state.
+func (t *Tracker) CountsAsComplete(v View, id cluster.NodeID) bool {
+	return v.Quorate && t.Roster.Of(id) == Complete
+}
+
+// StoreFailed records that a node could not write a change.
+func (t *Tracker) StoreFailed(v View, id cluster.NodeID) {
+	if t.CountsAsComplete(v, id) && !v.hasStoredAll(v.node(id)) {
+		t.setRoster(v, id)
+		t.changeMissed(v)
+	}
+}
+
+// changeMissed begins an epoch that a node must have reached to count as current.
+func (t *Tracker) changeMissed(v View) {
+	if v.StampsDisk() && t.Stamp().Needed() < t.Latest() {
+		t.Promised = t.Latest() + 1
+		t.Missed = t.Promised
+	}
+}
+
+// AfterEvent brings the roster up to date. It must follow every event.
+func (t *Tracker) AfterEvent(v View) {
+	if !v.Quorate {
+		return
+	}
+	t.setRoster(v, 0)
+	if v.keepsRoster() {
+		t.QuorateIn = v.Ring
+	}
+	if v.StampsDisk() {
+		t.Missed = t.Stamp().Needed()
+	}
+}

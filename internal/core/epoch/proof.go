@@ -1,0 +1,92 @@
+package epoch
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Check is the progress of members that must prove that their state is current.
+type Check struct {
+	Awaited cluster.NodeIDs `json:",omitempty"` // absent nodes that may have newer state
+	// DiskRead is set when DiskEpoch and DiskMissed hold the stamp of the quorum disk.
+	DiskRead   bool   `json:",omitempty"`
+	DiskEpoch  uint64 `json:",omitempty"`
+	DiskMissed uint64 `json:",omitempty"`
+	Overridden bool   `json:",omitempty"` // by cman_tool expected
+}
+
+// Verdict says whether members that have enough votes may form a quorum.
+type Verdict int
+
+// The verdicts.
+const (
+	Current  Verdict = iota // yes: they cannot have missed a change
+	Unproven                // yes, because cluster.conf or an administrator accepts the risk
+	ReadDisk                // not before the stamp of the quorum disk has been read
+	Wait                    // not before an absent node returns
+)
+
+// Prove decides whether the members may form a quorum, and records for whom they wait. latest is
+// the highest epoch that a member has stored.
+func (t *Tracker) Prove(v View, latest uint64) Verdict {
+	absent := v.absent()
+	couldRunAlone := v.Conf.CouldFormQuorum(absent) || t.Roster.Shrinks && slices.ContainsFunc(absent, t.Roster.Has)
+	switch {
+	case !v.Conf.DisjointQuorums() || !couldRunAlone:
+		return Current
+	case v.keepsRoster() && t.provenCurrent(v, latest):
+		return Current
+	case !v.keepsRoster() || t.Stale.Overridden:
+		return Unproven
+	}
+	if t.Stale.Awaited = absent; t.awaitsProof(v) {
+		return ReadDisk
+	}
+	return Wait
+}
+
+// provenCurrent reports whether the roster and the stamp show that the members have missed no change.
+func (t *Tracker) provenCurrent(v View, latest uint64) bool {
+	// In an unchanged ring, only a node of that ring can have continued without the members.
+	sameRing := t.QuorateIn == v.Ring && !v.any(func(n Node) bool { return n.Online && !n.Member })
+	hasState := func(n Node) bool {
+		stillRunsVMs := sameRing && t.Roster.Of(n.ID) == Lagging
+		return n.Member && (t.Roster.Of(n.ID) == Complete || stillRunsVMs)
+	}
+	wereInLast := v.any(hasState) && latest <= t.Latest()
+	switch {
+	case t.Stale.DiskRead:
+		return t.Stale.DiskEpoch == 0 || wereInLast && !t.BehindDisk()
+	case v.Conf.QuorumDisk != nil && !v.Manual:
+		return false
+	}
+	return wereInLast && (sameRing || !slices.ContainsFunc(v.absent(), t.Roster.Has))
+}
+
+// BehindDisk reports whether the stamp that was read shows a change that the members have missed.
+func (t *Tracker) BehindDisk() bool {
+	return cluster.Stamp{Epoch: t.Stale.DiskEpoch, Missed: t.Stale.DiskMissed}.Needed() > t.Latest()
+}
+
+// Override lets the next Prove accept the members' state, after cman_tool expected.
+func (t *Tracker) Override(v View) { t.Stale.Overridden = !v.Quorate && v.keepsRoster() }
+
+// Outdated reports whether the members wait for newer state, and so have no use for the device's vote.
+func (t *Tracker) Outdated(v View) bool { return len(t.Stale.Awaited) > 0 && !t.awaitsProof(v) }
+
+// ViewChanges drops the evidence that the next view outdates. v is the view before the change.
+// ring, quorate and members describe the next one.
+func (t *Tracker) ViewChanges(v View, ring cluster.RingID, quorate bool, members cluster.NodeIDs) {
+	returned := slices.ContainsFunc(members, t.Stale.Awaited.Has)
+	gaveUpVote := v.Conf.Arbiter != nil && t.Outdated(v) && !quorate
+	switch {
+	case ring != v.Ring:
+		t.Stale = Check{}
+	case gaveUpVote && !returned && !t.Stale.Overridden:
+		return
+	case !quorate:
+		t.Stale = Check{Overridden: t.Stale.Overridden}
+	}
+	t.Stale.Awaited = nil
+}

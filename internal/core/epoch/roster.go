@@ -1,0 +1,107 @@
+package epoch
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Holding says how much of the durable state a node has.
+type Holding int
+
+// The holdings, from the least to the most.
+const (
+	Unlisted Holding = iota // the node is not on the roster
+	Joining                 // it has not received the state yet
+	Lagging                 // it has received the state, but has some of it only in memory
+	Complete                // it has stored all of the state
+)
+
+// Entry is a node on a roster.
+type Entry struct {
+	Node    cluster.NodeID
+	Holding Holding
+}
+
+// Roster lists the nodes that could continue the cluster: the members, and the lost nodes that
+// have not been fenced. Copies share Entries, so a roster is replaced and never modified.
+type Roster struct {
+	Entries []Entry // in the order of the node IDs
+	// Shrinks is set during an update that lowers the quorum. A node that misses the activation
+	// cannot tell from its cluster.conf which nodes can run without it.
+	Shrinks bool
+}
+
+// Of returns the holding of a node.
+func (r Roster) Of(id cluster.NodeID) Holding {
+	for _, e := range r.Entries {
+		if e.Node == id {
+			return e.Holding
+		}
+	}
+	return Unlisted
+}
+
+// Has reports whether a node is on the roster.
+func (r Roster) Has(id cluster.NodeID) bool { return r.Of(id) != Unlisted }
+
+// HasComplete reports whether any node has stored all of the state.
+func (r Roster) HasComplete() bool {
+	return slices.ContainsFunc(r.Entries, func(e Entry) bool { return e.Holding == Complete })
+}
+
+// synced reports whether a node has received the state.
+func (r Roster) synced(id cluster.NodeID) bool { return r.Of(id) >= Lagging }
+
+// IsZero reports whether the roster is empty.
+func (r Roster) IsZero() bool { return len(r.Entries) == 0 }
+
+// Equal reports whether two rosters are the same.
+func (r Roster) Equal(o Roster) bool {
+	return r.Shrinks == o.Shrinks && slices.Equal(r.Entries, o.Entries)
+}
+
+// The encoding, such as "1* 2+ 3 -", is stored in claim.json and is part of the protocol. Each node
+// ID is followed by the mark of its holding. Release 0.3 wrote neither "+" nor "-".
+var marks = [...]string{Joining: "", Lagging: "+", Complete: "*"}
+
+const shrinkMark = " -"
+
+// String returns the encoding.
+func (r Roster) String() string {
+	words := make([]string, len(r.Entries))
+	for i, e := range r.Entries {
+		words[i] = e.Node.String() + marks[e.Holding]
+	}
+	if r.Shrinks {
+		return strings.Join(words, " ") + shrinkMark
+	}
+	return strings.Join(words, " ")
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (r Roster) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (r *Roster) UnmarshalText(text []byte) error {
+	words, shrinks := strings.CutSuffix(string(text), shrinkMark)
+	var entries []Entry
+	for word := range strings.FieldsSeq(words) {
+		holding := Joining
+		for _, h := range []Holding{Lagging, Complete} {
+			if strings.HasSuffix(word, marks[h]) {
+				holding = h
+			}
+		}
+		id, err := strconv.ParseUint(strings.TrimSuffix(word, marks[holding]), 10, 32)
+		if err != nil {
+			return fmt.Errorf("cannot read the roster %q: %q is not a node ID", text, word)
+		}
+		entries = append(entries, Entry{cluster.NodeID(id), holding})
+	}
+	*r = Roster{Entries: entries, Shrinks: shrinks && len(entries) > 0}
+	return nil
+}

@@ -1,0 +1,37 @@
+package epoch
+
+import "fangnetz/internal/model/cluster"
+
+// AwaitsDisk reports whether the quorum disk must be read: either before a quorum can form, or
+// until the quorum has found its own stamp there.
+func (t *Tracker) AwaitsDisk(v View) bool { return t.awaitsProof(v) || t.stampPending(v) }
+
+func (t *Tracker) awaitsProof(v View) bool {
+	return len(t.Stale.Awaited) > 0 && v.Conf.QuorumDisk != nil && !t.Stale.DiskRead
+}
+
+func (t *Tracker) stampPending(v View) bool {
+	return v.StampsDisk() && t.DiskStamped < t.Stamp().Needed()
+}
+
+// DiskRead takes the stamp that a member has read from the quorum disk in a ring.
+func (t *Tracker) DiskRead(v View, ring cluster.RingID, stamp cluster.Stamp) {
+	switch {
+	case !t.AwaitsDisk(v) || ring != v.Ring:
+	case !v.Quorate:
+		t.Stale.DiskRead, t.Stale.DiskEpoch, t.Stale.DiskMissed = true, stamp.Epoch, stamp.Missed
+	case stamp.Epoch > t.Latest(): // from an earlier cluster, or from before the nodes were restored
+		t.Promised, t.Missed = stamp.Epoch+1, stamp.Epoch+1
+	case stamp.Epoch == 0: // the disk is not in use
+		t.DiskStamped = t.Stamp().Needed()
+	default:
+		t.DiskStamped = stamp.Needed()
+	}
+}
+
+// Durable reports whether the absent nodes would learn that they have missed the changes so far.
+// No change may be acknowledged before that.
+func (t *Tracker) Durable(v View) bool {
+	unnoticed := t.stampPending(v) || t.leftBeforeJoinStored(v)
+	return !unnoticed || !v.Conf.CouldFormQuorum(v.absent())
+}

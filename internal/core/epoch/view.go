@@ -1,0 +1,78 @@
+package epoch
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// View holds the facts about the cluster on which the rules depend.
+type View struct {
+	Conf *conf.Config
+	Ring cluster.RingID
+	// Nodes lists all nodes in the order of their IDs. Nodes and Missing are only needed if
+	// Conf.DisjointQuorums is true.
+	Nodes []Node
+	// Missing reads all VM records, so it is called on demand.
+	Missing func(cluster.NodeID) Missing
+
+	Quorate  bool
+	Manual   bool // cman_tool expected has set the expected votes
+	Updating bool // a configuration update is in progress
+	Shrinks  bool // that update lowers the quorum
+}
+
+// Node holds the facts about one node.
+type Node struct {
+	ID         cluster.NodeID
+	Online     bool // its corosync is in the membership
+	Member     bool // its cmand has joined
+	Down       bool // it was fenced, or has left cleanly
+	HasIntent  bool // it has stored the latest revision of the intent
+	Unreported bool // it is a member that has not yet reported its VM records
+}
+
+// Missing describes the VM records that a node has not stored.
+type Missing struct {
+	Any        bool
+	Obtainable bool // another node has stored one of them
+	InTransit  bool // one of them comes from a member, and so will arrive
+}
+
+// node returns the facts about a node. An unknown node is down.
+func (v View) node(id cluster.NodeID) Node {
+	if i := slices.IndexFunc(v.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
+		return v.Nodes[i]
+	}
+	return Node{ID: id, Down: true}
+}
+
+func (v View) any(is func(Node) bool) bool { return slices.ContainsFunc(v.Nodes, is) }
+
+// absent returns the nodes that are not members.
+func (v View) absent() (ids cluster.NodeIDs) {
+	for _, n := range v.Nodes {
+		if !n.Member {
+			ids = append(ids, n.ID)
+		}
+	}
+	return ids
+}
+
+// hasStoredAll reports whether a member has stored all of the state that it can get.
+func (v View) hasStoredAll(n Node) bool {
+	if !n.Member || !n.HasIntent {
+		return false
+	}
+	missing := v.Missing(n.ID)
+	return !missing.Obtainable && !missing.InTransit
+}
+
+func (v View) keepsRoster() bool { return v.Conf.WaitsIfStale() }
+
+// ProvesByRoster reports whether the roster is the only evidence, because there is no quorum disk.
+func (v View) ProvesByRoster() bool { return v.keepsRoster() && v.Conf.QuorumDisk == nil }
+
+// StampsDisk reports whether the quorum disk must record the changes that a node misses.
+func (v View) StampsDisk() bool { return v.Quorate && v.keepsRoster() && v.Conf.QuorumDisk != nil }
