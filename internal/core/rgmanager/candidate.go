@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
@@ -18,8 +19,8 @@ func (m *Manager) Candidates(name string) []cluster.Candidate {
 		if m.conf.NodeByID(id) != nil {
 			v := rate(id)
 			why := m.explain(s, v)
-			if text := m.notReady(s, id); text != "" && v.Rule != whyNotReady {
-				why = reason.Combine(reason.And, why, reason.New(whyNotReady, text))
+			if text := m.notReady(s, id); text != "" && v.Rule != placement.NotReady {
+				why = reason.Combine(reason.And, why, reason.New(placement.NotReady, text))
 			}
 			list = append(list, cluster.Candidate{Node: id, Score: v.Score.String(), Reason: why.String()})
 		}
@@ -28,21 +29,21 @@ func (m *Manager) Candidates(name string) []cluster.Candidate {
 }
 
 // explain returns the reason for a verdict.
-func (m *Manager) explain(s *service, v verdict) reason.Reason {
+func (m *Manager) explain(s *service, v placement.Verdict) reason.Reason {
 	switch v.Rule {
 	case "":
 		return reason.Reason{}
-	case whyExclusive:
+	case placement.Exclusive:
 		return reason.New(v.Rule, v.Rival)
-	case whyNotReady:
+	case placement.NotReady:
 		return reason.New(v.Rule, m.problems(s, v.Node, anyProblem))
-	case whyNoMemory:
+	case placement.NoMemory:
 		return reason.New(v.Rule, s.Demand.Memory, max(0, m.freeFor(s, v.Node)))
-	case whyAntiAffinity:
+	case placement.AntiAffinity:
 		return reason.New(v.Rule, s.group.name, cluster.Abbreviate(s.peersOn(v.Node)))
-	case whyNoFailback:
+	case placement.NoFailback:
 		return reason.New(v.Rule, s.domain.Name, m.nodeName(s.Owner))
-	case whyRestricted, whyOutsideDomain, whyLowerPriority:
+	case placement.Restricted, placement.OutsideDomain, placement.LowerPriority:
 		return reason.New(v.Rule, s.domain.Name)
 	}
 	return reason.New(v.Rule)
@@ -59,7 +60,7 @@ func (m *Manager) why(s *service, chosen cluster.NodeID, online cluster.NodeIDs)
 		v := rate(id)
 		switch {
 		case v.Rule != "":
-		case m.compareMemory(s, id, chosen) > 0:
+		case m.loadWith(s, id) > m.loadWith(s, chosen):
 			v.Rule = whyFuller
 		case !m.constrained(s) && !m.hasSlot(startSlot, id):
 			v.Rule = whyStartLimit

@@ -121,18 +121,10 @@ func load(c *cluster.Capacity, more cluster.MiB) int64 {
 	return int64((c.Allocated.Memory + more) * fullLoad / max(1, c.Usable))
 }
 
-// compareLoad orders two nodes for a service, the less loaded first.
-func (m *Manager) compareLoad(s *service, a, b cluster.NodeID) int {
-	if order := m.compareMemory(s, a, b); order != 0 {
-		return order
-	}
-	return cmp.Compare(m.serviceCount(a), m.serviceCount(b))
-}
-
-// compareMemory orders two nodes by how full a service would leave them, if the policy says so.
-func (m *Manager) compareMemory(s *service, a, b cluster.NodeID) int {
+// loadWith returns how full a service would leave a node, or 0 if memory placement does not apply.
+func (m *Manager) loadWith(s *service, id cluster.NodeID) int64 {
 	if !m.byMemory() || s.Demand.Memory == 0 {
 		return 0
 	}
-	return cmp.Compare(load(m.capacity(a), s.Demand.Memory), load(m.capacity(b), s.Demand.Memory))
+	return load(m.capacity(id), s.Demand.Memory)
 }

@@ -148,7 +148,7 @@ func (m *Manager) bringBack(s *service) {
 		m.noteUnmoved(id, s.name, reason.New(whyReturnsWhenFit, m.problems(s, id, anyProblem)))
 	case m.onProbation(id):
 		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterDelay))
-	case !m.fit(s, id, online).allowed() || s.comparePeers(id, s.Owner) > 0:
+	case !m.fit(s, id, online).Allowed() || s.comparePeers(id, s.Owner) > 0:
 		s.Home = 0
 		why := m.explain(s, m.rater(s, online)(id))
 		m.noteUnmoved(id, s.name, reason.New(whyHomeIneligible, why))

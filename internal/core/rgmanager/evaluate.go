@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"slices"
 
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
@@ -84,7 +85,7 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	if slices.Contains(ids, s.Home) { // its home is free again
 		ids = cluster.NodeIDs{s.Home}
 	}
-	chosen := m.startNode(s, ids)
+	chosen := placement.Start(m.toPlace(s), facts{loads{m}, s}, ids, m.conf.Limits.Starts)
 	if chosen == 0 {
 		m.awaitSlot(s, startSlot, ids...)
 		return
@@ -165,7 +166,7 @@ func (m *Manager) moveTo(s *service, id cluster.NodeID) {
 	if owner := m.node(s.Owner); s.Owner != 0 && (!owner.answers() || owner.storageBlocks()) {
 		online = online.With(s.Owner)
 	}
-	if v := m.fit(s, id, online); !v.allowed() || v.Score <= m.fit(s, s.Owner, online).Score {
+	if v := m.fit(s, id, online); !v.Allowed() || v.Score <= m.fit(s, s.Owner, online).Score {
 		return
 	}
 	word, kind := "Relocating", s.moveKind()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
@@ -119,7 +120,7 @@ func (m *Manager) remedy(s *service) (remedy, cluster.NodeID) {
 	if r == noRemedy || losesData || forbidden || !m.ready().Has(on) {
 		return noRemedy, 0
 	}
-	if target, ok := m.alternative(s, on, fit); ok {
+	if target, ok := m.alternative(s, on, placement.Healthy); ok {
 		return r, target
 	}
 	return noRemedy, 0

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -96,9 +97,9 @@ func (m *Manager) fencingObstacle(id cluster.NodeID) string {
 
 // stranded returns why the fencing of a node would leave a service down that may run there.
 func (m *Manager) stranded(s *service, id cluster.NodeID) string {
-	limit := unshared
+	limit := placement.Unshared
 	if m.storageHangs(s) {
-		limit = fit // it cannot migrate
+		limit = placement.Healthy // it cannot migrate
 	}
 	switch {
 	case !s.MayRun.Has(id) || s.Job != nil:
@@ -107,7 +108,7 @@ func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 		return "runs there outside cluster control"
 	case !s.hasGuest() || s.State == cluster.Failed:
 		return ""
-	case m.suffers(s, id, isUnshared) && limit == fit:
+	case m.suffers(s, id, isUnshared) && limit == placement.Healthy:
 		return "has a disk that is not shared"
 	}
 	if _, ok := m.alternative(s, id, limit); !ok {

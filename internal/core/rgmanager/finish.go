@@ -51,8 +51,8 @@ func (m *Manager) finished(s *service, j *job) {
 	}
 	fresh := slices.DeleteFunc(slices.Clone(j.Joined), j.Tried.Has)
 	if j.Request == nil || j.Kind == restart { // otherwise an administrator chose the node
-		if best, ok := m.bestTarget(s, fresh, m.eligible()); ok {
-			m.moveTo(s, best)
+		if target, ok := m.bestTarget(s, fresh, m.eligible()); ok {
+			m.moveTo(s, target)
 		}
 	}
 	if s.Owner != 0 && !m.stays(s, j) {

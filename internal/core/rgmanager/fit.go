@@ -1,64 +1,56 @@
 package rgmanager
 
 import (
-	"cmp"
-	"slices"
-	"strings"
-
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
-	"fangnetz/internal/model/conf"
 )
 
-// score rates a node for a service (rgmanager, "Failover domains and choice of node").
-type score int
-
-const (
-	illegal score = iota // unavailable, or outside a restricted failover domain
-	good                 // outside the domain, while a domain member is available
-	better               // in the domain, but another member is preferred
-	best
-)
-
-func (s score) String() string { return [...]string{"illegal", "good", "better", "best"}[s] }
-
-// verdict says whether a service may run on a node, and why.
-type verdict struct {
-	Node  cluster.NodeID
-	Score score
-	Rival string      // the service that excludes this one from the node; empty: none
-	Full  bool        // only a lack of room rejects the node
-	Rule  reason.Code // the first rule that rejects or demotes the node; empty: none
+// toPlace returns the facts about a service that package placement needs.
+func (m *Manager) toPlace(s *service) placement.Service {
+	return placement.Service{Domain: s.domain, Owner: s.Owner, Grouped: s.group != nil, Constrained: m.constrained(s)}
 }
 
-func (v verdict) allowed() bool { return v.Score != illegal && v.Rival == "" }
+// nodeFacts returns the facts about a node for a service. occupies says which services count as
+// being on the node for the exclusive rule.
+func (m *Manager) nodeFacts(s *service, id cluster.NodeID, occupies func(*service, cluster.NodeID) bool) placement.Node {
+	return placement.Node{ID: id, Unavailable: m.unavailable(id), Rival: m.rival(s, id, occupies),
+		AwaitsLibvirt: m.awaitsLibvirt(s, id), Fitness: m.fitness(s, id), NoRoom: m.noRoom(s, id)}
+}
 
-// fit applies all placement rules to one node: node state, exclusive services, failover
-// domain, hung probes, room. online are the nodes that the caller chooses from, usually Manager.eligible.
-func (m *Manager) fit(s *service, id cluster.NodeID, online cluster.NodeIDs) verdict {
+// loads implements placement.Loads.
+type loads struct{ m *Manager }
+
+func (l loads) Services(id cluster.NodeID) int  { return l.m.serviceCount(id) }
+func (l loads) CanStart(id cluster.NodeID) bool { return l.m.hasSlot(startSlot, id) }
+
+// facts implements placement.Facts for one service.
+type facts struct {
+	loads
+	s *service
+}
+
+func (f facts) Node(id cluster.NodeID) placement.Node {
+	return f.m.nodeFacts(f.s, id, (*service).takes)
+}
+func (f facts) Fitness(id cluster.NodeID) placement.Fitness { return f.m.fitness(f.s, id) }
+func (f facts) Peers(id cluster.NodeID) int                 { return len(f.s.peersOn(id)) }
+func (f facts) Memory(id cluster.NodeID) int64              { return f.m.loadWith(f.s, id) }
+
+// fit applies all placement filters to one node. online are the nodes that the caller chooses
+// from, usually Manager.eligible.
+func (m *Manager) fit(s *service, id cluster.NodeID, online cluster.NodeIDs) placement.Verdict {
 	return m.fitBeside(s, id, online, (*service).takes)
 }
 
 // fitBeside is fit for a caller that says which services occupy a node for the exclusive rule.
-func (m *Manager) fitBeside(s *service, id cluster.NodeID, online cluster.NodeIDs, occupies func(*service, cluster.NodeID) bool) verdict {
-	v := verdict{Node: id, Rival: m.rival(s, id, occupies)}
-	if online.Has(id) {
-		v.Score, v.Rule = s.domain.score(id, s.Owner, online)
-	}
-	if v.Rival != "" {
-		v.Rule = whyExclusive
-	}
-	if v.allowed() && m.awaitsLibvirt(s, id) {
-		v.Score, v.Rule = illegal, whyNoLibvirt
-	}
-	if v.allowed() && m.fitness(s, id) == hanging {
-		v.Score, v.Rule = illegal, whyNotReady
-	}
-	if rule := m.noRoom(s, id); rule != "" && v.allowed() {
-		v.Score, v.Rule, v.Full = illegal, rule, true
-	}
-	v.Rule = cmp.Or(m.unavailable(id), v.Rule)
-	return v
+func (m *Manager) fitBeside(s *service, id cluster.NodeID, online cluster.NodeIDs, occupies func(*service, cluster.NodeID) bool) placement.Verdict {
+	return placement.Fit(m.toPlace(s), m.nodeFacts(s, id, occupies), online)
+}
+
+// rater is placement.Rate for a service.
+func (m *Manager) rater(s *service, online cluster.NodeIDs) func(cluster.NodeID) placement.Verdict {
+	return placement.Rate(m.toPlace(s), facts{loads{m}, s}, online)
 }
 
 // unavailable returns why a node accepts no services; empty if it accepts them.
@@ -91,61 +83,4 @@ func (m *Manager) unavailable(id cluster.NodeID) reason.Code {
 // eligible returns the nodes that accept services, sorted.
 func (m *Manager) eligible() cluster.NodeIDs {
 	return filter(m.nodeIDs(), func(id cluster.NodeID) bool { return m.unavailable(id) == "" })
-}
-
-// domain is a failover domain with its node names resolved. The zero value allows all nodes.
-type domain struct {
-	conf.FailoverDomain
-	nodes []domainNode
-}
-
-// domainNode is a node that a domain names. As in RHCS, a name that differs in case counts
-// as an available member when other nodes are scored, but does not make the node a member.
-type domainNode struct {
-	id       cluster.NodeID
-	priority int
-	member   bool
-}
-
-// resolveDomain looks up a failover domain by name.
-func resolveDomain(c *conf.Config, name string) *domain {
-	i := slices.IndexFunc(c.Domains, func(d conf.FailoverDomain) bool { return strings.EqualFold(d.Name, name) })
-	if name == "" || i < 0 {
-		return &domain{}
-	}
-	d := &domain{FailoverDomain: c.Domains[i]}
-	for _, member := range d.Members {
-		for _, n := range c.Nodes {
-			if strings.EqualFold(n.Name, member.Node) {
-				d.nodes = append(d.nodes, domainNode{n.ID, member.Priority, n.Name == member.Node})
-			}
-		}
-	}
-	return d
-}
-
-// score rates an available node for a service of this domain that owner runs (0: no node).
-func (d *domain) score(id, owner cluster.NodeID, online cluster.NodeIDs) (score, reason.Code) {
-	var self, first *domainNode
-	for i, n := range d.nodes {
-		if n.id == id && n.member {
-			self = &d.nodes[i]
-		}
-		if online.Has(n.id) && (first == nil || n.priority < first.priority) {
-			first = &d.nodes[i]
-		}
-	}
-	switch {
-	case self == nil && d.Restricted:
-		return illegal, whyRestricted
-	case self == nil && first != nil:
-		return good, whyOutsideDomain
-	case self == nil, d.NoFailback && owner == id:
-		return best, ""
-	case d.NoFailback && online.Has(owner):
-		return better, whyNoFailback
-	case d.Ordered && first.priority < self.priority:
-		return better, whyLowerPriority
-	}
-	return best, ""
 }

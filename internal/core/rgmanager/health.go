@@ -1,11 +1,11 @@
 package rgmanager
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
@@ -15,8 +15,6 @@ import (
 // proves that a VM is off.
 
 var (
-	whyNotReady       = reason.Define("not-ready", "not ready: {0}")
-	whyNoLibvirt      = reason.Define("no-libvirt", "libvirtd has not reported its VMs yet")
 	whyStorageHangs   = reason.Define("storage-hangs", "{1} on {0}; stopping or moving the VM would block libvirtd there")
 	whyReturnsWhenFit = reason.Define("returns-when-fit", "will move back when the node is ready for it: {0}")
 )
@@ -64,45 +62,30 @@ func (h *health) of(s *service) []*cluster.Problem {
 	return h.byService[s.name]
 }
 
-// fitness ranks a node for a VM by its worst problem; lower is better.
-type fitness int
-
-const (
-	fit      fitness = iota
-	unshared         // the VM would start on a disk of that node alone
-	lacking          // an object is missing, but a hook may supply it
-	failing          // storage, an uplink or the system disk has failed
-	hanging          // a probe does not return, which forbids the node
-)
-
-var fitnessOf = map[cluster.Severity]fitness{
-	cluster.Unshared: unshared, cluster.Blocker: lacking, cluster.StartBlocker: lacking, cluster.Failing: failing, cluster.Hung: hanging,
+var fitnessOf = map[cluster.Severity]placement.Fitness{
+	cluster.Unshared: placement.Unshared, cluster.Blocker: placement.Lacking, cluster.StartBlocker: placement.Lacking,
+	cluster.Failing: placement.Failing, cluster.Hung: placement.Hanging,
 }
 
-func (h *health) fitness(s *service) (worst fitness) {
+func (h *health) fitness(s *service) (worst placement.Fitness) {
 	for _, p := range h.of(s) {
 		worst = max(worst, fitnessOf[p.Severity])
 	}
 	return worst
 }
 
-func (m *Manager) fitness(s *service, id cluster.NodeID) fitness {
+func (m *Manager) fitness(s *service, id cluster.NodeID) placement.Fitness {
 	if m.awaitsLibvirt(s, id) {
-		return hanging
+		return placement.Hanging
 	}
 	if n := m.Nodes[id]; n != nil {
 		return n.Health.fitness(s)
 	}
-	return fit
+	return placement.Healthy
 }
 
 func (m *Manager) anyProblems() bool {
 	return m.anyNode(func(n *node) bool { return len(n.Health.Problems) > 0 })
-}
-
-// compareFitness orders two nodes for a service, the fitter first.
-func (m *Manager) compareFitness(s *service, a, b cluster.NodeID) int {
-	return cmp.Compare(m.fitness(s, a), m.fitness(s, b))
 }
 
 // The classes of problems that rules ask for.
@@ -156,11 +139,11 @@ func (m *Manager) whyPinned(s *service) reason.Reason {
 }
 
 func (m *Manager) whyUnfit(s *service, id cluster.NodeID) reason.Reason {
-	return reason.New(whyDetail, m.nodeName(id), reason.New(whyNotReady, m.problems(s, id, anyProblem)))
+	return reason.New(whyDetail, m.nodeName(id), reason.New(placement.NotReady, m.problems(s, id, anyProblem)))
 }
 
 // alternative returns the best node other than id that accepts a VM and is no less fit than limit.
-func (m *Manager) alternative(s *service, id cluster.NodeID, limit fitness) (cluster.NodeID, bool) {
+func (m *Manager) alternative(s *service, id cluster.NodeID, limit placement.Fitness) (cluster.NodeID, bool) {
 	others := filter(m.eligible(), func(o cluster.NodeID) bool { return o != id && m.fitness(s, o) <= limit })
 	return m.bestTarget(s, others, others)
 }
@@ -168,18 +151,18 @@ func (m *Manager) alternative(s *service, id cluster.NodeID, limit fitness) (clu
 // passedOver reports whether a start that would stay on a node should go to a fit one instead.
 // A VM on a local disk stays, because its data is there.
 func (m *Manager) passedOver(s *service, id cluster.NodeID) bool {
-	if m.fitness(s, id) < lacking || m.suffers(s, id, isUnshared) {
+	if m.fitness(s, id) < placement.Lacking || m.suffers(s, id, isUnshared) {
 		return false
 	}
-	_, ok := m.alternative(s, id, fit)
+	_, ok := m.alternative(s, id, placement.Healthy)
 	return ok
 }
 
 // safeToMove reports whether a running VM may be sent to a node without a request that names it.
 func (m *Manager) safeToMove(s *service, id cluster.NodeID) bool {
 	target := m.fitness(s, id)
-	hookMaySupply := target == lacking && m.node(id).Health.Hooks
-	return hookMaySupply || target < lacking && target <= m.fitness(s, s.Owner)
+	hookMaySupply := target == placement.Lacking && m.node(id).Health.Hooks
+	return hookMaySupply || target < placement.Lacking && target <= m.fitness(s, s.Owner)
 }
 
 // healthChanged stores a report. For the VMs that the node now suits better, it is like a join.
@@ -195,7 +178,7 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 	}
 	m.freeSlot() // the queue has chosen its nodes by the old report
 	improved := filter(m.ranked, func(s *service) bool { return n.Health.fitness(s) < before.fitness(s) })
-	if slices.ContainsFunc(improved, func(s *service) bool { return before.fitness(s) >= failing }) {
+	if slices.ContainsFunc(improved, func(s *service) bool { return before.fitness(s) >= placement.Failing }) {
 		m.noteNodeFailed(ev.Node)
 		m.beginProbation(ev.Node)
 	}

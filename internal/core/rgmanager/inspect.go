@@ -1,6 +1,9 @@
 package rgmanager
 
-import "fangnetz/internal/model/cluster"
+import (
+	"fangnetz/internal/core/placement"
+	"fangnetz/internal/model/cluster"
+)
 
 // These functions answer questions about the manager, or put it into a given state.
 // The daemon, scenarios and simulations use them.
@@ -74,7 +77,7 @@ func (m *Manager) StartCandidates(name string) cluster.NodeIDs {
 	rate := m.rater(s, online)
 	return filter(online, func(id cluster.NodeID) bool {
 		running := id == s.Owner && s.State == cluster.Started
-		return m.startable(s) && !running && rate(id).Score == best && m.rival(s, id, (*service).has) == ""
+		return m.startable(s) && !running && rate(id).Score == placement.Best && m.rival(s, id, (*service).has) == ""
 	})
 }
 

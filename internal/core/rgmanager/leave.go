@@ -159,7 +159,7 @@ func (m *Manager) thaw(s *service, id cluster.NodeID) {
 	s.Home = id // if it cannot start yet
 	idle := s.Job == nil && s.State == cluster.Stopped
 	mayStart := !m.Locked && !m.paused() && m.dependencyMet(s) && len(m.blockers(s, 0)) == 0
-	if idle && mayStart && m.fit(s, id, m.eligible()).allowed() && !m.passedOver(s, id) {
+	if idle && mayStart && m.fit(s, id, m.eligible()).Allowed() && !m.passedOver(s, id) {
 		m.begin(s, &job{Kind: start, Origin: id, Why: reason.New(whyNodeBack, m.nodeName(id))})
 	}
 }

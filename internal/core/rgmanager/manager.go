@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/core/epoch"
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/timing"
@@ -91,14 +92,14 @@ func (m *Manager) load(text string) error {
 
 // index links each service to its configuration and rebuilds the lists of services.
 func (m *Manager) index() {
-	domains := map[string]*domain{}
+	domains := map[string]*placement.Domain{}
 	m.order = make([]*service, 0, len(m.conf.Services))
 	for i := range m.conf.Services {
 		config := &m.conf.Services[i]
 		if s := m.Services[config.FullName()]; s != nil {
 			s.name, s.conf, s.removed = config.FullName(), config, i >= len(m.conf.Services)-len(m.Removed)
 			if domains[config.Domain] == nil {
-				domains[config.Domain] = resolveDomain(m.conf, config.Domain)
+				domains[config.Domain] = placement.ResolveDomain(m.conf, config.Domain)
 			}
 			s.domain, s.index = domains[config.Domain], len(m.order)
 			m.order = append(m.order, s)

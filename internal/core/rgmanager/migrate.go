@@ -74,7 +74,7 @@ func (m *Manager) migrationResolved(s *service, from cluster.NodeID) {
 func (m *Manager) migrateNow(s *service) {
 	j := s.Job
 	online := m.eligible()
-	if j.Drain != 0 && j.Drain == s.Owner && !m.fit(s, j.Target, online).allowed() { // any other node will do
+	if j.Drain != 0 && j.Drain == s.Owner && !m.fit(s, j.Target, online).Allowed() { // any other node will do
 		j.Target, _ = m.bestTarget(s, j.untried(online.Without(s.Owner)), online)
 	}
 	switch {
@@ -82,7 +82,7 @@ func (m *Manager) migrateNow(s *service) {
 		m.finish(s, cluster.NoService)
 	case !online.Has(j.Target):
 		m.finish(s, cluster.TargetDead)
-	case !m.fit(s, j.Target, online).allowed():
+	case !m.fit(s, j.Target, online).Allowed():
 		m.finish(s, cluster.DependencyRule)
 	default:
 		m.migrateOn(s)

@@ -1,16 +1,11 @@
 package rgmanager
 
 import (
-	"cmp"
 	"maps"
-	"slices"
 
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/model/cluster"
 )
-
-// Placement has two stages. Manager.fit filters and scores a node. leastLoaded then ranks the
-// nodes for an automatic start, which needs the best score, and bestTarget ranks them for a
-// move, which accepts any allowed node.
 
 // blockers returns the nodes that keep a service from being started on id:
 // they may run it and cannot be asked, or they may have a newer record of it.
@@ -27,19 +22,9 @@ func (m *Manager) blockers(s *service, id cluster.NodeID) cluster.NodeIDs {
 	return ids
 }
 
-// bestTarget chooses among candidates the node that suits a service best; of
-// equals the least loaded, and of these the last. (The original
-// shuffled.) It reports false when none may run it.
+// bestTarget chooses the target of a move among candidates. It reports false if none may run the service.
 func (m *Manager) bestTarget(s *service, candidates, online cluster.NodeIDs) (cluster.NodeID, bool) {
-	var target cluster.NodeID
-	high, rate := illegal, m.rater(s, online)
-	for _, id := range candidates {
-		v := rate(id)
-		preferred := target == 0 || cmp.Or(m.compareFitness(s, id, target), s.comparePeers(id, target), cmp.Compare(high, v.Score), m.compareLoad(s, id, target)) <= 0
-		if v.allowed() && preferred {
-			target, high = id, v.Score
-		}
-	}
+	target := placement.Move(m.toPlace(s), facts{loads{m}, s}, candidates, online)
 	return target, target != 0
 }
 
@@ -51,7 +36,7 @@ func (m *Manager) candidates(s *service, online cluster.NodeIDs) cluster.NodeIDs
 	rate := m.rater(s, online)
 	return filter(online, func(id cluster.NodeID) bool {
 		v := rate(id)
-		return v.allowed() && v.Score == best
+		return v.Allowed() && v.Score == placement.Best
 	})
 }
 
@@ -110,40 +95,11 @@ func (s *service) headedFor(id cluster.NodeID) bool {
 	return false
 }
 
-// startNode chooses where to start a service among nodes that suit it equally; 0: it waits for a
-// slot. A constrained service claims its room at once, so that no later service can take it.
-func (m *Manager) startNode(s *service, ids cluster.NodeIDs) cluster.NodeID {
-	if !m.constrained(s) {
-		return m.leastLoaded(ids)
-	}
-	return slices.MinFunc(ids, func(a, b cluster.NodeID) int { return m.compareLoad(s, a, b) })
-}
-
-// leastLoaded chooses where to start a service among nodes that suit it equally: of
-// those with a slot one with the fewest services, and of these the first; 0: it
-// waits. A free node is passed over if it already has so many more services than a
-// busy one (max_starts) that waiting gives the better balance.
-func (m *Manager) leastLoaded(ids cluster.NodeIDs) cluster.NodeID {
-	var chosen, least cluster.NodeID
-	for _, id := range ids {
-		if least == 0 || m.serviceCount(id) < m.serviceCount(least) {
-			least = id
-		}
-		if m.hasSlot(startSlot, id) && (chosen == 0 || m.serviceCount(id) < m.serviceCount(chosen)) {
-			chosen = id
-		}
-	}
-	if chosen != 0 && m.serviceCount(chosen)-m.serviceCount(least) >= m.conf.Limits.Starts {
-		return 0
-	}
-	return chosen
-}
-
-// noneFree reports whether leastLoaded would have the service wait: none of the
+// noneFree reports whether placement.LeastLoaded would have the service wait: none of the
 // willing nodes can start it now.
 func (m *Manager) noneFree(ids, willing cluster.NodeIDs) bool {
 	left := filter(ids, willing.Has)
-	return len(left) > 0 && m.leastLoaded(left) == 0
+	return len(left) > 0 && placement.LeastLoaded(loads{m}, left, m.conf.Limits.Starts) == 0
 }
 
 // serviceCount is how many services a node has, or is about to get: of nodes that

@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"cmp"
 
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -75,7 +76,7 @@ func (m *Manager) showReadiness(shown *cluster.Service, s *service, online clust
 	remains := func(o *service, id cluster.NodeID) bool { return o.takes(id) && !m.stopsWithNode(o, s.Owner) }
 	for _, id := range online {
 		works := id != s.Owner && (len(shown.NotReady) == 0 || m.notReady(s, id) == "")
-		if works && m.fitBeside(s, id, online, remains).allowed() {
+		if works && m.fitBeside(s, id, online, remains).Allowed() {
 			return
 		}
 	}
@@ -113,8 +114,8 @@ func (m *Manager) stopsWithNode(s *service, id cluster.NodeID) bool {
 // allowedNodes returns the nodes on which cluster.conf lets a service run.
 func (m *Manager) allowedNodes(s *service) cluster.NodeIDs {
 	return filter(m.nodeIDs(), func(id cluster.NodeID) bool {
-		score, _ := s.domain.score(id, 0, m.nodeIDs())
-		return score != illegal
+		score, _ := s.domain.Score(id, 0, m.nodeIDs())
+		return score != placement.Illegal
 	})
 }
 

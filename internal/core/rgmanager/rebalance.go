@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
@@ -52,9 +53,9 @@ func (r *rebalance) mayTry(name string, target cluster.NodeID) bool {
 type improvement struct {
 	service   *service
 	target    cluster.NodeID
-	separated int   // how many fewer members of its group the target has
-	score     score // of the target, if the migration separates
-	relief    int64 // how much the higher load of the two nodes falls
+	separated int             // how many fewer members of its group the target has
+	score     placement.Score // of the target, if the migration separates
+	relief    int64           // how much the higher load of the two nodes falls
 }
 
 func (a improvement) compare(b improvement) int {
@@ -153,7 +154,7 @@ func (m *Manager) bestImprovement(risky riskyMoves) (chosen improvement) {
 			if !leads || risky.covers(s, id) || !m.Rebalance.mayTry(s.name, id) {
 				continue
 			}
-			if m.safeToMove(s, id) && !m.lacksMemory(s, id) && m.fit(s, id, online).allowed() {
+			if m.safeToMove(s, id) && !m.lacksMemory(s, id) && m.fit(s, id, online).Allowed() {
 				chosen = next
 			}
 		}
@@ -167,8 +168,8 @@ func (m *Manager) benefit(s *service, id cluster.NodeID, online cluster.NodeIDs)
 	from, to := m.capacity(s.Owner), m.capacity(id)
 	source, target := load(from, 0), load(to, s.Demand.Memory)
 	i := improvement{service: s, target: id, separated: s.comparePeers(s.Owner, id), relief: source - max(target, load(from, -s.Demand.Memory))}
-	rating := func(id cluster.NodeID) score {
-		score, _ := s.domain.score(id, 0, online)
+	rating := func(id cluster.NodeID) placement.Score {
+		score, _ := s.domain.Score(id, 0, online)
 		return score
 	}
 	if i.separated != 0 {

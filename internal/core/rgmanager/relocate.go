@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"slices"
 
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -28,7 +29,7 @@ func (m *Manager) tryNextNode(s *service) {
 	m.placed, m.ledger = nil, nil // it has left a place
 	online := m.eligible()
 	requested := m.fit(s, j.Target, online)
-	if j.Target != 0 && (requested.Rival != "" || requested.Rule == whyNotReady) { // since it was chosen
+	if j.Target != 0 && (requested.Rival != "" || requested.Rule == placement.NotReady) { // since it was chosen
 		j.Tried = j.Tried.With(j.Target)
 	}
 	own := j.Kind == relocate && j.Request == nil // a failback: it was well where it was
@@ -36,7 +37,7 @@ func (m *Manager) tryNextNode(s *service) {
 		return j.Tried.Has(id) || id == j.Origin && j.Kind != enableByDomain && !own
 	})
 	if j.Target != 0 && !j.Tried.Has(j.Target) && online.Has(j.Target) && !requested.Full {
-		if requested.allowed() {
+		if requested.Allowed() {
 			m.startOn(s, j.Target)
 		} else {
 			m.lastResort(s)
@@ -69,7 +70,7 @@ func (m *Manager) alone(j *job, others cluster.NodeIDs) bool {
 // lastResort starts a service where it came from, when no other node could.
 func (m *Manager) lastResort(s *service) {
 	j := s.Job
-	unfit := j.From != j.Origin && m.fit(s, j.Origin, m.eligible()).Score == illegal
+	unfit := j.From != j.Origin && m.fit(s, j.Origin, m.eligible()).Score == placement.Illegal
 	if !m.ready().Has(j.Origin) || m.node(j.Origin).storageBlocks() || unfit { // a drained one is better than none, if it ran there
 		m.outOfNodes(s)
 		return

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
@@ -256,7 +257,7 @@ func (m *Manager) planEnable(r Request, s *service) (*job, cluster.Result) {
 	switch {
 	case !s.Frozen && m.eligible().Has(origin) && found(s, origin):
 		return nil, cluster.Success
-	case !elsewhere && v.Score == illegal:
+	case !elsewhere && v.Score == placement.Illegal:
 		return nil, cluster.Failure
 	case conflict && !elsewhere && (s.State == cluster.Disabled || s.State == cluster.Uninitialized):
 		return nil, cluster.InvalidOperation
@@ -317,7 +318,7 @@ func (m *Manager) planRelocate(r Request, s *service) (*job, cluster.Result) {
 		return nil, cluster.Aborted
 	case target != 0 && target != s.Owner && m.fit(s, target, m.eligible()).Rival != "":
 		return nil, cluster.DependencyRule
-	case target != 0 && (m.noRoom(s, target) != "" || m.fitness(s, target) == hanging), target == 0 && !m.stuck(s).IsZero():
+	case target != 0 && (m.noRoom(s, target) != "" || m.fitness(s, target) == placement.Hanging), target == 0 && !m.stuck(s).IsZero():
 		return nil, cluster.DependencyRule
 	case m.outlivesDependency(s):
 		return nil, cluster.DependencyRule
@@ -349,7 +350,7 @@ func (m *Manager) planMigrate(r Request, s *service) (*job, cluster.Result) {
 		return nil, cluster.InvalidOperation
 	case !online.Has(r.Target):
 		return nil, cluster.TargetDead
-	case !m.fit(s, r.Target, online).allowed():
+	case !m.fit(s, r.Target, online).Allowed():
 		return nil, cluster.DependencyRule
 	case s.Owner == r.Target && s.State == cluster.Started:
 		return nil, cluster.Success

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
@@ -24,9 +25,9 @@ func (m *Manager) noRoom(s *service, id cluster.NodeID) reason.Code {
 	case !m.constrained(s) || s.keepsPlace(id):
 		return ""
 	case s.group != nil && s.group.strict && len(s.peersOn(id)) > 0:
-		return whyAntiAffinity
+		return placement.AntiAffinity
 	case m.byMemory() && m.lacksMemory(s, id):
-		return whyNoMemory
+		return placement.NoMemory
 	}
 	return ""
 }
@@ -39,45 +40,9 @@ func (m *Manager) fullNodes(s *service, online cluster.NodeIDs) cluster.NodeIDs 
 	return filter(online, func(id cluster.NodeID) bool { return m.fit(s, id, online).Full })
 }
 
-// shortlist returns the fittest of the nodes that accept a service, and of those the ones with
-// the fewest members of its group.
-func (m *Manager) shortlist(s *service, online cluster.NodeIDs) cluster.NodeIDs {
-	allowed := filter(online, func(id cluster.NodeID) bool { return m.fit(s, id, online).allowed() })
-	if len(allowed) == 0 {
-		return allowed
-	}
-	compare := func(a, b cluster.NodeID) int { return cmp.Or(m.compareFitness(s, a, b), s.comparePeers(a, b)) }
-	first := slices.MinFunc(allowed, compare)
-	return filter(allowed, func(id cluster.NodeID) bool { return compare(id, first) == 0 })
-}
-
-// rater returns Manager.fit for a service that is about to be placed. The failover domain chooses
-// among the shortlist, so its second node is the best while the first is full or unfit.
-func (m *Manager) rater(s *service, online cluster.NodeIDs) func(cluster.NodeID) verdict {
-	indifferent := s.group == nil && len(s.domain.nodes) == 0 || !m.constrained(s)
-	if indifferent && all(online, func(id cluster.NodeID) bool { return m.fitness(s, id) == fit }) {
-		return func(id cluster.NodeID) verdict { return m.fit(s, id, online) }
-	}
-	short := m.shortlist(s, online)
-	return func(id cluster.NodeID) verdict {
-		if short.Has(id) {
-			return m.fit(s, id, short)
-		}
-		v := m.fit(s, id, online)
-		switch {
-		case !v.allowed():
-		case m.compareFitness(s, id, short[0]) > 0:
-			v.Score, v.Rule = good, whyNotReady
-		default:
-			v.Score, v.Rule = good, whyAntiAffinity
-		}
-		return v
-	}
-}
-
 // whyFull explains the lack of room on the full node with the most free memory.
 func (m *Manager) whyFull(s *service, full cluster.NodeIDs) reason.Reason {
-	small := filter(full, func(id cluster.NodeID) bool { return m.noRoom(s, id) == whyNoMemory })
+	small := filter(full, func(id cluster.NodeID) bool { return m.noRoom(s, id) == placement.NoMemory })
 	switch {
 	case len(small) > 0:
 		return m.shortfall(s, slices.MaxFunc(small, func(a, b cluster.NodeID) int { return cmp.Compare(m.freeFor(s, a), m.freeFor(s, b)) }))
@@ -95,11 +60,14 @@ func (m *Manager) shortfall(s *service, id cluster.NodeID) reason.Reason {
 // the service, or if neither room nor a hung probe is the obstacle.
 func (m *Manager) stuck(s *service) reason.Reason {
 	others := m.eligible().Without(s.Owner)
-	if full := m.fullNodes(s, others); len(full) > 0 && len(m.shortlist(s, others)) == 0 {
+	if len(placement.Shortlist(m.toPlace(s), facts{loads{m}, s}, others)) > 0 {
+		return reason.Reason{}
+	}
+	if full := m.fullNodes(s, others); len(full) > 0 {
 		return m.whyFull(s, full)
 	}
-	hung := filter(others, func(id cluster.NodeID) bool { return m.fit(s, id, others).Rule == whyNotReady })
-	if len(hung) > 0 && len(m.shortlist(s, others)) == 0 {
+	hung := filter(others, func(id cluster.NodeID) bool { return m.fit(s, id, others).Rule == placement.NotReady })
+	if len(hung) > 0 {
 		return m.whyUnfit(s, hung[0])
 	}
 	return reason.Reason{}

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
@@ -148,7 +149,7 @@ func (m *Manager) suspectLastOwner(s *service) {
 func (m *Manager) startNodeLost(s *service) bool {
 	id, online := s.Job.Node, m.eligible()
 	switch {
-	case m.fitness(s, id) == hanging, m.node(id).Condemned != nil:
+	case m.fitness(s, id) == placement.Hanging, m.node(id).Condemned != nil:
 		return true
 	case s.Job.LastResort:
 		return !m.ready().Has(id)

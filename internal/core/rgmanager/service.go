@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
@@ -30,7 +31,7 @@ type configured struct {
 	name    string
 	index   int // in Manager.order
 	conf    *conf.Service
-	domain  *domain
+	domain  *placement.Domain
 	group   *group // nil: no anti-affinity
 	retried bool   // see Manager.markRetried
 	removed bool   // deleted from cluster.conf, but not yet known to be stopped

@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"slices"
 
+	"fangnetz/internal/core/placement"
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
@@ -110,7 +111,7 @@ func (m *Manager) resume(s *service) {
 		m.migrateNow(s)
 	default:
 		inPlace := j.Kind == restart || j.From == j.Node || j.LastResort
-		if v := m.fit(s, j.Node, m.eligible()); v.Rival != "" || v.Score == illegal && !inPlace {
+		if v := m.fit(s, j.Node, m.eligible()); v.Rival != "" || v.Score == placement.Illegal && !inPlace {
 			j.Relocating = true
 			m.tryNextNode(s)
 			return

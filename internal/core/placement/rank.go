@@ -1,0 +1,122 @@
+package placement
+
+import (
+	"cmp"
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// Facts answers questions about the nodes for one service. Most answers read all services, so
+// they are computed on demand.
+type Facts interface {
+	Loads
+	Node(cluster.NodeID) Node
+	// Fitness returns that field of Node, at less cost.
+	Fitness(cluster.NodeID) Fitness
+	// Peers counts the other members of the service's anti-affinity group on a node.
+	Peers(cluster.NodeID) int
+	// Memory says how full the service would leave a node. It is 0 without memory placement.
+	Memory(cluster.NodeID) int64
+}
+
+// Loads answers the questions that are the same for all services.
+type Loads interface {
+	// Services counts the services that a node has or is about to get.
+	Services(cluster.NodeID) int
+	// CanStart reports whether a node is below its limit of concurrent starts.
+	CanStart(cluster.NodeID) bool
+}
+
+// compareSuitability orders two nodes: the fitter first, then the one with fewer peers.
+func compareSuitability(f Facts, a, b cluster.NodeID) int {
+	return cmp.Or(cmp.Compare(f.Fitness(a), f.Fitness(b)), cmp.Compare(f.Peers(a), f.Peers(b)))
+}
+
+// compareLoad orders two nodes: the one with more free memory first, then the one with fewer services.
+func compareLoad(f Facts, a, b cluster.NodeID) int {
+	if order := cmp.Compare(f.Memory(a), f.Memory(b)); order != 0 {
+		return order
+	}
+	return cmp.Compare(f.Services(a), f.Services(b))
+}
+
+// Shortlist returns the fittest of the nodes that accept a service, and of those the ones with
+// the fewest members of its anti-affinity group.
+func Shortlist(s Service, f Facts, online cluster.NodeIDs) cluster.NodeIDs {
+	allowed := slices.DeleteFunc(slices.Clone(online), func(id cluster.NodeID) bool { return !Fit(s, f.Node(id), online).Allowed() })
+	if len(allowed) == 0 {
+		return allowed
+	}
+	first := slices.MinFunc(allowed, func(a, b cluster.NodeID) int { return compareSuitability(f, a, b) })
+	return slices.DeleteFunc(allowed, func(id cluster.NodeID) bool { return compareSuitability(f, id, first) != 0 })
+}
+
+// Rate returns Fit for a service that is about to be placed. The failover domain chooses among
+// the shortlist, so its second node is the best while the first is full or unfit.
+func Rate(s Service, f Facts, online cluster.NodeIDs) func(cluster.NodeID) Verdict {
+	indifferent := !s.Constrained || !s.Grouped && len(s.Domain.nodes) == 0
+	if indifferent && !slices.ContainsFunc(online, func(id cluster.NodeID) bool { return f.Fitness(id) != Healthy }) {
+		return func(id cluster.NodeID) Verdict { return Fit(s, f.Node(id), online) }
+	}
+	short := Shortlist(s, f, online)
+	return func(id cluster.NodeID) Verdict {
+		if short.Has(id) {
+			return Fit(s, f.Node(id), short)
+		}
+		v := Fit(s, f.Node(id), online)
+		switch {
+		case !v.Allowed():
+		case f.Fitness(id) > f.Fitness(short[0]):
+			v.Score, v.Rule = Good, NotReady
+		default:
+			v.Score, v.Rule = Good, AntiAffinity
+		}
+		return v
+	}
+}
+
+// Move chooses the target of a move among candidates, or returns 0 if none is allowed. It ranks
+// them by fitness, peers, score and load. Of equal nodes it takes the last, where RHCS shuffled.
+func Move(s Service, f Facts, candidates, online cluster.NodeIDs) cluster.NodeID {
+	var target Verdict
+	rate := Rate(s, f, online)
+	for _, id := range candidates {
+		v := rate(id)
+		preferred := target.Node == 0 ||
+			cmp.Or(compareSuitability(f, id, target.Node), cmp.Compare(target.Score, v.Score), compareLoad(f, id, target.Node)) <= 0
+		if v.Allowed() && preferred {
+			target = v
+		}
+	}
+	return target.Node
+}
+
+// Start chooses where to start a service among equally suitable nodes, or returns 0 if it must
+// wait for a slot. A constrained service never waits: it claims its room at once, so that no later
+// service can take it. maxStarts is the limit of concurrent starts on a node.
+func Start(s Service, f Facts, ids cluster.NodeIDs, maxStarts int) cluster.NodeID {
+	if !s.Constrained {
+		return LeastLoaded(f, ids, maxStarts)
+	}
+	return slices.MinFunc(ids, func(a, b cluster.NodeID) int { return compareLoad(f, a, b) })
+}
+
+// LeastLoaded returns the first node with the fewest services among those that can start one, or 0.
+// It also returns 0 if that node has so many more services than a busy one that waiting gives
+// the better balance.
+func LeastLoaded(l Loads, ids cluster.NodeIDs, maxStarts int) cluster.NodeID {
+	var chosen, least cluster.NodeID
+	for _, id := range ids {
+		if least == 0 || l.Services(id) < l.Services(least) {
+			least = id
+		}
+		if l.CanStart(id) && (chosen == 0 || l.Services(id) < l.Services(chosen)) {
+			chosen = id
+		}
+	}
+	if chosen != 0 && l.Services(chosen)-l.Services(least) >= maxStarts {
+		return 0
+	}
+	return chosen
+}
