@@ -25,5 +25,5 @@
 // lacksOwnQuorum). The members that store it have a quorum, and a cluster forms only
 // with nodes that have one; as two quorums share a node, one of them has the file.
 // The highest version counts, but only of nodes that were in the latest established
-// quorum (Epochs): the update that another node has stored may have been given up since.
+// quorum (epoch.Epochs): the update that another node has stored may have been given up since.
 package rgmanager

@@ -18,7 +18,7 @@ func (m *Manager) nodeLost(id cluster.NodeID, delay time.Duration) {
 		m.note(0, "info", "State change: %s DOWN", m.nodeName(id))
 		for _, s := range m.order {
 			if !unmanaged(s) { // else it may run on without its cmand
-				m.clearOwner(s, id)
+				m.clearOwner(s, id, knownDown)
 			}
 			if j := s.Job; j != nil && j.Node == id && (j.Phase == stopping || j.Phase == cleaning) {
 				m.jobDone(s, Done{Op: j.Op, Node: id}) // there was nothing to stop, else it had not left
@@ -99,7 +99,7 @@ func (m *Manager) abandonNode(id cluster.NodeID) {
 			m.disown(s, id, cluster.Recoverable)
 		}
 		if len(s.MayRun) == 0 { // cut off from us, it may have a quorum of its own and start it
-			s.MayRun = cluster.NodeIDs{id}
+			s.suspect(id)
 		}
 	}
 }
@@ -220,11 +220,11 @@ func (m *Manager) confirmDown(id cluster.NodeID) {
 	m.forgetByHand(id)
 	for _, s := range m.order {
 		m.recoverFailed(s, id)
-		m.clearOwner(s, id)
+		m.clearOwner(s, id, knownDown)
 		m.migrationResolved(s, id)
 	}
 	for name := range m.Orphans {
-		m.ruleOutOrphan(name, id)
+		m.ruleOutOrphan(name, id, knownDown)
 	}
 	m.evaluate()
 	for _, s := range m.order {
@@ -236,8 +236,8 @@ func (m *Manager) confirmDown(id cluster.NodeID) {
 
 // clearOwner marks a service as stopped if a node had it that is known to run it
 // no more; a failed or disabled one stays so.
-func (m *Manager) clearOwner(s *service, id cluster.NodeID) {
-	s.ruleOut(id)
+func (m *Manager) clearOwner(s *service, id cluster.NodeID, why evidence) {
+	m.ruleOut(s, id, why)
 	s.DuplicateOn = s.DuplicateOn.Without(id)
 	if s.Job != nil {
 		s.Job.RunningOn = s.Job.RunningOn.Without(id) // it had answered before

@@ -110,9 +110,9 @@ func (m *Manager) LoadState(st cluster.Status) {
 		m.inferWant(s)
 		switch {
 		case s.Owner != 0:
-			s.MayRun = cluster.NodeIDs{s.Owner}
+			s.suspect(s.Owner)
 		case s.State == cluster.Failed && m.node(s.LastOwner).takesPart():
-			s.MayRun = cluster.NodeIDs{s.LastOwner} // its stop failed there
+			s.suspect(s.LastOwner) // its stop failed there
 		}
 	}
 }

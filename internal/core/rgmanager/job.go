@@ -206,7 +206,7 @@ func (m *Manager) startNow(s *service) {
 	m.transition(s, cluster.Starting)
 	s.Owner, s.Changed = j.Node, m.Now
 	j.Suspect = s.MayRun.Has(j.Node)
-	s.MayRun = cluster.NodeIDs{j.Node}
+	s.suspect(j.Node)
 	j.Phase = starting // in the slot of the search
 	m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Definition: s.Definition, Record: m.startRecord(s.name), Quiet: j.Retry})
 }

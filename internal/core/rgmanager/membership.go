@@ -156,7 +156,7 @@ func (m *Manager) neverOff(id cluster.NodeID) {
 func (m *Manager) mayRunAll(id cluster.NodeID) {
 	for _, s := range m.order {
 		if s.Owner == 0 {
-			s.MayRun = s.MayRun.With(id)
+			s.suspect(id)
 		}
 	}
 }
@@ -212,7 +212,7 @@ func (m *Manager) form(unclean bool) {
 	m.note(0, "notice", "Quorum formed")
 	m.record(cluster.Entry{What: "quorum", Reason: "formed"})
 	m.Queued = nil
-	mayRun := cluster.NodeIDs{}
+	var mayRun cluster.NodeIDs
 	for _, id := range m.nodeIDs() {
 		n := m.node(id)
 		switch {
@@ -233,9 +233,8 @@ func (m *Manager) form(unclean bool) {
 		mayRun = mayRun.With(id)
 	}
 	for _, s := range m.order {
-		departed := m.nodesAmong(s.MayRun, (*node).down) // left in order, with a failed or a frozen one behind
 		m.forgetObserved(s)
-		s.MayRun = union(mayRun, departed)
+		s.suspectAtFormation(mayRun) // a node that left cleanly stays, because of a failed or frozen service
 	}
 	for _, id := range m.nodeIDs() {
 		if m.node(id).State == released { // it has not ended, and may have something left to stop

@@ -27,7 +27,7 @@ func (m *Manager) migrateOn(s *service) {
 	}
 	j.Phase = migrating
 	m.acquire(s)
-	s.MayRun = s.MayRun.With(j.Target)
+	s.suspect(j.Target)
 	m.note(s.Owner, "notice", "Migrating %s to %s", s.name, m.nodeName(j.Target))
 	s.PendingMigration = &pendingMigration{Op: m.opOf(s), From: j.Node, To: j.Target}
 	a := Migrate{Op: j.Op, On: j.Node, Service: s.name, To: j.Target}
@@ -45,13 +45,6 @@ type pendingMigration struct {
 	From, To cluster.NodeID
 }
 
-// ruleOut takes in that a node does not run the service, for now.
-func (s *service) ruleOut(id cluster.NodeID) {
-	if s.PendingMigration == nil || s.PendingMigration.To != id {
-		s.MayRun = s.MayRun.Without(id)
-	}
-}
-
 // migrationResolved ends what a node was sending: it is off, or has nothing under way. The
 // target has to be asked now.
 func (m *Manager) migrationResolved(s *service, from cluster.NodeID) {
@@ -62,7 +55,7 @@ func (m *Manager) migrationResolved(s *service, from cluster.NodeID) {
 	s.PendingMigration = nil
 	switch n := m.node(to); {
 	case n.down():
-		m.clearOwner(s, to)
+		m.clearOwner(s, to, knownDown)
 	case n.answers() && s.Job == nil && s.State == cluster.Disabled && !s.Frozen:
 		m.begin(s, &job{Kind: disable, Origin: to, Why: reason.New(whyDisabledInMigration, m.nodeName(to))})
 	case n.answers() && s.Job != nil && s.Job.Phase == finding:
@@ -95,7 +88,7 @@ func (m *Manager) migrated(s *service, ev Done) {
 	j := s.Job
 	s.PendingMigration = nil
 	if m.node(j.Target).down() { // fenced while it may have been arriving there
-		s.MayRun = s.MayRun.Without(j.Target)
+		m.ruleOut(s, j.Target, knownDown)
 	}
 	if ev.Error == "" {
 		m.arrived(s)
@@ -103,7 +96,7 @@ func (m *Manager) migrated(s *service, ev Done) {
 	}
 	m.note(j.Node, "err", "Migration of %s to %s failed: %s", s.name, m.nodeName(j.Target), ev.Error)
 	if ev.Running && m.node(j.Target).answers() {
-		s.MayRun = s.MayRun.Without(j.Target)
+		m.ruleOut(s, j.Target, migrationEnd)
 		if !ev.Unstarted || !m.tryNextTarget(s) {
 			m.finish(s, cluster.RunsOnOriginal)
 		}
@@ -144,10 +137,11 @@ func (m *Manager) arrived(s *service) {
 	j := s.Job
 	if n := m.node(j.Target); n.down() || n.victim() {
 		m.disown(s, j.Target, cluster.Recoverable)
-		s.Changed, s.MayRun = m.Now, cluster.NodeIDs{j.Target}
+		s.Changed = m.Now
+		s.runsOnlyOn(j.Target)
 		if n.down() {
 			m.transition(s, cluster.Stopped)
-			s.MayRun = nil
+			m.lostWithTarget(s, j.Target)
 		}
 		j.addReason(reason.New(whyNodeDown, m.nodeName(j.Target)))
 		m.finish(s, cluster.TargetDead)

@@ -46,7 +46,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 			m.disown(s, j.Node, cluster.Recoverable)
 			if j.Phase = cleaning; ev.Unstarted { // a stop that gets no answer either would end in failed
 				if !j.Suspect { // else it may still run there
-					s.ruleOut(j.Node)
+					m.ruleOut(s, j.Node, stoppedThere)
 				}
 				m.tryNext(s)
 				return
@@ -68,7 +68,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 			m.stopFailed(s, ev.Error)
 			return
 		}
-		s.ruleOut(j.Node)
+		m.ruleOut(s, j.Node, stoppedThere)
 		if j.Phase == cleaning {
 			m.tryNext(s)
 			return
@@ -175,7 +175,8 @@ func (m *Manager) adopt(s *service, id cluster.NodeID) {
 		s.LastOwner, s.Impairment = s.Owner, impairment{}
 	}
 	m.transition(s, cluster.Started)
-	s.Owner, s.MayRun, s.DefinedOn = id, cluster.NodeIDs{id}, id
+	s.Owner, s.DefinedOn = id, id
+	s.runsOnlyOn(id)
 	s.AwaitsRoom = nil
 	if s.Changed == 0 { // else it counts as never started, and without autostart is not recovered
 		s.Changed = m.Now
@@ -208,7 +209,7 @@ func (m *Manager) resumeJob(s *service, runs bool) {
 		// An administrator may have started it elsewhere meanwhile, with virsh.
 		m.transition(s, cluster.Stopped)
 		s.Owner = 0
-		s.ruleOut(j.Node)
+		m.ruleOut(s, j.Node, probedThere)
 		if s.Restarts > 0 {
 			m.transition(s, cluster.Recovering)
 			s.Restarts = s.Restarts - 1

@@ -27,25 +27,17 @@ func (st *state) setOrphan(name string, o orphan) {
 	}
 }
 
-// ruleOutOrphan records that a node does not run an orphan.
-func (m *Manager) ruleOutOrphan(name string, id cluster.NodeID) {
-	o := m.Orphans[name]
-	o.MayRun = o.MayRun.Without(id)
-	m.setOrphan(name, o)
-}
-
 // probedOrphans takes in which unconfigured services a node runs.
 func (m *Manager) probedOrphans(ev Probed) {
 	askedLibvirt := !ev.VMsUnknown && slices.ContainsFunc(m.order, func(s *service) bool { return s.conf.VM != nil })
 	for name := range m.Orphans {
 		if _, runs := slices.BinarySearch(ev.Running, name); !runs && (askedLibvirt || !strings.HasPrefix(name, "vm:")) {
-			m.ruleOutOrphan(name, ev.Node)
+			m.ruleOutOrphan(name, ev.Node, probedThere)
 		}
 	}
 	for _, name := range ev.Running {
-		if o := m.Orphans[name]; m.Services[name] == nil && !o.MayRun.Has(ev.Node) {
-			o.MayRun = o.MayRun.With(ev.Node)
-			m.setOrphan(name, o)
+		if m.Services[name] == nil && !m.Orphans[name].MayRun.Has(ev.Node) {
+			m.suspectOrphan(name, ev.Node)
 			m.note(ev.Node, "warning", "%s is not in cluster.conf but is running on this node", name)
 		}
 	}

@@ -118,10 +118,10 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 			m.begin(s, &job{Kind: disable, Origin: id, Why: reason.New(whyDisabledButRunning, m.nodeName(id))})
 			return
 		}
-		s.MayRun = s.MayRun.With(id)
+		s.suspect(id)
 		m.runsByHand(s, id)
 	case runs:
-		s.MayRun = s.MayRun.With(id)
+		s.suspect(id)
 		adoptable := s.Job == nil && s.State != cluster.Failed && !s.startedManually()
 		if adoptable && s.Owner != id && len(s.MayRun) == 1 {
 			m.note(id, "notice", "Migration: %s is running on %d", s.name, id)
@@ -138,7 +138,7 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 			}
 		})
 	default: // also what was being started or stopped when its cmand died
-		m.clearOwner(s, id)
+		m.clearOwner(s, id, probedThere)
 	}
 }
 

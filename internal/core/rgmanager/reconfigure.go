@@ -46,7 +46,7 @@ func (m *Manager) reconfigure(text string) {
 		if m.Services[name] == nil {
 			m.note(0, "notice", "%s was added to the config, but I am not initializing it.", name)
 			m.Services[name] = newService()
-			m.Services[name].MayRun = union(unknown, m.Orphans[name].MayRun)
+			m.Services[name].suspect(union(unknown, m.Orphans[name].MayRun)...)
 			delete(m.Orphans, name)
 		}
 	}
@@ -85,7 +85,7 @@ func (m *Manager) reconfigure(text string) {
 func (m *Manager) dropNode(id cluster.NodeID) {
 	m.forgetByHand(id)
 	for name := range m.Orphans { // an administrator's own: nothing could ask or fence the node
-		m.ruleOutOrphan(name, id)
+		m.ruleOutOrphan(name, id, knownDown)
 	}
 	if gone := m.node(id); gone.cutOff() || gone.maybeCutOff() {
 		if m.RemovedCutOff == nil {
@@ -108,7 +108,7 @@ func (m *Manager) lose(s *service) {
 	m.note(s.Owner, "notice", "%s removed from the config, but I am not stopping it.", s.name)
 	m.record(cluster.Entry{Service: s.name, What: "remove", From: s.Owner, To: s.Owner, Reason: "the service is frozen and was left running"})
 	m.drop(s)
-	m.setOrphan(s.name, orphan{MayRun: s.MayRun, Frozen: true, Resources: s.conf.Resources})
+	m.makeOrphan(s, orphan{Frozen: true, Resources: s.conf.Resources})
 }
 
 // drop removes the record of a service that is no longer managed. It continues to run
@@ -117,7 +117,7 @@ func (m *Manager) drop(s *service) {
 	m.abandon(s, cluster.NoService)
 	m.cancelTimers(s)
 	delete(m.Services, s.name)
-	m.setOrphan(s.name, orphan{MayRun: s.MayRun})
+	m.makeOrphan(s, orphan{})
 }
 
 // list changes the services of the configuration in force. The one before is not changed: others

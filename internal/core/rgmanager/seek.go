@@ -54,7 +54,7 @@ func (m *Manager) answerLost(s *service, id cluster.NodeID) {
 	}
 	if j != nil && j.Awaiting.Has(id) {
 		if !m.node(id).down() {
-			s.MayRun = s.MayRun.With(id)
+			s.suspect(id)
 		}
 		j.Awaiting, j.Unknown = j.Awaiting.Without(id), j.Unknown.With(id)
 		if len(j.Awaiting) == 0 {
@@ -140,7 +140,7 @@ func (m *Manager) suspectLastOwner(s *service) {
 	for _, id := range j.Unknown {
 		ranThere := id == j.From || id == s.LastOwner && !j.Tried.Has(id) // a failed start also sets LastOwner
 		if ranThere && m.node(id).answers() {
-			s.MayRun = s.MayRun.With(id)
+			s.suspect(id)
 		}
 	}
 }
@@ -212,12 +212,13 @@ func (m *Manager) found(ev Found) {
 		case seen.Error != "":
 			j.Unknown = j.Unknown.With(ev.Node)
 		case seen.Running:
-			j.RunningOn, s.MayRun = j.RunningOn.With(ev.Node), s.MayRun.With(ev.Node)
+			j.RunningOn = j.RunningOn.With(ev.Node)
+			s.suspect(ev.Node)
 		default:
 			if s.unlocated(ev.Node) {
 				m.considerRivals(s)
 			}
-			s.ruleOut(ev.Node)
+			m.ruleOut(s, ev.Node, probedThere)
 		}
 		if len(j.Awaiting) == 0 {
 			m.located(s)

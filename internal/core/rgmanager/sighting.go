@@ -39,7 +39,7 @@ func (m *Manager) sighted(ev Sighted) {
 		if s.State == cluster.Disabled && !s.MayRun.Has(ev.Node) {
 			m.setUnmanagedOn(s, ev.Node)
 		}
-		s.MayRun = s.MayRun.With(ev.Node)
+		s.suspect(ev.Node)
 	}
 	m.begin(s, &job{Kind: look, Origin: ev.Node, Why: reason.New(whySeenOn, m.nodeName(ev.Node))})
 }

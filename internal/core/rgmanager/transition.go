@@ -60,7 +60,7 @@ func (m *Manager) reinitialize(s *service) {
 // forgetObserved drops what a quorum knew about a service, except where it may be running.
 func (m *Manager) forgetObserved(s *service) {
 	m.transition(s, cluster.Uninitialized)
-	s.observed = observed{State: s.State, MayRun: s.MayRun, PendingMigration: s.PendingMigration}
+	s.forgetExceptLocation()
 	m.cancelTimers(s)
 	s.activity = activity{}
 }

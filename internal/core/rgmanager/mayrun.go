@@ -1,0 +1,85 @@
+package rgmanager
+
+import (
+	"fmt"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// The central safety rule: a service starts on a node only when no other node is in its MayRun.
+// Only this file assigns that set, and a test enforces this. Adding a node is always safe.
+// Removing one needs evidence.
+
+// evidence is why a node is known not to run a service.
+type evidence string
+
+const (
+	stoppedThere evidence = "stopped"  // the node has stopped the service, or has not begun to start it
+	probedThere  evidence = "probed"   // the node has searched for the service and not found it
+	migrationEnd evidence = "migrated" // the source of a migration has reported where the VM stayed
+	knownDown    evidence = "down"     // the node was fenced, or has left cleanly
+)
+
+// suspect records that nodes may run the service.
+func (s *service) suspect(ids ...cluster.NodeID) { s.MayRun = union(s.MayRun, ids) }
+
+// suspectAtFormation records that every node that is not known to be down may run the service.
+// The set is empty rather than nil afterwards, because replicas compare its encoding.
+func (s *service) suspectAtFormation(notDown cluster.NodeIDs) {
+	s.MayRun = union(append(cluster.NodeIDs{}, notDown...), s.MayRun)
+}
+
+// ruleOut records that a node does not run a service. The target of a pending migration stays,
+// because the VM can still arrive there.
+func (m *Manager) ruleOut(s *service, id cluster.NodeID, why evidence) {
+	m.checkEvidence(s.name, id, why)
+	if s.PendingMigration == nil || s.PendingMigration.To != id {
+		s.MayRun = s.MayRun.Without(id)
+	}
+}
+
+// checkEvidence reports to the tests, through Manager.Lifecycle, when a node is ruled out that is
+// neither down nor a member. Nothing can be known about such a node.
+func (m *Manager) checkEvidence(name string, id cluster.NodeID, why evidence) {
+	n := m.node(id)
+	canReport := why != knownDown && n.takesPart()
+	if !n.down() && !canReport && m.unlisted == nil {
+		m.unlisted = fmt.Errorf("%s: node %d is ruled out as %s, but it is %s", name, id, why, n.State)
+	}
+}
+
+// runsOnlyOn records that a service runs on one node. The evidence against the other nodes is a
+// search that has ruled them out, or a migration that has completed.
+func (s *service) runsOnlyOn(id cluster.NodeID) { s.MayRun = cluster.NodeIDs{id} }
+
+// lostWithTarget records that a migration has completed and that its target is down.
+func (m *Manager) lostWithTarget(s *service, target cluster.NodeID) {
+	m.checkEvidence(s.name, target, knownDown)
+	s.MayRun = nil
+}
+
+// forgetExceptLocation drops all observations except the state and where the service may run.
+func (s *service) forgetExceptLocation() {
+	s.observed = observed{State: s.State, MayRun: s.MayRun, PendingMigration: s.PendingMigration}
+}
+
+// makeOrphan records a service that is no longer managed as the orphan o, with the nodes that may run it.
+func (m *Manager) makeOrphan(s *service, o orphan) {
+	o.MayRun = s.MayRun
+	m.setOrphan(s.name, o)
+}
+
+// suspectOrphan records that a node runs a service that cluster.conf does not list.
+func (m *Manager) suspectOrphan(name string, id cluster.NodeID) {
+	o := m.Orphans[name]
+	o.MayRun = o.MayRun.With(id)
+	m.setOrphan(name, o)
+}
+
+// ruleOutOrphan records that a node does not run an orphan.
+func (m *Manager) ruleOutOrphan(name string, id cluster.NodeID, why evidence) {
+	m.checkEvidence(name, id, why)
+	o := m.Orphans[name]
+	o.MayRun = o.MayRun.Without(id)
+	m.setOrphan(name, o)
+}
