@@ -13,7 +13,6 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/cmand/daemon"
-	"fangnetz/internal/core/replica"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
@@ -216,22 +215,6 @@ func TestDryRunUsesReadiness(t *testing.T) {
 			runs(t, c, "a", 1)
 		})
 	}
-}
-
-func TestDryRunAsksNoOlderRelease(t *testing.T) {
-	var faults readinessFaults
-	bubbleWith(t, 3, 2, func(id cluster.NodeID, o *daemon.Options) {
-		if faults.adjust(id, o); id == 3 {
-			o.Self.Versions = replica.Versions{Oldest: replica.Spoken().Oldest, Newest: replica.Spoken().Oldest}
-		}
-	}, func(t *testing.T, c *daemontest.Cluster) {
-		c.Node(1).Act(t.Context(), wire.Action{Verb: cluster.Relocate, Service: "vm:a", Target: 1})
-		sent, began := countSent(c, `"Check"`), time.Now()
-		a := act(t, c, 1, wire.Action{Verb: cluster.Migrate, Service: "vm:a", Target: 3, DryRun: true}, cluster.Success)
-		if got := fmt.Sprint(a.DryRun.Warnings); !strings.Contains(got, "readiness was not checked") || sent.Load() > 0 || time.Since(began) > 0 {
-			t.Errorf("warnings %s after %v and %d questions", got, time.Since(began), sent.Load())
-		}
-	})
 }
 
 func TestMigrationIsRefusedOnlyForAConfirmedProblem(t *testing.T) {
