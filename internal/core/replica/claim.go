@@ -6,24 +6,23 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Claim is what a member brings to a view change. The greatest of all claims
-// makes its holder the coordinator, whose state and cluster.conf become those of
-// all members: nothing that was acknowledged is lost, because a quorum
-// always has a member of the latest one.
+// Claim describes how recent a member's state is. In a view change, the member with the greatest claim
+// becomes the coordinator, and all members adopt its state and cluster.conf. No acknowledged change is lost,
+// because every quorum contains a member of the latest quorum.
 type Claim struct {
-	Live     bool           // of a running cluster: it has been in the quorum up to this view
-	Epoch    uint64         // of the latest quorum that was established
-	Version  int            // config_version in force there, or of its cluster.conf
-	InForce  bool           // that was in force in that quorum, and is no edit
-	Promised uint64         // of the latest quorum that it was in
-	CutOff   bool           // from its storage, as far as it knows
-	Stateful bool           // it has more to tell than its cluster.conf
-	Applied  uint64         // events that its manager has seen
-	Node     cluster.NodeID // of equals the lowest
+	Live     bool           // the member is in a running cluster, and had quorum until this view
+	Epoch    uint64         // epoch of its latest established quorum
+	Version  int            // config_version that was active in that quorum, or that of its cluster.conf
+	InForce  bool           // Version was active in that quorum, and is not a local edit
+	Promised uint64         // epoch of the latest quorum that it joined, established or not
+	CutOff   bool           // the member knows that it is fabric-fenced
+	Stateful bool           // the member has replicated state, not only a cluster.conf
+	Applied  uint64         // number of events that its manager has applied
+	Node     cluster.NodeID // breaks ties: the lowest ID wins
 }
 
-// Compare is negative when c is less than d, positive when it is greater, in the
-// order of the fields.
+// Compare returns a negative number if c is less than d, and a positive one if it is greater. It compares
+// the fields in the order of their declaration.
 func (c Claim) Compare(d Claim) int {
 	return cmp.Or(
 		compareBool(c.Live, d.Live),

@@ -8,28 +8,28 @@ import (
 )
 
 const (
-	// HeartbeatInterval is how often a member says that it lives (Message.Beat).
+	// HeartbeatInterval is how often each member multicasts a heartbeat (Message.Beat).
 	HeartbeatInterval = timing.Heartbeat
-	// heartbeatTimeout is how long a member may say nothing before it is evicted. It
-	// counts as dead then, and has rgmanager.GraceTime to come back.
+	// heartbeatTimeout is how long a member may send nothing before it is evicted. Its cmand then counts as
+	// dead, and has rgmanager.GraceTime to rejoin.
 	heartbeatTimeout = 15 * time.Second
 )
 
-// Silent is a member that is to be evicted: no heartbeat has come for so long.
+// Silent is a member that must be evicted, because it has sent no heartbeat for the duration For.
 type Silent struct {
 	Node        cluster.NodeID
 	For         time.Duration
 	incarnation uint64
 }
 
-// Evict is the message that evicts it.
+// Evict returns the message that evicts the member.
 func (s Silent) Evict() Message {
 	return Message{Evict: &evict{Node: s.Node, Incarnation: s.incarnation}}
 }
 
-// Silent returns the members that this one is to evict. It is to be called each
-// HeartbeatInterval. Of the members that are heard the lowest evicts. One that does
-// not hear itself cannot judge the others.
+// Silent returns the members that this node must evict. Call it once per HeartbeatInterval. Only the
+// responsive member with the lowest ID evicts. A node that does not receive its own messages evicts nobody,
+// because the fault may be its own.
 func (r *Replica) Silent(now time.Time) []Silent {
 	if !r.InStep() || now.Sub(r.heard[r.local]) > 2*HeartbeatInterval {
 		r.alone = now
@@ -41,12 +41,12 @@ func (r *Replica) Silent(now time.Time) []Silent {
 		incarnation := r.manager.Member(id).Incarnation
 		last := r.heard[id]
 		if last.Before(r.alone) {
-			last = r.alone // no member is silent for longer than this one listens
+			last = r.alone // count only the time in which this node could receive
 		}
 		switch quiet := now.Sub(last); {
 		case incarnation == 0:
 		case quiet <= heartbeatTimeout:
-			judge = judge && (id >= r.local || r.recovering[id] != "") // such a one cannot judge
+			judge = judge && (id >= r.local || r.recovering[id] != "") // a recovering member cannot evict
 		case judge:
 			silent = append(silent, Silent{id, quiet, incarnation})
 		}
@@ -54,5 +54,5 @@ func (r *Replica) Silent(now time.Time) []Silent {
 	return silent
 }
 
-// LastHeard is when a message of a node was last delivered; zero: never.
+// LastHeard returns when the latest message from a node was delivered, or the zero time if none was.
 func (r *Replica) LastHeard(node cluster.NodeID) time.Time { return r.heard[node] }

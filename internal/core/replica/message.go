@@ -11,48 +11,48 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Message is what replicas send each other.
+// Message is the JSON message that replicas multicast.
 type Message struct {
 	Hello    *hello          `json:",omitempty"`
-	Event    json.RawMessage `json:",omitempty"` // rgmanager.EncodeEvent
-	Since    int             `json:",omitempty"` // protocol version that Event came with; 0: all know it
+	Event    json.RawMessage `json:",omitempty"` // encoded by rgmanager.EncodeEvent
+	Since    int             `json:",omitempty"` // protocol version that introduced Event; 0 if all support it
 	Snapshot *snapshot       `json:",omitempty"`
 	Proceed  *proceed        `json:",omitempty"`
 	Audit    *audit          `json:",omitempty"`
 	Resync   *resync         `json:",omitempty"`
-	Progress json.RawMessage `json:",omitempty"` // of an operation, between the daemons: the manager does not see it
-	Aside    json.RawMessage `json:",omitempty"` // likewise, in any status
+	Progress json.RawMessage `json:",omitempty"` // progress of an operation, for the daemons; the manager does not see it
+	Aside    json.RawMessage `json:",omitempty"` // other data for the daemons; also passed on during a view change
 	Evict    *evict          `json:"Expel,omitempty"`
-	Echo     string          `json:",omitempty"` // a request of the sender's that it makes when this is back
-	Beat     rgmanager.Time  `json:",omitempty"` // the sender's clock says this; alone: it lives
+	Echo     string          `json:",omitempty"` // ID of a request that the sender submits once it receives this message
+	Beat     rgmanager.Time  `json:",omitempty"` // the sender's clock; a message with only this field is a heartbeat
 
-	event rgmanager.Event // what Event says; err: why it says nothing
+	event rgmanager.Event // the decoded Event; nil if err is set
 	err   error
 }
 
-// Decoded is what Event says; an error: why it cannot be read. Both are nil when
-// there is none.
+// Decoded returns the decoded Event, or the error from decoding it. Both are nil if the message has no
+// event.
 func (m *Message) Decoded() (rgmanager.Event, error) { return m.event, m.err }
 
-// Codec reads messages and configurations. One that several replicas share
-// reads each once, a message for as long as its bytes are the same in memory;
-// one replica's own remembers the latest configurations; nil reads all again.
+// Codec decodes messages and parses configurations, and caches the results. A nil Codec is valid and caches
+// nothing.
 type Codec struct {
-	known map[*byte]*Message // nil: none
+	known map[*byte]*Message // decoded messages, by the address of their first byte; nil disables this cache
 	confs map[string]*conf.Config
-	limit int // of confs; 0: none
+	limit int // maximum size of confs; 0 means unlimited
 }
 
-// NewCodec returns a Codec that remembers.
+// NewCodec returns a Codec that several replicas can share, so that each configuration and each message is
+// read only once. A message is recognized by the address of its bytes.
 func NewCodec() *Codec {
 	return &Codec{known: map[*byte]*Message{}, confs: map[string]*conf.Config{}}
 }
 
-// NewSmallCodec returns the Codec of a single replica: the configuration in force,
-// and those that are on their way.
+// NewSmallCodec returns a Codec for a single replica. It caches only a few configurations: enough for the
+// active one and for updates in progress.
 func NewSmallCodec() *Codec { return &Codec{confs: map[string]*conf.Config{}, limit: 4} }
 
-// Conf reads a configuration, which the caller may not change; nil: it cannot be read.
+// Conf parses a configuration, and returns nil if that fails. The caller must not modify the result.
 func (c *Codec) Conf(text string) *conf.Config {
 	if c != nil && c.confs[text] != nil {
 		return c.confs[text]
@@ -71,7 +71,7 @@ func (c *Codec) Conf(text string) *conf.Config {
 	return read
 }
 
-// Version is the config_version of a text; 0 when it has none.
+// Version returns the config_version of a cluster.conf, or 0 if it has none.
 func (c *Codec) Version(text string) int {
 	if read := c.Conf(text); read != nil {
 		return read.Version
@@ -79,8 +79,7 @@ func (c *Codec) Version(text string) int {
 	return 0
 }
 
-// Decode reads a message. One whose event cannot be read is no error: see
-// Message.Decoded.
+// Decode decodes a message. An undecodable event is not an error here; Message.Decoded reports it.
 func (c *Codec) Decode(data []byte) (*Message, error) {
 	if c != nil && len(data) > 0 && c.known[&data[0]] != nil {
 		return c.known[&data[0]], nil
@@ -100,26 +99,26 @@ func (c *Codec) Decode(data []byte) (*Message, error) {
 	return m, nil
 }
 
-// hello says what a member brings to a view change.
+// hello is the message in which a member describes its state during a view change.
 type hello struct {
-	Key  string // of the view change
+	Key  string // identifies the view change
 	Boot string // Self.Boot
 	rgmanager.Member
-	LastOp  uint64 // the greatest rgmanager.Op.N that this node has heard of
-	Oldest  int    `json:"State"`      // protocol version that the sender speaks, to
-	Newest  int    `json:",omitempty"` // 0: Oldest, from a release that speaks one
-	Votes   int    `json:",omitempty"` // of the sender
-	Blank   bool   // no manager that is up to date, or one that has nothing to tell
-	Config  string // blank: its cluster.conf
-	Version int    // config_version in force, or of Config
+	LastOp  uint64 // the greatest rgmanager.Op.N that the sender has seen
+	Oldest  int    `json:"State"`      // oldest protocol version that the sender supports
+	Newest  int    `json:",omitempty"` // newest such version; 0 from a release that supports only Oldest
+	Votes   int    `json:",omitempty"` // the sender's votes
+	Blank   bool   // the sender's manager is missing, outdated or has not formed a cluster
+	Config  string // the sender's cluster.conf; set only if Blank
+	Version int    // the active config_version, or that of Config
 	epoch.Epochs
-	Expected int    // votes, by cman_tool expected; 0: as cluster.conf says
+	Expected int    // expected votes set by cman_tool expected; 0 means as in cluster.conf
 	Chain    []byte // Replica.digest
-	Applied  uint64 // events that its manager has seen
-	Quorate  bool   // up to this view
-	Unclean  bool   `json:"Wary"`       // its host went down without cmand having left
-	CutOff   bool   `json:",omitempty"` // from its storage, as far as it knows
-	InForce  bool   `json:",omitempty"` // Version was in force in the latest quorum with this node
+	Applied  uint64 // number of events that the sender's manager has applied
+	Quorate  bool   // the sender had quorum until this view
+	Unclean  bool   `json:"Wary"`       // its host went down before cmand had left the cluster
+	CutOff   bool   `json:",omitempty"` // the sender knows that it is fabric-fenced
+	InForce  bool   `json:",omitempty"` // Version was active in the sender's latest quorum
 
 	Intent rgmanager.Intent `json:",omitzero"`  // Self.Intent; omitted by members of a running cluster
 	Warm   bool             `json:",omitempty"` // Self.Warm
@@ -127,50 +126,50 @@ type hello struct {
 
 func (h hello) versions() Versions { return Versions{h.Oldest, max(h.Oldest, h.Newest)} }
 
-// claim is what the sender's claim comes to.
+// claim returns the Claim of the sender, whose node ID is id.
 func (h hello) claim(id cluster.NodeID) Claim {
 	return Claim{Live: !h.Blank && h.Quorate, Epoch: h.Epoch, Version: h.Version, InForce: h.InForce, Promised: h.Promised, CutOff: h.CutOff, Stateful: !h.Blank, Applied: h.Applied, Node: id}
 }
 
-// restarted is the sender as the manager is told of it: in a new incarnation, so
-// that what it was doing does not count.
+// restarted returns the sender without an incarnation. The manager then gives it a new one, and ignores the
+// operations that it had begun.
 func (h hello) restarted(id cluster.NodeID) rgmanager.Member {
 	h.Node, h.Incarnation = id, 0
 	return h.Member
 }
 
-// snapshot is a manager for the members that are recovering.
+// snapshot is the message that carries the manager's state to recovering members.
 type snapshot struct {
-	Key      string                    // of the view change or resync that it answers
+	Key      string                    // identifies the view change or resync that it answers
 	State    []byte                    // rgmanager.Manager.Snapshot
 	Awaiting map[cluster.NodeID]string // Replica.recovering
-	Behind   cluster.NodeIDs           // its keys, for the release before and from it
+	Behind   cluster.NodeIDs           // the keys of Awaiting, exchanged with releases that lack that field
 	Chain    []byte
 	Applied  uint64
 }
 
-// proceed ends a view change without the members that did not say hello in time.
+// proceed ends a view change without the members that did not send a hello in time.
 type proceed struct{ Key string }
 
-// audit carries the sender's hash as of the audit before, and how many events
-// its manager had seen then.
+// audit carries the hash of the sender's state at the previous audit, and the number of events that its
+// manager had applied then.
 type audit struct {
 	Hash    string
 	Applied uint64
 }
 
-// resync asks for a snapshot, from a replica that found itself different.
+// resync requests a snapshot. A replica sends it when an audit shows that its state differs.
 type resync struct{ Key string }
 
-// evict puts a member out that has been silent for too long, though its
-// process is there: from now on its cmand counts as dead.
+// evict removes a member whose cmand still runs but has stopped sending heartbeats. From this message on,
+// that cmand counts as dead.
 type evict struct {
 	Node        cluster.NodeID
-	Incarnation uint64 // that was silent
+	Incarnation uint64 // the incarnation that stopped sending
 }
 
-// plain reads a message that is nothing but an Event, without reading that twice. It
-// returns false for any other message.
+// plain is a fast path for a message that contains only an Event, which it decodes in one pass. It returns
+// false for any other message.
 func (m *Message) plain(data []byte) bool {
 	text, ok := bytes.CutPrefix(data, []byte(`{"Event":`))
 	text, end := bytes.CutSuffix(text, []byte("}"))
@@ -179,14 +178,14 @@ func (m *Message) plain(data []byte) bool {
 	}
 	ev, err := rgmanager.DecodeEvent(text)
 	if err != nil {
-		return false // the slow way says what is wrong
+		return false // the general decoder reports the error
 	}
 	m.Event, m.event = text, ev
 	return true
 }
 
-// beat reads a message that is nothing but a Beat, as most are, without the
-// cost of reading any JSON.
+// beat is a fast path for a message that contains only a Beat, as most do. It avoids the cost of the JSON
+// decoder, and returns false for any other message.
 func (m *Message) beat(data []byte) bool {
 	text, ok := bytes.CutPrefix(data, []byte(`{"Beat":`))
 	text, end := bytes.CutSuffix(text, []byte("}"))

@@ -1,7 +1,7 @@
-// Package replica keeps one node's copy of the rgmanager.Manager in step with those of
-// all other nodes, over an ordered channel that also tells of the membership. It is as
-// pure as the manager: deliveries and the time go in, messages and actions come out.
-// What the manager decides, and how that is carried out, does not matter here.
+// Package replica keeps one node's copy of the rgmanager.Manager identical to the copies on all other nodes.
+// It relies on a channel that delivers messages and membership changes to all nodes in the same order. Like
+// the manager it is pure: it takes deliveries and the time, and returns messages and actions. It neither
+// interprets the manager's decisions nor carries them out.
 package replica
 
 import (
@@ -20,134 +20,131 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Replica keeps this node's rgmanager.Manager in step with all others'. It is not
-// safe for concurrent use.
+// Replica keeps this node's rgmanager.Manager identical to those of the other members. It is not safe for
+// concurrent use.
 //
-// After a view with a newcomer nothing is decided before every member has said
-// what it has (hello): its Claim, and a digest of all that was delivered to it.
-// Two managers with the same digest are the same. The member with the greatest
-// claim is the coordinator; a member with another digest than the coordinator's
-// gives up its own manager and waits for the coordinator's snapshot.
+// When a member joins, a view change begins, and no event is applied until it ends. Each member sends a
+// hello with its Claim and a digest of everything that was delivered to it. Two managers with the same
+// digest have the same state. The member with the greatest claim becomes the coordinator. A member whose
+// digest differs from the coordinator's discards its manager and waits for the coordinator's snapshot.
 type Replica struct {
 	local  cluster.NodeID
 	self   Self
-	config string       // cluster.conf in force, or that this node came with
-	epochs epoch.Epochs // that are on this node's disk, or about to be
+	config string       // the active cluster.conf, or the one that this node started with
+	epochs epoch.Epochs // the epochs that are on this node's disk, or are being written
 
 	status  Status
 	view    cluster.View
-	manager *rgmanager.Manager          // nil: none yet; up to date while the status is Normal
-	spoken  map[cluster.NodeID]Versions // by members, of those that took part in the latest view change
-	latest  uint64                      // the greatest number of a quorum that one of them was told
-	applied uint64                      // events that the manager has seen
-	digest  [sha256.Size]byte           // over everything delivered, in order
+	manager *rgmanager.Manager          // nil until there is one; up to date only in status Normal
+	spoken  map[cluster.NodeID]Versions // protocol versions of each member that passed the latest view change
+	latest  uint64                      // the greatest epoch that any of those members had promised or established
+	applied uint64                      // number of events that the manager has applied
+	digest  [sha256.Size]byte           // hash of all deliveries, in order
 
-	change  *viewChange // of the status ViewChange; else nil
-	awaited string      // Recovering: key of the snapshot that is awaited; empty before the first view
-	reading bool        // Recovering: the snapshot is here, and being read
+	change  *viewChange // nil unless the status is ViewChange
+	awaited string      // while Recovering, the key of the awaited snapshot; empty before the first view
+	reading bool        // while Recovering, the snapshot has arrived and is being decoded
 
-	// backlog is what was delivered and the manager could not take, in order. It is
-	// empty while the status is Normal.
+	// backlog holds, in order, the deliveries that the manager could not apply yet. It is empty in status
+	// Normal.
 	//
-	// ViewChange: events. They are in the digest already, and are taken at the end of
-	// the view change if their sender is still a member in step: else it is gone, or
-	// has forgotten them.
+	// In status ViewChange it holds events, which the digest already includes. At the end of the view
+	// change, an event is applied only if its sender is still a member with current state. Any other sender
+	// has left, or has discarded the state that the event belongs to.
 	//
-	// Recovering: all messages since the snapshot was begun, and what follows it while
-	// it is being read, views too. They are delivered again when it has been read: from
-	// the snapshot on the others count this member as up to date.
+	// In status Recovering it holds all messages since the point at which the snapshot was taken. While the
+	// snapshot is being decoded it also holds views. All are replayed afterwards, because the other members
+	// treat this one as up to date from the delivery of the snapshot on.
 	backlog []cluster.Delivery
 
-	recovering map[cluster.NodeID]string // members that await a snapshot, and its key; the same on all that are in step
-	making     []string                  // keys of the snapshots that this node makes for members of this view
-	audited    audit                     // the manager at the latest audit
+	recovering map[cluster.NodeID]string // key of the snapshot that each member awaits; equal on all current replicas
+	making     []string                  // keys of the snapshots that this node is encoding for members of this view
+	audited    audit                     // the manager's hash and event count at the latest audit
 
-	heard map[cluster.NodeID]time.Time // when a member was last heard
-	alone time.Time                    // until then heartbeats may have been missed
+	heard map[cluster.NodeID]time.Time // when the latest message of each member was delivered
+	alone time.Time                    // until this time, this node may have missed heartbeats
 
 	codec *Codec
 	out   Output
 }
 
-// Self is what a replica tells the others of its node.
+// Self is the information about this node that its replica sends to the other members.
 type Self struct {
 	rgmanager.Member
 	Boot     string           // differs each time cmand starts
-	Intent   rgmanager.Intent // the latest that this node has stored
-	Warm     bool             // it was stored since the host booted
-	Unclean  bool             // this host went down without cmand having left
-	Epochs   epoch.Epochs     // that were remembered
-	Expected int              // votes, by cman_tool expected, since the host was booted; 0: as cluster.conf says
-	InForce  bool             // its cluster.conf was in force in that quorum
-	Versions                  // of another release, for tests; zero: Spoken
+	Intent   rgmanager.Intent // the latest intent that this node has stored
+	Warm     bool             // Intent was stored since the host booted
+	Unclean  bool             // this host went down before cmand had left the cluster
+	Epochs   epoch.Epochs     // the epochs read from disk
+	Expected int              // votes set by cman_tool expected since the host booted; 0 means as in cluster.conf
+	InForce  bool             // this node's cluster.conf was active in its latest quorum
+	Versions                  // lets tests imitate another release; zero means Spoken()
 }
 
 func (s Self) versions() Versions { return cmp.Or(s.Versions, Spoken()) }
 
-// Output is what a delivery leads to, to be carried out in the order of the fields.
+// Output is the result of a call. The caller must act on the fields in the order of their declaration.
 type Output struct {
-	Warn     []string           // for the log
-	Fatal    error              // this node cannot take part; the rest does not count
-	Reset    bool               // the manager was given up: what it has begun does not count
-	Config   string             // cluster.conf, to be made durable before what follows; empty: it stays
-	Epochs   epoch.Epochs       // when a quorum has formed or was established, likewise; zero: they stay
-	InForce  bool               // there is another configuration in force
-	Send     []Message          // to be multicast
-	Encoded  []byte             // likewise; nil: nothing
-	Jobs     []Job              // to be begun; Finished takes their results
-	Events   []rgmanager.Event  // that the manager has seen, for the log
-	Actions  []rgmanager.Action // to be carried out, those of other nodes included
-	Refused  []rgmanager.Event  // of this node, ErrNotYet: a member of an earlier release has joined since they were sent
-	Loaded   bool               // there is a new manager, which has seen events that this node has not
-	Progress json.RawMessage    // Message.Progress of a member
-	Asides   []Aside            // for the daemon: no manager hears them
+	Warn     []string           // warnings for the log
+	Fatal    error              // this node cannot remain a member; ignore the fields below
+	Reset    bool               // the manager was discarded; abandon the operations that it began
+	Config   string             // if not empty, a cluster.conf to store durably before acting on the fields below
+	Epochs   epoch.Epochs       // if not zero, epochs to store likewise: a quorum has formed or is established
+	InForce  bool               // a different configuration has become active
+	Send     []Message          // messages to multicast
+	Encoded  []byte             // if not nil, an encoded snapshot to multicast
+	Jobs     []Job              // jobs to run; pass their results to Finished
+	Events   []rgmanager.Event  // events that the manager has applied, for the log
+	Actions  []rgmanager.Action // actions to carry out, including those for other nodes
+	Refused  []rgmanager.Event  // this node's events that were dropped because an older release has joined (ErrNotYet)
+	Loaded   bool               // the manager is new, and may reflect events that this node never applied
+	Progress json.RawMessage    // a member's Message.Progress
+	Asides   []Aside            // messages for the daemon, which no manager sees
 }
 
-// Aside is a Message.Aside as it was delivered.
+// Aside is a delivered Message.Aside with its sender.
 type Aside struct {
 	From cluster.NodeID
 	Data json.RawMessage
 }
 
-// New returns the replica of a node that starts from the text of cluster.conf.
-// Codec may be nil.
+// New returns the replica of a node. config is the text of its cluster.conf, and codec may be nil.
 func New(self Self, config string, codec *Codec) *Replica {
 	return &Replica{local: self.Node, self: self, config: config, epochs: self.Epochs, codec: codec, heard: map[cluster.NodeID]time.Time{}}
 }
 
-// Manager is nil before there is one. The caller may only ask it.
+// Manager returns the manager, or nil if there is none yet. The caller must not modify it.
 func (r *Replica) Manager() *rgmanager.Manager { return r.manager }
 
-// Config is the text of cluster.conf that is in force; before there is a
-// manager, that this node came with.
+// Config returns the text of the active cluster.conf. Before there is a manager, it returns the text that
+// this node started with.
 func (r *Replica) Config() string { return r.config }
 
-// Activate notes that the manager has put another configuration in force.
+// Activate records that the manager has activated another configuration.
 func (r *Replica) Activate(config string) { r.config = config }
 
-// View is the latest membership of the channel.
+// View returns the latest membership that the channel has delivered.
 func (r *Replica) View() cluster.View { return r.view }
 
-// Members are the nodes of the view that take part: not those that were left out
-// of the view change, or evicted.
+// Members returns the members of the view, except those that were left out of the view change or evicted.
 func (r *Replica) Members() cluster.NodeIDs {
 	return slices.DeleteFunc(slices.Clone(r.view.Members), func(id cluster.NodeID) bool { return r.manager == nil || r.manager.Member(id).Incarnation == 0 })
 }
 
-// Applied counts the events that the manager has seen.
+// Applied returns the number of events that the manager has applied.
 func (r *Replica) Applied() uint64 { return r.applied }
 
-// SetUnfenced notes for later views that this node is unfenced.
+// SetUnfenced records that this node is unfenced, for its hello in later view changes.
 func (r *Replica) SetUnfenced() { r.self.Unfenced = true }
 
 // SetIntent records the intent that this node offers when a quorum forms.
 func (r *Replica) SetIntent(i rgmanager.Intent) { r.self.Intent, r.self.Warm = i, true }
 
-// SetExpected notes for later views how many votes an administrator expects; 0:
-// as cluster.conf says.
+// SetExpected records the expected votes that an administrator has set, for this node's hello in later view
+// changes. 0 means as in cluster.conf.
 func (r *Replica) SetExpected(votes int) { r.self.Expected = votes }
 
-// Deliver takes the next delivery of the channel.
+// Deliver processes the next delivery of the channel.
 func (r *Replica) Deliver(now time.Time, d cluster.Delivery) Output {
 	if d.Message != nil {
 		r.heard[d.Message.From] = now
@@ -157,7 +154,7 @@ func (r *Replica) Deliver(now time.Time, d cluster.Delivery) Output {
 	return r.output()
 }
 
-// output completes what a call leads to.
+// output completes and returns the Output of the current call.
 func (r *Replica) output() Output {
 	m := r.manager
 	if r.out.Fatal == nil && m != nil {
@@ -167,10 +164,11 @@ func (r *Replica) output() Output {
 	return r.out
 }
 
-// remember has the numbers of the quorums written that this node was in. What it was told
-// once is never taken back.
+// remember asks the caller to store e if it is newer than this node's stored epochs. A promised epoch never
+// decreases.
 func (r *Replica) remember(e epoch.Epochs) {
-	// A node whose disk has begun to fail is not asked to write to it. Its older epoch proves nothing.
+	// A node whose disk has begun to fail is not asked to write to it. The older epoch that stays on that
+	// disk proves nothing.
 	storeFailed := r.epochs.Roster.Of(r.local) == epoch.Complete && e.Roster.Of(r.local) == epoch.Lagging
 	if storeFailed && e.QuorateIn == r.epochs.QuorateIn && e.Roster.HasComplete() {
 		return
@@ -183,7 +181,7 @@ func (r *Replica) remember(e epoch.Epochs) {
 	}
 }
 
-// handle takes a delivery as the status wants it.
+// handle dispatches a delivery according to the status.
 func (r *Replica) handle(d cluster.Delivery) {
 	switch {
 	case r.reading:
@@ -203,7 +201,7 @@ func (r *Replica) warn(format string, args ...any) {
 	r.out.Warn = append(r.out.Warn, fmt.Sprintf(format, args...))
 }
 
-// extendDigest takes a delivery into the digest; views come from node 0.
+// extendDigest adds a delivery to the digest. For a view, from is 0.
 func (r *Replica) extendDigest(from cluster.NodeID, data []byte) {
 	h := sha256.New()
 	h.Write(r.digest[:])
@@ -212,10 +210,10 @@ func (r *Replica) extendDigest(from cluster.NodeID, data []byte) {
 	h.Sum(r.digest[:0])
 }
 
-// receive takes a message in the status Normal or ViewChange.
+// receive processes a message in status Normal or ViewChange.
 func (r *Replica) receive(m cluster.Message) {
 	r.extendDigest(m.From, m.Data)
-	if key, ok := snapshotKey(m.Data); ok { // for another node, or read already
+	if key, ok := snapshotKey(m.Data); ok { // the snapshot is for another node, or is already loaded
 		if r.status == Normal {
 			maps.DeleteFunc(r.recovering, func(_ cluster.NodeID, awaited string) bool { return awaited == key })
 		}
@@ -237,12 +235,12 @@ func (r *Replica) receive(m cluster.Message) {
 		}
 	case r.status == Normal:
 		r.apply(m.From, msg)
-	case msg.Event != nil: // the rest is about a view that is over
+	case msg.Event != nil: // other messages concern the previous view, and are dropped
 		r.backlog = append(r.backlog, cluster.Delivery{Message: &m})
 	}
 }
 
-// apply takes a message that is about the manager itself.
+// apply processes a message that concerns the manager's state.
 func (r *Replica) apply(from cluster.NodeID, msg *Message) {
 	if msg.Beat != 0 {
 		r.out.Actions = append(r.out.Actions, r.manager.Clock(from, msg.Beat)...)
@@ -271,7 +269,7 @@ func (r *Replica) apply(from cluster.NodeID, msg *Message) {
 	}
 }
 
-// step gives the manager its next event.
+// step applies the next event to the manager.
 func (r *Replica) step(ev rgmanager.Event) {
 	r.applied++
 	r.out.Events = append(r.out.Events, ev)
@@ -283,7 +281,7 @@ func (r *Replica) step(ev rgmanager.Event) {
 	}
 }
 
-// synced returns the members that have a manager in step.
+// synced returns the members that are not waiting for a snapshot.
 func (r *Replica) synced() cluster.NodeIDs {
 	return slices.DeleteFunc(slices.Clone(r.view.Members), func(id cluster.NodeID) bool { return r.recovering[id] != "" })
 }
@@ -293,30 +291,31 @@ func (r *Replica) Alone() bool {
 	return r.status == Normal && len(r.recovering) > 0 && len(r.synced()) == 1
 }
 
-// membership tells the manager of the view, with what ev says of how that came about.
-// restarted has the members that it takes for new: what they were doing does not count.
+// membership applies the current view to the manager. ev describes how the view came about. restarted holds
+// the members that get a new incarnation, so that the operations they had begun are ignored.
 func (r *Replica) membership(ev rgmanager.View, restarted map[cluster.NodeID]rgmanager.Member) {
 	r.step(r.members(ev, restarted))
 }
 
-// members completes the view as the manager hears of it.
+// members completes a View event from the current view.
 func (r *Replica) members(ev rgmanager.View, restarted map[cluster.NodeID]rgmanager.Member) rgmanager.View {
 	ev.Ring, ev.Online, ev.Quorate, ev.Protocol, ev.Latest = r.view.Ring, r.view.Online, r.view.Quorate, r.Protocol(), r.latest
 	for _, id := range r.view.Members {
 		if member, ok := restarted[id]; ok {
 			ev.Members = append(ev.Members, member)
-		} else if member := r.manager.Member(id); member.Incarnation != 0 { // else left out of the view change, or evicted
+		} else if member := r.manager.Member(id); member.Incarnation != 0 { // 0 if it missed the view change or was evicted
 			ev.Members = append(ev.Members, member)
 		}
 	}
 	return ev
 }
 
-// evicted has the manager see a silent member's cmand as dead.
+// evicted processes an evict message: the manager treats the member's cmand as dead. If the member is this
+// node, that is fatal.
 func (r *Replica) evicted(e evict) {
 	switch {
 	case e.Incarnation == 0 || r.manager.Member(e.Node).Incarnation != e.Incarnation:
-		return // gone already, or back already
+		return // the member has already left, or has rejoined
 	case e.Node == r.local:
 		r.out.Fatal = errors.New("the other members evicted this node: its heartbeat timed out")
 		return

@@ -8,7 +8,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Audit begins a comparison of all replicas.
+// Audit starts a comparison of all replicas. It does nothing except on the member with the lowest ID.
 func (r *Replica) Audit() Output {
 	r.out = Output{}
 	if r.status == Normal && len(r.view.Members) > 0 && r.view.Members[0] == r.local {
@@ -17,8 +17,8 @@ func (r *Replica) Audit() Output {
 	return r.output()
 }
 
-// resync has a member whose state differs recover from the first other one that is in
-// step. Where there is no other one, its state counts.
+// resync makes a member whose state differs load a snapshot from the first other member with current state.
+// If there is no such member, the sender keeps its state.
 func (r *Replica) resync(from cluster.NodeID, key string) {
 	synced := slices.DeleteFunc(r.synced(), func(id cluster.NodeID) bool { return id == from })
 	if len(synced) == 0 {
@@ -33,14 +33,14 @@ func (r *Replica) resync(from cluster.NodeID, key string) {
 	}
 }
 
-// await gives up the manager until the snapshot of that key comes. What the backlog has
-// led to is in it.
+// await stops using the manager until the snapshot with this key arrives. It drops the backlog, because the
+// snapshot includes its effects.
 func (r *Replica) await(key string) {
 	r.status, r.awaited, r.backlog = Recovering, key, nil
 }
 
-// recover keeps what is delivered until the awaited snapshot comes, and has that
-// read.
+// recover adds a message to the backlog. If it is the awaited snapshot, recover starts a job that decodes
+// it.
 func (r *Replica) recover(d cluster.Delivery) {
 	r.backlog = append(r.backlog, d)
 	if key, ok := snapshotKey(d.Message.Data); ok && key == r.awaited {
@@ -49,7 +49,8 @@ func (r *Replica) recover(d cluster.Delivery) {
 	}
 }
 
-// compare checks this node's hash of the previous audit against the sender's.
+// compare checks this node's hash from the previous audit against the sender's, and requests a snapshot if
+// they differ. It then starts a job that computes the hash for the next audit.
 func (r *Replica) compare(from cluster.NodeID, a audit) {
 	if r.audited.Hash != "" && a.Applied == r.audited.Applied && a.Hash != r.audited.Hash {
 		r.warn("this node's state differs from node %d's; loading a snapshot", from)

@@ -11,22 +11,22 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Job is work on a copy of the manager that takes too long for the loop.
+// Job is work on a copy of the manager's state that would take too long on the event loop.
 type Job struct {
 	Name string                 // snapshot, restore or hash
-	Do   func() rgmanager.Event // for Replica.Finished; no other node hears of it
+	Do   func() rgmanager.Event // returns the argument for Replica.Finished, which is never multicast
 }
 
 // Results of a Job.
 type (
-	// encoded is a snapshot as it is sent.
+	// encoded is a snapshot message that is ready to be sent.
 	encoded struct {
 		rgmanager.Event
 		key  string
 		data []byte
 		err  error
 	}
-	// restored is a manager that was read from one.
+	// restored is a manager that was decoded from a snapshot.
 	restored struct {
 		rgmanager.Event
 		from    snapshot
@@ -45,7 +45,7 @@ func (r *Replica) begin(name string, do func() rgmanager.Event) {
 	r.out.Jobs = append(r.out.Jobs, Job{Name: name, Do: do})
 }
 
-// snapshot begins to make a snapshot, and has it sent when it is made.
+// snapshot copies the manager's state and starts a job that encodes the message. Finished sends it.
 func (r *Replica) snapshot(key string) {
 	state, err := r.manager.Snapshot()
 	if err != nil {
@@ -64,7 +64,7 @@ func (r *Replica) snapshot(key string) {
 	})
 }
 
-// Finished takes the result of a Job.
+// Finished processes the result of a Job.
 func (r *Replica) Finished(ev rgmanager.Event) Output {
 	r.out = Output{}
 	switch end := ev.(type) {
@@ -86,8 +86,8 @@ func (r *Replica) Finished(ev rgmanager.Event) Output {
 	return r.output()
 }
 
-// install takes over a manager that was read from a snapshot, and what was delivered
-// since that was made.
+// install adopts a manager that was decoded from a snapshot, and replays the deliveries since the snapshot
+// was taken.
 func (r *Replica) install(end restored) {
 	r.reading = false
 	if end.err != nil {
@@ -112,8 +112,8 @@ func (r *Replica) install(end restored) {
 	}
 }
 
-// snapshotKey reports whether a message is a snapshot, and which. It does not
-// read the whole, which may be large.
+// snapshotKey reports whether a message is a snapshot, and returns its key. It reads only the start of the
+// message, which may be large.
 func snapshotKey(data []byte) (key string, ok bool) {
 	rest, ok := bytes.CutPrefix(data, []byte(`{"Snapshot":{"Key":`))
 	if !ok {
@@ -126,7 +126,7 @@ func snapshotKey(data []byte) (key string, ok bool) {
 	return key, true
 }
 
-// restore reads a snapshot that is for this node.
+// restore decodes a snapshot message that this node awaits.
 func restore(data []byte) rgmanager.Event {
 	var msg Message
 	var end restored

@@ -1,16 +1,16 @@
 package replica
 
-// Status is what a replica is about: the three of Viewstamped Replication
-// Revisited (section 4). Each node has its own.
+// Status is the protocol state of one replica. The three values are those of Viewstamped Replication
+// Revisited, section 4.
 type Status int
 
 const (
-	// Recovering: there is no copy that is up to date. The replica has just started,
-	// or waits for the coordinator's snapshot, or has that read.
+	// Recovering means that the replica has no current state. It has just started, or it is waiting for a
+	// snapshot or decoding one.
 	Recovering Status = iota
-	// ViewChange: a member has joined, and the members tell each other their claims.
+	// ViewChange means that the members are exchanging their claims, usually because one has joined.
 	ViewChange
-	// Normal: the copy takes each event as it is delivered.
+	// Normal means that the manager applies each event as it is delivered.
 	Normal
 )
 
@@ -18,9 +18,9 @@ func (s Status) String() string {
 	return [...]string{"recovering", "view change", "normal"}[s]
 }
 
-// Status is the replica's own. There may be a manager in each status. Unless that is
-// Normal, it is the latest that is known, and decides nothing.
+// Status returns the replica's status. A manager can exist in any status. Outside Normal it only holds the
+// last known state, and makes no decisions.
 func (r *Replica) Status() Status { return r.status }
 
-// InStep reports whether the manager is up to date with what was delivered.
+// InStep reports whether the manager has applied all delivered events.
 func (r *Replica) InStep() bool { return r.status == Normal }

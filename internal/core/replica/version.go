@@ -14,11 +14,11 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Versions is a range of protocol versions that a release speaks: how members
-// encode events and state, and what they decide from them.
+// Versions is the range of protocol versions that a release supports. A version defines how members encode
+// events and state, and which decisions they derive from them.
 type Versions struct{ Oldest, Newest int }
 
-// Spoken is what this release speaks.
+// Spoken returns the versions that this release supports.
 func Spoken() Versions { return Versions{rgmanager.OldestProtocol, rgmanager.NewestProtocol} }
 
 func (v Versions) String() string {
@@ -28,7 +28,7 @@ func (v Versions) String() string {
 	return fmt.Sprintf("%d-%d", v.Oldest, v.Newest)
 }
 
-// ParseVersions undoes String.
+// ParseVersions parses the output of String.
 func ParseVersions(text string) (v Versions, err error) {
 	oldest, newest, isRange := strings.Cut(text, "-")
 	if v.Oldest, err = strconv.Atoi(oldest); err != nil || !isRange {
@@ -39,20 +39,19 @@ func ParseVersions(text string) (v Versions, err error) {
 	return v, err
 }
 
-// Has reports whether a release that speaks v speaks a version.
+// Has reports whether the range contains version.
 func (v Versions) Has(version int) bool { return v.Oldest <= version && version <= v.Newest }
 
-// Meets reports whether releases that speak v and w work side by side.
+// Meets reports whether the ranges overlap, so that both releases can share a cluster.
 func (v Versions) Meets(w Versions) bool { return v.Oldest <= w.Newest && w.Oldest <= v.Newest }
 
-// Later is an event that came with a protocol version which is not the oldest
-// that this release speaks, or has a field that did.
+// Later is an event that the oldest supported protocol version does not know, or that has such a field.
 type Later interface {
 	rgmanager.Event
-	Since() int // that version
+	Since() int // the protocol version that introduced it
 }
 
-// since is the version that a member must speak to be told of an event; 0: all do.
+// since returns the protocol version that ev requires, or 0 if all versions support it.
 func since(ev rgmanager.Event) int {
 	if later, ok := ev.(Later); ok {
 		return later.Since()
@@ -60,8 +59,8 @@ func since(ev rgmanager.Event) int {
 	return 0
 }
 
-// Common are the versions that all members speak; zero: there are none yet. It
-// changes only with the view, at the same place in the order for all.
+// Common returns the versions that all members support. It is zero before the first view change. It changes
+// only with the view, so all members switch at the same point in the event order.
 func (r *Replica) Common() (common Versions) {
 	for _, id := range r.view.Members {
 		v, known := r.spoken[id]
@@ -76,16 +75,14 @@ func (r *Replica) Common() (common Versions) {
 	return common
 }
 
-// Protocol is the version that the cluster speaks: the newest one of its lowest
-// member.
+// Protocol returns the version that the cluster uses: the newest one that all members support.
 func (r *Replica) Protocol() int { return r.Common().Newest }
 
-// ErrNotYet says that a member is of a release that does not know an event: no
-// member takes it.
+// ErrNotYet means that a member's release does not support an event, so no member applies it.
 var ErrNotYet = errors.New("not available until all nodes are upgraded")
 
-// Event is ev as a message to all members. The error is or wraps ErrNotYet, or it
-// says why ev cannot be encoded.
+// Event encodes ev as a message. It returns ErrNotYet if not all members support ev, or the error from
+// encoding it.
 func (r *Replica) Event(ev rgmanager.Event) (Message, error) {
 	m := Message{Since: since(ev)}
 	if m.Since > r.Protocol() {
@@ -96,11 +93,10 @@ func (r *Replica) Event(ev rgmanager.Event) (Message, error) {
 	return m, err
 }
 
-// ReleaseError says that this node's release does not work beside that of the other
-// members, which continue without it. A running cluster never counted it among its
-// members, and does not fence it; a cluster that forms fences it, as it fences each node
-// that does not join.
-type ReleaseError struct{ Here, There int } // protocol versions
+// ReleaseError means that this node's release is incompatible with that of the other members, which continue
+// without it. A running cluster never counted this node as a member, and does not fence it. A cluster that
+// is forming fences it, like every node that does not join.
+type ReleaseError struct{ Here, There int } // protocol versions of this node and of the cluster
 
 func (e *ReleaseError) Error() string {
 	if e.There == 0 {
@@ -116,8 +112,8 @@ var upgradePaths = map[int]string{
 	10: "from release 0.3 goes through 0.4: upgrade all nodes to 0.4 first",
 }
 
-// upgradeAdvice is the remedy for releases that cannot share a cluster. older is the newest
-// version that the older release speaks.
+// upgradeAdvice returns the remedy for releases that cannot share a cluster. older is the newest version
+// that the older release supports.
 func upgradeAdvice(older int) string {
 	if path, known := upgradePaths[older]; known {
 		return "a rolling upgrade " + path + ", or upgrade all nodes at the same time"
@@ -125,7 +121,7 @@ func upgradeAdvice(older int) string {
 	return "upgrade one release at a time, or upgrade all nodes at the same time"
 }
 
-// oldestRelease returns the newest version that the member with the oldest release speaks.
+// oldestRelease returns the newest version that the member with the oldest release supports.
 func (v *viewChange) oldestRelease() int {
 	oldest := math.MaxInt
 	for _, h := range v.hellos {
@@ -144,19 +140,19 @@ func (r *Replica) warnExcluded(v *viewChange, party compatibleSet) {
 	}
 }
 
-// compatibleSet is a set of members that can speak one version of the protocol.
+// compatibleSet is a set of members that all support one protocol version.
 type compatibleSet struct {
 	version int
 	members cluster.NodeIDs
-	live    int   // votes of those that are in a running cluster
-	votes   int   // of all
-	most    Claim // the greatest of theirs
+	live    int   // votes of the members that are in a running cluster
+	votes   int   // votes of all members of the set
+	most    Claim // the greatest claim in the set
 }
 
-// compatible returns the members that continue: the set that has the running cluster or,
-// when a cluster forms, most votes; of equals the one with the greatest claim. A set with
-// a quorum has a member of the latest quorum in it, so nothing acknowledged is lost;
-// without one nothing is begun.
+// compatible returns the set of members that continues. It prefers the set that contains the running
+// cluster, then the one with the most votes, then the one with the greatest claim. A set with quorum
+// contains a member of the latest quorum, so no acknowledged change is lost. A set without quorum starts
+// nothing.
 func (v *viewChange) compatible(members cluster.NodeIDs) compatibleSet {
 	var best compatibleSet
 	for _, id := range members {
@@ -186,10 +182,9 @@ func (v *viewChange) compatible(members cluster.NodeIDs) compatibleSet {
 	return best
 }
 
-// mustWait reports whether a cluster is forming of releases that do not work side by
-// side, and the set that would continue has no quorum by itself. Then all wait for the
-// next view. Otherwise the cmands that are left out would end for good, and too few
-// nodes would remain for a quorum.
+// mustWait reports whether a cluster is forming from incompatible releases, and the set p that would
+// continue has no quorum by itself. All members then wait for the next view. Otherwise the excluded cmands
+// would exit permanently, and too few nodes would remain for a quorum.
 func (v *viewChange) mustWait(p compatibleSet, codec *Codec) bool {
 	if len(p.members) == len(v.hellos) {
 		return false
@@ -204,13 +199,13 @@ func (v *viewChange) mustWait(p compatibleSet, codec *Codec) bool {
 	return c != nil && !c.Quorate(p.members, c.Expected(all))
 }
 
-// compare is positive when p continues rather than q.
+// compare returns a positive number if p should continue rather than q.
 func (p compatibleSet) compare(q compatibleSet) int {
 	return cmp.Or(cmp.Compare(p.live, q.live), cmp.Compare(p.votes, q.votes), p.most.Compare(q.most), cmp.Compare(p.version, q.version))
 }
 
-// setProtocol notes which versions the members that continue speak, and warns when the
-// cluster speaks less than this release could.
+// setProtocol records the versions that the remaining members support. It warns if the cluster switches to
+// an older version than this release's newest.
 func (r *Replica) setProtocol(hellos map[cluster.NodeID]hello) {
 	before := r.Protocol()
 	r.spoken = map[cluster.NodeID]Versions{}

@@ -11,35 +11,34 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// ViewChangeTimeout is how long a member may take to say its hello before the
-// others continue without it (Replica.Timeout); three times as long if these have just
-// started. It is less than
-// rgmanager.GraceTime, so that a daemon that hangs costs no more than one that
-// died.
+// ViewChangeTimeout is how long the members wait for a hello before they continue without its sender. They
+// wait three times as long if they have all just started; see Replica.Timeout. It is shorter than
+// rgmanager.GraceTime, so that a hung daemon delays the cluster no longer than a dead one.
 const ViewChangeTimeout = 10 * time.Second
 
-// ringStep is what corosync adds to the greatest number that the members of a new ring know.
+// ringStep is the step of corosync's ring sequence numbers. A new ring gets the greatest number that its
+// members know, plus this step.
 const ringStep = 4
 
 // viewChange collects the hellos of a view.
 type viewChange struct {
 	key      string
-	left     []cluster.Departure // since the manager's latest view
+	left     []cluster.Departure // departures since the last view that the manager applied
 	hellos   map[cluster.NodeID]hello
-	quorate  bool // up to this view
-	upToDate bool // the manager, before
+	quorate  bool // this node had quorum until this view
+	upToDate bool // the status was Normal before the view change
 	backlog  int  // length of Replica.backlog before this view
-	timeouts int  // that have passed
+	timeouts int  // how often ViewChangeTimeout has expired
 }
 
-// enter takes a new view. A view change begins when a member has joined, or when the
-// one that was to send a snapshot may be gone.
+// enter processes a new view. It starts a view change if a member has joined, or if any replica lacks
+// current state, because the member that was to send the snapshot may have left.
 func (r *Replica) enter(v cluster.View) {
 	before := r.view
 	joined := len(v.Joined) > 0 ||
 		slices.ContainsFunc(v.Members, func(id cluster.NodeID) bool { return !before.Members.Has(id) })
 	if !joined && len(v.Left) == 0 && v.Ring == before.Ring && slices.Equal(v.Online, before.Online) && v.Quorate == before.Quorate {
-		return // nothing new, and perhaps told to this node alone
+		return // nothing has changed, and other nodes may not receive this view
 	}
 	r.extendDigest(0, fmt.Appendln(nil, v.Ring, v.Online, v.Members, v.Quorate))
 	r.view = v
@@ -55,33 +54,33 @@ func (r *Replica) enter(v cluster.View) {
 	r.status, r.change, r.making = ViewChange, next, nil
 	h := r.hello()
 	if h.Blank {
-		r.backlog = nil // of views before this one: not all that are here have seen it
+		r.backlog = nil // some members have not received these messages of earlier views
 	}
 	next.backlog = len(r.backlog)
 	r.send(Message{Hello: h})
 }
 
-// keepsQuorum reports whether this node was in the quorum from one view to the next. It was
-// if no other ring has formed between the two, for a new one has the next number; or if
-// so many have come along that the others had no quorum. Else these may have decided
-// without it.
+// keepsQuorum reports whether this node had quorum without interruption between two views. That requires
+// quorum in the first view, and one of two conditions. Either no other membership formed in between, which
+// the next ring sequence number proves. Or so many nodes stayed with this one that the rest had no quorum.
+// Otherwise the other nodes may have made decisions without this one.
 func (r *Replica) keepsQuorum(before, v cluster.View) bool {
 	if v.Ring.Seq <= before.Ring.Seq+ringStep {
 		return before.Quorate && (r.manager == nil || r.manager.Quorate)
 	}
-	var along cluster.NodeIDs // of a node without cmand nothing is known
+	var along cluster.NodeIDs // members that stayed with this node; unknown for nodes without cmand
 	for _, id := range before.Members {
 		if v.Online.Has(id) && !slices.Contains(v.Left, cluster.Departure{Node: id, Reason: cluster.NodeDown}) {
 			along = along.With(id)
 		}
 	}
 	if !slices.ContainsFunc(v.Online, func(id cluster.NodeID) bool { return !along.Has(id) }) {
-		along = before.Online // the verdict on these is the new view's
+		along = before.Online // no other node has joined, so the quorum of the new view decides
 	}
 	return before.Quorate && (r.manager == nil || r.manager.KeepsQuorum(before.Online, along))
 }
 
-// hello is what this node brings to the view change.
+// hello builds this node's hello for the current view change.
 func (r *Replica) hello() *hello {
 	spoken := r.self.versions()
 	h := &hello{Key: r.change.key, Boot: r.self.Boot, Member: r.self.Member, Oldest: spoken.Oldest, Newest: spoken.Newest,
@@ -105,7 +104,7 @@ func (r *Replica) hello() *hello {
 	return h
 }
 
-// claimed takes a member's hello. The last one ends the view change.
+// claimed records a member's hello. The last hello ends the view change, unless awaitsNodes delays that.
 func (r *Replica) claimed(from cluster.NodeID, h hello) {
 	if r.change == nil || h.Key != r.change.key || !r.view.Members.Has(from) {
 		return
@@ -116,10 +115,10 @@ func (r *Replica) claimed(from cluster.NodeID, h hello) {
 	}
 }
 
-// awaitsNodes reports whether the cluster is just forming, and a node is still missing that
-// could change how. A node in the ring whose cmand is not here yet may have a newer
-// cluster.conf, acknowledged before all cmands died. It has until the view change
-// times out.
+// awaitsNodes reports whether a forming cluster should wait for a node that could change the outcome. An
+// online node whose cmand has not joined yet may have a newer cluster.conf, which was acknowledged before
+// all cmands died. Such a node can join until the view change times out. The cluster also waits while
+// mustWait holds.
 func (r *Replica) awaitsNodes() bool {
 	for _, h := range r.change.hellos {
 		if !h.Blank {
@@ -129,7 +128,7 @@ func (r *Replica) awaitsNodes() bool {
 	return len(r.view.Online) > len(r.view.Members) || r.change.mustWait(r.change.compatible(r.view.Members), r.codec)
 }
 
-// ViewChange returns the key of the view change that is under way; empty: none.
+// ViewChange returns the key of the view change in progress, or "" if there is none.
 func (r *Replica) ViewChange() string {
 	if r.change == nil {
 		return ""
@@ -137,10 +136,9 @@ func (r *Replica) ViewChange() string {
 	return r.change.key
 }
 
-// Timeout is to be called whenever the view change of that key has lasted for
-// ViewChangeTimeout again: it is ended without the members that are silent. Where those
-// that are heard have just started, the silent ones may be a running cluster that hangs:
-// they have three times as long.
+// Timeout proposes to end the view change with this key without the members that have sent no hello. Call it
+// after each ViewChangeTimeout. If all members that answered have just started, the others may be a running
+// cluster that hangs, so it waits for the third timeout.
 func (r *Replica) Timeout(key string) Output {
 	r.out = Output{}
 	if r.change == nil || r.change.key != key {
@@ -157,9 +155,9 @@ func (r *Replica) Timeout(key string) Output {
 	return r.output()
 }
 
-// endViewChange chooses which members continue together, and the coordinator: the one with
-// the greatest claim. All members choose alike, from the same hellos. Each then forms the
-// cluster, recovers from the coordinator's snapshot, or continues.
+// endViewChange chooses the members that continue and their coordinator, which is the one with the greatest
+// claim. All members make the same choice, because they received the same hellos. Each then forms a new
+// cluster, waits for the coordinator's snapshot, or continues with its own state.
 func (r *Replica) endViewChange() {
 	change := r.change
 	party := change.compatible(r.view.Members)
@@ -184,7 +182,7 @@ func (r *Replica) endViewChange() {
 		r.out.Fatal = fmt.Errorf("the other members continued without this node: it did not answer in time")
 		return
 	case first.Blank:
-		r.backlog = r.backlog[change.backlog:] // a node without a manager has not kept what came before this view
+		r.backlog = r.backlog[change.backlog:] // nodes without a manager have not kept messages of earlier views
 		if !r.form(first) {
 			return
 		}
@@ -224,7 +222,7 @@ func (v *viewChange) newestIntent() (newest rgmanager.Intent, coldStart bool) {
 	return newest, coldStart
 }
 
-// greatest returns the greatest of a number that all members say.
+// greatest returns the maximum of number over all hellos.
 func (v *viewChange) greatest(number func(hello) uint64) uint64 {
 	var most uint64
 	for _, h := range v.hellos {
@@ -233,9 +231,9 @@ func (v *viewChange) greatest(number func(hello) uint64) uint64 {
 	return most
 }
 
-// compareTo notes the members whose state is not the coordinator's: they await its
-// snapshot. It returns those that the manager takes for restarted, and whether the
-// cluster forms of nodes that all went down without leaving.
+// compareTo marks the members whose state differs from the coordinator's as waiting for its snapshot.
+// restarted holds the members that get a new incarnation. unclean is true if a cluster is forming, and all
+// its hosts went down before cmand had left.
 func (r *Replica) compareTo(coordinator cluster.NodeID, change *viewChange) (restarted map[cluster.NodeID]rgmanager.Member, unclean bool) {
 	first := change.hellos[coordinator]
 	r.recovering = map[cluster.NodeID]string{}
@@ -255,13 +253,14 @@ func (r *Replica) compareTo(coordinator cluster.NodeID, change *viewChange) (res
 	return restarted, unclean
 }
 
-// snapshotKey is what only this view change's snapshot carries.
+// snapshotKey returns the key that identifies the snapshot of this view change.
 func (v *viewChange) snapshotKey(coordinator cluster.NodeID) string {
 	h := v.hellos[coordinator]
 	return fmt.Sprintf("%s %s %d", v.key, h.Boot, h.Applied)
 }
 
-// form makes the manager of a cluster that is forming.
+// form creates the manager of a new cluster from the coordinator's hello. It returns false after a fatal
+// error.
 func (r *Replica) form(first hello) bool {
 	r.out.Reset = r.manager != nil
 	m, err := rgmanager.New(first.Config)
@@ -274,12 +273,12 @@ func (r *Replica) form(first hello) bool {
 	m.SetEpochs(first.Epochs)
 	m.ExpectedByHand = first.Expected
 	r.adopt(first.Config)
-	copy(r.digest[:], first.Chain) // from here on all have seen the same
+	copy(r.digest[:], first.Chain) // all members continue from the same digest
 	return r.out.Fatal == nil
 }
 
-// adopt puts the cluster's configuration in force here. A file with a higher version was
-// edited here and not pushed: it stays, and does not count.
+// adopt activates the cluster's configuration on this node. A local file with a higher version is an edit
+// that was never distributed. That file stays on disk, but is not used.
 func (r *Replica) adopt(config string) {
 	if r.codec.Conf(config).NodeByID(r.local) == nil {
 		r.out.Fatal = errors.New("the active cluster.conf does not list this node")
