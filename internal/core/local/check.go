@@ -9,48 +9,47 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// maxChecks is how many status checks run at a time (rgmanager, "Status
-// checks": status_child_max).
+// maxChecks is the maximum number of concurrent status checks
+// (rgmanager, "Status checks": status_child_max).
 const maxChecks = 5
 
-// Check asks how a service is that should run here; Deep asks its
-// status_program too.
+// Check is the task that checks the health of a service that should run on this node. If Deep is set, it
+// also runs the VM's status_program.
 type Check struct {
 	On      cluster.NodeID
 	Service string
 	Deep    bool
 }
 
-// Node is this node.
+// Node returns the node that runs the task.
 func (a Check) Node() cluster.NodeID { return a.On }
 
 func (a Check) String() string { return "check " + a.Service }
 
-// Checked is the end of a Check.
+// Checked is the result of a Check.
 type Checked struct {
-	rgmanager.Event // none: no other node hears of it
+	rgmanager.Event // always nil; the result is never multicast
 	Health          cluster.Health
 	Err             error
 }
 
-// checks are the status checks of the services that should run here, by
-// service.
+// checks is the state of the status checks on this node. Its maps are keyed by service.
 type checks struct {
-	due      []string // waiting for their turn, the longest due first
+	due      []string // services that wait for a check, the most overdue first
 	running  map[string]*Task
-	last     map[string]time.Time // when one was last begun
+	last     map[string]time.Time // when the latest check began
 	graceEnd map[string]time.Time // see rebootGrace
 	stopped  map[string]bool      // see confirmStops
-	deep     map[string]time.Time // the same of those at depth 10
-	said     map[string]string    // what was logged of it; none: it is well
+	deep     map[string]time.Time // when the latest deep check (depth 10) began
+	said     map[string]string    // the problem that was logged last; empty if the service is healthy
 }
 
 func newChecks() checks {
 	return checks{stopped: map[string]bool{}, graceEnd: map[string]time.Time{}, running: map[string]*Task{}, last: map[string]time.Time{}, deep: map[string]time.Time{}, said: map[string]string{}}
 }
 
-// check returns the next check of a service, false when it should not run
-// here or nothing is due. A frozen service is left alone.
+// check returns the next check of a service. due is false if no check is due, if the service should not run
+// on this node, or if it is frozen.
 func (c *Core) check(name string) (a Check, due bool) {
 	if c.paused() {
 		return a, false
@@ -71,7 +70,7 @@ func (c *Core) check(name string) (a Check, due bool) {
 	return a, c.checks.running[name] == nil && (a.Deep || past(c.checks.last[name], svc.VM.StatusInterval))
 }
 
-// gather looks which checks are due, and begins them.
+// gather queues the checks that are due, and starts the first ones.
 func (c *Core) gather() {
 	m := c.replica.Manager()
 	if m == nil {
@@ -88,22 +87,22 @@ func (c *Core) gather() {
 	c.checkNext()
 }
 
-// followServices has the services that run here follow a new configuration, and complete
-// what was begun: their checks do.
+// followServices checks the local <service>s now. A check applies a new configuration to the service, and
+// completes an operation that was interrupted.
 func (c *Core) followServices() {
 	if hasServices(c.Conf()) {
 		c.gather()
 	}
 }
 
-// recheck has a service checked at once.
+// recheck puts a service at the front of the queue of checks.
 func (c *Core) recheck(name string) {
 	delete(c.checks.last, name)
 	c.checks.due = slices.Insert(c.checks.due, 0, name)
 	c.checkNext()
 }
 
-// checkNext begins checks up to their limit.
+// checkNext starts queued checks until maxChecks are running.
 func (c *Core) checkNext() {
 	for len(c.checks.due) > 0 && len(c.checks.running) < maxChecks {
 		name := c.checks.due[0]
@@ -123,8 +122,8 @@ func (c *Core) checkNext() {
 	}
 }
 
-// checked tells all nodes of a service that does not run as it should, and the log of
-// one that runs but needs attention. A check without an answer says nothing.
+// checked processes the result of a Check. It multicasts a failure, and logs a problem of a service that
+// still runs. A check that returns an error is only logged, because it proves nothing.
 func (c *Core) checked(t *Task, a Check, end Checked) {
 	if c.replica.Manager() == nil || c.checks.running[a.Service] != t {
 		return
@@ -132,7 +131,7 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	delete(c.checks.running, a.Service)
 	defer c.checkNext()
 	if now, ok := c.replica.Manager().Record(a.Service); !ok || now != t.records[a.Service] {
-		return // something was begun meanwhile
+		return // another operation has begun since the check started
 	}
 	if end.Err == nil && end.Health.OK && end.Health.Partial != c.replica.Manager().Services[a.Service].Partial {
 		c.multicast(rgmanager.Partial{Node: c.local, At: c.stamp(), Service: a.Service, Op: t.records[a.Service].Op, Partial: end.Health.Partial,
@@ -162,7 +161,7 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	c.checks.said[a.Service] = text
 }
 
-// broken tells all nodes that a service does not run here as it should.
+// broken multicasts that a service has failed on this node, unless its VM may be rebooting.
 func (c *Core) broken(service string, op rgmanager.Op, h cluster.Health) {
 	why, failure := h.Detail, h.Failure
 	if c.awaitReboot(service, why) {
@@ -174,7 +173,7 @@ func (c *Core) broken(service string, op rgmanager.Op, h cluster.Health) {
 	c.multicast(rgmanager.Broken{Node: c.local, At: c.stamp(), Service: service, Op: op, Reason: why, ProgramFailed: h.ProgramFailed, Failure: failure})
 }
 
-// hasServices reports whether a configuration has services that are no machines.
+// hasServices reports whether a configuration has services that are not VMs.
 func hasServices(c *conf.Config) bool {
 	return slices.ContainsFunc(c.Services, func(s conf.Service) bool { return s.VM == nil })
 }

@@ -10,73 +10,72 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Core is the daemon's deterministic event handler, without goroutines, clock,
-// files and sockets. Each call tells it of an event and of the time, and returns
-// the effects that are to be carried out, in their order. It is not safe for
-// concurrent use.
+// Core is the deterministic event handler of one cmand. It uses no goroutines, clock, files or sockets. Each
+// input method takes the current time, and returns the effects that the caller must carry out in order. It
+// is not safe for concurrent use.
 type Core struct {
 	local   cluster.NodeID
 	self    Self
 	replica *replica.Replica
-	now     time.Time // of the call that is handled
-	effects []Effect  // that it returns
-	born    time.Time // when this daemon began
-	ended   bool      // Exit was the last effect
+	now     time.Time // time of the current call
+	effects []Effect  // effects that the current call will return
+	born    time.Time // when this daemon started
+	ended   bool      // Exit was emitted, and no effect may follow
 
-	persisting int      // Persists that have not ended
-	deferred   []Effect // until they have, see defers
+	persisting int      // number of unfinished Persists
+	deferred   []Effect // effects that wait for them; see defers
 
 	intent intentStore
 
 	health, healthSent cluster.NodeHealth // the monitor's latest report, and the latest one sent
 	healthSentAt       time.Time
 
-	lastID  uint64                     // of requests
-	pending map[string]*pendingRequest // by id, until it is answered
+	lastID  uint64                     // number of the latest request
+	pending map[string]*pendingRequest // unanswered requests, by ID
 
-	leaving  bool      // told to end in good order
-	host     bool      // because the host is shut down
-	leaveBy  time.Time // the latest end; zero: not leaving
-	left     int       // services that were here when that was set
+	leaving  bool      // this node was asked to leave gracefully
+	host     bool      // it leaves because the host is shutting down
+	leaveBy  time.Time // deadline for leaving; zero if there is none
+	left     int       // remaining services and stop steps when leaveBy was set
 	released bool      // the manager has confirmed the departure
-	overdue  bool      // this node is empty, and has waited long enough for the others
+	overdue  bool      // this node runs no services, and its wait for other nodes has timed out
 
-	deviceLostAt time.Time // since then the quorum device has not voted; zero: it votes, or there is none
+	deviceLostAt time.Time // when the quorum device stopped voting; zero if it votes or does not exist
 
-	stoppingStorage bool // released, and waiting for shared storage to stop
+	stoppingStorage bool // this node is released, and waits for its shared storage to stop
 
 	heartbeatAt, checkAt, auditAt time.Time
-	probeAt                       time.Time // zero: no probe is to be repeated
-	viewChangeAt                  time.Time // when the view change of viewChangeKey times out; zero: there is none
+	probeAt                       time.Time // when to repeat a failed probe; zero if none is pending
+	viewChangeAt                  time.Time // when the view change viewChangeKey times out; zero if there is none
 	viewChangeKey                 string
-	rewriteAt                     time.Time // of cluster.conf; zero: it is the one in force
-	lookAt                        time.Time // without quorum: the next look for what could not be stopped; zero: none
-	diskEpochAt                   time.Time // the quorum disk is not read again before
+	rewriteAt                     time.Time // when to retry writing cluster.conf; zero if the file is current
+	lookAt                        time.Time // without quorum, when to check for services that still run; zero if not planned
+	diskEpochAt                   time.Time // earliest time for the next read of the quorum disk
 	timers                        []timer
 
 	stall     stall
 	isolation isolation
-	lostAt    time.Time // of the quorum; zero: there is one
-	hadQuorum bool      // since this daemon began
-	expected  int       // votes, as in the latest ConfigActivated
+	lostAt    time.Time // when quorum was lost; zero while this node has quorum
+	hadQuorum bool      // this node has had quorum since the daemon started
+	expected  int       // expected votes in the latest ConfigActivated
 
-	absentSinceFence bool // out of contact since the latest Fence of any member, see watchAbsence
+	absentSinceFence bool // this node was out of contact after the latest Fence by any member; see watchAbsence
 
-	work    map[string][]*Task     // by what they touch: the first is under way, the others wait for it
-	fencing map[rgmanager.Op]*Task // under way
-	probing *Task                  // the latest probe: under way or waiting
-	looking map[string]*Task       // looks under way, by machine; "": at all
+	work    map[string][]*Task     // task queues, by Task.key; the first task of each is running
+	fencing map[rgmanager.Op]*Task // running Fence and PowerOn tasks
+	probing *Task                  // the latest probe, running or waiting
+	looking map[string]*Task       // running Looks, by VM name; "" is the Look at all services
 	checks  checks
 	records vmRecords
 	codec   *replica.Codec
-	parsed  struct { // the configuration, as long as there is no manager
+	parsed  struct { // caches the parsed configuration while there is no manager
 		text string
 		conf *conf.Config
 	}
 }
 
-// NewCore returns the core of a daemon that starts from the text of
-// cluster.conf. Codec may be nil.
+// NewCore returns the Core of a starting daemon. config is the text of its cluster.conf, and codec may be
+// nil.
 func NewCore(self Self, config string, codec *replica.Codec, now time.Time) *Core {
 	c := &Core{
 		local: self.Node, self: self, now: now, born: now, codec: codec,
@@ -99,7 +98,7 @@ func (c *Core) end() []Effect {
 	return effects
 }
 
-// emit adds an effect to those that are returned, or defers it (Persist).
+// emit adds an effect to the result of the current call, or defers it until all Persists have finished.
 func (c *Core) emit(e Effect) {
 	switch {
 	case c.ended:
@@ -110,7 +109,7 @@ func (c *Core) emit(e Effect) {
 	}
 }
 
-// finish ends the daemon.
+// finish emits Exit, and suppresses all later effects.
 func (c *Core) finish(err error) {
 	c.emit(Exit{err})
 	c.ended = true
@@ -118,7 +117,7 @@ func (c *Core) finish(err error) {
 
 func (c *Core) log(level Level, text string, args ...any) { c.emit(Log{level, text, args}) }
 
-// stamp is what this node's clock says.
+// stamp returns the time on this node's clock, for use in events.
 func (c *Core) stamp() rgmanager.Time {
 	if c.self.Clock != nil {
 		return c.self.Clock(c.now).UnixMilli()
@@ -126,7 +125,7 @@ func (c *Core) stamp() rgmanager.Time {
 	return c.now.UnixMilli()
 }
 
-// Deliver takes the channel's next delivery.
+// Deliver processes the next message or view from corosync.
 func (c *Core) Deliver(now time.Time, d cluster.Delivery) []Effect {
 	c.begin(now)
 	c.watchAbsence()

@@ -6,14 +6,14 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// ReadDiskEpoch reads the epoch on the quorum disk. Answer: rgmanager.DiskEpoch.
+// ReadDiskEpoch is the task that reads the epoch on the quorum disk. Its result is rgmanager.DiskEpoch.
 type ReadDiskEpoch struct {
 	On      cluster.NodeID
 	Ring    cluster.RingID
 	Quorate bool
 }
 
-// Node is this node.
+// Node returns the node that runs the task.
 func (a ReadDiskEpoch) Node() cluster.NodeID { return a.On }
 
 func (ReadDiskEpoch) String() string { return "read the epoch on the quorum disk" }
@@ -26,7 +26,8 @@ func (c *Core) requestDiskEpoch() {
 	}
 }
 
-// reportStoreFailure takes this node off the nodes that can start the cluster alone.
+// reportStoreFailure multicasts that this node could not store state, so that it may not start the cluster
+// by itself.
 func (c *Core) reportStoreFailure() {
 	if c.InStep() && c.replica.Manager().CountsAsComplete(c.local) {
 		c.multicast(rgmanager.StoreFailed{Node: c.local})

@@ -6,29 +6,29 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Effect is something that the daemon is to do for its core: one of these, a *Task
-// to be begun, an rgmanager.Reply, a Note or a History.
+// Effect is something that the caller must do for Core. It is one of the types below, an Aside, a LeaveRing,
+// a *Task to start, or an rgmanager.Reply, Note or History.
 type Effect any
 
 type (
 	// Send multicasts Data.
 	Send struct {
 		Data  []byte
-		event bool // for the managers
+		event bool // Data is an event, or must not overtake one; see Core.defers
 	}
-	// Applied is an event that the manager has seen.
+	// Applied reports an event that the manager has applied.
 	Applied struct{ Event rgmanager.Event }
-	// ConfigActivated tells of the configuration that is in force from now on.
+	// ConfigActivated reports a change of the active configuration or of the expected votes.
 	ConfigActivated struct {
 		Conf     *conf.Config
-		Expected int // votes, by cman_tool expected; 0: as Conf says
+		Expected int // votes set by cman_tool expected; 0 means as in Conf
 	}
-	// Cancel is for a Task whose result is not wanted any more. It ends all the same.
+	// Cancel asks the caller to abort a Task. The caller must still report its end to Core.Ended.
 	Cancel struct {
 		Task *Task
-		Why  error // for its outcome; nil: nobody reads that
+		Why  error // the cause, for the task's result; nil if nobody reads it
 	}
-	// Progress says how far a migration has come.
+	// Progress reports the progress of a migration.
 	Progress struct{ Migration cluster.Migration }
 	// Log is a line for the log.
 	Log struct {
@@ -36,7 +36,7 @@ type (
 		Text  string
 		Args  []any
 	}
-	// Exit ends the daemon: it has left (ErrLeft), or cannot continue. It is the last
+	// Exit stops the daemon, because it has left the cluster (ErrLeft) or cannot continue. It is the last
 	// effect.
 	Exit struct{ Err error }
 )

@@ -7,7 +7,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// SetHealth takes a report from the health monitor.
+// SetHealth records a report from the health monitor, and multicasts it if it is new.
 func (c *Core) SetHealth(now time.Time, h cluster.NodeHealth) []Effect {
 	c.begin(now)
 	c.health = h
@@ -31,7 +31,7 @@ func (c *Core) syncHealth() {
 // healthResend is the time after which a report counts as discarded by a view change.
 const healthResend = time.Second
 
-// reportFault tells all nodes of a change in the fault of a VM that runs here.
+// reportFault multicasts a change in the fault of a VM that runs on this node.
 func (c *Core) reportFault(service string, op rgmanager.Op, h cluster.Health) {
 	if c.replica.Manager().Fault(service) != h.Fault {
 		c.multicast(rgmanager.Impaired{Node: c.local, Service: service, Op: op, Fault: h.Fault, Detail: c.Conf().Secrets.Redact(h.Detail)})

@@ -19,7 +19,7 @@ func (c *Core) nextHeartbeat() time.Time {
 	return c.now.Add(wait) // unlike Truncate, Add keeps the monotonic reading
 }
 
-// heartbeat says that this daemon lives, and evicts the members that do not.
+// heartbeat multicasts this node's heartbeat, and evicts the members whose heartbeats have stopped.
 func (c *Core) heartbeat() {
 	c.send(replica.Message{Beat: c.stamp()})
 	for _, s := range c.replica.Silent(c.now) {
@@ -28,8 +28,8 @@ func (c *Core) heartbeat() {
 	}
 }
 
-// hears reports whether this node has heard itself through the ring for as long
-// as a change of the ring takes.
+// hears reports whether this node has received one of its own messages within the time that a membership
+// change can take.
 func (c *Core) hears(now time.Time) bool {
 	return now.Sub(c.replica.LastHeard(c.local)) <= c.timeouts().Stale
 }

@@ -27,14 +27,14 @@ const intentTimeout = 15 * time.Second
 // intentPause is the time between a failed write of the intent and the next attempt.
 const intentPause = 5 * time.Second
 
-// StoreIntent writes the administrator's intent to disk. Unlike Persist it delays only replies,
-// so a full disk does not block a failover. Answer: rgmanager.Done.
+// StoreIntent is the task that writes the administrator's intent to disk. Unlike Persist it delays only
+// replies, so a full disk does not block a failover. Its result is rgmanager.Done.
 type StoreIntent struct {
 	On cluster.NodeID
 	SavedIntent
 }
 
-// Node is this node.
+// Node returns the node that runs the task.
 func (a StoreIntent) Node() cluster.NodeID { return a.On }
 
 func (StoreIntent) String() string { return "store intent" }
@@ -117,7 +117,7 @@ func (c *Core) syncIntent() {
 	c.start(c.task(StoreIntent{c.local, saved}, ""))
 }
 
-// intentWritten takes the result of a StoreIntent.
+// intentWritten processes the result of a StoreIntent.
 func (c *Core) intentWritten(ev rgmanager.Event) {
 	store := &c.intent
 	failedBefore := !store.retryAt.IsZero()

@@ -31,8 +31,8 @@ func (c *Core) isolationDeadline() time.Time {
 	return deadline
 }
 
-// stopIfIsolated stops the local <service>s at the deadline. The watchdog process kills the
-// VMs later, but it can end a <service> only by resetting the node.
+// stopIfIsolated stops the local <service>s at the deadline. The watchdog process kills the VMs later, but
+// it can stop a <service> only by resetting the node.
 func (c *Core) stopIfIsolated() {
 	if paused := c.now.Sub(c.heartbeatAt) > time.Second; paused {
 		c.isolation.notBefore = c.now.Add(timing.Heartbeat)
@@ -57,9 +57,9 @@ func (c *Core) stopIfIsolated() {
 	}
 }
 
-// Feeds reports whether the watchdog of this node is to be fed: it has a quorum and its
-// storage, and hears itself. That last one counts because a corosync that hangs does
-// not tell of a lost quorum.
+// Feeds reports whether this node's watchdog should be fed. Outside maintenance mode, the node must have
+// quorum, must not be fabric-fenced, and must receive its own messages. The last condition is needed because
+// a hung corosync does not report the loss of quorum.
 func (c *Core) Feeds(now time.Time) bool {
 	if c.Disarmed() {
 		return true

@@ -11,9 +11,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Leave asks to end in good order: this node's services are stopped, so that
-// others start them. When its host is shut down it is the configuration that
-// says what becomes of them.
+// Leave starts a graceful departure: this node's services are stopped, so that other nodes start them. host
+// is true if the host is shutting down. The configured shutdown policy then decides what happens to them.
 func (c *Core) Leave(now time.Time, host bool) []Effect {
 	c.begin(now)
 	c.leaving, c.host = true, host
@@ -22,7 +21,7 @@ func (c *Core) Leave(now time.Time, host bool) []Effect {
 		return c.end()
 	}
 	c.log(LevelInfo, "Shutting down")
-	if c.replica.Manager() == nil { // the others may count this node already: loaded tells them
+	if c.replica.Manager() == nil { // the others may already count this node; loaded will inform them
 		c.patience()
 		return c.end()
 	}
@@ -31,27 +30,27 @@ func (c *Core) Leave(now time.Time, host bool) []Effect {
 	return c.end()
 }
 
-// ErrLeft says that the daemon ended in good order.
+// ErrLeft means that the daemon has left the cluster gracefully.
 var ErrLeft = errors.New("left the cluster")
 
-// ErrOverdue says that the daemon was told to end, and could not do so in good order
-// in time: something hangs. Its machines are left alone, and may still run.
+// ErrOverdue means that the daemon could not leave gracefully in time, because an operation hangs. Its VMs
+// are not touched, and may still run.
 var ErrOverdue = errors.New("shutdown timed out with operations still pending")
 
 const (
-	// leaveTime is how long a daemon that is leaving waits when nothing is left to
-	// be stopped, and beyond a stop's own time-out when there is.
+	// leaveTime is how long a leaving daemon waits if nothing remains to be stopped. Otherwise it is added
+	// to the stop timeout.
 	leaveTime = 10 * time.Second
-	// stopTime is the time-out of a machine whose configuration does not say it.
+	// stopTime is the stop timeout of a VM that has none configured.
 	stopTime = 2 * time.Minute
-	// agentsTime is the same for a service: one agent that hangs is killed within it,
-	// and the others have their turn.
+	// agentsTime is the stop timeout of a <service>. It allows for killing one hung agent and running the
+	// others.
 	agentsTime = 6 * time.Minute
 )
 
-// patience sets until when a daemon that is leaving waits. The deadline starts again
-// whenever a planned stop makes progress on any node, because this one may have to wait for
-// dependants or keep its vote. It is the longest stop time-out of the services that remain.
+// patience sets the deadline of a leaving daemon from the longest stop timeout of the remaining services.
+// The deadline restarts whenever a planned stop makes progress on any node, because this node may have to
+// wait for dependent services or keep its vote.
 func (c *Core) patience() {
 	if !c.leaving || c.ended || c.overdue || c.stoppingStorage && c.storageReport().DLM {
 		return
@@ -83,11 +82,11 @@ func (c *Core) patience() {
 	c.left, c.leaveBy = left, c.now.Add(wait)
 }
 
-// leaveTimedOut ends a daemon whose deadline has passed. One that only waits for other nodes
+// leaveTimedOut stops a leaving daemon whose deadline has passed. A daemon that only waits for other nodes
 // still leaves gracefully, so that their fault does not get it fenced.
 func (c *Core) leaveTimedOut() {
 	switch m := c.replica.Manager(); {
-	case m == nil: // nothing was begun here
+	case m == nil: // this node has started nothing
 		c.finish(ErrLeft)
 	case m.OnlyVotes(c.local) && !c.overdue:
 		c.log(LevelError, "the other nodes have not stopped their services and storage in time; leaving although they need this node's vote")
@@ -108,7 +107,7 @@ func (c *Core) LeaveAll(now time.Time) []Effect {
 	return append(c.end(), c.Leave(now, c.host)...)
 }
 
-// followLeaveAll notes that another member has told this one to leave.
+// followLeaveAll starts this node's departure if another member has called LeaveAll.
 func (c *Core) followLeaveAll(events []rgmanager.Event) {
 	for _, ev := range events {
 		if l, ok := ev.(rgmanager.Leaving); ok && l.All && !c.leaving && c.replica.Manager().Leaves(c.local) {
@@ -118,8 +117,8 @@ func (c *Core) followLeaveAll(events []rgmanager.Event) {
 	}
 }
 
-// depart ends a daemon that the manager has released, when no stop is under way any more
-// and the others have its state.
+// depart stops the daemon once the manager has released it or its wait has timed out. It first waits until
+// no Stop task remains, no member needs a snapshot from this node, and DLM has stopped.
 func (c *Core) depart() {
 	if !c.released && !c.overdue {
 		return
@@ -130,7 +129,7 @@ func (c *Core) depart() {
 		}
 	}
 	if c.replica.Alone() {
-		return // the others would have to begin anew
+		return // without this node's snapshot, the others would lose the state
 	}
 	if m := c.replica.Manager(); m == nil || !m.Quorate || m.Released(c.local) || c.overdue && m.OnlyVotes(c.local) { // otherwise a new quorum must stop its services gracefully
 		if !c.awaitStorageStop() {
@@ -139,8 +138,8 @@ func (c *Core) depart() {
 	}
 }
 
-// occupants counts the services that have this node for their owner or may run here, as at
-// the end of a migration, or that something is being done with here.
+// occupants counts the services that keep this node from leaving. These are the services that it owns, that
+// may run on it (as at the end of a migration), or that have a task on it.
 func (c *Core) occupants() int {
 	n := 0
 	for key := range c.work {

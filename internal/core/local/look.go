@@ -11,34 +11,34 @@ import (
 )
 
 const (
-	// lostTime is how long machines may still run that a cmand finds when it comes up
-	// without quorum.
+	// lostTime is how long a cmand that starts without quorum lets the VMs that it finds keep running.
 	lostTime = 30 * time.Second
-	// lookPause is how long a node without quorum waits before it looks again for a
-	// machine that it could not stop.
+	// lookPause is how long a node without quorum waits before it checks again for VMs that it could not
+	// stop.
 	lookPause = 2 * time.Second
 )
 
-// Look asks what runs here: one machine, or all when Machine is empty.
+// Look is the task that finds out what runs on this node. It checks the VM named Machine, or all services if
+// Machine is empty.
 type Look struct {
 	On      cluster.NodeID
 	Machine string
 }
 
-// Node is this node.
+// Node returns the node that runs the task.
 func (a Look) Node() cluster.NodeID { return a.On }
 
 func (a Look) String() string { return "look " + a.Machine }
 
-// Looked is the end of a Look.
+// Looked is the result of a Look.
 type Looked struct {
-	rgmanager.Event                       // none: no other node hears of it
-	Machines        map[string]cluster.VM // by name; after an error those that libvirt has told of
-	Services        []string              // of those that are no machines
+	rgmanager.Event                       // always nil; the result is never multicast
+	Machines        map[string]cluster.VM // by name; after an error, only the VMs that libvirt did report
+	Services        []string              // the <service>s that may run on this node
 	Err             error
 }
 
-// Changed takes what libvirt says of its own accord.
+// Changed processes a notification from libvirt about a VM.
 func (c *Core) Changed(now time.Time, ev cluster.VMEvent) []Effect {
 	c.begin(now)
 	m := c.replica.Manager()
@@ -93,7 +93,7 @@ func (c *Core) confirmStops() {
 	}
 }
 
-// look begins a status check of one machine, or of all.
+// look starts a Look at one VM, or at all services if machine is empty.
 func (c *Core) look(machine string) {
 	m := c.replica.Manager()
 	if m == nil || c.looking[machine] != nil {
@@ -110,9 +110,9 @@ func (c *Core) look(machine string) {
 	c.start(t)
 }
 
-// looked tells all nodes what a status check has found that should not be.
-// What was begun meanwhile is left alone, and so are machines of which libvirt has
-// not told.
+// looked multicasts the differences between the result of a Look and the replicated state. If this node must
+// not run services, it stops them instead. It skips services on which an operation has begun since the Look
+// started, and VMs that libvirt failed to report.
 func (c *Core) looked(t *Task, seen Looked) {
 	m := c.replica.Manager()
 	if m == nil {
@@ -142,8 +142,8 @@ func (c *Core) looked(t *Task, seen Looked) {
 		}
 		lost := !c.lostAt.IsZero() && (c.hadQuorum || c.now.Sub(c.lostAt) > lostTime)
 		isolated := c.isolation.stopping && svc.VM == nil
-		if machine.Running && (lost || isolated || m.CutOff(c.local)) { // its stop may have failed
-			if len(c.work[name]) == 0 { // else it is being stopped
+		if machine.Running && (lost || isolated || m.CutOff(c.local)) { // an earlier stop may have failed
+			if len(c.work[name]) == 0 { // otherwise a stop is already queued
 				c.execute(rgmanager.Stop{On: c.local, Service: name, Hard: true})
 			}
 			continue
@@ -168,7 +168,7 @@ func (c *Core) looked(t *Task, seen Looked) {
 	}
 }
 
-// lookAgain has a node without quorum look soon for what may still run.
+// lookAgain schedules a Look for services that may still run, if this node has no quorum.
 func (c *Core) lookAgain() {
 	if !c.lostAt.IsZero() && c.lookAt.IsZero() {
 		c.lookAt = c.now.Add(lookPause)

@@ -32,8 +32,8 @@ func (c *Core) followMaintenance() {
 	c.persist(Persist{On: c.local, Watchdog: mode})
 }
 
-// MaintenanceRefusal says why maintenance mode would not protect the cluster; empty if it would.
-// It changes no replicated decision, so it also holds during a rolling upgrade.
+// MaintenanceRefusal returns why maintenance mode would not protect the cluster, or "" if it would. It
+// changes no replicated decision, so it also applies during a rolling upgrade.
 func (c *Core) MaintenanceRefusal() string {
 	m := c.replica.Manager()
 	if m == nil || !m.Quorate || m.Maintenance.On {

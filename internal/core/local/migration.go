@@ -8,9 +8,9 @@ import (
 	"fangnetz/internal/core/rgmanager"
 )
 
-// abortMigrations ends the migrations from this node to one that is to be fenced: a VM
-// would arrive there although the node is cut off from its storage. It also ends those to
-// a node that is being emptied, where the VM could not stay.
+// abortMigrations cancels migrations to a node that must be fenced, because the VM could arrive after that
+// node has lost access to its storage. It also cancels migrations to a node that is stopping its services,
+// where the VM could not stay.
 func (c *Core) abortMigrations() {
 	m := c.replica.Manager()
 	if m == nil {

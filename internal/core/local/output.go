@@ -11,7 +11,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// applyOutput carries out what the replica says.
+// applyOutput turns the replica's output into effects.
 func (c *Core) applyOutput(out replica.Output) {
 	for _, w := range out.Warn {
 		c.log(LevelWarn, w)
@@ -23,7 +23,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	if out.Reset {
 		c.reset()
 	}
-	if out.Config != "" || out.Epochs.Latest() != 0 { // before anything is done in it
+	if out.Config != "" || out.Epochs.Latest() != 0 { // store them before acting in the new quorum
 		c.persist(Persist{On: c.local, Config: out.Config, Epochs: out.Epochs, Version: c.Conf().Version, Cluster: c.Conf().Name, Members: c.replica.Members(),
 			QuorumDisk: c.Conf().QuorumDisk != nil})
 	}
@@ -67,7 +67,7 @@ func (c *Core) applyOutput(out replica.Output) {
 			c.viewChangeAt = c.now.Add(replica.ViewChangeTimeout)
 		}
 	}
-	if slices.ContainsFunc(out.Events, c.probed) { // a cmand before this one may have left a start half-way
+	if slices.ContainsFunc(out.Events, c.probed) { // the previous cmand may have left a start incomplete
 		c.followServices()
 	}
 	if out.Loaded || out.Reset || len(out.Events) > 0 {
@@ -84,8 +84,8 @@ func (c *Core) applyOutput(out replica.Output) {
 	c.patience()
 }
 
-// configActivated tells of the configuration, and of what cman_tool expected has set
-// aside of it.
+// configActivated emits the active configuration, with the expected votes if cman_tool expected has
+// overridden them.
 func (c *Core) configActivated() {
 	c.expected = 0
 	if m := c.replica.Manager(); m != nil {
@@ -96,10 +96,10 @@ func (c *Core) configActivated() {
 	c.followServices()
 }
 
-// loaded follows up what the others have decided while this node had no
-// manager.
+// loaded runs when this node has a new manager. It repeats the announcement of a departure, and answers the
+// requests whose replies this node may have missed.
 func (c *Core) loaded() {
-	if c.leaving { // they may not have heard it
+	if c.leaving { // the other members may have missed the announcement
 		c.multicast(rgmanager.Leaving{Node: c.local, At: c.stamp(), Host: c.host})
 	}
 	for _, id := range slices.Sorted(maps.Keys(c.pending)) {
@@ -110,22 +110,21 @@ func (c *Core) loaded() {
 	}
 }
 
-// reset gives up what was under way: the manager that decided on it is gone. What
-// cannot be ended may tell of its end: the others drop that, as it is the answer
-// of an incarnation that is over.
+// reset abandons the operations of a manager that has been discarded. A task that cannot be canceled may
+// still multicast its result. The managers drop that result, because it belongs to an earlier incarnation.
 func (c *Core) reset() {
 	c.log(LevelWarn, "local state replaced by that of another member")
 	for key, tasks := range c.work {
 		c.work[key] = slices.DeleteFunc(tasks, func(t *Task) bool {
 			switch t.Action.(type) {
-			case Persist, rgmanager.Activate: // they write down what was in force
+			case Persist, rgmanager.Activate: // these store a configuration or quorum that was active
 				return false
 			}
 			return t != tasks[0]
 		})
 	}
 	c.dropDeferred()
-	c.queue(c.task(rgmanager.Stage{On: c.local}, configKey)) // an update may have come to nothing meanwhile
+	c.queue(c.task(rgmanager.Stage{On: c.local}, configKey)) // remove the staged file of an update that may have been aborted
 	c.cancelFencing()
 	clear(c.fencing)
 	c.probing, c.probeAt, c.timers = nil, time.Time{}, nil
@@ -141,7 +140,7 @@ func (c *Core) cancelFencing() {
 	}
 }
 
-// probed reports whether an event says what runs here.
+// probed reports whether ev is the result of this node's probe.
 func (c *Core) probed(ev rgmanager.Event) bool {
 	p, ok := ev.(rgmanager.Probed)
 	return ok && p.Node == c.local

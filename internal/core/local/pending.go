@@ -9,19 +9,18 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// pendingRequest is a request on its way to its answer.
+// pendingRequest is a request that has not been answered yet.
 type pendingRequest struct {
 	event   rgmanager.Event
-	sent    bool // it may be carried out from now on
-	ordered bool // the managers have heard of it
+	sent    bool // the event was multicast, and can no longer be withdrawn
+	ordered bool // corosync has delivered the event
 }
 
-// Request begins an administrator's request: event makes the event, for the id that
-// the Reply will carry. It reports false when there is no manager to ask.
+// Request starts an administrator's request. event builds the event for the ID that the Reply will carry. ok
+// is false if there is no manager.
 //
-// A ring that is stuck delivers later, perhaps after minutes, what it was given. So
-// an echo is sent first, and the event only when that has come back. Until then the
-// request can be withdrawn.
+// A stalled corosync delivers queued messages later, perhaps after minutes. Request therefore sends an echo
+// first, and the event only when the echo has been delivered. Until then the request can be withdrawn.
 func (c *Core) Request(now time.Time, event func(id string) rgmanager.Event) (id string, effects []Effect, ok bool) {
 	if c.replica.Manager() == nil {
 		return "", nil, false
@@ -34,8 +33,8 @@ func (c *Core) Request(now time.Time, event func(id string) rgmanager.Event) (id
 	return id, c.end(), true
 }
 
-// Withdraw takes back a request whose caller no longer waits. It reports false
-// when that is too late: it may have been carried out, or will be.
+// Withdraw cancels a request whose caller has stopped waiting. It returns false if that is too late, and the
+// request may have taken effect or may still do so.
 func (c *Core) Withdraw(id string) bool {
 	if c.HandedOn(id) {
 		return false
@@ -44,12 +43,12 @@ func (c *Core) Withdraw(id string) bool {
 	return true
 }
 
-// HandedOn reports whether a request may be carried out, or has been: one that is
-// answered, too, whose answer may be held back until the disk has something.
+// HandedOn reports whether the event of a request has been multicast. That includes an answered request,
+// whose reply may still be waiting for a disk write.
 func (c *Core) HandedOn(id string) bool { return c.pending[id] == nil || c.pending[id].sent }
 
-// markOrdered notes that a request of this node has its place in the order, or that
-// its echo is back.
+// markOrdered processes one of this node's own messages. For an echo it multicasts the request's event. For
+// that event it marks the request as delivered.
 func (c *Core) markOrdered(data []byte) {
 	msg, err := c.codec.Decode(data)
 	if err != nil {
@@ -67,7 +66,7 @@ func (c *Core) markOrdered(data []byte) {
 	}
 }
 
-// refuse answers a request that a member of an earlier release does not know.
+// refuse rejects a request that a member with an older release does not support.
 func (c *Core) refuse(id string) {
 	c.execute(rgmanager.Reply{On: c.local, ID: id, Result: cluster.TryAgain, Problem: replica.ErrNotYet.Error()})
 }

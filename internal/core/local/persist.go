@@ -9,26 +9,26 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Persist writes cluster.conf, and then the record of the quorum that has formed.
-// Who may form a cluster later rests on them. Nothing that depends on them leaves
-// this node before both are on the disk.
+// Persist is the task that writes cluster.conf and then the record of a new quorum. These files determine
+// which nodes may form a cluster later. Nothing that depends on them leaves this node until both are on
+// disk.
 //
-// When it fails the daemon ends, after persistTime; what runs here continues until
-// then. A full disk is no failure of the record, which needs no room, and rarely one
-// of cluster.conf (writeVital). At its end the daemon stops the machines of this
-// node, so that the others start them at once: without that they would fence it.
+// The daemon retries a failed write for two minutes, while its services keep running. A full disk does not
+// prevent writing the record, which needs no new space, and rarely prevents writing cluster.conf. If the
+// write still fails, the daemon stops this node's VMs and exits. The other nodes can then start them at
+// once, without fencing this node.
 type Persist struct {
 	On           cluster.NodeID
-	Config       string                 // cluster.conf; empty: it stays
-	epoch.Epochs                        // of the record; zero: it stays
-	Cluster      string                 // its name
-	Version      int                    // config_version in force
-	Members      cluster.NodeIDs        // of the quorum
-	QuorumDisk   bool                   // the epoch is also written there
-	Watchdog     rgmanager.WatchdogMode // to apply and record; empty: it stays
+	Config       string                 // text of cluster.conf; empty leaves the file unchanged
+	epoch.Epochs                        // epochs for the record; zero leaves the record unchanged
+	Cluster      string                 // the cluster's name
+	Version      int                    // the active config_version
+	Members      cluster.NodeIDs        // members of the quorum
+	QuorumDisk   bool                   // also write the epoch to the quorum disk
+	Watchdog     rgmanager.WatchdogMode // mode to apply and record; empty leaves it unchanged
 }
 
-// Node is this node.
+// Node returns the node that runs the task.
 func (a Persist) Node() cluster.NodeID { return a.On }
 
 func (a Persist) String() string {
@@ -45,13 +45,13 @@ func (a Persist) String() string {
 	return text
 }
 
-// persist begins to write what the effects that follow depend on.
+// persist queues a Persist. Later effects that depend on it are deferred until it finishes.
 func (c *Core) persist(a Persist) {
 	c.persisting++
 	c.queue(c.task(a, configKey))
 }
 
-// persisted takes the end of a Persist. After the last one, what was deferred is done.
+// persisted processes the result of a Persist. After the last one, it releases the deferred effects.
 func (c *Core) persisted(end rgmanager.Done) {
 	if end.Error != "" {
 		c.finish(fmt.Errorf("%s", end.Error))
@@ -62,10 +62,9 @@ func (c *Core) persisted(end rgmanager.Done) {
 	}
 }
 
-// defers reports whether an effect has to wait for a Persist. After a crash this node
-// would not know of the quorum that it is in now. Until then no other node may rely on
-// what it says, and nothing may be begun here. Heartbeats, and what ends something
-// here, need not wait.
+// defers reports whether an effect must wait for a Persist. If this node crashed before the write, it would
+// not know of its current quorum. Until then, no other node may rely on its events, and it may start
+// nothing. Heartbeats and stops need not wait.
 func (c *Core) defers(e Effect) bool {
 	if c.persisting == 0 {
 		return false
@@ -90,7 +89,7 @@ func (c *Core) defers(e Effect) bool {
 	return false
 }
 
-// withdraw drops a task that is held back, and reports whether it was.
+// withdraw removes a task from the deferred effects, and reports whether it was among them.
 func (c *Core) withdraw(t *Task) bool {
 	i := slices.Index(c.deferred, Effect(t))
 	if i >= 0 {
@@ -99,8 +98,8 @@ func (c *Core) withdraw(t *Task) bool {
 	return i >= 0
 }
 
-// dropDeferred drops the operations that were held back: the manager that decided on
-// them is gone.
+// dropDeferred drops the deferred tasks and their cancellations, because the manager that ordered them has
+// been discarded.
 func (c *Core) dropDeferred() {
 	var left []Effect
 	for _, e := range c.deferred {

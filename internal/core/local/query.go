@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/timing"
 )
 
-// Conf is the configuration in force.
+// Conf returns the active configuration.
 func (c *Core) Conf() *conf.Config {
 	if m := c.replica.Manager(); m != nil {
 		return m.Conf()
@@ -24,14 +24,13 @@ func (c *Core) Conf() *conf.Config {
 	return c.parsed.conf
 }
 
-// Text is the cluster.conf in force.
+// Text returns the text of the active cluster.conf.
 func (c *Core) Text() string { return c.replica.Config() }
 
-// Manager is the replica's manager; nil before there is one. The caller may
-// only ask it.
+// Manager returns the replica's manager, or nil if there is none yet. The caller must not modify it.
 func (c *Core) Manager() *rgmanager.Manager { return c.replica.Manager() }
 
-// InStep reports whether the manager is up to date with what was delivered.
+// InStep reports whether the manager has applied all delivered events.
 func (c *Core) InStep() bool { return c.replica.InStep() }
 
 // View returns the latest membership that corosync has delivered.
@@ -46,15 +45,14 @@ func (c *Core) CommonVersions() replica.Versions { return c.replica.Common() }
 // Leaving reports whether this node has been asked to leave the cluster.
 func (c *Core) Leaving() bool { return c.leaving }
 
-// Applied counts the events that the manager has seen.
+// Applied returns the number of events that the manager has applied.
 func (c *Core) Applied() uint64 { return c.replica.Applied() }
 
 // timeouts returns the safety timeouts of the active configuration.
 func (c *Core) timeouts() timing.Timeouts { return timing.Derive(c.Conf().Timing()) }
 
-// SetAge says how old a picture of the cluster is. One that is older than a change
-// of the ring takes is not passed off as today's: what runs where may have
-// changed since.
+// SetAge sets st.Age to the time since this node last received one of its own messages. If that is longer
+// than a membership change takes, services may have moved, so it marks the status with TryAgain.
 func (c *Core) SetAge(st *cluster.Status, now time.Time) {
 	heard := c.replica.LastHeard(c.local)
 	if heard.IsZero() {

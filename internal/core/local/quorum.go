@@ -7,7 +7,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// watchQuorum notes since when there is none.
+// watchQuorum records when this node loses or regains quorum.
 func (c *Core) watchQuorum(v cluster.View) {
 	m := c.replica.Manager()
 	switch {
@@ -15,11 +15,11 @@ func (c *Core) watchQuorum(v cluster.View) {
 		c.lostAt, c.hadQuorum = time.Time{}, true
 	case c.lostAt.IsZero():
 		c.lostAt = c.now
-		c.lookAgain() // for what the manager has not told to stop
+		c.lookAgain() // find services that the manager does not order to stop
 	}
 }
 
-// Expect tells all replicas that the ring expects so many votes from now on.
+// Expect multicasts that the user named by has changed corosync's expected votes.
 func (c *Core) Expect(now time.Time, votes int, by string) []Effect {
 	c.begin(now)
 	c.multicast(rgmanager.Expected{From: c.local, At: c.stamp(), By: by, Votes: votes})
@@ -29,7 +29,7 @@ func (c *Core) Expect(now time.Time, votes int, by string) []Effect {
 // deviceLossDelay hides the pause in which a quorum device decides on a new membership.
 const deviceLossDelay = 5 * time.Second
 
-// SetDevice takes the status of the quorum device; nil: there is none.
+// SetDevice records the status of the quorum device. device is nil if there is none.
 func (c *Core) SetDevice(now time.Time, device *cluster.QuorumDevice) {
 	if device == nil || device.Voting {
 		c.deviceLostAt = time.Time{}
@@ -38,7 +38,7 @@ func (c *Core) SetDevice(now time.Time, device *cluster.QuorumDevice) {
 	}
 }
 
-// syncDevice tells the members whether they can count on the device's vote for this node.
+// syncDevice multicasts whether the quorum device votes for this node, if the manager needs that update.
 func (c *Core) syncDevice() {
 	ev := rgmanager.DeviceChanged{Node: c.local, Lost: !c.deviceLostAt.IsZero() && c.now.Sub(c.deviceLostAt) >= deviceLossDelay}
 	if m := c.replica.Manager(); m != nil && m.AwaitsDevice(ev) {

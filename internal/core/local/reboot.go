@@ -12,7 +12,7 @@ import (
 // between would start it on two hosts.
 const rebootGrace = 5 * time.Second
 
-// noteDestroyed takes a libvirt event. A VM that stopped for another reason needs no grace period.
+// noteDestroyed updates a VM's grace period from a libvirt event. Only a destroyed VM gets one.
 func (c *Core) noteDestroyed(service string, vm cluster.VM) {
 	switch {
 	case vm.Running:
@@ -24,9 +24,9 @@ func (c *Core) noteDestroyed(service string, vm cluster.VM) {
 	}
 }
 
-// awaitReboot reports whether a VM is in its grace period, and if so schedules a status check
-// for the end of it. state is what a status check found, in libvirt's words. That can precede
-// the event, and a transient domain is then just undefined.
+// awaitReboot reports whether a VM is in its grace period, and if so schedules a status check for the end of
+// it. state is the libvirt state that a status check found. The check can precede libvirt's event, and a
+// transient domain is then merely undefined.
 func (c *Core) awaitReboot(service, state string) bool {
 	end, known := c.checks.graceEnd[service]
 	if mayBeDestroyed := state == "undefined" || strings.HasPrefix(state, "shut off, destroyed"); mayBeDestroyed && !known {

@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// hidden is an event without the secrets that a program may have quoted.
+// hidden returns ev with the secrets masked that a program may have quoted in its output.
 func hidden(ev rgmanager.Event, secrets *conf.Secrets) rgmanager.Event {
 	switch e := ev.(type) {
 	case rgmanager.Done:
@@ -46,10 +46,10 @@ func hidden(ev rgmanager.Event, secrets *conf.Secrets) rgmanager.Event {
 	return ev
 }
 
-// maxOutput bounds what all nodes keep of an agent's last words, in bytes.
+// maxOutput is how many bytes from the end of an agent's output are replicated.
 const maxOutput = 1000
 
-// bare is a failure without secrets, and no longer than all nodes should keep.
+// bare returns a copy of a failure with its secrets masked and its output cut to maxOutput.
 func bare(f *cluster.ResourceFailure, secrets *conf.Secrets) *cluster.ResourceFailure {
 	if f == nil {
 		return nil

@@ -9,26 +9,27 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Self is what a daemon knows of its node and of its own life.
+// Self describes this node and this run of cmand when the daemon starts.
 type Self struct {
 	Node     cluster.NodeID
 	Boot     string                        // differs each time cmand starts
 	Host     string                        // differs each time the host is booted
-	Unfenced bool                          // since the host was booted
+	Unfenced bool                          // the node has been unfenced since the host booted
 	Intent   SavedIntent                   // as read from disk
-	Disarmed bool                          // by maintenance mode, since the host was booted
-	Unclean  bool                          // this host went down without cmand having left
-	Epochs   epoch.Epochs                  // that were remembered
-	Expected int                           // votes, by cman_tool expected, since the host was booted; 0: as cluster.conf says
-	InForce  bool                          // its cluster.conf was in force in that quorum
-	Clock    func(now time.Time) time.Time // what this node's clock shows, where that is not now; for simulations
-	Versions replica.Versions              // of the protocol that another release speaks, for tests; zero: replica.Spoken
-	Watchdog time.Duration                 // after which an armed watchdog resets this host when it is not fed; 0: there is none
+	Disarmed bool                          // maintenance mode has disarmed the watchdog since the host booted
+	Unclean  bool                          // this host went down before cmand had left the cluster
+	Epochs   epoch.Epochs                  // as read from disk
+	Expected int                           // votes set by cman_tool expected since the host booted; 0 means as in cluster.conf
+	InForce  bool                          // this node's cluster.conf was active in its latest quorum
+	Clock    func(now time.Time) time.Time // lets tests skew this node's clock; may be nil
+	Versions replica.Versions              // lets tests imitate another release; zero means replica.Spoken()
+	Watchdog time.Duration                 // time after which an armed, unfed watchdog resets the host; 0 if there is none
 
-	// AlignHeartbeats: see Core.nextHeartbeat. Simulations leave it unset, to cover all phases of the nodes.
+	// AlignHeartbeats makes all nodes send heartbeats at the same time; see Core.nextHeartbeat. Simulations
+	// leave it unset, to cover all phases of the nodes.
 	AlignHeartbeats bool
 
-	Storage *cluster.Storage // the latest report of the storage supervisor; nil: there is no supervisor
+	Storage *cluster.Storage // the latest report of the storage supervisor; nil if there is no supervisor
 
 	Records     map[string]cluster.RecordVersion // the VM records on this node's disk, by service
 	RecordKey   []byte                           // the public key for which other nodes encrypt VM records
@@ -36,7 +37,7 @@ type Self struct {
 	Leftovers   []string                         // services whose outdated state is still in this node's libvirt
 }
 
-// replica is what the replica needs of it.
+// replica returns the fields that the replica needs.
 func (s Self) replica() replica.Self {
 	return replica.Self{Member: rgmanager.Member{Node: s.Node, Host: s.Host, Unfenced: s.Unfenced, Watchdog: s.Watchdog.Milliseconds()}, Boot: s.Boot,
 		Unclean: s.Unclean, Epochs: s.Epochs, Expected: s.Expected, InForce: s.InForce, Versions: s.Versions,

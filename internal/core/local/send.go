@@ -17,7 +17,7 @@ func (c *Core) Multicast(now time.Time, ev rgmanager.Event) []Effect {
 	return c.end()
 }
 
-// Unfenced tells all replicas that an administrator has unfenced a node.
+// Unfenced multicasts that an administrator has unfenced a node.
 func (c *Core) Unfenced(now time.Time, node cluster.NodeID, by string) []Effect {
 	c.begin(now)
 	c.multicast(rgmanager.Unfenced{Node: node, At: c.stamp(), ByHand: by})
@@ -33,9 +33,8 @@ func (c *Core) send(m replica.Message) {
 	c.emit(Send{Data: data, event: m.Event != nil})
 }
 
-// multicast makes ev the next event of all nodes. What it says in words of a
-// child's goes into status, log and history everywhere: secrets are hidden here.
-// It reports whether it was sent.
+// multicast sends ev to the managers of all members, and reports whether it could. It masks secrets first,
+// because program output in an event reaches the status, log and history of every node.
 func (c *Core) multicast(ev rgmanager.Event) bool {
 	m, err := c.replica.Event(hidden(ev, c.Conf().Secrets))
 	if err != nil {

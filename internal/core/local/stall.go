@@ -11,9 +11,8 @@ import (
 	"fangnetz/internal/model/timing"
 )
 
-// Stalled is for how long this node has been in no quorate ring, or in one that
-// does not carry its messages, beyond what a change of the ring takes; 0 while all
-// is well.
+// Stalled returns how long this node has been without a quorate membership that delivers its messages,
+// beyond the time that a membership change may take. It returns 0 if the node is not stalled.
 func (c *Core) Stalled(now time.Time) time.Duration {
 	heard := c.replica.LastHeard(c.local)
 	if heard.Before(c.born) {
@@ -31,15 +30,15 @@ func (c *Core) Stalled(now time.Time) time.Duration {
 	return max(stalled, 0)
 }
 
-// peers is what a node sees on the network of the ring.
+// peers describes which nodes this node can reach on the cluster network.
 type peers struct {
-	unheard  cluster.NodeIDs // of the configuration
-	outside  cluster.NodeIDs // heard, and not in our ring
-	inside   int             // nodes in our ring, this one included
-	majority bool            // they have more than half of the votes
+	unheard  cluster.NodeIDs // configured nodes that are unreachable
+	outside  cluster.NodeIDs // reachable nodes outside this node's membership
+	inside   int             // size of this node's membership, including itself
+	majority bool            // that membership has more than half of the votes
 }
 
-// newPeers compares what is heard with cluster.conf.
+// newPeers compares the membership and the reachable nodes with cluster.conf.
 func newPeers(c *conf.Config, local cluster.NodeID, inRing, heard cluster.NodeIDs) peers {
 	p := peers{inside: 1 + len(inRing), majority: c.HasNodeMajority(inRing.With(local))}
 	for _, n := range c.Nodes {
@@ -54,16 +53,15 @@ func newPeers(c *conf.Config, local cluster.NodeID, inRing, heard cluster.NodeID
 	return p
 }
 
-// inTheWay reports whether this node may be what keeps the others from forming
-// a ring: it does not hear a node, and one that it hears is not in its ring. In
-// totem all members of a ring must hear each other; a node that hears only some
-// makes them begin again for ever.
+// inTheWay reports whether this node may be keeping the others from forming a membership: one node is
+// unreachable, and another is reachable but not a member. In corosync's Totem protocol all members must
+// reach each other. A node that reaches only some of them makes them restart the protocol forever.
 func (p peers) inTheWay() bool { return len(p.unheard) > 0 && len(p.outside) > 0 }
 
-// patience is how long such a node stalls before it leaves. Two nodes that do not hear
-// each other must not both leave. So a node waits one step for each node that has
-// formed a ring with it, and of two equals the lower id waits one more. A step is the
-// time that the others need to form a ring once one has gone.
+// patience returns how long a node that is in the way stalls before it withdraws. Two nodes that cannot
+// reach each other must not both withdraw. A node therefore waits one step for each other node in its
+// membership, and the one with the lower ID waits one more to break a tie. A step is the time that the
+// others need to form a membership after one node has left.
 func (p peers) patience(c *conf.Config, local cluster.NodeID) time.Duration {
 	steps := p.inside - 1
 	if steps > 0 && len(p.unheard) > 0 && local < p.unheard[0] {
@@ -77,13 +75,12 @@ func (p peers) patience(c *conf.Config, local cluster.NodeID) time.Duration {
 	return wait
 }
 
-// LeaveRing has this node end its corosync: it is in the way of the others.
+// LeaveRing is the effect that stops this node's corosync, so that the other nodes can form a membership.
 type LeaveRing struct{}
 
-// Peers takes what a node that has stalled sees on the network of the ring, as
-// Ring.Peers has it. It is to be called each second, until Stalled is 0 again. It
-// says which nodes do not hear each other, and takes this node out of the way of the
-// others.
+// Peers processes a probe of the cluster network: inRing lists the other nodes in this node's corosync
+// membership, and heard the reachable ones. Call it every second while the node is stalled, and once
+// afterwards. It logs the unreachable nodes, and emits LeaveRing if this node is in the way of the others.
 func (c *Core) Peers(now time.Time, inRing, heard cluster.NodeIDs) []Effect {
 	c.begin(now)
 	stalled := c.Stalled(now)
@@ -109,20 +106,20 @@ func (c *Core) Peers(now time.Time, inRing, heard cluster.NodeIDs) []Effect {
 	return c.end()
 }
 
-// stall is what a core remembers of a ring that does not come about.
+// stall is the state of a node that cannot form a working membership.
 type stall struct {
-	said   string // of it, last
-	sights int    // how often in a row the same was seen
+	said   string // the latest logged description of the peers
+	sights int    // number of consecutive probes with that result
 	left   bool
 }
 
-// ringNote tells the log and this node's history of the ring.
+// ringNote adds a message about the membership to this node's log and history.
 func (c *Core) ringNote(result cluster.Result, text string) {
 	c.log(LevelWarn, text)
 	c.emit(rgmanager.History{Entry: cluster.Entry{Began: c.stamp(), Ended: c.stamp(), What: "ring", From: c.local, Result: result, Reason: text}})
 }
 
-// words says what p means for the ring.
+// words describes p for the log.
 func (p peers) words(c *conf.Config) string {
 	text := "this node is not in a working quorate membership"
 	if len(p.unheard) > 0 {

@@ -11,7 +11,7 @@ import (
 // stop. It then exits with its locks held, and the other nodes fence it.
 const storageShutdownTimeout = 2 * time.Minute
 
-// storageReport is what this node tells the others about its shared storage.
+// storageReport returns the state of this node's shared storage, for the other members.
 func (c *Core) storageReport() cluster.Storage {
 	switch report := c.self.Storage; {
 	case report == nil:
@@ -23,7 +23,7 @@ func (c *Core) storageReport() cluster.Storage {
 	}
 }
 
-// SetStorage takes a report from the storage supervisor.
+// SetStorage records a report from the storage supervisor, and multicasts it if it is new.
 func (c *Core) SetStorage(now time.Time, report cluster.Storage) []Effect {
 	c.begin(now)
 	c.self.Storage = &report

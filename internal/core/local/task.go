@@ -11,50 +11,51 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Keys of tasks that touch no service.
+// Queue keys of the tasks that concern no service.
 const (
-	configKey  = "cluster.conf" // they write it
-	unfenceKey = "unfence"      // they run the devices of <unfence>
+	configKey  = "cluster.conf" // tasks that write cluster.conf or the quorum record
+	unfenceKey = "unfence"      // tasks that run the devices of <unfence>
 )
 
 const (
-	// probePause is the time before libvirt is asked again that could not say what runs.
+	// probePause is the time before a failed probe is repeated.
 	probePause = 2 * time.Second
-	// rewritePause is the time before cluster.conf is written again, after that has
-	// failed, as on a full disk.
+	// rewritePause is the time before a failed write of cluster.conf is repeated, as on a full disk.
 	rewritePause = 30 * time.Second
 )
 
-// Task is an operation that takes time. Its end is told to Core.Ended, once.
+// Task is an operation that the caller runs outside the event loop. The caller must report its end to
+// Core.Ended exactly once.
 type Task struct {
-	Action rgmanager.Action // Probe, Find, Start, Stop, Migrate, Fence, Stage, Activate, Look or Check
-	Conf   *conf.Config     // in force when it was decided
-	Text   string           // its cluster.conf
+	Action rgmanager.Action // an action of the manager, or one of this package, such as Look or Persist
+	Conf   *conf.Config     // the configuration that was active when the task was created
+	Text   string           // the cluster.conf text of Conf
 
 	Recipients [][]byte // public keys for which VM records are encrypted
 	// Isolated is set while the node stops only its <service>s; see Core.stopIfIsolated.
 	Isolated bool
 
-	// recordLost: no member has the record that the task needs, so it cannot be on its way.
+	// recordLost is set if no member has the VM record that the task needs, so that waiting for it is
+	// useless.
 	recordLost bool
 
-	key   string // what it touches, see Core.work
+	key   string // its queue in Core.work: a service, configKey or unfenceKey; empty for none
 	begun bool
-	// replaced: a hard Stop follows this one, and answers for it.
+	// replaced is set on a Stop that a hard Stop supersedes. The hard Stop reports the result for both.
 	replaced bool
 	aborted  bool // see Core.abortMigrations
 	records  map[string]rgmanager.Record
-	// unverified: the victim of this Fence is not known to be silent.
+	// unverified is set on a Fence whose victim may still be sending packets.
 	unverified bool
 }
 
-// execute carries out an action of this node, or begins it.
+// execute carries out one of this node's actions, or starts a task for it.
 func (c *Core) execute(a rgmanager.Action) {
 	switch a := a.(type) {
 	case rgmanager.Note, rgmanager.History:
 		c.emit(a)
 	case rgmanager.Reply:
-		if p, ok := c.pending[a.ID]; ok { // else it was answered before, or asked of an earlier cmand
+		if p, ok := c.pending[a.ID]; ok { // otherwise it is already answered, or belongs to an earlier cmand
 			delete(c.pending, a.ID)
 			c.answer(p.event, a)
 		}
@@ -72,7 +73,7 @@ func (c *Core) execute(a rgmanager.Action) {
 		if under := c.work[a.Service]; a.Hard && len(under) > 0 && c.withdraw(under[0]) {
 			c.next(under[0])
 		}
-		if under := c.work[a.Service]; a.Hard && len(under) > 0 { // its quorum is gone
+		if under := c.work[a.Service]; a.Hard && len(under) > 0 { // quorum is lost, so interrupt the running task
 			c.emit(Cancel{Task: under[0]})
 			if polite, ok := under[0].Action.(rgmanager.Stop); ok {
 				under[0].replaced, a.Op = true, polite.Op
@@ -120,7 +121,7 @@ func (c *Core) execute(a rgmanager.Action) {
 	}
 }
 
-// task makes a task of an action. Tasks of one key run one after the other.
+// task creates a task for an action. Queued tasks with the same key run one at a time.
 func (c *Core) task(a rgmanager.Action, key string) *Task {
 	t := &Task{Action: a, Conf: c.Conf(), Text: c.replica.Config(), key: key, Isolated: c.isolation.stopping}
 	if service, version := t.NeedsRecord(); !version.IsZero() {
@@ -134,8 +135,8 @@ func (c *Core) start(t *Task) {
 	c.emit(t)
 }
 
-// queue begins a task, as soon as no other one touches the same: a machine
-// that is being started cannot be stopped before that has ended.
+// queue starts a task as soon as the earlier tasks with its key have finished. For example, a VM cannot be
+// stopped until its start has finished.
 func (c *Core) queue(t *Task) {
 	c.work[t.key] = append(c.work[t.key], t)
 	if len(c.work[t.key]) == 1 {
@@ -143,8 +144,7 @@ func (c *Core) queue(t *Task) {
 	}
 }
 
-// probe begins the latest probe, once all has ended that may start or end a
-// machine.
+// probe starts the latest probe, once no task remains that could start or stop a service.
 func (c *Core) probe() {
 	idle := !slices.ContainsFunc(slices.Collect(maps.Keys(c.work)), func(key string) bool { return key != configKey && key != unfenceKey })
 	if t := c.probing; t != nil && !t.begun && idle {
@@ -152,7 +152,7 @@ func (c *Core) probe() {
 	}
 }
 
-// Ended takes the end of a task: what Executor.Execute has returned.
+// Ended processes the result of a task. ev is nil if the task has none, as after a cancellation.
 func (c *Core) Ended(now time.Time, t *Task, ev rgmanager.Event) []Effect {
 	c.begin(now)
 	if !c.endRecordTask(t, ev) {
@@ -171,7 +171,7 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 	case rgmanager.Probe:
 		switch {
 		case c.probing != t:
-			ev = nil // there is a newer one, or a newer picture
+			ev = nil // a newer probe or a new manager has superseded it
 		case ev == nil:
 			c.probeAt = c.now.Add(probePause)
 		default:
@@ -185,10 +185,10 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 			return
 		case c.fencing[a.Op] == t:
 			delete(c.fencing, a.Op)
-		case !a.Fabric: // it was stopped; else it matters when the agent has ended
+		case !a.Fabric: // it was canceled; the manager still needs to know when a fabric agent has exited
 			return
 		}
-		if ev == nil { // ended before its time, else it would count as under way for ever
+		if ev == nil { // without a result, the aborted operation would count as running forever
 			ev = rgmanager.Fenced{Op: a.Op, Victim: a.Victim, Error: "the fence agent was aborted"}
 		}
 	case rgmanager.PowerOn:
@@ -214,7 +214,7 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 			c.rewriteAt = c.now.Add(rewritePause)
 		}
 		if a.Op == (rgmanager.Op{}) {
-			ev = nil // not an update, but Core's own
+			ev = nil // Core was rewriting the file, and no update waits for it
 		}
 	}
 	if ev != nil {
@@ -223,7 +223,8 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 	c.depart()
 }
 
-// endLocalTask takes the result of a task that the manager did not ask for, and reports whether t was one.
+// endLocalTask processes the result of a task that is handled only on this node, and reports whether t was
+// such a task.
 func (c *Core) endLocalTask(t *Task, ev rgmanager.Event) bool {
 	switch a := t.Action.(type) {
 	case Look:
@@ -271,18 +272,18 @@ func (c *Core) next(t *Task) {
 	c.probe()
 }
 
-// Compute is a Job of the replica's as a task. Core.Ended takes its result.
+// Compute is the task that runs a replica.Job.
 type Compute struct {
 	On cluster.NodeID
 	replica.Job
 }
 
-// Node is this node.
+// Node returns the node that runs the task.
 func (a Compute) Node() cluster.NodeID { return a.On }
 
 func (a Compute) String() string { return "compute " + a.Name }
 
-// stamped completes the event that an action has led to.
+// stamped adds the node, time and operation to the result of an action.
 func (c *Core) stamped(a rgmanager.Action, ev rgmanager.Event) rgmanager.Event {
 	switch ev := ev.(type) {
 	case rgmanager.Done:

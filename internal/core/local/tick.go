@@ -8,17 +8,17 @@ import (
 	"fangnetz/internal/core/rgmanager"
 )
 
-// auditTime is how often replicas compare themselves.
+// auditTime is how often the replicas compare their state.
 const auditTime = time.Minute
 
-// timer is an rgmanager.Wait whose time is counted here.
+// timer is a pending rgmanager.Wait.
 type timer struct {
 	at    time.Time
 	id    rgmanager.Op
 	quiet bool
 }
 
-// Next is when Tick is to be called, unless something happens before.
+// Next returns when Tick must be called next. Any other call can change that time.
 func (c *Core) Next() time.Time {
 	next := c.heartbeatAt
 	for _, at := range []time.Time{c.checkAt, c.auditAt, c.viewChangeAt, c.probeAt, c.rewriteAt, c.lookAt, c.isolationDeadline(), c.leaveBy} {
@@ -34,7 +34,7 @@ func (c *Core) Next() time.Time {
 	return next
 }
 
-// Tick does what is due.
+// Tick runs the timers and periodic work that are due.
 func (c *Core) Tick(now time.Time) []Effect {
 	c.begin(now)
 	due := func(at *time.Time) bool {
@@ -69,8 +69,8 @@ func (c *Core) Tick(now time.Time) []Effect {
 		c.leaveTimedOut()
 	}
 	if due(&c.heartbeatAt) {
-		if !c.hears(now) { // another member fences them by now: an agent that ends later would hit a node that was let in again
-			c.cancelFencing() // Ended says that it has failed
+		if !c.hears(now) { // another member fences the victims by now; a late agent could hit a readmitted node
+			c.cancelFencing() // Ended reports the operations as failed
 		}
 		c.heartbeat()
 		c.syncIntent()

@@ -17,7 +17,7 @@ import (
 type Listen struct {
 	rgmanager.Fence
 	result   *rgmanager.Fenced // the success that is held back; nil while the agent runs
-	deadline time.Time         // for the victim to fall silent
+	deadline time.Time         // when the victim must have stopped sending
 }
 
 // AfterAgent reports whether the fence agent has already reported success.
@@ -27,7 +27,7 @@ func (a Listen) String() string { return fmt.Sprintf("listen for node %d", a.Vic
 
 // Listened is the result of a Listen.
 type Listened struct {
-	rgmanager.Event // nil: it is never multicast
+	rgmanager.Event // always nil; the result is never multicast
 	Member, Heard   bool
 	Err             error
 }

@@ -8,11 +8,11 @@ import (
 	"fangnetz/internal/model/vmrecord"
 )
 
-// endRecordTask takes the result of a task that concerns VM records. It reports false if the
-// caller is to process the result as usual.
+// endRecordTask processes the result of a task that concerns VM records. It returns false if the caller must
+// still process the result as usual.
 //
-// The results of a stop and of a search are delayed until this node has multicast its changes.
-// Every start follows a search on all nodes, so it uses the final state of the previous run.
+// The results of a Stop and of a Find are delayed until this node has multicast its changes. Every start
+// follows a Find on all nodes, so it uses the final state of the previous run.
 func (c *Core) endRecordTask(t *Task, ev rgmanager.Event) bool {
 	switch a := t.Action.(type) {
 	case RefreshRecord:
@@ -59,8 +59,8 @@ func (t *Task) isVM(service string) bool {
 	return svc != nil && svc.VM != nil
 }
 
-// answerAfterRefresh sends the result of a search. A holder that cannot read the final state
-// of a VM answers that it cannot tell.
+// answerAfterRefresh sends the result of a Find once the records are refreshed. If this node holds the
+// newest state of a VM and cannot read it, the result has an error for that VM.
 func (c *Core) answerAfterRefresh(t *Task, a rgmanager.Find, found rgmanager.Found) {
 	found.Services = slices.Clone(found.Services)
 	var names []string

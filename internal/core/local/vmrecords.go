@@ -15,21 +15,21 @@ type RefreshRecord struct {
 	Role    cluster.RecordRole
 }
 
-// Node is this node.
+// Node returns the node that runs the task.
 func (a RefreshRecord) Node() cluster.NodeID { return a.On }
 
 func (a RefreshRecord) String() string { return "refresh record of " + a.Service }
 
 // Refreshed is the result of RefreshRecord.
 type Refreshed struct {
-	rgmanager.Event                         // nil: the result is local
+	rgmanager.Event                         // always nil; the result is never multicast
 	Change          rgmanager.RecordChanged // its Hash is empty if nothing has changed
 	Next            vmrecord.NextRefresh
 	Err             error
 }
 
-// NeedsRecord returns the record that should have arrived before a task is executed. The
-// caller waits for it for at most RecordWait. The version is zero if the task needs none.
+// NeedsRecord returns the VM record that should have arrived before the task is executed. The caller waits
+// for it for a limited time. The version is zero if the task needs none.
 func (t *Task) NeedsRecord() (service string, version cluster.RecordVersion) {
 	if t.recordLost { // the wait would hold a start slot, and delay other VMs
 		return "", cluster.RecordVersion{}
@@ -52,7 +52,7 @@ const (
 
 // vmRecords is the Core's state for the replication of VM records (package vmrecord).
 type vmRecords struct {
-	stored    map[string]cluster.RecordVersion // on this node's disk, by service
+	stored    map[string]cluster.RecordVersion // versions on this node's disk, by service
 	reporting bool                             // the inventory was sent and is not delivered yet
 	storing   int                              // StoreRecords tasks in progress
 	watched   map[string]*watchedVM            // VMs of which this node's libvirt may have state
@@ -63,12 +63,12 @@ type vmRecords struct {
 // watchedVM serializes the refreshes of one VM, so that its changes are proposed in order.
 type watchedVM struct {
 	dirty    bool               // libvirt may differ from the record
-	role     cluster.RecordRole // at the last refresh
+	role     cluster.RecordRole // this node's role at the last refresh
 	repeat   bool               // the last refresh could not compare libvirt with the record
 	revision uint64             // cluster.VM.Revision at the last status check
 	task     *Task              // the refresh in progress
 	proposed bool               // its change was sent and is not delivered yet
-	failure  string             // of the last refresh
+	failure  string             // error of the last refresh; empty after a success
 }
 
 // refreshWaiter delays something until the current state of some VMs has been multicast.
@@ -78,7 +78,7 @@ type refreshWaiter struct {
 	then    func(failed map[string]error)
 }
 
-// touch notes that the state of a VM on this node may have changed.
+// touch records that the state of a VM on this node may have changed.
 func (c *Core) touch(name string) *watchedVM {
 	vm := c.records.watched[name]
 	if vm == nil {
@@ -130,7 +130,8 @@ func (c *Core) followRecords(events []rgmanager.Event, loaded bool) {
 	c.refreshRecords()
 }
 
-// refreshRecords begins the refreshes that are due and resumes what has waited for them.
+// refreshRecords starts the refreshes that are due, and runs the callbacks of the waiters whose refreshes
+// have finished.
 func (c *Core) refreshRecords() {
 	running := 0
 	var due []string
@@ -221,7 +222,7 @@ func (c *Core) releaseWaiters(name string, task *Task, err error) {
 	}
 }
 
-// afterRefresh calls then once the present state of the named VMs has been multicast.
+// afterRefresh calls the function then, once the current state of the named VMs has been multicast.
 func (c *Core) afterRefresh(names []string, then func(failed map[string]error)) {
 	w := &refreshWaiter{pending: map[string]*Task{}, failed: map[string]error{}, then: then}
 	for _, name := range names {
@@ -250,7 +251,8 @@ func (c *Core) checkRecords(listed map[string]cluster.VM) {
 	c.refreshRecords()
 }
 
-// requestMissingRecords stores or requests again what this node has not confirmed.
+// requestMissingRecords retries the records that this node has not confirmed: it stores them, or requests
+// them again.
 func (c *Core) requestMissingRecords() {
 	if m := c.replica.Manager(); m != nil && m.Quorate && c.records.storing == 0 {
 		c.storeRecords(rgmanager.StoreRecords{On: c.local, Records: m.RecordsMissingOn(c.local)})

@@ -27,7 +27,8 @@ func (c *Core) queueRecords(services []string) {
 	c.flushReports()
 }
 
-// recordsLoaded takes the result of SendRecords, and queues again what did not fit into the message.
+// recordsLoaded processes the result of SendRecords, and requeues the records that did not fit into the
+// message.
 func (c *Core) recordsLoaded(a rgmanager.SendRecords, ev rgmanager.Event) {
 	report, _ := ev.(rgmanager.RecordsReported)
 	c.queueRecords(a.Services[len(report.Sent)+len(report.Missing):])
@@ -59,7 +60,8 @@ func (c *Core) reportRecords(ev rgmanager.Event) {
 	c.flushReports()
 }
 
-// flushReports sends the next report, without what is known already, and loads the next records.
+// flushReports sends the next report, without the versions that the manager already knows, and loads the
+// next batch of requested records.
 func (c *Core) flushReports() {
 	q, m := &c.records.reports, c.replica.Manager()
 	if m == nil {
