@@ -11,22 +11,21 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// abortTime is what the source of a migration has to answer.
+// abortTime is how long the source of a migration may take to answer an abort.
 const abortTime = 5 * time.Second
 
-// abort asks the source of a migration to give it up.
+// abort asks the source node of a migration to abort it.
 type abort struct {
 	question
 	Service string
 	By      string // the user and node that asked for it
 }
 
-// AbortMigration has the source of a machine's migration give it up. The machine keeps
-// running where it was, unless it had arrived. The request for the migration is answered
-// with what came of it.
+// AbortMigration asks the source node to abort the migration of a VM. The VM keeps running there, unless it
+// has already arrived. The reply to the original migration request reports the outcome.
 func (d *Daemon) AbortMigration(ctx context.Context, service string) error {
 	var source cluster.NodeID
-	by := server.Caller(ctx) // asks for the user's name, which may take long: not on the loop
+	by := server.Caller(ctx) // the user lookup can be slow, so it must not run on the loop
 	if !d.query(ctx, func() {
 		by = d.userAtNode(by)
 		if m := d.core.Manager(); m != nil && m.Moving(service) {
@@ -52,8 +51,7 @@ func (d *Daemon) AbortMigration(ctx context.Context, service string) error {
 	return nil
 }
 
-// abortHere ends a migration from this node. problem says why it could not; empty: it
-// could. The loop's alone.
+// abortHere cancels a migration from this node. It returns why it could not, or "". It runs on the loop.
 func (d *Daemon) abortHere(service, by string) (problem string) {
 	for t, cancel := range d.cancels {
 		if a, ok := t.Action.(rgmanager.Migrate); ok && a.Service == service {

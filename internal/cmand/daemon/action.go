@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/core/rgmanager"
 )
 
-// carryOut does what the core wants done. An error ends the loop.
+// carryOut carries out one effect of the core. An error stops the loop.
 func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 	switch e := e.(type) {
 	case local.Send:
@@ -25,7 +25,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 		d.changed()
 	case *local.Task:
 		switch e.Action.(type) {
-		case local.Look, local.Listen, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords: // often
+		case local.Look, local.Listen, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords: // too frequent to log
 		default:
 			if !rgmanager.Quiet(e.Action) {
 				d.log.Info("action", "what", e.Action.String())
@@ -37,7 +37,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 			cancel(e.Why)
 		}
 	case rgmanager.History:
-		e.Entry.Reason = d.conf().Secrets.Redact(e.Entry.Reason) // a node of an earlier release may have told it
+		e.Entry.Reason = d.conf().Secrets.Redact(e.Entry.Reason) // a node with an older release may not have masked it
 		d.log.Info("history", "what", strings.TrimPrefix(e.String(), "history: "))
 		if n := d.conf().NodeByID(e.Entry.To); n != nil && e.Entry.Service == "" {
 			e.Entry.NodeName = n.Name
@@ -79,7 +79,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 	return nil
 }
 
-// begin carries a task out in a goroutine of its own.
+// begin runs a task in its own goroutine, and reports the result to the core.
 func (d *Daemon) begin(ctx context.Context, t *local.Task) {
 	inner, cancel := context.WithCancelCause(ctx)
 	d.cancels[t] = cancel
@@ -100,7 +100,7 @@ func (d *Daemon) begin(ctx context.Context, t *local.Task) {
 	})
 }
 
-// perform is Executor.Execute with the tasks that touch files.
+// perform runs a task. It handles those that write state files itself, and passes the rest to the Executor.
 func (d *Daemon) perform(ctx context.Context, t *local.Task) rgmanager.Event {
 	switch a := t.Action.(type) {
 	case rgmanager.Stage:

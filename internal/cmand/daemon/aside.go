@@ -14,17 +14,16 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// aside is what daemons tell each other and no manager hears. A daemon that joins later
-// does not hear it either.
+// aside is a message between daemons that no manager sees. A daemon that joins later does not receive it.
 type aside struct {
 	Removal  *removal          `json:",omitempty"`
-	Rehearse *rehearseQuestion `json:",omitempty"`          // have all fence devices tell their state
-	Examine  *question         `json:",omitempty"`          // look for what is wrong with yourself
+	Rehearse *rehearseQuestion `json:",omitempty"`          // query the status of fence devices
+	Examine  *question         `json:",omitempty"`          // run the checks of cmand doctor
 	Check    *checkQuestion    `json:",omitempty"`          // check VMs now
-	Abort    *abort            `json:",omitempty"`          // give a migration up
-	Sync     *recordSync       `json:",omitempty"`          // multicast your changes to a VM
-	Observe  *observation      `json:",omitempty"`          // measure your load, or take a screenshot
-	Answer   *answer           `json:"Rehearsed,omitempty"` // to each of these
+	Abort    *abort            `json:",omitempty"`          // abort a migration
+	Sync     *recordSync       `json:",omitempty"`          // multicast the changes to a VM; local.Core answers
+	Observe  *observation      `json:",omitempty"`          // measure the load, or take a screenshot
+	Answer   *answer           `json:"Rehearsed,omitempty"` // answers any of the questions above
 	KeyStep  *keyStep          `json:",omitempty"`
 	KeyDone  *keyDone          `json:",omitempty"`
 	KeyLeft  *keyLeft          `json:",omitempty"`
@@ -32,32 +31,31 @@ type aside struct {
 	PowerOff *powerOff         `json:",omitempty"`
 }
 
-// removal says that the sender is about to leave, and that its votes are to be
-// expected no more.
+// removal announces that the sender is leaving permanently, so that its votes should no longer be expected.
 type removal struct{ Votes int }
 
-// question asks one member for something that takes its time.
+// question is the common part of the asides that ask one member, On, for an answer.
 type question struct {
 	ID   string
 	On   cluster.NodeID
-	Time time.Duration // that it has
+	Time time.Duration // how long the member may work on it
 }
 
-// answer is a member's to a question.
+// answer is a member's reply to a question.
 type answer struct {
 	ID      string
-	Runs    []wire.FenceRun      `json:",omitempty"` // to Rehearse
-	Found   *cluster.Examination `json:",omitempty"` // to Examine
-	Ready   *readiness.Report    `json:",omitempty"` // to Check
-	Usage   *cluster.Usage       `json:",omitempty"` // to Observe
-	Image   []byte               `json:",omitempty"` // to Observe
-	Problem string               `json:",omitempty"` // why there is nothing
+	Runs    []wire.FenceRun      `json:",omitempty"` // for Rehearse
+	Found   *cluster.Examination `json:",omitempty"` // for Examine
+	Ready   *readiness.Report    `json:",omitempty"` // for Check
+	Usage   *cluster.Usage       `json:",omitempty"` // for Observe
+	Image   []byte               `json:",omitempty"` // for Observe
+	Problem string               `json:",omitempty"` // why the request failed
 }
 
 // awaited is a question that waits for its answer.
 type awaited struct {
 	on     cluster.NodeID
-	answer chan answer // holds one
+	answer chan answer // has capacity 1
 }
 
 // broadcastAside multicasts an aside.
@@ -65,7 +63,7 @@ func (l *link) broadcastAside(ctx context.Context, a aside) {
 	l.broadcast(ctx, a, func(data []byte) replica.Message { return replica.Message{Aside: data} })
 }
 
-// broadcastProgress multicasts how far a migration has come.
+// broadcastProgress multicasts the progress of a migration.
 func (l *link) broadcastProgress(ctx context.Context, m cluster.Migration) {
 	l.broadcast(ctx, m, func(data []byte) replica.Message { return replica.Message{Progress: data} })
 }
@@ -82,13 +80,13 @@ func (l *link) broadcast(ctx context.Context, what any, message func(data []byte
 	l.send(ctx, data)
 }
 
-// answerTime is what an answer may take beyond the time that its question gives.
+// answerTime is how long an asker waits beyond the time limit of its question.
 const answerTime = 15 * time.Second
 
-// errLate says that a question has found no answer in time.
+// errLate means that a question was not answered in time.
 var errLate = errors.New("the node did not answer in time")
 
-// heard takes an aside. The loop's alone.
+// heard decodes an aside and dispatches it to the features. It runs on the loop.
 func (d *Daemon) heard(ctx context.Context, a local.Aside) {
 	what := &aside{}
 	if json.Unmarshal(a.Data, what) != nil {
@@ -125,7 +123,8 @@ func (d *Daemon) heard(ctx context.Context, a local.Aside) {
 	d.heardOfKey(ctx, a.From, what)
 }
 
-// viewed follows up a view. The loop's alone.
+// viewed passes a new view to the features, and fails the questions to members that have left. It runs on
+// the loop.
 func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
 	for id, q := range d.asked {
 		if !v.Members.Has(q.on) {
@@ -138,8 +137,8 @@ func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
 	d.monitor.YieldFenceDevices()
 }
 
-// askMember has another member answer a question, which put makes an aside of. It
-// ends in time.
+// askMember sends a question to a member and waits for the answer, for at most limit plus answerTime. put
+// wraps the question in an aside. A failure is returned in answer.Problem.
 func (l *link) askMember(ctx context.Context, on cluster.NodeID, limit time.Duration, put func(*question) aside) answer {
 	a := awaited{on, make(chan answer, 1)}
 	key := ""

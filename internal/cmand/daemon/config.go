@@ -20,41 +20,41 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// configHistory keeps the configurations that were active on this node: each text in
-// config/VERSION.conf below the state directory, and the list of them, the latest
-// last, in config/history.json. They hold passwords: mode 0600.
+// configHistory keeps the configurations that were active on this node. Each text is in config/VERSION.conf
+// in the state directory, and config/history.json lists them, the latest last. The files contain passwords,
+// so their mode is 0600.
 type configHistory struct {
 	*link
 	o        *Options
-	proposed rgmanager.Proposed // the loop's: the latest
-	changes  series             // the loop's: two configurations may come into force in quick succession
-	mu       sync.Mutex         // of the files
+	proposed rgmanager.Proposed // the latest proposed update; owned by the loop
+	changes  series             // orders the writes of updates in quick succession; owned by the loop
+	mu       sync.Mutex         // guards the files
 }
 
-// keptConfigs is how many are kept.
+// keptConfigs is the number of configurations in the history.
 const keptConfigs = 50
 
-// shownChanges is how many changes an entry tells of.
+// shownChanges is the maximum number of changes that an entry lists.
 const shownChanges = 5
 
 func configFile(stateDir, name string) string { return filepath.Join(stateDir, "config", name) }
 
-// LastConfig is the configuration that was in force last on this node; nil when
-// none is kept.
+// LastConfig returns the text of the configuration that was last active on this node, or nil if the history
+// does not have it.
 func LastConfig(stateDir string) []byte {
 	entries, err := configEntries(stateDir)
 	if err != nil || len(entries) == 0 {
 		return nil
 	}
 	last := entries[len(entries)-1].Version
-	if r, _ := readRecord(Options{StateDir: stateDir, Log: slog.New(slog.DiscardHandler)}); last < r.Version { // New complains of a damaged one
-		return nil // a later one came into force, and could not be kept: cluster.conf has it
+	if r, _ := readRecord(Options{StateDir: stateDir, Log: slog.New(slog.DiscardHandler)}); last < r.Version { // New logs a damaged record
+		return nil // a later version became active but was not saved here; cluster.conf has it
 	}
-	text, _ := os.ReadFile(configFile(stateDir, fileOf(last))) // nil when it is not there
+	text, _ := os.ReadFile(configFile(stateDir, fileOf(last))) // nil if the file is missing
 	return text
 }
 
-// keepConfig keeps the text that has just come into force. The loop's.
+// keepConfig adds the newly activated configuration to the history, in the background. It runs on the loop.
 func (h *configHistory) keepConfig(files *sync.WaitGroup) {
 	text, entry := h.core.Text(), wire.ConfigEntry{Since: time.Now().Unix()}
 	if p := h.proposed; p.Text == text {
@@ -69,7 +69,7 @@ func (h *configHistory) keepConfig(files *sync.WaitGroup) {
 	})
 }
 
-// keepEdit keeps an administrator's edit of cluster.conf, which text is about to replace.
+// keepEdit saves an administrator's unactivated edit of cluster.conf before text replaces it.
 func (s *stateFiles) keepEdit(text []byte) {
 	edit := conf.LostEdit(s.o.Config, text)
 	if edit == nil {
@@ -83,8 +83,8 @@ func (s *stateFiles) keepEdit(text []byte) {
 	s.o.Log.Warn("an update from another node replaces an unactivated edit of cluster.conf; the edit was saved", "file", file)
 }
 
-// addConfig writes text and its entry, which it completes. A text that is the
-// latest already, as after a restart, is not written again.
+// addConfig completes entry, and writes it and text to the history. It does nothing if text is already the
+// latest, as after a restart.
 func (h *configHistory) addConfig(text string, entry wire.ConfigEntry) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -105,7 +105,7 @@ func (h *configHistory) addConfig(text string, entry wire.ConfigEntry) error {
 		}
 		if old, err := conf.Parse(h.o.Config, before); err == nil {
 			was, _ := old.Config()
-			for _, change := range conf.Diff(old, doc) { // which everyone may read
+			for _, change := range conf.Diff(old, doc) { // every user may read the changes
 				entry.Changes = append(entry.Changes, was.Secrets.Redact(c.Secrets.Redact(change.String())))
 			}
 		}
@@ -129,14 +129,14 @@ func (h *configHistory) addConfig(text string, entry wire.ConfigEntry) error {
 		return err
 	}
 	if lost != nil {
-		return nil // the texts that it told of may be all that is left
+		return nil // keep the texts of the lost list, which may be the only copies
 	}
 	return h.pruneConfigs(entries)
 }
 
 func fileOf(version int) string { return fmt.Sprintf("%d.conf", version) }
 
-// configEntries reads the list of what is kept.
+// configEntries reads the list of saved configurations.
 func configEntries(stateDir string) ([]wire.ConfigEntry, error) {
 	index, err := os.ReadFile(configFile(stateDir, "history.json"))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -152,7 +152,7 @@ func configEntries(stateDir string) ([]wire.ConfigEntry, error) {
 	return entries, nil
 }
 
-// pruneConfigs removes the texts that no entry tells of.
+// pruneConfigs removes the texts that have no entry.
 func (h *configHistory) pruneConfigs(entries []wire.ConfigEntry) error {
 	files, err := os.ReadDir(configFile(h.o.StateDir, ""))
 	for _, f := range files {
@@ -165,8 +165,7 @@ func (h *configHistory) pruneConfigs(entries []wire.ConfigEntry) error {
 	return err
 }
 
-// Config is the text of a configuration: that in force for version 0, else one
-// that was.
+// Config returns the text of a configuration from the history, or of the active one if version is 0.
 func (h *configHistory) Config(ctx context.Context, version int) (wire.ConfigText, error) {
 	var now wire.ConfigText
 	if !h.query(ctx, func() { now = wire.ConfigText{Version: h.conf().Version, Text: []byte(h.core.Text())} }) {
@@ -184,13 +183,13 @@ func (h *configHistory) Config(ctx context.Context, version int) (wire.ConfigTex
 	return wire.ConfigText{Version: version, Text: text}, err
 }
 
-// ConfigHistory lists the configurations that were in force here.
+// ConfigHistory lists the configurations that were active on this node.
 func (h *configHistory) ConfigHistory(context.Context) ([]wire.ConfigEntry, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	entries, err := configEntries(h.o.StateDir)
 	if entries == nil {
-		entries = []wire.ConfigEntry{} // null would be no answer
+		entries = []wire.ConfigEntry{} // encode as [], not as null
 	}
 	return entries, err
 }

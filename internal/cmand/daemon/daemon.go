@@ -1,10 +1,8 @@
-// Package daemon is cmand's loop: deliveries of the ordered channel go to package
-// replica, the actions that name this node are carried out, and their ends are
-// multicast as events. It decides nothing itself.
+// Package daemon is the event loop of cmand. It connects the deterministic local.Core with corosync, the
+// drivers and the clients, and makes no cluster decisions itself.
 //
-// Core is the deterministic part, which knows neither goroutines nor clock nor
-// drivers, and can be simulated. One goroutine owns it (loop.go); each task runs in
-// its own (action.go, executor.go); the socket's requests wait for their Reply
+// One goroutine owns the Core, passes deliveries to it and carries out its effects (loop.go). Each task runs
+// in its own goroutine (action.go, executor.go). Requests from the socket wait for the manager's Reply
 // (request.go).
 package daemon
 
@@ -29,119 +27,116 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// Channel is the ordered channel between the nodes (package corosync).
+// Channel delivers messages and views to all nodes in the same order (package corosync).
 type Channel interface {
 	Local() cluster.NodeID
-	// Send multicasts data; it returns when the message is handed over.
+	// Send multicasts data. It returns when corosync has accepted the message.
 	Send(ctx context.Context, data []byte) error
-	// Deliveries is closed when the channel has ended; Err then says why.
+	// Deliveries returns a channel that is closed when the connection is lost. Err then returns the cause.
 	Deliveries() <-chan cluster.Delivery
 	Err() error
 }
 
-// Fencer cuts nodes off (package fence).
+// Fencer fences and unfences nodes (package fence).
 type Fencer interface {
-	// Fence runs one method of the victim. It returns what became of each
-	// device; an error unless all of them report success, which is or wraps
-	// cluster.ErrManual when it is a person's turn. Cancelling ctx kills the agent.
+	// Fence runs one fence method of the victim, and returns the result of each device. It returns an error
+	// unless all devices report success. The error matches cluster.ErrManual if an administrator must
+	// confirm the fencing. Canceling ctx kills the agent.
 	Fence(ctx context.Context, c *conf.Config, a rgmanager.Fence) ([]cluster.Attempt, error)
-	// Splits reports whether a method ends with a reboot that consists of off and on.
+	// Splits reports whether a method ends with a reboot that runs as separate off and on actions.
 	Splits(ctx context.Context, c *conf.Config, node cluster.NodeID, method int) bool
-	// PowerOn runs the on of a method that Splits, and reports whether it did.
+	// PowerOn runs the on action of such a method, and reports whether it ran.
 	PowerOn(ctx context.Context, c *conf.Config, node cluster.NodeID, method int) (ran bool, err error)
 	// Unfence runs all devices of this node's <unfence>.
 	Unfence(ctx context.Context, c *conf.Config, node cluster.NodeID) ([]cluster.Attempt, error)
-	// Evict has a node's corosync end, if it is in the ring.
+	// Evict stops a node's corosync, if that node is online.
 	Evict(ctx context.Context, node cluster.NodeID) error
 }
 
-// Hypervisor runs this node's machines (package hypervisor). An error never
-// means that a machine does not run.
+// Hypervisor runs this node's VMs (package hypervisor). An error never proves that a VM is not running.
 type Hypervisor interface {
 	vmrecord.Host
 	List(ctx context.Context) ([]cluster.VM, error)
 	VM(ctx context.Context, name string) (m cluster.VM, found bool, err error)
-	// StartFrom reports with an error that is cluster.ErrUnstarted that nothing was
-	// begun.
+	// StartFrom starts a VM. Its error matches cluster.ErrUnstarted if nothing was started.
 	StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error
 	Stop(ctx context.Context, svc conf.Service) error
 	Destroy(ctx context.Context, name string) error
 	// Resume does nothing unless an I/O error has paused the VM.
 	Resume(ctx context.Context, name string) error
-	// Migrate reports, along with an error, whether the machine is known to
-	// have stayed here.
+	// Migrate migrates a VM to a node. After an error, here reports whether the VM is known to have stayed
+	// on this node.
 	Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (here bool, err error)
-	// Check looks at a machine that should run here; deep asks its
-	// status_program too.
+	// Check checks the health of a VM that should run on this node. If deep is set, it also runs the VM's
+	// status_program.
 	Check(ctx context.Context, svc conf.Service, deep bool) (cluster.Health, error)
 	// Watch calls f for every change until ctx ends.
 	Watch(ctx context.Context, f func(cluster.VMEvent)) error
 }
 
-// Services runs this node's <service>s (package resource), by their full names.
-// Text is the cluster.conf in force. An error never means that one does not run.
+// Services runs this node's <service>s (package resource), which it identifies by their full names. The text
+// parameters hold the active cluster.conf. An error never proves that a service is not running.
 type Services interface {
-	// Settle stops once what may have been started without the cluster, such as at
-	// boot. It does not touch what Running knows.
+	// Settle runs the initial stop, once, of resources that may have been started outside the cluster, such
+	// as at boot. It does not touch the services that Running lists.
 	Settle(ctx context.Context, text string) error
-	// Running are those of which something may run here, sorted.
+	// Running returns the sorted names of the services that may have resources running on this node.
 	Running() []string
-	// Whole reports whether all of a service was started here, and none of it
-	// failed to stop.
+	// Whole reports whether all resources of a service were started on this node, and none has failed to
+	// stop.
 	Whole(name string) bool
-	// Start reports with an error that is cluster.ErrUnstarted that nothing was
-	// begun.
+	// Start starts a service. Its error matches cluster.ErrUnstarted if nothing was started.
 	Start(ctx context.Context, text, name string) error
-	// Stop stops what was started, whatever cluster.conf says now. Hard leaves little
-	// time for it.
+	// Stop stops the resources that were started, even if cluster.conf has changed since. A hard stop uses
+	// short timeouts.
 	Stop(ctx context.Context, name string, hard bool) error
-	// Check looks at a service that should run here, restarts what is restarted by
-	// itself, and follows a new text.
+	// Check checks the health of a service that should run on this node. It also restarts the resources that
+	// recover independently, and applies a changed configuration.
 	Check(ctx context.Context, text, name string) (cluster.Health, error)
-	// Convalesce starts again what was given up of a service.
+	// Convalesce restarts the failed resources of a partially running service.
 	Convalesce(ctx context.Context, text, name string) error
 }
 
-// Watchdog ends what runs on this node when it is not fed (package watchdog).
+// Watchdog kills what runs on this node unless it is fed regularly (package watchdog).
 type Watchdog interface {
-	// Feed says that this node may have machines running now. It does not wait.
+	// Feed confirms that this node may run VMs now. It does not block.
 	Feed()
-	// Running returns the pids of what runs the machines of these names,
-	// whether libvirt answers or not; an error says that there may be more.
+	// Running returns the PIDs of the named VMs, without depending on libvirt. After an error the list may
+	// be incomplete.
 	Running(machines []string) ([]int, error)
-	// Kill ends those, and returns the pids that it has killed.
+	// Kill kills the named VMs, and returns the PIDs that it killed.
 	Kill(machines []string) ([]int, error)
 }
 
-// Options says what a Daemon works with.
+// Options holds the paths and drivers of a Daemon.
 type Options struct {
 	Config     string // path of cluster.conf
-	StateDir   string // has what outlives a boot: claim.json, definitions, config, history
-	RunDir     string // may have a file of an earlier release (earlierFiles)
+	StateDir   string // holds what survives a reboot: claim.json, definitions, config, history
+	RunDir     string // may contain a file of an earlier release; see earlierFiles
 	Disk       atomicfile.Disk
-	Self       local.Self // New sets Node, Epoch and Unclean
+	Self       local.Self // New fills in Node and the fields that come from disk
 	Channel    Channel
 	Fencer     Fencer
 	Hypervisor Hypervisor
-	Services   Services // nil: they are shown, and do not start
-	Watchdog   Watchdog // nil: none
-	// Storage supervises DLM, shared volume groups and GFS2; nil: they are not used.
+	Services   Services // if nil, <service>s are listed but cannot start
+	Watchdog   Watchdog // may be nil
+	// Storage supervises DLM, shared volume groups and GFS2. If it is nil, they are not used.
 	Storage *storage.Supervisor
-	// SetDisarmed disarms or arms the watchdog and records that for Self.Disarmed; nil: there is none.
+	// SetDisarmed disarms or arms the watchdog, and records that for Self.Disarmed. It may be nil.
 	SetDisarmed func(disarmed bool) error
-	// Reconfigure is called when a new configuration is in force here, or an
-	// administrator has set the expected votes; 0: they are as c says.
+	// Reconfigure is called when a new configuration becomes active on this node, or when an administrator
+	// sets the expected votes. If expected is 0, the votes of c apply.
 	Reconfigure func(ctx context.Context, c *conf.Config, expected int) error
-	// Validate checks a new configuration on this host; nil: only package conf checks it.
+	// Validate checks a new configuration on this host. If it is nil, only package conf checks it.
 	Validate Validator
-	// Objections are, in words, what speaks on this host against a new cluster.conf: what
-	// the running ring cannot take over, services that could not start again. Every
-	// member is asked before any of them activates it; nil: nothing.
+	// Objections returns the reasons why this host cannot accept a new cluster.conf, such as changes that
+	// the running corosync cannot apply, or services that could not start again. Every member is asked
+	// before any of them activates the file. It may be nil.
 	Objections func(ctx context.Context, next *conf.Document) []string
-	// Quorum counts the votes and changes them; nil: what is shown is computed from
+	// Quorum reads and changes corosync's votes. If it is nil, the displayed votes are computed from
 	// cluster.conf.
 	Quorum Quorum
-	// Ring tells which nodes are heard when no ring forms; nil: that is not known.
+	// Ring reports which nodes are reachable while no membership forms. It may be nil.
 	Ring Ring
 	// EpochStore is the quorum disk, which is used only while cluster.conf has one.
 	EpochStore EpochStore
@@ -149,28 +144,27 @@ type Options struct {
 	SetOutdated func(outdated bool)
 	// Device returns the status of the quorum device, or nil if there is none. It may be nil.
 	Device func(ctx context.Context) *cluster.QuorumDevice
-	// Keyring keeps a new key for the ring; nil: there is none.
+	// Keyring stores the corosync key. It may be nil.
 	Keyring Keyring
-	// FenceRunner runs fence agents for fence_node and fence_check; nil: they are refused.
+	// FenceRunner runs fence agents for fence_node and fence_check. If it is nil, both are refused.
 	FenceRunner FenceRunner
-	// Examine looks for what is wrong with this host, in a process of its own; nil:
-	// it is refused.
+	// Examine runs the checks of cmand doctor on this host, in a separate process. If it is nil, the request
+	// is refused.
 	Examine func(ctx context.Context) (cluster.Examination, error)
-	// Prober checks whether this node can run its VMs; nil: it finds no problems.
+	// Prober checks whether this node can run its VMs. If it is nil, no problems are reported.
 	Prober health.Prober
-	// HostTargets are the needs of the whole node that Prober probes.
+	// HostTargets are the node-wide requirements that Prober checks.
 	HostTargets []readiness.Target
-	// Sizer measures this node and its VMs; nil: their sizes stay unknown.
+	// Sizer measures this node and its VMs. If it is nil, their sizes stay unknown.
 	Sizer Sizer
-	// Observer measures the load and takes screenshots; nil: both are refused.
+	// Observer measures the load and takes screenshots. If it is nil, both are refused.
 	Observer Observer
-	// Override opens the pipe of fence_ack_manual (OpenPipe); nil: there is none.
+	// Override opens the pipe of fence_ack_manual; see OpenPipe. If it is nil, there is no pipe.
 	Override func(path string) (Pipe, error)
 	Log      *slog.Logger
 }
 
-// Daemon is one node's cmand, between the drivers. It serves package wire's
-// Backend.
+// Daemon is one node's cmand without its drivers. It implements wire.Backend.
 type Daemon struct {
 	*link
 	keyRotation
@@ -189,26 +183,26 @@ type Daemon struct {
 	leave     chan bool // receives the request to leave; true if the host is shutting down
 	leaveOnce sync.Once
 
-	// These are the loop's alone: others ask it (runOnLoop, query).
+	// The loop owns these fields. Other goroutines reach them through runOnLoop and query.
 
-	cancels       map[*local.Task]context.CancelCauseFunc // of what is under way
-	reconfiguring series                                  // calls of Options.Reconfigure, which wait for no disk
+	cancels       map[*local.Task]context.CancelCauseFunc // of the running tasks
+	reconfiguring series                                  // orders the calls of Options.Reconfigure, apart from disk writes
 	entered       joinTimes
 	lastView      time.Time             // when the membership last changed
-	device        *cluster.QuorumDevice // nil: none
+	device        *cluster.QuorumDevice // nil without a quorum device
 	late          lag
-	decisions     int                          // on messages of the ring
-	deciding      time.Duration                // what they took
+	decisions     int                          // number of deliveries processed
+	deciding      time.Duration                // total time that the core spent on them
 	watchers      map[chan struct{}]bool       // notified when something has changed
-	migrations    map[string]cluster.Migration // under way, by service
+	migrations    map[string]cluster.Migration // in progress, by service
 	shown         *wire.Event                  // what the watchers saw last
 	stale         bool                         // shown is out of date
 
-	resized    chan struct{} // holds one when sizes may have changed
+	resized    chan struct{} // signaled when sizes may have changed
 	protection protectionCache
 	history    *history
 
-	files sync.WaitGroup // what writes files, or tells others of a configuration; a disk may hang
+	files sync.WaitGroup // goroutines that write files or apply a configuration; a disk may hang
 }
 
 type reply = rgmanager.Reply
@@ -261,17 +255,18 @@ func (d *Daemon) RecheckVM(service string) {
 	d.remeasure()
 }
 
-// Leave asks the daemon to end in good order: its services are stopped, so
-// that others start them, and then Run returns ErrLeft.
+// Leave asks the daemon to leave gracefully. Its services are stopped, so that other nodes start them, and
+// then Run returns local.ErrLeft.
 func (d *Daemon) Leave() { d.leaveOnce.Do(func() { d.leave <- false }) }
 
-// Shutdown is Leave for a host that is shut down or rebooted: the services are
-// dealt with as <rm shutdown_policy> says.
+// Shutdown is like Leave, for a host that is shutting down or rebooting. <rm shutdown_policy> decides what
+// happens to the services.
 func (d *Daemon) Shutdown() { d.leaveOnce.Do(func() { d.leave <- true }) }
 
-// Run works until ctx ends, the daemon has left, it could not leave in time
-// (ErrOverdue), or the channel is lost. The error says which. When the channel is lost
-// the services of this node are destroyed first: the others will take them over.
+// Run runs the daemon until ctx is canceled, the daemon has left (local.ErrLeft), leaving has timed out
+// (local.ErrOverdue), or a fatal error occurs, such as the loss of corosync. After a fatal error outside
+// maintenance mode, it stops this node's services before it returns, because other nodes will take them
+// over.
 func (d *Daemon) Run(ctx context.Context) error {
 	inner, cancel := context.WithCancel(ctx)
 	d.executor.Progress = func(m cluster.Migration) { d.broadcastProgress(inner, m) }
@@ -295,7 +290,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	err := d.loop(inner)
 	close(d.stopped)
 	cancel()
-	if !ends(&d.wg, tasksTime) { // nothing may start a machine after its end
+	if !ends(&d.wg, tasksTime) { // no task may start a VM after the VMs are destroyed
 		d.log.Error("local operations did not finish before the timeout", "for", tasksTime)
 	}
 	switch {
@@ -316,12 +311,11 @@ func (d *Daemon) Run(ctx context.Context) error {
 }
 
 const (
-	// tasksTime is what the end of a daemon allows for what is under way.
+	// tasksTime is how long an exiting daemon waits for running tasks.
 	tasksTime = 10 * time.Second
-	// overdueTime is what it allows for services when it was told to end, and their
-	// stop has taken too long.
+	// overdueTime is how long it waits for the hard stop of <service>s after leaving has timed out.
 	overdueTime = 12 * time.Second
-	// filesTime is what it allows for files that no life depends on.
+	// filesTime is how long it waits for writes that safety does not depend on.
 	filesTime = 2 * time.Second
 )
 
@@ -340,7 +334,7 @@ func ends(wg *sync.WaitGroup, limit time.Duration) bool {
 	}
 }
 
-// stopServices stops hard the services that run here, but no VMs.
+// stopServices hard-stops the <service>s that run on this node. It does not stop VMs.
 func (d *Daemon) stopServices(limit time.Duration) {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
@@ -355,8 +349,7 @@ func (d *Daemon) stopServices(limit time.Duration) {
 	wg.Wait()
 }
 
-// destroyAll ends every machine that the configuration lists, and every service
-// that runs.
+// destroyAll destroys all configured VMs on this node, and hard-stops its <service>s.
 func (d *Daemon) destroyAll() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()

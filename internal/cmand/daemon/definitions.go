@@ -17,7 +17,8 @@ type definitions struct {
 
 func definitionFile(svc *conf.Service) string { return filepath.Base(svc.Name) + ".xml" }
 
-// of returns what is kept of a machine; empty when there is nothing.
+// of returns the stored definition of a VM and its modification time in Unix milliseconds. The text is empty
+// if there is none.
 func (d *definitions) of(svc *conf.Service) (text string, modified int64) {
 	data, err := os.ReadFile(filepath.Join(d.dir, definitionFile(svc)))
 	if err != nil && !os.IsNotExist(err) {

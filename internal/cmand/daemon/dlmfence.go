@@ -34,7 +34,7 @@ func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error 
 	defer timeout.Stop()
 	var member uint64 // the node's incarnation while it is a member
 	var last rgmanager.LockHolder
-	overdue := false // neither has changed for dlmRejoinTimeout
+	overdue := false // member and last have not changed for dlmRejoinTimeout
 	for err == nil {
 		holder, incarnation := d.lockHolder(ctx, r.Node)
 		if incarnation != member || holder != last {
@@ -64,8 +64,8 @@ func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error 
 	return err
 }
 
-// lockHolder classifies a node, and returns its incarnation if it runs DLM or is about to. In that
-// case DLM should cancel its request: dlm_controld evicts a node that joins while an answer is on its way.
+// lockHolder classifies a node, and returns its incarnation if it runs DLM or is about to. In that case DLM
+// should cancel its request, because dlm_controld evicts a node that joins while an answer is in transit.
 func (d *Daemon) lockHolder(ctx context.Context, id cluster.NodeID) (holder rgmanager.LockHolder, incarnation uint64) {
 	d.query(ctx, func() {
 		if m := d.core.Manager(); m != nil {

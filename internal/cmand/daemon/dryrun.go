@@ -15,7 +15,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Preview is dryRuns for a client. It leaves out the actions for which Act has further checks.
+// Preview predicts the results of consecutive actions for a client. It refuses the actions for which Act has
+// further checks.
 func (h *healthChecks) Preview(ctx context.Context, actions []wire.Action) ([]wire.Answer, error) {
 	unsupported := func(a wire.Action) bool {
 		return a.Verb.Info().Scope != cluster.ServiceScope || a.Verb == cluster.Relocate
@@ -26,8 +27,9 @@ func (h *healthChecks) Preview(ctx context.Context, actions []wire.Action) ([]wi
 	return h.dryRuns(ctx, actions)
 }
 
-// dryRuns says what consecutive actions would lead to. The members first check the VMs that these
-// may move, so that the simulation starts from fresh health reports. A drain may take thousands of steps.
+// dryRuns predicts the results of consecutive actions. The members first check the VMs that the actions may
+// move, so that the simulation starts from fresh health reports. It runs on a copy of the manager, because a
+// drain may take thousands of steps.
 func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wire.Answer, error) {
 	questions := map[cluster.NodeID]health.Question{}
 	for _, a := range actions {
@@ -56,7 +58,8 @@ func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wi
 	return answers, nil
 }
 
-// addQuestions adds what each member has to check for an action; nothing if it starts and moves no VM.
+// addQuestions adds the checks that each member must run for an action. It adds none if the action starts
+// and moves no VM.
 func addQuestions(questions map[cluster.NodeID]health.Question, m *rgmanager.Manager, members cluster.NodeIDs, a wire.Action) {
 	if m == nil {
 		return
@@ -104,7 +107,7 @@ func movedBy(m *rgmanager.Manager, a wire.Action) (vms []string) {
 	}
 	c := m.Conf()
 	for _, svc := range c.Services {
-		s := &svc // a VM follows the services that it depends on; the count ends a cycle
+		s := &svc // a VM follows the services that it depends on; n limits a dependency cycle
 		for n := len(c.Services); n > 0 && s != nil && s.Depend != "" && !concerned(s.FullName()); n-- {
 			s = c.Service(s.Depend)
 		}
@@ -122,21 +125,21 @@ type preview struct {
 	warnings []string
 }
 
-// refuse notes the warnings about an operation, and returns why it would fail, or the empty string.
+// refuse collects the warnings about an operation, and returns why it would fail, or "".
 func (p *preview) refuse(a rgmanager.Action) string {
 	switch a := a.(type) {
 	case rgmanager.Start:
 		p.report(a.Service, a.On, "")
 	case rgmanager.Migrate:
 		source := p.report(a.Service, a.On, p.conf.NodeName(a.To))
-		target := readiness.Report{HostUUID: p.report(a.Service, a.To, "").HostUUID} // its problems are replicated
+		target := readiness.Report{HostUUID: p.report(a.Service, a.To, "").HostUUID} // the target's problems are already in the replicated state
 		return readiness.MigrationProblem(a.Service, source, target)
 	}
 	return ""
 }
 
-// report returns a node's report about a VM, and notes its warnings. It leaves out logins to
-// other nodes than the peer.
+// report returns a node's report about a VM, and collects its warnings. It omits problems with logins to
+// nodes other than peer.
 func (p *preview) report(service string, node cluster.NodeID, peer string) (r readiness.Report) {
 	a, asked := p.answers[node]
 	if !asked || !strings.HasPrefix(service, "vm:") {
@@ -155,7 +158,7 @@ func (p *preview) report(service string, node cluster.NodeID, peer string) (r re
 	return r
 }
 
-// Objections say what an update would be refused for.
+// Objections returns the reasons for which an update to this cluster.conf would be refused.
 func (d *Daemon) Objections(ctx context.Context, text []byte) ([]string, error) {
 	text = conf.Portable(text)
 	var now *conf.Config
@@ -171,7 +174,7 @@ func (d *Daemon) Objections(ctx context.Context, text []byte) ([]string, error) 
 	return d.findObjections(ctx, now, string(text))
 }
 
-// Candidates says how well each node suits a service, or each of all.
+// Candidates rates the nodes for a service, or for every service if service is empty.
 func (d *Daemon) Candidates(ctx context.Context, service string) (map[string][]cluster.Candidate, error) {
 	all := map[string][]cluster.Candidate{}
 	m, err := d.managerCopy(ctx, func() {})

@@ -15,7 +15,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// examineTime is what a member has to look at itself: more than its checks take.
+// examineTime is how long a member may take to examine itself. It exceeds the duration of the checks.
 const examineTime = 80 * time.Second
 
 var errExamining = errors.New("cmand doctor is already running on that node")
@@ -23,11 +23,11 @@ var errExamining = errors.New("cmand doctor is already running on that node")
 // examiner serves cmand doctor.
 type examiner struct {
 	*healthChecks
-	examineHost func(context.Context) (cluster.Examination, error) // nil: it is refused
+	examineHost func(context.Context) (cluster.Examination, error) // if nil, requests are refused
 	examining   atomic.Bool
 }
 
-// Examine has every member look at itself, all at a time.
+// Examine runs the checks of cmand doctor on all members in parallel.
 func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 	all := wire.ExamineAnswer{Nodes: []cluster.Examination{}}
 	if e.examineHost == nil {
@@ -72,14 +72,14 @@ func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 	return all, nil
 }
 
-// examineFor does it for another member, and answers.
+// examineFor examines this node for another member, and sends the answer.
 func (e *examiner) examineFor(ctx context.Context, q question) {
 	a := e.examine(ctx)
 	a.ID = q.ID
 	e.broadcastAside(ctx, aside{Answer: &a})
 }
 
-// examine looks at this node, once at a time.
+// examine runs the checks on this node. It refuses while an earlier run is in progress.
 func (e *examiner) examine(ctx context.Context) answer {
 	if e.examineHost == nil {
 		return answer{Problem: errNoRunner.Error()}

@@ -17,32 +17,31 @@ import (
 	"fangnetz/internal/model/vmrecord"
 )
 
-// Executor carries out a core's tasks with the drivers, those that touch files left
-// out. It is safe for concurrent use, and holds no state.
+// Executor runs the core's tasks with the drivers, except for the tasks that write state files. It is safe
+// for concurrent use, and holds no state of its own.
 type Executor struct {
 	Fencer       Fencer
-	Network      Network // nil: a single node
+	Network      Network // nil in a single-node cluster
 	EpochStore   EpochStore
 	Hypervisor   Hypervisor
-	Services     Services // nil: they do not start
+	Services     Services // if nil, <service>s cannot start
 	Records      *vmrecord.Store
 	Cipher       vmrecord.Cipher
 	RecordStored func(service string)                    // called after a generation has been written
 	Kept         func(svc *conf.Service) (string, int64) // see vmrecord.Keeper.Legacy
-	Progress     func(cluster.Migration)                 // of a migration; often
-	Log          func(text string, args ...any)          // nothing is wrong
-	Warn         func(text string, args ...any)          //
-	Health       Health                                  // nil: nothing is probed
-	meter        *meter                                  // nil: sizes are not measured
+	Progress     func(cluster.Migration)                 // called frequently during a migration
+	Log          func(text string, args ...any)          // logs routine messages
+	Warn         func(text string, args ...any)          // logs problems
+	Health       Health                                  // if nil, storage is not probed
+	meter        *meter                                  // if nil, sizes are not measured
 	vmLead       time.Duration                           // see awaitVMs; 0 where tasks take no real time
 }
 
-// findTime bounds one question to the hypervisor.
+// findTime limits one query of the hypervisor.
 const findTime = 10 * time.Second
 
-// Execute carries out t, and returns when that has ended. The event is for
-// Core.Ended, which adds time and sender; it is nil when there is nothing to
-// tell: it is not known what runs here, or ctx was cancelled.
+// Execute runs t and returns its result for Core.Ended, which adds the time and the sender. The result is
+// nil if there is nothing to report, for example because a probe failed or ctx was canceled.
 func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 	switch a := t.Action.(type) {
 	case rgmanager.Probe:
@@ -107,7 +106,7 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 	return nil
 }
 
-// done is the end of an operation.
+// done converts the error of an operation to its result.
 func done(err error) rgmanager.Done {
 	if err != nil {
 		return rgmanager.Done{Error: err.Error()}
@@ -115,16 +114,16 @@ func done(err error) rgmanager.Done {
 	return rgmanager.Done{}
 }
 
-// ended is done for an operation on a service: it says what has failed.
+// ended is like done for an operation on a service. It adds which resource has failed.
 func ended(err error, service, operation string) rgmanager.Done {
 	ev := done(err)
 	ev.Failure = cluster.FailureOf(err, service, operation)
 	return ev
 }
 
-// machines returns what libvirt knows here, by name. It is not asked, and need not be
-// there, when the configuration has no machines. After an error the map has those that
-// it could tell of, running, defined or neither; the others may run.
+// machines returns the VMs that the local libvirt knows, by name. If the configuration has no VMs, libvirt
+// is not asked and need not run. After an error the map holds only the VMs whose state libvirt did report,
+// including undefined ones. Any other VM may be running.
 func (x *Executor) machines(ctx context.Context, c *conf.Config) (map[string]cluster.VM, error) {
 	if !slices.ContainsFunc(c.Services, func(s conf.Service) bool { return s.VM != nil }) {
 		return nil, nil
@@ -136,13 +135,13 @@ func (x *Executor) machines(ctx context.Context, c *conf.Config) (map[string]clu
 	for _, m := range list {
 		machines[m.Name] = m
 	}
-	if err != nil { // one machine whose disk hangs holds up the list of all
+	if err != nil { // a single VM with a hung disk blocks the whole listing
 		_ = x.askEach(ctx, c.Services, machines) // err already says that some may be missing
 	}
 	return machines, err
 }
 
-// askEach asks libvirt about each VM by its name, and adds those that it tells of.
+// askEach queries each VM by name, and adds those for which libvirt answers to machines.
 func (x *Executor) askEach(ctx context.Context, services []conf.Service, machines map[string]cluster.VM) error {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -164,12 +163,12 @@ func (x *Executor) askEach(ctx context.Context, services []conf.Service, machine
 	return cmp.Or(errs...)
 }
 
-// fewSought is the number of services up to which a search asks by name. Each such question
-// needs its own connection to libvirtd.
+// fewSought is the maximum number of services that a Find queries by name. Each such query needs its own
+// connection to libvirtd.
 const fewSought = 4
 
-// soughtMachines is machines for a search. Every start has its own search, and a listing
-// makes several calls for each VM of the node and waits for those that are starting.
+// soughtMachines is like machines, but avoids a full listing for a small Find. Every start has its own Find,
+// and a listing makes several calls for each VM of the node and waits for those that are starting.
 func (x *Executor) soughtMachines(ctx context.Context, a rgmanager.Find, c *conf.Config) (map[string]cluster.VM, error) {
 	if len(a.Services) > fewSought {
 		return x.machines(ctx, c)
@@ -184,8 +183,7 @@ func (x *Executor) soughtMachines(ctx context.Context, a rgmanager.Find, c *conf
 	return machines, x.askEach(ctx, sought, machines)
 }
 
-// services are the full names of those of which something may run here, machines
-// left out.
+// services returns the full names of the <service>s that may have resources running on this node.
 func (x *Executor) services() []string {
 	if x.Services == nil {
 		return nil
@@ -193,10 +191,10 @@ func (x *Executor) services() []string {
 	return x.Services.Running()
 }
 
-// isResourceGroup reports whether a search is for a <service> rather than a <vm>.
+// isResourceGroup reports whether a Find asks for a <service> rather than a <vm>.
 func isResourceGroup(q rgmanager.Sought) bool { return !strings.HasPrefix(q.Service, "vm:") }
 
-// probe says what runs here.
+// probe reports which services run on this node. It returns nil if it cannot tell.
 func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) rgmanager.Event {
 	if x.Health != nil {
 		x.Health.AwaitFirst(ctx)
@@ -210,7 +208,7 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 	machines, untold := x.machines(ctx, t.Conf)
 	err := untold
 	if len(machines) > 0 && errors.Is(err, context.DeadlineExceeded) {
-		err = nil // libvirt answers, but for a machine whose disk hangs
+		err = nil // libvirt answers, except for a VM whose disk hangs
 	}
 	if err != nil {
 		x.Warn("cannot determine which VMs run on this node; it receives no VMs until libvirtd answers", "err", err)
@@ -236,7 +234,7 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 	}
 	for name, m := range machines {
 		svc := conf.Service{Type: "vm", Name: name, VM: &conf.VM{}}
-		if m.Running && t.Conf.Service(svc.FullName()) == nil && x.keeper(t.Conf).Definition(&svc) != "" { // the cluster had it once
+		if m.Running && t.Conf.Service(svc.FullName()) == nil && x.keeper(t.Conf).Definition(&svc) != "" { // a VM that the cluster once managed
 			ev.Running = append(ev.Running, svc.FullName())
 		}
 	}
@@ -245,7 +243,7 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 	return ev
 }
 
-// look checks one machine, or all.
+// look reads the state of one VM, or of all services.
 func (x *Executor) look(ctx context.Context, a local.Look, c *conf.Config) rgmanager.Event {
 	seen := local.Looked{Services: x.services()}
 	if a.Machine == "" {
@@ -260,7 +258,7 @@ func (x *Executor) look(ctx context.Context, a local.Look, c *conf.Config) rgman
 	return seen
 }
 
-// find looks for services here.
+// find reports whether the given services run on this node.
 func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rgmanager.Event {
 	c := t.Conf
 	var unsettled error
@@ -302,15 +300,15 @@ func (x *Executor) find(ctx context.Context, a rgmanager.Find, t *local.Task) rg
 	return ev
 }
 
-// errNoAgents answers for services that are not machines.
+// errNoAgents returns the error for a <service> on a node that cannot run resource agents.
 func errNoAgents(name string) error {
 	return fmt.Errorf("cannot run %s: this node has no resource runner", name)
 }
 
-// errRemoved answers for a service that a new configuration has just removed.
+// errRemoved is the error for a service that a new configuration has just removed.
 var errRemoved = errors.New("the service is no longer in cluster.conf")
 
-// start starts a VM by libvirt, any other service by its agents.
+// start starts a VM through libvirt, or a <service> through its agents.
 func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *local.Task) error {
 	svc := t.Conf.Service(a.Service)
 	switch {
@@ -327,7 +325,7 @@ func (x *Executor) start(ctx context.Context, a rgmanager.Start, t *local.Task) 
 	return x.startVM(ctx, *svc, a, t.Conf)
 }
 
-// stop stops a VM by libvirt, any other service by its agents.
+// stop stops a VM through libvirt, or a <service> through its agents.
 func (x *Executor) stop(ctx context.Context, svc *conf.Service, hard bool) error {
 	switch {
 	case svc == nil:
@@ -358,7 +356,7 @@ func (x *Executor) awaitVMs(ctx context.Context, c *conf.Config) {
 	}
 }
 
-// check asks the hypervisor how a machine is.
+// check checks the health of a VM or a <service>.
 func (x *Executor) check(ctx context.Context, a local.Check, t *local.Task) rgmanager.Event {
 	svc := t.Conf.Service(a.Service)
 	if svc == nil {

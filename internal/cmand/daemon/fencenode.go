@@ -19,35 +19,34 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// FenceRunner runs fence agents one method at a time (package fence). Attempts are in the
-// order of the devices in cluster.conf; devices that were not run have none. A method
-// that is wrong in itself has one attempt, for the device at fault, which need not be
-// the first. Cancelling ctx kills the agent.
+// FenceRunner runs fence agents, one method at a time (package fence). The attempts are in the order of the
+// devices in cluster.conf, and omit devices that did not run. A misconfigured method has a single attempt,
+// for the faulty device, which need not be the first. Canceling ctx kills the agent.
 type FenceRunner interface {
-	// Method runs the devices of a node's method, counted from 0, until one
-	// fails. selfFence is 0 here: fence_node does not wait for the victim's own watchdog.
+	// Method runs the devices of a node's method, counted from 0, until one fails. This package passes a
+	// selfFence of 0, because fence_node does not wait for the victim's watchdog.
 	Method(ctx context.Context, c *conf.Config, node cluster.NodeID, index int, selfFence time.Duration) ([]cluster.Attempt, error)
-	// Unfence runs all devices of <unfence>, also after a failure.
+	// Unfence runs all devices of <unfence>, even after one has failed.
 	Unfence(ctx context.Context, c *conf.Config, node cluster.NodeID) ([]cluster.Attempt, error)
-	// Status asks all devices of a method for their state, also after a failure.
+	// Status queries the state of all devices of a method, even after one has failed.
 	Status(ctx context.Context, c *conf.Config, node cluster.NodeID, method int) ([]cluster.DeviceState, error)
 }
 
 // fenceCommands serves fence_node, fence_check and fence_ack_manual.
 type fenceCommands struct {
 	*link
-	runner     FenceRunner // nil: fence_node and fence_check are refused
+	runner     FenceRunner // if nil, fence_node and fence_check are refused
 	rehearsing atomic.Bool // fence_check is querying the devices from this node
 }
 
-// errNoRunner answers where there is nothing to run agents with.
+// errNoRunner refuses a request for which this daemon has no driver.
 var errNoRunner = &wire.Refusal{Code: wire.Unsupported, Message: "Operation not supported"}
 
-// byFenceNode stands behind the name of the user that fenced a node, in the history.
+// byFenceNode follows the user's name in the history entries of fence_node.
 const byFenceNode = " (fence_node)"
 
-// Fence runs the devices of a node, as fence_node does: what the cluster
-// itself has under way continues beside it.
+// Fence runs the fence devices of a node for fence_node. Fencing that the cluster has started continues
+// independently.
 func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.FenceAnswer, error) {
 	c, node, err := f.node(ctx, q.Node)
 	switch {
@@ -56,7 +55,7 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	case f.runner == nil:
 		return wire.FenceAnswer{}, errNoRunner
 	}
-	var incarnation uint64 // of the victim, before the agent is run
+	var incarnation uint64 // the victim's, before the agent runs
 	if !f.query(ctx, func() {
 		if m := f.core.Manager(); m != nil {
 			incarnation = m.Incarnation(node.ID)
@@ -100,10 +99,9 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	return a, nil
 }
 
-// survives waits until a node whose fencing was reported has left the ring, for as long
-// as the ring takes to miss a dead node. An agent's word is not enough: the caller, such
-// as DRBD, relies on the node being off. back tells that the node's cmand has been
-// started again since.
+// survives waits until a node that was reported as fenced goes offline, for at most the time that corosync
+// needs to detect a dead node. The agent's report is not enough, because callers such as DRBD rely on the
+// node being off. there is true if the node is still online. back is true if its cmand has restarted since.
 func (f *fenceCommands) survives(ctx context.Context, c *conf.Config, id cluster.NodeID, incarnation uint64) (there, back bool) {
 	for end := time.Now().Add(c.RingTimeout() + time.Second); ; {
 		there = false
@@ -119,13 +117,12 @@ func (f *fenceCommands) survives(ctx context.Context, c *conf.Config, id cluster
 	}
 }
 
-// toldTime is how long fence_node waits for the cluster: a ring that has just
-// lost a node is silent until it has noticed.
+// toldTime is how long fence_node waits for the cluster's reply. After a node is lost, corosync delivers
+// nothing until it has detected the loss.
 const toldTime = 2 * time.Minute
 
-// tellFenced tells the cluster that an agent has reported success. The cluster believes
-// that once the node has left the ring, and does not fence it again. incarnation is that
-// of the node's cmand before the agent was run.
+// tellFenced reports to the cluster that an agent has succeeded. The cluster accepts that once the node is
+// offline, and does not fence it again. incarnation is that of the node's cmand before the agent ran.
 func (f *fenceCommands) tellFenced(ctx context.Context, node conf.Node, by string, method int, incarnation uint64) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, toldTime, errLate)
 	defer cancel()
@@ -141,7 +138,7 @@ func (f *fenceCommands) tellFenced(ctx context.Context, node conf.Node, by strin
 	return err
 }
 
-// doubt is why the cluster does not take an agent's success for one.
+// doubt is the reason why the cluster does not accept an agent's success.
 type doubt string
 
 func (d doubt) Error() string { return string(d) }
@@ -153,13 +150,13 @@ func (f *fenceCommands) tellUnfenced(ctx context.Context, node conf.Node, by str
 	})
 }
 
-// AckFence takes the administrator's word that a node is off.
+// AckFence reports the administrator's confirmation that a node is off.
 func (f *fenceCommands) AckFence(ctx context.Context, name string) error {
 	return f.acknowledge(ctx, name, server.Caller(ctx), "")
 }
 
-// acknowledge tells all that a node is off, by the word of a user of this node;
-// how is the way that it came, as the history writes it.
+// acknowledge multicasts that the local user by confirms that a node is off. how is appended to the user's
+// name in the history.
 func (f *fenceCommands) acknowledge(ctx context.Context, name, by, how string) error {
 	_, node, err := f.node(ctx, name)
 	if err != nil {
@@ -179,7 +176,7 @@ func (f *fenceCommands) acknowledge(ctx context.Context, name, by, how string) e
 	return nil
 }
 
-// fenceRun is one node's devices, and what runs their agents.
+// fenceRun runs the fence devices of one node.
 type fenceRun struct {
 	runner FenceRunner
 	conf   *conf.Config
@@ -187,8 +184,7 @@ type fenceRun struct {
 	self   cluster.NodeID
 }
 
-// fence tries the methods in order, until one succeeds: that of the index
-// returned.
+// fence tries the methods in order until one succeeds, and also returns the index of that method.
 func (r fenceRun) fence(ctx context.Context) (wire.FenceAnswer, int) {
 	a := wire.FenceAnswer{Node: r.node.Name, Result: wire.FenceFailed, Runs: []wire.FenceRun{}}
 	if len(r.node.Fence) == 0 {
@@ -233,7 +229,7 @@ func (r fenceRun) unfence(ctx context.Context) wire.FenceAnswer {
 	return a
 }
 
-// status asks the devices of one method, counted from 1, or of all.
+// status queries the devices of one method, counted from 1, or of all methods if method is 0.
 func (r fenceRun) status(ctx context.Context, method int) wire.FenceAnswer {
 	a := wire.FenceAnswer{Node: r.node.Name, Result: wire.FenceSuccess, Runs: []wire.FenceRun{}}
 	switch {
@@ -262,7 +258,7 @@ func (r fenceRun) status(ctx context.Context, method int) wire.FenceAnswer {
 	return a
 }
 
-// ask asks the devices of one method, counted from 0.
+// ask queries the devices of one method, counted from 0.
 func (r fenceRun) ask(ctx context.Context, method int) []wire.FenceRun {
 	devices := r.node.Fence[method].Devices
 	if len(devices) == 0 {
@@ -297,8 +293,8 @@ func (r fenceRun) ask(ctx context.Context, method int) []wire.FenceRun {
 	return runs
 }
 
-// runs are the attempts at the devices of one method. One that is at fault may
-// be the only attempt, though others stand before it.
+// runs matches the attempts of one method with its devices. A misconfigured device may have the only
+// attempt, even if other devices precede it.
 func (r fenceRun) runs(method int, devices []conf.Device, tried []cluster.Attempt) []wire.FenceRun {
 	var runs []wire.FenceRun
 	next := 0
@@ -325,8 +321,8 @@ func (r fenceRun) runs(method int, devices []conf.Device, tried []cluster.Attemp
 	return runs
 }
 
-// run is one device with the arguments that its agent is given, those that may
-// be secret left out (cman, "Fencing semantics").
+// run describes the run of one device, with the agent's arguments. Values that may be secret are masked
+// (cman, "Fencing semantics").
 func (r fenceRun) run(method, index int, device conf.Device, result string) wire.FenceRun {
 	run := wire.FenceRun{Node: r.node.Name, From: r.self.String(), Method: method, Device: index, Name: device.Name, Result: result}
 	if n := r.conf.NodeByID(r.self); n != nil {

@@ -16,7 +16,8 @@ const (
 	sampleSize = 2
 	// sampleTime limits a whole sample. cmand doctor waits longer.
 	sampleTime = 150 * time.Second
-	// minQueryTime is the least time with which a query begins. With less, a healthy device would fail.
+	// minQueryTime is the minimum time that must remain when a query starts. With less, a healthy device
+	// would fail.
 	minQueryTime = 20 * time.Second
 )
 
@@ -31,8 +32,8 @@ func samplers(members cluster.NodeIDs, victim cluster.NodeID) []cluster.NodeID {
 	return slices.Concat(others[next:], others[:next])[:min(sampleSize, len(others))]
 }
 
-// sample has the devices of each node queried by its samplers. Throughout the cluster, no device
-// and no member has two of these queries at once.
+// sample queries the devices of each node from its samplers. No device and no member handles two of these
+// queries at once. It returns the runs and the problems, both by querying member.
 func (f *fenceCommands) sample(ctx context.Context, c *conf.Config, members cluster.NodeIDs) (map[cluster.NodeID][]wire.FenceRun, map[cluster.NodeID]string) {
 	end := time.Now().Add(sampleTime)
 	waiting, cancel := context.WithDeadline(ctx, end.Add(-minQueryTime))
@@ -69,7 +70,7 @@ func (f *fenceCommands) sample(ctx context.Context, c *conf.Config, members clus
 	return runs, silent
 }
 
-// queryFrom has a member query the devices of one node.
+// queryFrom asks a member to query the devices of one node.
 func (f *fenceCommands) queryFrom(ctx context.Context, c *conf.Config, id cluster.NodeID, victim conf.Node, limit time.Duration) answer {
 	if id != f.self {
 		return f.askMember(ctx, id, limit, func(q *question) aside { return aside{Rehearse: &rehearseQuestion{*q, victim.ID}} })

@@ -18,7 +18,7 @@ func (x *Executor) fence(ctx context.Context, a rgmanager.Fence, c *conf.Config)
 	ev := rgmanager.Fenced{Op: a.Op, Victim: a.Victim, Attempts: tried, LeftOff: a.Split && err == nil}
 	switch {
 	case ctx.Err() != nil && !a.Fabric:
-		return nil // not wanted any more
+		return nil // the operation was canceled
 	case err != nil:
 		x.Warn("fencing failed", "node", a.Victim, "err", err)
 		ev.Error, ev.Manual, ev.CutOff = err.Error(), errors.Is(err, cluster.ErrManual), errors.Is(err, cluster.ErrCutOff)
@@ -65,7 +65,8 @@ func (x *Executor) powerOn(ctx context.Context, a rgmanager.PowerOn, c *conf.Con
 type Network interface {
 	// Reaches reports whether a node is in this node's membership, and whether packets arrive from it.
 	Reaches(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error)
-	// ReachedRecently is like Reaches, but answers at once if the node has already been silent for as long.
+	// ReachedRecently is like Reaches, but answers at once if the node has already sent nothing for the
+	// duration of a probe.
 	ReachedRecently(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error)
 }
 

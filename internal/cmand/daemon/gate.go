@@ -30,7 +30,7 @@ func (x *Executor) gate(ctx context.Context, service string) error {
 	return nil
 }
 
-// guardStop returns an error if a guarded stop must not begin. A VM that has ended needs no storage.
+// guardStop returns an error if a guarded stop must not begin. A VM that is not running needs no storage.
 func (x *Executor) guardStop(ctx context.Context, a rgmanager.Stop, name string) error {
 	hangs := x.gate(ctx, a.Service)
 	if hangs == nil && !a.Hard {
@@ -47,7 +47,7 @@ func (x *Executor) guardStop(ctx context.Context, a rgmanager.Stop, name string)
 	return hangs
 }
 
-// resume lets a VM continue that an I/O error has paused.
+// resume resumes a VM that an I/O error has paused.
 func (x *Executor) resume(ctx context.Context, a rgmanager.Resume, t *local.Task) {
 	svc := t.Conf.Service(a.Service)
 	if svc == nil || x.gate(ctx, a.Service) != nil {

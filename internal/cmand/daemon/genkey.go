@@ -19,40 +19,39 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Keyring is the key of the ring on this node. A new one is stored by all
-// members or by none. It then waits for the online switch (keyswitch.go), or
-// else until all nodes have been stopped.
+// Keyring stores the corosync authentication key on this node. A new key is stored by all members or by
+// none. It is then pending until the online switch (keyswitch.go), or else until all nodes have been
+// stopped.
 type Keyring interface {
-	// File is the file that holds the key from one start to the next.
+	// File returns the path of the key file that persists across restarts.
 	File() string
-	// Store writes a key beside that file, durably, in the place of one that
-	// waits there already.
+	// Store durably writes a pending key next to that file, and replaces any earlier pending key.
 	Store(key []byte) error
-	// Drop forgets the key that waits; without one it does nothing.
+	// Drop removes the pending key, if there is one.
 	Drop() error
-	// Stage copies the waiting key, which must have this sum, next to corosync's key file.
+	// Stage copies the pending key, which must have this sum, next to corosync's key file.
 	Stage(sum string) error
 	// Load renames the staged key to corosync's key file, unless that has this sum already.
 	Load(sum string) error
-	// Reload has corosync read its key file on all nodes that it can reach.
+	// Reload makes corosync reread its key file on all nodes that it can reach.
 	Reload(ctx context.Context) error
-	// Keep makes the key that waits that of the file, if the ring uses it by now.
+	// Keep moves the pending key to File if corosync already uses it, and reports whether it did.
 	Keep() (kept bool, err error)
-	// Sums tell the key in the file and the one that waits, by their SHA-256 as
-	// hexadecimal digits; empty: there is none. An error says that it is not known.
+	// Sums returns the hexadecimal SHA-256 of the key in File and of the pending key. A sum is empty if that
+	// key does not exist. After an error neither is known.
 	Sums() (kept, waiting string, err error)
 }
 
 const (
 	keySize  = 256              // bytes
 	keyRound = 20 * time.Second // for each step on all members
-	keyLook  = 10 * time.Second // between looks at a key that waits
-	keyAlone = 5 * time.Minute  // with quorum and without some nodes, after which it is kept
+	keyLook  = 10 * time.Second // between checks of a pending key
+	keyAlone = 5 * time.Minute  // with quorum for this long, a pending key is kept although nodes are offline
 )
 
-// The steps of a new key.
+// The steps of a key change.
 const (
-	keyOffer = "offer" // a public key for the new key to travel under: that of the ring may be known
+	keyOffer = "offer" // each member sends a public key that encrypts the new key; the old key may be compromised
 	keyStore = "store"
 	keyDrop  = "drop"
 
@@ -65,26 +64,26 @@ const (
 )
 
 type (
-	// keyStep tells the members of a new key what to do.
+	// keyStep tells the members to perform one step of a key change.
 	keyStep struct {
-		ID      string // of the new key
+		ID      string // identifies the key change
 		Do      string
-		Members cluster.NodeIDs           `json:",omitempty"` // offer: the nodes that are to have it
-		Sealed  map[cluster.NodeID][]byte `json:",omitempty"` // store: the key, for each member
-		Sum     string                    `json:",omitempty"` // from drop on: of the key
-		Online  bool                      `json:",omitempty"` // offer: always true; release 0.4 reads it
+		Members cluster.NodeIDs           `json:",omitempty"` // for offer: the nodes that will receive the key
+		Sealed  map[cluster.NodeID][]byte `json:",omitempty"` // for store: the key, encrypted for each member
+		Sum     string                    `json:",omitempty"` // for drop and the online switch: the KeySum
+		Online  bool                      `json:",omitempty"` // for offer: always true; release 0.4 reads it
 	}
 	// keyDone answers a step.
 	keyDone struct {
 		ID, Do  string
-		Public  []byte `json:",omitempty"` // offer
+		Public  []byte `json:",omitempty"` // for offer: the sender's public key
 		Online  bool   `json:",omitempty"` // always true; release 0.4 reads it
-		Problem string `json:",omitempty"` // why it was not done
+		Problem string `json:",omitempty"` // why the step failed
 	}
-	// keyLeft asks about a key that waits here: cmand was restarted, and does
-	// not know whether all have stored it.
+	// keyLeft asks the other members whether they have the sender's pending key. After a restart, cmand does
+	// not know whether all members have stored it.
 	keyLeft struct{ Sum string }
-	// keyFound answers: the sender has it, or it has not.
+	// keyFound answers keyLeft. Has reports whether the sender has the key.
 	keyFound struct {
 		To  cluster.NodeID
 		Sum string
@@ -95,21 +94,21 @@ type (
 // keyRotation distributes a new corosync key. Only the loop may use its state.
 type keyRotation struct {
 	*link
-	keyring Keyring // nil: there is none
+	keyring Keyring // may be nil
 	act     func(context.Context, wire.Action) (wire.Answer, error)
 	status  func(context.Context) (cluster.Status, error)
-	change  *keyChange // nil: none
-	pending *newKey    // on its way; nil: none
-	wait    *keyWait   // what this node waits for, as the leader
-	leading bool       // this node makes a new key
-	known   bool       // another member has told what became of the key that waits here
+	change  *keyChange // the change in progress, or nil
+	pending *newKey    // the key that is being distributed, or nil
+	wait    *keyWait   // the step whose answers this node awaits as the initiator
+	leading bool       // this node is the initiator of a key change
+	known   bool       // this node knows the outcome for its pending key, and need not ask
 }
 
-// keyWait is a step that the leader waits for. The loop's.
+// keyWait collects the answers to a step for the initiator. The loop owns it.
 type keyWait struct {
 	id, do  string
 	members cluster.NodeIDs
-	answers chan keyAnswer // has room for all
+	answers chan keyAnswer // buffered for all answers
 }
 
 type keyAnswer struct {
@@ -129,7 +128,7 @@ func KeySum(key []byte) string {
 
 var errOnItsWay = errors.New("another key change is in progress")
 
-// Genkey has all members store a new corosync key, and activates it if that is safe.
+// Genkey makes all members store a new corosync key, and activates it if that is safe.
 func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAnswer, error) {
 	var c *conf.Config
 	var v cluster.View
@@ -167,7 +166,7 @@ func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAns
 	}
 	defer r.query(context.WithoutCancel(ctx), func() { r.leading = false })
 	r.log.Warn("distributing a new corosync key", "members", v.Members, "by", server.Caller(ctx))
-	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // a caller that hangs up leaves no node half way
+	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx)) // a client that disconnects must not leave the change incomplete
 	defer cancel()
 	go func() {
 		select {
@@ -190,20 +189,20 @@ func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAns
 	return a, nil
 }
 
-// lead changes the key. postponed says why the key is only stored.
+// lead runs a key change as its initiator. If the key is stored but not activated, postponed says why.
 func (r *keyRotation) lead(ctx context.Context, members cluster.NodeIDs) (postponed string, err error) {
 	key := make([]byte, keySize)
 	rand.Read(key) // never fails
 	id := rand.Text()
-	defer r.step(ctx, cluster.NodeIDs{r.self}, keyStep{ID: id, Do: keyEnd}) // its delivery here orders it before the next offer
+	defer r.step(ctx, cluster.NodeIDs{r.self}, keyStep{ID: id, Do: keyEnd}) // waiting for its local delivery orders it before the next offer
 	if err := r.distribute(ctx, id, key, members); err != nil {
 		return "", err
 	}
 	return r.switchKey(ctx, keyStep{ID: id, Sum: KeySum(key)}, members)
 }
 
-// distribute has all members store a key. After an error no member has the key, or each finds out
-// that it was aborted.
+// distribute makes all members store a key. After an error, each member either lacks the key or will learn
+// that the change was aborted.
 func (r *keyRotation) distribute(ctx context.Context, id string, key []byte, members cluster.NodeIDs) error {
 	kem, kdf, aead := keySuite()
 	sealed := map[cluster.NodeID][]byte{}
@@ -233,8 +232,8 @@ func (r *keyRotation) nameOf(ctx context.Context, id cluster.NodeID) string {
 	return name
 }
 
-// step has all members do something, and collects their answers. The error is
-// the first problem; a node that has gone or does not answer in time is one.
+// step multicasts a step and collects the members' answers. The error is the first problem, which includes a
+// member that leaves or does not answer in time.
 func (r *keyRotation) step(ctx context.Context, members cluster.NodeIDs, s keyStep) (answers []keyAnswer, err error) {
 	w := &keyWait{s.ID, s.Do, members, make(chan keyAnswer, 4*len(members))}
 	if !r.query(ctx, func() { r.wait = w }) {

@@ -18,7 +18,7 @@ import (
 const (
 	// checkTime limits the check for a dry run or a migration. clusvcadm waits longer.
 	checkTime = 10 * time.Second
-	// checkAnswerTime is what the answer may take beyond the check.
+	// checkAnswerTime is how long an asker waits for the answer beyond the time limit of the check.
 	checkAnswerTime = 5 * time.Second
 )
 
@@ -78,7 +78,7 @@ func (h *healthChecks) answerCheck(ctx context.Context, q checkQuestion) {
 	})
 }
 
-// recheckAfter has a VM checked on the nodes on which its start or migration has failed.
+// recheckAfter repeats the readiness check of a VM on the nodes involved in its failed start or migration.
 func (h *healthChecks) recheckAfter(ctx context.Context, failed rgmanager.Action) {
 	switch a := failed.(type) {
 	case rgmanager.Start:
@@ -91,9 +91,9 @@ func (h *healthChecks) recheckAfter(ctx context.Context, failed rgmanager.Action
 	}
 }
 
-// CheckMigration returns an error if a node certainly cannot take over a running VM. live is the
-// VM's live definition. The node is asked only if it has reported a problem for the VM, so an
-// ordinary migration is not delayed. No answer is no objection.
+// CheckMigration returns an error if a node certainly cannot take over a running VM. live is the VM's live
+// definition. The node is asked only if it has reported a problem for the VM, so an ordinary migration is
+// not delayed. If the node does not answer, the migration proceeds.
 func (h *healthChecks) CheckMigration(ctx context.Context, service, node, live string) error {
 	_, target, err := h.node(ctx, node)
 	if err != nil {

@@ -19,33 +19,32 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// historyMode is the mode of the file: cmand answers every user.
+// historyMode is the mode of the history file. Other users get the history from cmand.
 const historyMode = 0o640
 
 // historySize is how many entries are kept.
 const historySize = 2000
 
-// history is what this node saw being done: in memory, and in a file that outlives
-// cmand, a line of JSON for each entry. The file is written off the loop, and not
-// synced: the other nodes have what a power cut takes.
+// history holds the cluster operations that this node has seen. It keeps them in memory and in a file, with
+// one line of JSON per entry. The file is written off the loop and is not synced, because the other nodes
+// have the entries that a power failure loses.
 type history struct {
 	path string
 	log  *slog.Logger
 	now  func() rgmanager.Time
-	more chan struct{} // there is something to write
+	more chan struct{} // signaled when there are entries to write
 
 	mu      sync.Mutex
 	entries []cluster.Entry                  // the oldest first
-	unsaved int                              // of them, at the end
-	waiting rgmanager.Time                   // since when the oldest that is not in the file waits; 0: none does
-	counted map[cluster.Count]*cluster.Count // since this cmand started, by all but their numbers
+	unsaved int                              // number of entries at the end that are not in the file yet
+	waiting rgmanager.Time                   // when the oldest unsaved entry was added; 0 if there is none
+	counted map[cluster.Count]*cluster.Count // totals since cmand started; the keys have no Number and Seconds
 
-	lines int // in the file; keep's alone
+	lines int // number of lines in the file; owned by keep
 }
 
-// openHistory reads what is in the file. A line that is torn or that cannot be
-// read is left out; one that holds a secret, as those of an earlier release may,
-// is rewritten with the next entry.
+// openHistory reads the history file, and skips truncated or unreadable lines. If a line contains a secret,
+// as those of an earlier release may, the file is rewritten with the next entry.
 func openHistory(path string, secrets *conf.Secrets, log *slog.Logger) *history {
 	h := &history{path: path, log: log, now: now, more: make(chan struct{}, 1), counted: map[cluster.Count]*cluster.Count{}}
 	text, err := os.ReadFile(path)
@@ -64,18 +63,18 @@ func openHistory(path string, secrets *conf.Secrets, log *slog.Logger) *history 
 		h.lines++
 	}
 	if bare || len(text) > 0 && text[len(text)-1] != '\n' {
-		h.lines = 2 * historySize // what is appended would hang on to it: rewrite it
+		h.lines = 2 * historySize // force a rewrite; appending would keep the secret or extend a truncated line
 	}
 	h.entries = h.entries[max(0, len(h.entries)-historySize):]
 	return h
 }
 
-// stale is how old the time of a new entry may be, in milliseconds.
+// stale is the age in milliseconds above which add corrects the time of an entry.
 const stale = 5000
 
-// add notes an entry that ended now; it does not wait for the disk. The manager's time
-// is that of the latest message, and a change of membership brings none: its entry may
-// look hours old.
+// add records an entry that has just ended, without waiting for the disk. The manager's time is that of the
+// latest message, and a membership change carries no time. Its entry could thus look hours old, so add
+// corrects that.
 func (h *history) add(e cluster.Entry) {
 	if now := h.now(); e.Ended < now-stale {
 		if e.Began == e.Ended {
@@ -89,7 +88,7 @@ func (h *history) add(e cluster.Entry) {
 		h.waiting = h.now()
 	}
 	h.entries = append(h.entries, e)
-	if len(h.entries) >= 2*historySize { // now and then, so that it costs little
+	if len(h.entries) >= 2*historySize { // trim rarely, to keep the cost low
 		h.entries = slices.Clone(h.entries[len(h.entries)-historySize:])
 	}
 	h.unsaved++
@@ -97,7 +96,7 @@ func (h *history) add(e cluster.Entry) {
 	wait.Wake(h.more)
 }
 
-// count counts an entry; h is locked.
+// count adds an entry to the totals. The caller holds h.mu.
 func (h *history) count(e cluster.Entry) {
 	of := cluster.Count{What: e.What, Service: e.Service, Result: e.Result}
 	if e.What == "fence" {
@@ -112,7 +111,7 @@ func (h *history) count(e cluster.Entry) {
 	c.Seconds += float64(e.Ended-e.Began) / 1000
 }
 
-// counts returns what was counted, and how long the file lags behind, in milliseconds.
+// counts returns the totals, and the age of the oldest unsaved entry in milliseconds.
 func (h *history) counts() (all []cluster.Count, behind int64) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -128,7 +127,7 @@ func (h *history) counts() (all []cluster.Count, behind int64) {
 	return all, behind
 }
 
-// of returns a service's entries, or all.
+// of returns the entries of a service, or all entries if service is empty.
 func (h *history) of(service string) []cluster.Entry {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -145,7 +144,7 @@ func (h *history) of(service string) []cluster.Entry {
 	return found
 }
 
-// keep writes to the file what is added, until ctx ends.
+// keep writes new entries to the file until ctx is canceled.
 func (h *history) keep(ctx context.Context) {
 	for ended := false; !ended; {
 		select {
@@ -166,8 +165,7 @@ func (h *history) keep(ctx context.Context) {
 	}
 }
 
-// save appends what is not in the file yet; once that has become too long, it
-// is rewritten.
+// save appends the unsaved entries to the file, or rewrites the file if it has become too long.
 func (h *history) save() error {
 	h.mu.Lock()
 	all := h.entries[max(0, len(h.entries)-historySize):]
@@ -176,7 +174,7 @@ func (h *history) save() error {
 	if rewrite {
 		fresh = slices.Clone(all)
 	}
-	h.unsaved = 0 // a failure leaves a gap in the file, and none here
+	h.unsaved = 0 // a failure leaves a gap in the file, but not in memory
 	h.mu.Unlock()
 	if len(fresh) == 0 {
 		return nil
@@ -185,7 +183,7 @@ func (h *history) save() error {
 	out := json.NewEncoder(&b)
 	out.SetEscapeHTML(false)
 	for _, e := range fresh {
-		out.Encode(e) // plain values and a buffer: nothing that fails
+		out.Encode(e) // cannot fail for plain values and a buffer
 	}
 	if err := os.MkdirAll(filepath.Dir(h.path), 0o755); err != nil {
 		return err
@@ -201,12 +199,12 @@ func (h *history) save() error {
 	}
 	_, err = f.Write(b.Bytes())
 	if err != nil {
-		h.lines = 2 * historySize // it may be torn now: rewrite it next time
+		h.lines = 2 * historySize // the last line may be truncated, so rewrite the file next time
 	}
 	return errors.Join(err, f.Close())
 }
 
-// History returns what this node saw being done with a service, or with all.
+// History returns this node's history of a service, or the whole history if service is empty.
 func (d *Daemon) History(_ context.Context, service string) ([]cluster.Entry, error) {
 	return d.history.of(service), nil
 }

@@ -10,8 +10,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// keptLocks says why a relocation would only restart a VM on its owner; empty if nothing is known
-// against it. Only an owner with DLM lockspaces is asked, so other relocations do not wait for a check.
+// keptLocks returns why a relocation would only restart a VM on its owner, or "" if no reason is known. Only
+// an owner with DLM lockspaces is asked, so other relocations do not wait for a check.
 func (h *healthChecks) keptLocks(ctx context.Context, a wire.Action) string {
 	if a.Verb != cluster.Relocate || !strings.HasPrefix(a.Service, "vm:") {
 		return ""

@@ -11,22 +11,22 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// newKey is a key on its way. The loop's.
+// newKey is a member's state for a key that is being distributed. The loop owns it.
 type newKey struct {
 	id      string
-	from    cluster.NodeID // that leads
+	from    cluster.NodeID // the initiator
 	members cluster.NodeIDs
 	private hpke.PrivateKey
-	stored  cluster.NodeIDs // that have it by now
-	steps   series          // on this node's disk
+	stored  cluster.NodeIDs // members that have stored the key so far
+	steps   series          // orders this node's disk operations
 	since   time.Time
 }
 
-// stale reports whether its end should have been heard of long ago: a node that
-// takes a snapshot hears no asides meanwhile.
+// stale reports whether the distribution should have ended long ago. This node may have missed the end,
+// because a replica passes on no asides while it waits for a snapshot.
 func (k *newKey) stale() bool { return time.Since(k.since) > 4*keyRound }
 
-// heardOfKey takes a step, or the answer to one. The loop's alone.
+// heardOfKey processes the asides of a key change. It runs on the loop.
 func (r *keyRotation) heardOfKey(ctx context.Context, from cluster.NodeID, what *aside) {
 	if r.keyring == nil {
 		return
@@ -44,7 +44,7 @@ func (r *keyRotation) heardOfKey(ctx context.Context, from cluster.NodeID, what 
 	}
 	if q := what.KeyLeft; q != nil && from != r.self && r.pending == nil {
 		r.wg.Go(func() {
-			if kept, waiting, err := r.keyring.Sums(); err == nil { // else the other one asks again
+			if kept, waiting, err := r.keyring.Sums(); err == nil { // after an error, the sender asks again
 				r.broadcastAside(ctx, aside{KeyFound: &keyFound{from, q.Sum, q.Sum == kept || q.Sum == waiting}})
 			}
 		})
@@ -61,12 +61,12 @@ func (r *keyRotation) answered(a keyAnswer) {
 	if w := r.wait; w != nil && w.id == a.ID && w.do == a.Do {
 		select {
 		case w.answers <- a:
-		default: // it has all that it waits for
+		default: // the initiator already has all the answers that it needs
 		}
 	}
 }
 
-// takeStep does what the leader of a new key asks for. The loop's alone.
+// takeStep performs a step for the initiator of a key change. It runs on the loop.
 func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keyStep) {
 	done := func(public []byte, err error) {
 		a := keyDone{ID: s.ID, Do: s.Do, Public: public, Online: true}
@@ -111,7 +111,7 @@ func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keySt
 	}
 }
 
-// dropKey gives the key up that has this sum, if it waits here.
+// dropKey removes the pending key if it has this sum.
 func (r *keyRotation) dropKey(sum string) {
 	_, waiting, err := r.keyring.Sums()
 	if err == nil && (waiting == "" || waiting != sum) {
@@ -127,9 +127,9 @@ func (r *keyRotation) dropKey(sum string) {
 	r.log.Warn("corosync key change aborted: not all members stored the key")
 }
 
-// keyViewed takes a view. A step does not wait for a node that has gone. A new key is
-// given up when its leader has gone before all members had it. All members decide that
-// alike, as the answers are ordered. The loop's alone.
+// keyViewed processes a view, on the loop. A step does not wait for a member that has left. A new key is
+// dropped if its initiator leaves before all members have stored it. All members reach the same decision,
+// because the answers are delivered in the same order.
 func (r *keyRotation) keyViewed(v cluster.View) {
 	if c := r.change; c != nil && c.confirmed == nil && !v.Members.Has(c.from) {
 		r.change = nil
@@ -144,15 +144,15 @@ func (r *keyRotation) keyViewed(v cluster.View) {
 	if k := r.pending; k != nil && !v.Members.Has(k.from) {
 		r.pending = nil
 		k.steps.run(&r.wg, func() {
-			_, waiting, _ := r.keyring.Sums() // dropKey asks again, and says what is wrong
+			_, waiting, _ := r.keyring.Sums() // dropKey repeats the call, and logs the error
 			r.dropKey(waiting)
 		})
 	}
 }
 
-// mindKeys looks after a key that waits here: it is kept once the ring uses it
-// and all nodes are there, and given up when a cmand that was restarted
-// learns that the others do not have it.
+// mindKeys resolves this node's pending key. The key becomes permanent once corosync uses it and all nodes
+// are members, or after keyAlone with quorum. It is dropped if a restarted cmand learns that another member
+// does not have it.
 func (r *keyRotation) mindKeys(ctx context.Context) {
 	if r.keyring == nil {
 		return
@@ -166,7 +166,7 @@ func (r *keyRotation) mindKeys(ctx context.Context) {
 	}) {
 		return
 	}
-	var quorate time.Time // since then; zero: it is not
+	var quorate time.Time // when quorum was first seen; zero without quorum
 	for wait.Sleep(ctx, keyLook) == nil {
 		_, waiting, err := r.keyring.Sums()
 		if waiting == "" || err != nil {

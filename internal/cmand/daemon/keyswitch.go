@@ -25,10 +25,10 @@ const (
 	// itself. The initiator may have failed, or the member may have missed the reload.
 	keyFallback = 2 * keyRound
 	keySettle   = 2 * time.Minute  // for all members to confirm the new key
-	keyHeld     = 10 * time.Minute // after which a change is taken for abandoned
+	keyHeld     = 10 * time.Minute // after this time, a change counts as abandoned
 )
 
-// keyChange keeps other changes out from its offer to its end. The event loop owns it.
+// keyChange blocks other key changes from its offer step to its end step. The loop owns it.
 type keyChange struct {
 	id        string
 	from      cluster.NodeID
@@ -93,7 +93,7 @@ func (r *keyRotation) outsider(ctx context.Context, members cluster.NodeIDs) str
 	return ""
 }
 
-// setMaintenance repeats a request that is refused for the moment, as during a start.
+// setMaintenance turns maintenance mode on or off. It retries after a temporary refusal, as during a start.
 func (r *keyRotation) setMaintenance(ctx context.Context, verb cluster.Verb) error {
 	for deadline := time.Now().Add(keyRound); ; {
 		a, err := r.act(ctx, wire.Action{Verb: verb})

@@ -6,33 +6,33 @@ import (
 )
 
 const (
-	// lagTime is how far back the lag is remembered, in lagSlots parts.
+	// lagTime is how long a delay is remembered. It is divided into lagSlots intervals.
 	lagTime  = time.Minute
 	lagSlots = 6
-	// lagWarn is how much of it the log hears of.
+	// lagWarn is the shortest delay that is logged.
 	lagWarn = 2 * time.Second
 )
 
-// lag is how long the loop was late for what was waiting: each turn that it
-// took, and by how much a timer was overdue. The loop's.
+// lag tracks the delays of the event loop: the duration of each iteration, plus the time by which its timer
+// was overdue. The loop owns it.
 type lag struct {
-	slots [lagSlots]time.Duration // the longest of a part of a minute
-	since time.Time               // when the first slot began
+	slots [lagSlots]time.Duration // the longest delay of each interval, the newest first
+	since time.Time               // start of the newest interval
 }
 
-// add notes that the loop was late.
+// add records a delay.
 func (l *lag) add(now time.Time, late time.Duration) {
 	l.turn(now)
 	l.slots[0] = max(l.slots[0], late)
 }
 
-// longest is the longest of the last minute.
+// longest returns the longest delay within lagTime.
 func (l *lag) longest(now time.Time) time.Duration {
 	l.turn(now)
 	return slices.Max(l.slots[:])
 }
 
-// turn makes room for a new part when the first is over.
+// turn starts a new interval if the newest one has ended.
 func (l *lag) turn(now time.Time) {
 	passed := int(now.Sub(l.since) / (lagTime / lagSlots))
 	switch {

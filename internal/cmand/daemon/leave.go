@@ -13,8 +13,9 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// LeaveCluster ends this daemon in good order. That moves or stops what runs here, so
-// it is refused unless l.Force is set, as the resource manager did (cman, "leave, kill, expected, votes, wait, version, debug").
+// LeaveCluster makes this daemon leave gracefully. That would move or stop the running services, so it is
+// refused while there are any, unless l.Force is set. RHCS did the same
+// (cman, "leave, kill, expected, votes, wait, version, debug").
 func (d *Daemon) LeaveCluster(ctx context.Context, l wire.Leaving) error {
 	var running []string
 	votes := 0
@@ -51,8 +52,7 @@ func (d *Daemon) LeaveCluster(ctx context.Context, l wire.Leaving) error {
 	return nil
 }
 
-// busy reports whether a service in that state has something running on its
-// owner, or may have.
+// busy reports whether a service in this state may be running on its owner.
 func busy(s cluster.State) bool {
 	switch s {
 	case cluster.Stopped, cluster.Disabled, cluster.Failed:
@@ -64,13 +64,13 @@ func busy(s cluster.State) bool {
 // departing is a member that has announced its removal.
 type departing struct {
 	votes int
-	known cluster.NodeIDs // the members that have heard it
-	left  bool            // its daemon has ended in good order; its ring is still to go
+	known cluster.NodeIDs // the members that received the announcement
+	left  bool            // its cmand has left cleanly, but its corosync is still online
 }
 
-// departed lowers the expected votes once a node has gone that had announced its
-// removal. Of the members that heard that, the lowest does it. A node that died on the
-// way has failed, and its votes stay.
+// departed lowers the expected votes once a node that announced its removal is offline. The lowest member
+// that received the announcement does it. A node that dies while leaving has failed, and its votes are still
+// expected.
 func (q *voting) departed(ctx context.Context, v cluster.View) {
 	for id, gone := range q.leaving {
 		for _, l := range v.Left {
@@ -84,7 +84,7 @@ func (q *voting) departed(ctx context.Context, v cluster.View) {
 		switch {
 		case q.leaving[id] == nil:
 		case v.Members.Has(id):
-			if gone.left { // it is back
+			if gone.left { // it has rejoined
 				delete(q.leaving, id)
 			}
 		case !v.Online.Has(id):
@@ -96,7 +96,7 @@ func (q *voting) departed(ctx context.Context, v cluster.View) {
 	}
 }
 
-// lowest is the lowest node that is in both sets; 0: none is.
+// lowest returns the lowest node ID that is in both sets, or 0 if there is none.
 func lowest(a, b cluster.NodeIDs) cluster.NodeID {
 	for _, id := range a {
 		if b.Has(id) {
@@ -106,11 +106,11 @@ func lowest(a, b cluster.NodeIDs) cluster.NodeID {
 	return 0
 }
 
-// lowerPause is between attempts to lower the expected votes: a ring that has
-// just changed may not answer at once.
+// lowerPause is the time between attempts to lower the expected votes. corosync may not answer right after a
+// membership change.
 const lowerPause = 5 * time.Second
 
-// lower takes votes off the expected ones.
+// lower subtracts the votes of a removed node from the expected votes.
 func (q *voting) lower(ctx context.Context, gone cluster.NodeID, votes int) {
 	if q.quorum == nil {
 		return

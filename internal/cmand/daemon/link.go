@@ -23,13 +23,13 @@ type link struct {
 
 	// Only the loop may use these; see runOnLoop and query.
 	core    *local.Core
-	replies map[string]chan reply // of requests that wait for one, by ID
+	replies map[string]chan reply // requests that wait for a reply, by ID
 	asked   map[string]awaited    // questions to other members, by ID
-	lastID  uint64                // of the questions
+	lastID  uint64                // number of the latest question
 }
 
-// runOnLoop has the loop run f and carry its effects out. It returns when f has
-// run, or false when it will not: ctx or the loop has ended.
+// runOnLoop runs f on the loop, which then carries out its effects. It returns true after f has run, or
+// false if ctx is canceled or the loop stops first.
 func (l *link) runOnLoop(ctx context.Context, f func() []local.Effect) bool {
 	done := make(chan struct{})
 	select {
@@ -43,7 +43,7 @@ func (l *link) runOnLoop(ctx context.Context, f func() []local.Effect) bool {
 	}
 }
 
-// query is runOnLoop for what only looks.
+// query is like runOnLoop for a function without effects.
 func (l *link) query(ctx context.Context, f func()) bool {
 	return l.runOnLoop(ctx, func() []local.Effect { f(); return nil })
 }
@@ -66,8 +66,8 @@ func (l *link) ActiveConfig(ctx context.Context) (c *conf.Config, err error) {
 	return c, nil
 }
 
-// managerCopy is a copy of the manager as it stands, for what would keep the loop waiting;
-// nil without quorum. also is called on the loop at the same moment.
+// managerCopy returns a copy of the manager, for computations that would delay the loop. It returns nil if
+// there is no manager. Otherwise the function also runs on the loop, at the moment of the copy.
 func (l *link) managerCopy(ctx context.Context, also func()) (*rgmanager.Manager, error) {
 	var state []byte
 	var err error

@@ -11,7 +11,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// loop owns the core.
+// loop is the event loop, and the only goroutine that touches the core while it runs.
 func (d *Daemon) loop(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -69,8 +69,7 @@ func earlier(a, b time.Time) time.Time {
 	return a
 }
 
-// sender hands messages to the channel, in order, off the loop: the channel
-// may hold them back.
+// sender passes messages to corosync in order. It runs off the loop, because Send can block.
 func (d *Daemon) sender(ctx context.Context) {
 	var queue [][]byte
 	for {
@@ -101,7 +100,7 @@ func (d *Daemon) sender(ctx context.Context) {
 	}
 }
 
-// watch hears of machines that change by themselves.
+// watch passes libvirt's notifications about VMs to the core.
 func (d *Daemon) watch(ctx context.Context) {
 	err := d.o.Hypervisor.Watch(ctx, func(ev cluster.VMEvent) {
 		if !ev.FilesOnly {
@@ -114,12 +113,12 @@ func (d *Daemon) watch(ctx context.Context) {
 	}
 }
 
-// series runs functions off the loop, one after the other. The loop's.
+// series runs functions off the loop, one at a time and in order. The loop owns it.
 type series struct {
-	last chan struct{} // closed when the latest has ended; nil: there was none
+	last chan struct{} // closed when the latest function has returned; nil before the first
 }
 
-// run begins f when all that it was given before has ended.
+// run starts f in a goroutine once all earlier functions have returned.
 func (s *series) run(wg *sync.WaitGroup, f func()) {
 	before, ended := s.last, make(chan struct{})
 	s.last = ended

@@ -29,10 +29,10 @@ const (
 	maxSizeReaders  = 8 // goroutines that may hang on the storage of a definition
 )
 
-// meter turns what libvirt, XML files and VM records say into a measurement.
+// meter computes the sizes of this node and its services from libvirt, XML files and VM records.
 type meter struct {
 	Sizer
-	unmanaged atomic.Pointer[[]cluster.Guest] // at the last successful listing
+	unmanaged atomic.Pointer[[]cluster.Guest] // VMs outside cluster.conf, at the last successful listing
 	readers   atomic.Int32
 }
 
@@ -77,7 +77,8 @@ func (m *meter) measure(ctx context.Context, k vmrecord.Keeper, wanted func(serv
 	return r
 }
 
-// vmSize prefers the XML file to libvirt's domain, and that to the record, as a start does.
+// vmSize returns the size of a VM. Like a start, it prefers the XML file, then libvirt's domain, then the
+// record.
 func (m *meter) vmSize(ctx context.Context, k vmrecord.Keeper, svc conf.Service, guest cluster.Guest) cluster.Size {
 	fromLibvirt := svc.VM.XMLFile == "" && svc.VM.Path == "" && guest.Memory > 0
 	if fromLibvirt || ctx.Err() != nil || m.readers.Load() >= maxSizeReaders {
@@ -99,7 +100,7 @@ func (m *meter) vmSize(ctx context.Context, k vmrecord.Keeper, svc conf.Service,
 	return size
 }
 
-// measureForStart measures during a probe or a search, if placement depends on the result.
+// measureForStart measures during a Probe or a Find, if placement depends on the result.
 func (x *Executor) measureForStart(ctx context.Context, c *conf.Config, wanted func(service string) bool) rgmanager.Measurement {
 	if x.meter == nil || !c.Placement.ByMemory {
 		return rgmanager.Measurement{}
@@ -127,7 +128,8 @@ func (d *Daemon) monitorSizes(ctx context.Context) {
 	}
 }
 
-// reportSizes multicasts what is new. It returns false if the cluster cannot take a report yet.
+// reportSizes multicasts the sizes that have changed. It returns false if the cluster cannot accept a report
+// yet.
 func (d *Daemon) reportSizes(ctx context.Context) (done bool) {
 	accepts := func(m *rgmanager.Manager) bool {
 		return m != nil && m.Quorate && d.core.InStep()

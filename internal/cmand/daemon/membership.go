@@ -13,15 +13,15 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// joinTimes says when the nodes came into the ring, as this node saw it.
+// joinTimes records when this node saw each node come online.
 type joinTimes map[cluster.NodeID]joinTime
 
 type joinTime struct {
-	at  time.Time // zero: it is out again
-	seq uint64    // of the ring that it came into
+	at  time.Time // zero if the node has gone offline since
+	seq uint64    // sequence number of the corosync ring that it joined
 }
 
-// note takes over a view.
+// note updates the times from a view.
 func (e joinTimes) note(v cluster.View, at time.Time) {
 	for id, in := range e {
 		if !v.Online.Has(id) {
@@ -35,8 +35,8 @@ func (e joinTimes) note(v cluster.View, at time.Time) {
 	}
 }
 
-// Membership is what cman_tool shows: the nodes in the ring, and the votes as the
-// ring counts them; where it does not say, as cluster.conf gives them.
+// Membership returns the nodes and votes that cman_tool shows. The votes are those of corosync, or those of
+// cluster.conf if corosync does not report them.
 func (d *Daemon) Membership(ctx context.Context) (cluster.VoteTable, error) {
 	var m cluster.VoteTable
 	var c *conf.Config
@@ -82,7 +82,8 @@ func (d *Daemon) Membership(ctx context.Context) (cluster.VoteTable, error) {
 	return m, nil
 }
 
-// membership counts the votes of a ring that remembers nothing.
+// membership computes the vote table from cluster.conf and a view, without the changes that corosync
+// remembers.
 func membership(c *conf.Config, v cluster.View, entered joinTimes) cluster.VoteTable {
 	m := cluster.VoteTable{
 		Cluster: cluster.Info{Name: c.Name, ID: c.ClusterID, Generation: v.Ring.Seq, ConfigVersion: c.Version},
@@ -112,8 +113,8 @@ func voter(id cluster.NodeID, name string, votes int, v cluster.View, entered jo
 	return n
 }
 
-// addresses looks names up, and takes of each the one that the ring takes:
-// IPv4 before IPv6, a loopback address last.
+// addresses resolves names. For each it picks the address that corosync uses: IPv4 before IPv6, and a
+// loopback address last.
 func addresses(ctx context.Context, names []string) []string {
 	found := []string{}
 	for _, name := range names {
@@ -136,8 +137,8 @@ func addresses(ctx context.Context, names []string) []string {
 	return found
 }
 
-// multicast gives the ring's addresses, one for each link. As cman did it names
-// them also where the transport has no use for them.
+// multicast returns the multicast address of each link. Like cman, it does so even if the transport does not
+// use them.
 func multicast(c *conf.Config, six bool) []string {
 	links := 1
 	for _, n := range c.Nodes {

@@ -10,11 +10,10 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// progressTime is how often all nodes hear how far a migration has come.
+// progressTime is how often the progress of a migration is multicast.
 const progressTime = 500 * time.Millisecond
 
-// migrate moves a machine, tells all nodes how far it has come, and logs what
-// it cost.
+// migrate migrates a VM, reports the progress, and logs the duration, downtime and transfer rate.
 func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Config) rgmanager.Event {
 	svc, to := c.Service(a.Service), c.NodeByID(a.To)
 	if svc == nil || to == nil {

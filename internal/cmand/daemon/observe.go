@@ -14,7 +14,8 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Observer looks at this node's VMs for a person (package hypervisor). No decision depends on it.
+// Observer reads usage figures and screenshots of this node's VMs, for display (package hypervisor). No
+// decision depends on it.
 type Observer interface {
 	Usage(ctx context.Context) (cluster.Usage, error)
 	Screenshot(ctx context.Context, name string) ([]byte, error)
@@ -34,14 +35,14 @@ type observation struct {
 // observer serves usage figures and screenshots, which stay out of the replicated state.
 type observer struct {
 	*link
-	host Observer // nil: every question is refused
+	host Observer // if nil, every question is refused
 
 	measuring  sync.Mutex // guards the fields below
 	usage      []cluster.Usage
 	measuredAt time.Time
 }
 
-// Usage has all members measure their load. Callers share the result.
+// Usage asks all members for their load. Callers share the result for usageMaxAge.
 func (o *observer) Usage(ctx context.Context) ([]cluster.Usage, error) {
 	o.measuring.Lock()
 	defer o.measuring.Unlock()
@@ -64,7 +65,7 @@ func (o *observer) Usage(ctx context.Context) ([]cluster.Usage, error) {
 	return o.usage, nil
 }
 
-// Screenshot has the owner of a VM take one.
+// Screenshot asks the owner of a VM for a screenshot.
 func (o *observer) Screenshot(ctx context.Context, service string) ([]byte, error) {
 	var owner cluster.NodeID
 	if !o.query(ctx, func() {

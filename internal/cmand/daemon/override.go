@@ -15,24 +15,24 @@ import (
 )
 
 const (
-	// overridePause is between two attempts to make the pipe, and between two
-	// looks whether it is still there.
+	// overridePause is the time between attempts to create the pipe, and between checks that it still
+	// exists.
 	overridePause = 5 * time.Second
-	// lineTime is how long the rest of a line may take: not everybody ends one.
+	// lineTime is how long to wait for the rest of a line, because some writers omit the newline.
 	lineTime = 200 * time.Millisecond
-	// maxLine bounds a line, in bytes. The rest of it is dropped.
+	// maxLine is the maximum length of a line in bytes. The rest is dropped.
 	maxLine = 1024
-	// ackTime bounds the cluster's answer to a line.
+	// ackTime is how long to wait for the cluster's reply to a confirmation.
 	ackTime = 30 * time.Second
 )
 
-// override serves the pipe of fence_ack_manual as long as a node may have
-// to be released: from the first attempt that failed until none waits.
+// override serves the pipe of fence_ack_manual while a node may need a manual confirmation: from the first
+// failed fence attempt until no node awaits fencing.
 func (f *fenceCommands) override(ctx context.Context, open func(path string) (Pipe, error), watch func(context.Context, func(wire.Event) error) error) {
 	path := ""
 	f.query(ctx, func() { path = f.conf().FenceDaemon.OverridePath })
 	if path != "" {
-		if err := RemovePipe(path); err != nil { // left by one that was killed
+		if err := RemovePipe(path); err != nil { // a killed cmand may have left one
 			f.log.Error("override_path", "err", err)
 		}
 	}
@@ -60,11 +60,11 @@ func (f *fenceCommands) override(ctx context.Context, open func(path string) (Pi
 		}
 		return nil
 	})
-	<-ctx.Done() // Watch ends with the loop, shortly before
+	<-ctx.Done() // Watch returns when the loop stops, shortly before ctx is canceled
 	wg.Wait()
 }
 
-// victims names the nodes whose fencing has failed, or waits for a person.
+// victims returns the names of the nodes whose fencing has failed or awaits a manual confirmation.
 func victims(st cluster.Status) []string {
 	var names []string
 	for _, f := range st.Fencing {
@@ -80,24 +80,23 @@ func victims(st cluster.Status) []string {
 	return names
 }
 
-// pipeFor is where the pipe is to be, and for which nodes; without a path there is
-// none.
+// pipeFor describes the wanted pipe, and the nodes that may be confirmed through it. An empty path means no
+// pipe.
 type pipeFor struct {
 	path    string
 	victims []string
 }
 
-// overrider keeps the pipe. All that may take time is done here, and nothing of
-// it by the loop.
+// overrider maintains the pipe. It does all work that can block, so that the loop does none.
 type overrider struct {
 	open func(path string) (Pipe, error)
 	ack  func(ctx context.Context, name string) error
 	log  *slog.Logger
 
-	said string // the latest error
+	said string // the error that was logged last
 }
 
-// run keeps the pipe that was asked for last, until ctx ends.
+// run maintains the pipe that was last received from wanted, until ctx is canceled.
 func (o *overrider) run(ctx context.Context, wanted <-chan pipeFor) {
 	var now pipeFor
 	var pipe Pipe
@@ -135,7 +134,7 @@ func (o *overrider) run(ctx context.Context, wanted <-chan pipeFor) {
 			}
 			now = w
 		case line, ok := <-lines:
-			if !ok { // it cannot be read any more
+			if !ok { // reading the pipe has failed
 				shut()
 				wait.Sleep(ctx, overridePause)
 				continue
@@ -149,7 +148,7 @@ func (o *overrider) run(ctx context.Context, wanted <-chan pipeFor) {
 	}
 }
 
-// complain logs an error once.
+// complain logs an error unless it repeats the previous one.
 func (o *overrider) complain(err error) {
 	if o.said != err.Error() {
 		o.said = err.Error()
@@ -157,7 +156,7 @@ func (o *overrider) complain(err error) {
 	}
 }
 
-// take takes one line at its word.
+// take confirms the fencing of the node that a line names, if it is one of the victims.
 func (o *overrider) take(ctx context.Context, line string, victims []string) {
 	if i := strings.IndexFunc(line, func(r rune) bool { return r < ' ' || r == 0x7f }); i >= 0 {
 		line = line[:i]
@@ -175,7 +174,7 @@ func (o *overrider) take(ctx context.Context, line string, victims []string) {
 	}
 }
 
-// read hands out the lines of a pipe, until stop is called, which closes it.
+// read sends the lines of a pipe to a channel. stop ends that, and closes the pipe.
 func (o *overrider) read(ctx context.Context, pipe Pipe) (lines chan string, stop func()) {
 	lines = make(chan string)
 	ctx, cancel := context.WithCancel(ctx)

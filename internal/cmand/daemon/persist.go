@@ -15,13 +15,13 @@ import (
 )
 
 const (
-	// persistTime is how long a disk may take that does not answer, or is full,
-	// before the daemon ends: the other nodes wait for this one until then.
+	// persistTime is how long the daemon tolerates a hung or full disk before it exits. The other nodes wait
+	// for this one meanwhile.
 	persistTime = 2 * time.Minute
 	// persistPause is the time between two attempts.
 	persistPause = 5 * time.Second
-	// stageTime is the same for a configuration that is to be stored: an update is
-	// refused then.
+	// stageTime limits the staging or activation of a new configuration. If staging times out, the update is
+	// refused.
 	stageTime = 30 * time.Second
 )
 
@@ -29,15 +29,14 @@ const (
 type stateFiles struct {
 	o              *Options
 	storeDiskEpoch func(context.Context, local.Persist)
-	writing        chan struct{} // holds one while cluster.conf is written, and the record after it
-	recording      chan struct{} // holds one while the record is written
-	record         Record        // of the one that holds recording
-	recorded       bool          // likewise: the record is on the disk
+	writing        chan struct{} // semaphore for writing cluster.conf and then the record
+	recording      chan struct{} // semaphore for writing the record
+	record         Record        // guarded by recording
+	recorded       bool          // record is on disk; guarded by recording
 }
 
-// writeInOrder runs f, which writes, and gives it up after limit. The calls run one
-// after the other, in their order: a write that was given up and ends late must not
-// replace a newer one.
+// writeInOrder runs the write f, and stops waiting for it after limit. Writes run one at a time and in
+// order, so that an abandoned write that finishes late cannot replace a newer one.
 func (s *stateFiles) writeInOrder(ctx context.Context, limit time.Duration, f func() error) error {
 	return inTime(ctx, limit, func(ctx context.Context) error {
 		select {
@@ -50,7 +49,7 @@ func (s *stateFiles) writeInOrder(ctx context.Context, limit time.Duration, f fu
 	})
 }
 
-// inTime runs f, which writes, and gives it up after limit. It may end later.
+// inTime runs the write f, and stops waiting for it after limit. f may still finish later.
 func inTime(ctx context.Context, limit time.Duration, f func(ctx context.Context) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("the disk did not respond within %v", limit))
 	defer cancel()
@@ -58,7 +57,7 @@ func inTime(ctx context.Context, limit time.Duration, f func(ctx context.Context
 	return err
 }
 
-// persist carries a Persist out. A disk that is full may have room again soon.
+// persist runs a Persist. It retries for persistTime, because a full disk may soon have space again.
 func (s *stateFiles) persist(ctx context.Context, a local.Persist) error {
 	deadline := time.Now().Add(persistTime)
 	for said := false; ; said = true {
@@ -76,17 +75,17 @@ func (s *stateFiles) persist(ctx context.Context, a local.Persist) error {
 	}
 }
 
-// writeVital writes a file without which the daemon ends. On a full disk the oldest
-// configurations that are kept for ccs_tool rollback make room, one by one.
+// writeVital writes a file without which the daemon must exit. If the disk is full, it frees space by
+// deleting the configurations kept for ccs_tool rollback, one at a time and the oldest first.
 func (s *stateFiles) writeVital(path string, text []byte, mode fs.FileMode) error {
 	err := s.o.Disk.WriteFile(path, text, mode)
 	if !full(err) {
 		return err
 	}
-	entries, _ := configEntries(s.o.StateDir)            // of a damaged list nothing is removed
-	for _, e := range entries[:max(0, len(entries)-1)] { // the last one was in force here, see LastConfig
+	entries, _ := configEntries(s.o.StateDir)            // if the list is damaged, nothing is deleted
+	for _, e := range entries[:max(0, len(entries)-1)] { // keep the last active one for LastConfig
 		if os.Remove(configFile(s.o.StateDir, fileOf(e.Version))) != nil {
-			continue // removed before
+			continue // already deleted
 		}
 		s.o.Log.Warn("the disk is full: removed an old configuration from the rollback history", "version", e.Version)
 		if err = s.o.Disk.WriteFile(path, text, mode); !full(err) {
@@ -96,7 +95,7 @@ func (s *stateFiles) writeVital(path string, text []byte, mode fs.FileMode) erro
 	return err
 }
 
-// full reports whether a disk, or a quota of it, has no room.
+// full reports whether err means a full disk or an exceeded quota.
 func full(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 func (s *stateFiles) persistOnce(a local.Persist) error {
@@ -116,8 +115,7 @@ func (s *stateFiles) persistOnce(a local.Persist) error {
 	return s.remember(func(r *Record) { *r = r.After(a, s.o.Self.Host) })
 }
 
-// stage stores a configuration beside the one in force; an empty one removes
-// what was stored.
+// stage stores a configuration next to the active one. An empty text removes the staged file.
 func (s *stateFiles) stage(ctx context.Context, text string) error {
 	return s.writeInOrder(ctx, stageTime, func() error {
 		if text == "" {

@@ -13,19 +13,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Pipe is where the names of nodes are written that are off for certain.
+// Pipe is the named pipe to which an administrator writes the names of nodes that are certainly off.
 type Pipe interface {
 	io.ReadCloser
-	// SetReadDeadline makes a Read return os.ErrDeadlineExceeded then.
+	// SetReadDeadline sets the time at which Read fails with os.ErrDeadlineExceeded.
 	SetReadDeadline(at time.Time) error
-	// There reports whether the pipe can still be found where it was made.
+	// There reports whether the pipe still exists at its path.
 	There() bool
 }
 
-// OpenPipe makes a named pipe that root alone may write to, in a folder that
-// it makes too. A pipe that was left there is replaced; anything else is an
-// error, and stays. Whoever opens it to write is not held up (fencing-quorum,
-// "fenced: details not in cman.md").
+// OpenPipe creates a named pipe that only root may write to, and its directory. It replaces a leftover pipe.
+// Any other file at the path is an error, and is left in place. A writer that opens the pipe does not block
+// (fencing-quorum, "fenced: details not in cman.md").
 func OpenPipe(path string) (Pipe, error) {
 	if !filepath.IsAbs(path) {
 		return nil, fmt.Errorf("override_path %q is not absolute", path)
@@ -39,7 +38,7 @@ func OpenPipe(path string) (Pipe, error) {
 	if err := unix.Mkfifo(path, 0o600); err != nil {
 		return nil, &fs.PathError{Op: "mkfifo", Path: path, Err: err}
 	}
-	// Open for both: it neither waits for a writer nor ends with one.
+	// With O_RDWR, the open does not wait for a writer, and reads do not end when a writer closes the pipe.
 	f, err := os.OpenFile(path, os.O_RDWR|unix.O_NONBLOCK|unix.O_NOFOLLOW, 0)
 	if err != nil {
 		return nil, err
@@ -58,8 +57,7 @@ func OpenPipe(path string) (Pipe, error) {
 	return &pipe{f, info}, nil
 }
 
-// RemovePipe removes a pipe that was left behind. It is no error that there is
-// none, and one that there is something else.
+// RemovePipe removes a leftover pipe. A missing file is not an error, but a file of another type is.
 func RemovePipe(path string) error {
 	info, err := os.Lstat(path)
 	switch {
@@ -85,7 +83,7 @@ func (p *pipe) There() bool {
 	return err == nil && os.SameFile(info, p.info)
 }
 
-// Close takes the pipe away, unless there is another one in its place.
+// Close closes the pipe and removes it, unless another file has replaced it.
 func (p *pipe) Close() error {
 	var err error
 	if p.There() {

@@ -19,25 +19,24 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Record is what a node has to know after a crash, in one file (claim.json in the
-// state directory): which node may form a cluster rests on it (replica.Claim). It is
-// durable before anything is done in a new quorum.
+// Record is the quorum state that a node needs after a crash. It is stored in claim.json in the state
+// directory, and determines which node may form a cluster (replica.Claim). It is durable before the node
+// acts in a new quorum.
 type Record struct {
-	Cluster      string          // name of the cluster that Epoch, Version and Members are of
-	epoch.Epochs                 // of the latest quorums with this node; zero: none
-	Version      int             // config_version in force there, when last seen
-	Members      cluster.NodeIDs // of that quorum
-	Host         string          // Self.Host when cmand ran last; empty: never
-	Clean        bool            // cmand has left since, in good order
+	Cluster      string          // name of the cluster to which Epochs, Version and Members belong
+	epoch.Epochs                 // epochs of this node's latest quorums; zero if there was none
+	Version      int             // the last config_version that this node saw active in that quorum
+	Members      cluster.NodeIDs // members of that quorum
+	Host         string          // Self.Host when cmand last ran; empty if it never did
+	Clean        bool            // that run of cmand left the cluster gracefully
 }
 
-// recordSize is the size of the file in bytes. It is always the same, and that of
-// a disk's sector: a full disk takes a new record in the place of the old
-// (atomicfile.Disk.Overwrite).
+// recordSize is the size of the file in bytes. It is constant and equals one disk sector, so that the record
+// can be overwritten in place on a full disk (atomicfile.Disk.Overwrite).
 const recordSize = 512
 
-// text is the record as the file has it. One that is longer than recordSize, of
-// more than a hundred members, needs a disk with room.
+// text encodes the record, padded to recordSize. With more than about a hundred members it is longer, and
+// writing it needs free space.
 func (r Record) text() ([]byte, error) {
 	text, err := json.Marshal(r)
 	if pad := recordSize - len(text) - 1; pad > 0 {
@@ -56,14 +55,16 @@ func (r Record) After(a local.Persist, host string) Record {
 	return Record{Cluster: a.Cluster, Epochs: a.Epochs, Version: a.Version, Members: a.Members, Host: host}
 }
 
-// Unclean reports whether the host went down while cmand ran: its power was cut,
-// perhaps by a fence.
+// Unclean reports whether the host went down while cmand was running, for example because it was fenced.
+// host is the current Self.Host.
 func (r Record) Unclean(host string) bool { return !r.Clean && r.Host != "" && r.Host != host }
 
-// Claim returns the epochs that a node with this cluster.conf may claim. There are none
-// without one, and when the record is of another cluster. No quorum was established when the
-// file is older than the one that was in force there: one from a backup, or an update that could
-// not be written. Its holder must not bring it to the others as the latest.
+// Claim returns the epochs that a node with the configuration c may claim. There are none if c is nil or the
+// record belongs to another cluster.
+//
+// If c is older than the version that was active in the recorded quorum, the node may claim no established
+// epoch, and why holds a warning. Such a file comes from a backup or from an update that could not be
+// written. The node must not present it to the others as the latest.
 func (r Record) Claim(c *conf.Config) (claimed epoch.Epochs, why string) {
 	switch {
 	case r.Latest() == 0 || c == nil || c.Name != r.Cluster:
@@ -74,16 +75,16 @@ func (r Record) Claim(c *conf.Config) (claimed epoch.Epochs, why string) {
 	return r.Epochs, ""
 }
 
-// InForce reports whether a cluster.conf is the one that was in force in the latest quorum
-// with this node, and not an edit.
+// InForce reports whether c is the configuration that was active in this node's latest quorum, and not an
+// edit.
 func (r Record) InForce(c *conf.Config) bool {
 	return r.Latest() != 0 && c != nil && c.Name == r.Cluster && c.Version == r.Version
 }
 
 func recordFile(o Options) string { return filepath.Join(o.StateDir, "claim.json") }
 
-// readRecord reads the file. Without one it is made of the files of an earlier
-// release; a damaged one is as none. It reports whether the file says the same.
+// readRecord reads the record. If the file is missing, it converts the files of an earlier release. A
+// damaged file gives an empty record. written reports whether the file contains r.
 func readRecord(o Options) (r Record, written bool) {
 	text, err := os.ReadFile(recordFile(o))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -99,13 +100,14 @@ func readRecord(o Options) (r Record, written bool) {
 	return r, true
 }
 
-// earlierFiles are those of the release before: the epoch with the cluster's name,
-// and two that were there while cmand took part, of which a boot removed one.
+// earlierFiles returns the paths that an earlier release used instead of claim.json. epoch held the epoch
+// and the cluster's name. The other two existed while cmand was a member, and a reboot removed only
+// fleeting.
 func earlierFiles(o Options) (epoch, durable, fleeting string) {
 	return filepath.Join(o.StateDir, "epoch"), filepath.Join(o.StateDir, "running"), filepath.Join(o.RunDir, "running")
 }
 
-// earlierRecord is what the files of an earlier release come to.
+// earlierRecord converts the files of an earlier release to a Record.
 func earlierRecord(o Options) Record {
 	epoch, durable, fleeting := earlierFiles(o)
 	r := Record{Clean: true}
@@ -131,8 +133,7 @@ func earlierRecord(o Options) Record {
 	return r
 }
 
-// remember changes the record and makes it durable. It may take as long as the
-// disk does; a later call waits for an earlier one.
+// remember changes the record and makes it durable. It has no timeout, and waits for earlier calls.
 func (s *stateFiles) remember(change func(*Record)) error {
 	s.recording <- struct{}{}
 	defer func() { <-s.recording }()
@@ -161,10 +162,10 @@ func (s *stateFiles) remember(change func(*Record)) error {
 	return nil
 }
 
-// begun notes that cmand takes part. Without that note the next start does not know that
-// it follows a power cut: of two nodes, one may then fence the other for nothing, or wait
-// for it. No machine runs twice for that. So a disk that fails does not keep the node out
-// of its cluster, which would fence it with all that runs there.
+// begun records that cmand is running. Without that mark the next start cannot detect a power failure. In a
+// two-node cluster, one node may then fence the other needlessly or wait for it, but no VM runs on both. A
+// failed write is therefore only logged. Keeping the node out of the cluster would get it fenced, with
+// everything that runs on it.
 func (s *stateFiles) begun(ctx context.Context) {
 	err := inTime(ctx, persistTime, func(context.Context) error {
 		return s.remember(func(r *Record) { r.Host, r.Clean = s.o.Self.Host, false })
@@ -174,7 +175,7 @@ func (s *stateFiles) begun(ctx context.Context) {
 	}
 }
 
-// left notes that cmand has left in good order.
+// left records that cmand has left the cluster gracefully.
 func (s *stateFiles) left() {
 	err := inTime(context.Background(), filesTime, func(context.Context) error {
 		return s.remember(func(r *Record) { r.Clean = true })

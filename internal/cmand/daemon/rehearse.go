@@ -15,12 +15,12 @@ import (
 )
 
 const (
-	// rehearseTime is what one member has for all devices of all nodes.
+	// rehearseTime is how long one member may take to query all devices of all nodes.
 	rehearseTime = 5 * time.Minute
-	// rehearseAtOnce is how many methods are asked at once. No device is asked
-	// twice at once: many take one session alone.
+	// rehearseAtOnce is how many methods are queried concurrently. No device gets two queries at once,
+	// because many accept only one session.
 	rehearseAtOnce = 8
-	// maxRehearsed bounds what an agent's last words take in an answer, in bytes.
+	// maxRehearsed is how many bytes from the end of an agent's output an answer includes.
 	maxRehearsed = 400
 )
 
@@ -32,8 +32,8 @@ type rehearseQuestion struct {
 	Victim cluster.NodeID `json:",omitempty"`
 }
 
-// Rehearse asks every device of every node for its state: from here, from each member
-// one after the other, or from a sample of the members.
+// Rehearse queries the status of every fence device of every node, for fence_check. The queries run from
+// this node, from each member in turn, or from a sample of the members.
 func (f *fenceCommands) Rehearse(ctx context.Context, q wire.Rehearsal) (wire.RehearsalAnswer, error) {
 	var c *conf.Config
 	var members cluster.NodeIDs
@@ -80,7 +80,7 @@ func (f *fenceCommands) Rehearse(ctx context.Context, q wire.Rehearsal) (wire.Re
 	return answer, nil
 }
 
-// rehearseFor does it for another member, and answers.
+// rehearseFor queries the devices for another member, and sends the answer.
 func (f *fenceCommands) rehearseFor(ctx context.Context, q rehearseQuestion) {
 	answer := answer{ID: q.ID}
 	c, err := f.ActiveConfig(ctx)
@@ -104,7 +104,7 @@ func (f *fenceCommands) rehearseFor(ctx context.Context, q rehearseQuestion) {
 	f.broadcastAside(ctx, aside{Answer: &answer})
 }
 
-// rehearse runs queries, unless other ones are running on this node.
+// rehearse calls queries. Unless force is set, it refuses while other queries are running on this node.
 func (f *fenceCommands) rehearse(force bool, queries func()) error {
 	if f.runner == nil {
 		return errNoRunner
@@ -118,8 +118,8 @@ func (f *fenceCommands) rehearse(force bool, queries func()) error {
 	return nil
 }
 
-// queryNodes asks the devices of some nodes from here. Who hangs is left behind when the time
-// is over; the answer is complete all the same.
+// queryNodes queries the devices of some nodes from this node. At the timeout it abandons hung agents, but
+// still returns a run for every device.
 func (f *fenceCommands) queryNodes(ctx context.Context, c *conf.Config, nodes []conf.Node) []wire.FenceRun {
 	ctx, cancel := context.WithTimeoutCause(ctx, rehearseTime, errLate)
 	defer cancel()
@@ -138,7 +138,7 @@ func (f *fenceCommands) queryNodes(ctx context.Context, c *conf.Config, nodes []
 		for method := range n.Fence {
 			wg.Go(func() {
 				defer acquire(ctx, append(locks(device, n.Fence[method].Devices), room))()
-				runs := r.ask(ctx, method) // after ctx has ended, it reports that and asks nothing
+				runs := r.ask(ctx, method) // after ctx is canceled, it reports that and queries nothing
 				mu.Lock()
 				defer mu.Unlock()
 				all = append(all, runs...)
@@ -161,7 +161,7 @@ func sortRuns(c *conf.Config, runs []wire.FenceRun) {
 	})
 }
 
-// acquire takes locks in order, until ctx ends. release frees those that it got.
+// acquire takes locks in order, until ctx is canceled. release frees those that it got.
 func acquire(ctx context.Context, locks []chan struct{}) (release func()) {
 	var held []chan struct{}
 	for _, l := range locks {
@@ -187,7 +187,7 @@ func deviceLocks(c *conf.Config) map[string]chan struct{} {
 	return device
 }
 
-// withArgs puts the arguments back into another member's answer.
+// withArgs restores the agent's arguments, which other members omit from their answers.
 func withArgs(c *conf.Config, run wire.FenceRun) wire.FenceRun {
 	for _, n := range c.Nodes {
 		if n.Name == run.Node && run.Method < len(n.Fence) && run.Device < len(n.Fence[run.Method].Devices) {
@@ -197,7 +197,7 @@ func withArgs(c *conf.Config, run wire.FenceRun) wire.FenceRun {
 	return run
 }
 
-// locks are those of a method's devices, in an order that is the same for all.
+// locks returns the locks of some devices, sorted by name to prevent deadlocks.
 func locks(device map[string]chan struct{}, devices []conf.Device) []chan struct{} {
 	var names []string
 	for _, d := range devices {

@@ -12,8 +12,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// CheckRivals returns an error if another member has a disconnected DRBD replica of a VM's disks,
-// or does not say. Neither node then knows which copy is newer.
+// CheckRivals returns an error if another member has a disconnected DRBD replica of a VM's disks, or does
+// not answer. Neither node then knows which copy is newer.
 func (h *healthChecks) CheckRivals(ctx context.Context, service string) error {
 	questions, names := map[cluster.NodeID]health.Question{}, map[cluster.NodeID]string{}
 	if !h.query(ctx, func() {

@@ -16,22 +16,22 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// errSilent answers requests that the ring has not taken in time.
+// errSilent is the error for a request that was not answered within lockTime.
 var errSilent = errors.New("the request was not confirmed in time; check for a slow or full disk and for cluster network failures, and run clustat before retrying")
 
-// errStopping answers requests that reach a daemon on its way out.
+// errStopping is the error for a request that reaches an exiting daemon.
 var errStopping = &wire.Refusal{Code: wire.Internal, Message: "cmand is stopping"}
 
-// lockTime is how long a request to lock or unlock may wait for the ring:
-// clusvcadm waits for 5 seconds (clusvcadm, "Locking").
+// lockTime is how long a request to lock or unlock waits for its reply. clusvcadm waits for 5 seconds
+// (clusvcadm, "Locking").
 const lockTime = 4 * time.Second
 
-// unsure are the words for a request that was handed on and not answered.
+// unsure is the message for a request that was multicast but not answered.
 const unsure = "the request may still take effect; check with clustat"
 
-// request multicasts an event, made for the id that its Reply will carry, and waits
-// for that Reply. When the caller no longer waits, the request is withdrawn if that
-// can still be done; the error says whether it was.
+// request multicasts an event and waits for the manager's Reply. event builds the event for the ID that the
+// Reply will carry. If ctx is canceled, the request is withdrawn if possible, and the error says whether it
+// was.
 func (l *link) request(ctx context.Context, event func(id string) rgmanager.Event) (reply, error) {
 	ch := make(chan reply, 1)
 	id, quorum := "", false
@@ -53,10 +53,10 @@ func (l *link) request(ctx context.Context, event func(id string) rgmanager.Even
 	case <-ctx.Done():
 		withdrawn := false
 		if !l.query(context.WithoutCancel(ctx), func() { delete(l.replies, id); withdrawn = l.core.Withdraw(id) }) {
-			withdrawn = !l.core.HandedOn(id) // the loop has ended, which owned the core
+			withdrawn = !l.core.HandedOn(id) // safe, because the loop has stopped
 		}
 		select {
-		case r := <-ch: // at the same time
+		case r := <-ch: // the reply arrived meanwhile
 			return r, nil
 		default:
 		}
@@ -73,7 +73,7 @@ func (l *link) request(ctx context.Context, event func(id string) rgmanager.Even
 	}
 }
 
-// Act carries out what clusvcadm asks for.
+// Act carries out a clusvcadm action.
 func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 	if refusal := ""; a.Verb == cluster.MaintenanceOn && !a.Force {
 		if d.query(ctx, func() { refusal = d.core.MaintenanceRefusal() }); refusal != "" {
@@ -131,8 +131,8 @@ func (d *Daemon) awaitJoiners(ctx context.Context) {
 	}
 }
 
-// node finds a node of the configuration in force by its name, in any case;
-// without a name it is the local one. The caller may read both.
+// node finds a node in the active configuration by name, ignoring case. An empty name means this node. The
+// caller must not modify the results.
 func (l *link) node(ctx context.Context, name string) (c *conf.Config, node conf.Node, err error) {
 	if c, err = l.ActiveConfig(ctx); err != nil {
 		return nil, node, err
@@ -163,7 +163,7 @@ func suggestNodes(nodes []conf.Node, name string) string {
 	return "; did you mean " + strings.Join(matches, " or ") + "?"
 }
 
-// userAtNode names a user of this node: root@node1. The loop's alone.
+// userAtNode returns a user's name with this node's, such as root@node1. It runs on the loop.
 func (l *link) userAtNode(user string) string {
 	name := l.self.String()
 	if n := l.conf().NodeByID(l.self); n != nil {
@@ -172,7 +172,7 @@ func (l *link) userAtNode(user string) string {
 	return cmp.Or(user, "unknown") + "@" + name
 }
 
-// toRequest is an action of clusvcadm as the manager hears it. The loop's alone.
+// toRequest converts a clusvcadm action to the manager's event. It runs on the loop.
 func (l *link) toRequest(id, user string, a wire.Action) rgmanager.Request {
 	return rgmanager.Request{ID: id, From: l.self, At: now(), By: l.userAtNode(user), Verb: a.Verb, Service: a.Service,
 		Target: a.Target, ByDomain: a.ByDomain}

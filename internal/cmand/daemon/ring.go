@@ -10,20 +10,21 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Ring tells which nodes are heard on the network of the ring, also when no ring forms
-// (package corosync).
+// Ring reports which nodes are reachable on the cluster network, even while no membership forms (package
+// corosync).
 type Ring interface {
 	Network
-	// Peers lists the other nodes that are in our ring, and those that are heard.
+	// Peers lists the other nodes in this node's corosync membership, and the nodes from which packets
+	// arrive.
 	Peers(ctx context.Context) (inRing, heard cluster.NodeIDs, err error)
-	// Leave ends this node's corosync. The next cmand waits before it tries again.
+	// Leave stops this node's corosync. The next cmand waits before it tries to join again.
 	Leave(ctx context.Context) error
 }
 
 // peersMargin is how long corosync may take to answer Ring.Peers, beyond the probe itself.
 const peersMargin = 5 * time.Second
 
-// watchRing looks which nodes are heard as long as no ring comes about.
+// watchRing probes which nodes are reachable while this node is stalled, and passes the results to the core.
 func (d *Daemon) watchRing(ctx context.Context) {
 	if d.o.Ring == nil {
 		return
@@ -50,7 +51,7 @@ func (d *Daemon) watchRing(ctx context.Context) {
 		})
 		cancel()
 		if err != nil {
-			continue // a corosync that hangs is noticed elsewhere
+			continue // a hung corosync is detected elsewhere
 		}
 		said = stalled
 		d.runOnLoop(ctx, func() []local.Effect {

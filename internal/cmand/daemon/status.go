@@ -11,7 +11,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Status is what clustat shows, from this node's replica.
+// Status returns the status that clustat shows, from this node's replica.
 func (d *Daemon) Status(ctx context.Context) (cluster.Status, error) {
 	var st cluster.Status
 	if !d.query(ctx, func() { st = d.status() }) {
@@ -20,7 +20,8 @@ func (d *Daemon) Status(ctx context.Context) (cluster.Status, error) {
 	return st, nil
 }
 
-// status is the replica's picture, or what is known before it has one.
+// status returns the manager's status. Before there is a manager, it uses the view and cluster.conf. It runs
+// on the loop.
 func (d *Daemon) status() cluster.Status {
 	if m := d.core.Manager(); m != nil {
 		st := m.Status(d.self)
@@ -63,9 +64,8 @@ func listNestedVMs(services []cluster.Service, c *conf.Config) {
 	}
 }
 
-// Spoken are the protocol versions that all members speak (replica.Replica.Common).
-// While the loop does not answer, or this node is in no cluster yet, they are those
-// of this release.
+// Spoken returns the protocol versions that all members support. If the loop does not answer within a
+// second, or this node has not joined a cluster yet, it returns those of this release.
 func (d *Daemon) Spoken(ctx context.Context) replica.Versions {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

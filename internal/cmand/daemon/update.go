@@ -74,10 +74,10 @@ func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.Upd
 	return answer, err
 }
 
-// hostCheckTime bounds what is asked of the host's own programs.
+// hostCheckTime limits the checks of a configuration that run programs on this host.
 const hostCheckTime = 30 * time.Second
 
-// objections is what keeps this node from staging a configuration, including an unfinished check.
+// objections returns the reasons why this node cannot stage a configuration. A check that times out is one.
 func (d *Daemon) objections(ctx context.Context, now *conf.Config, text string) []string {
 	against, err := d.findObjections(ctx, now, text)
 	if err != nil {
@@ -86,8 +86,8 @@ func (d *Daemon) objections(ctx context.Context, now *conf.Config, text string) 
 	return against
 }
 
-// findObjections says why this node cannot follow the text of a configuration while it runs.
-// The only error is errUnchecked.
+// findObjections returns the reasons why this node cannot apply a configuration while it is running. The
+// only error is errUnchecked.
 func (d *Daemon) findObjections(ctx context.Context, now *conf.Config, text string) (against []string, err error) {
 	doc, err := conf.Parse("cluster.conf", []byte(text))
 	if err != nil {
@@ -102,7 +102,7 @@ func (d *Daemon) findObjections(ctx context.Context, now *conf.Config, text stri
 	ctx, cancel := context.WithTimeout(ctx, hostCheckTime)
 	defer cancel()
 	against, err = wait.Call(ctx, func(ctx context.Context) ([]string, error) {
-		return d.o.Objections(ctx, doc), ctx.Err() // an interrupted check may mistake silence for a fault
+		return d.o.Objections(ctx, doc), ctx.Err() // an interrupted check may mistake a missing answer for a fault
 	})
 	if err != nil {
 		return nil, errUnchecked

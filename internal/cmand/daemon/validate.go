@@ -31,7 +31,7 @@ func (d *Daemon) Check(ctx context.Context, text []byte) (wire.CheckAnswer, erro
 	return wire.CheckAnswer{Findings: toWire(v.findings), Effects: toWire(v.effects)}, err
 }
 
-// errUnchecked says that this node was too slow to check a cluster.conf. That is no fault of the file.
+// errUnchecked means that this node was too slow to check a cluster.conf. The file may well be valid.
 var errUnchecked = &wire.Refusal{Code: wire.Busy,
 	Message: fmt.Sprintf("the node could not check the file within %v; try again, or check its load, disks and agents", hostCheckTime)}
 
@@ -53,7 +53,7 @@ func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying boo
 	if err != nil {
 		return verdict{}, err
 	}
-	end, cancel := context.WithTimeout(ctx, hostCheckTime+time.Second) // it may report its own timeout
+	end, cancel := context.WithTimeout(ctx, hostCheckTime+time.Second) // give the Validator time to report its own timeout
 	defer cancel()
 	v, err := wait.Call(end, func(ctx context.Context) (verdict, error) {
 		ctx, cancel := context.WithTimeout(ctx, hostCheckTime)

@@ -25,7 +25,8 @@ const (
 	syncPoll = 20 * time.Millisecond
 )
 
-// recordSync asks a member to multicast its changes to a VM, and then to answer.
+// recordSync asks a member to multicast its changes to a VM, and then to answer. Package local decodes it,
+// so both packages must agree on the JSON.
 type recordSync struct {
 	question
 	Service string

@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	// RecordWait is how long a task waits for a record that is on its way to this node.
+	// RecordWait is how long a task waits for a VM record that this node has not received yet.
 	RecordWait = 15 * time.Second
 	// refreshTime limits a refresh, in which libvirt or a disk may hang.
 	refreshTime = 10 * time.Second

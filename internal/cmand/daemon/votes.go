@@ -13,36 +13,35 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Quorum counts the votes of the ring, and changes them on all its members
-// (package corosync). An error that wraps syscall.EINVAL says that the ring does
-// not take that number, or that the node is not in it; syscall.ENOENT, that the
-// ring has never seen the node.
+// Quorum reads corosync's votes, and changes them on all online nodes (package corosync). An error that
+// wraps syscall.EINVAL means that corosync rejects the number, or that the node is offline. syscall.ENOENT
+// means that corosync has never seen the node.
 type Quorum interface {
 	Votes(ctx context.Context) (cluster.Tally, error)
 	SetExpected(ctx context.Context, n int) error
 	SetVotes(ctx context.Context, node cluster.NodeID, votes int) error
-	// Kill ends a member of the ring at once: for the others it has failed.
+	// Kill stops a node's corosync at once. The other nodes treat that as a failure.
 	Kill(ctx context.Context, node cluster.NodeID) error
 }
 
 // voting reads and changes corosync's votes.
 type voting struct {
 	*link
-	quorum   Quorum                        // nil: the votes are not counted
-	counting chan struct{}                 // holds one while corosync is asked for the votes
-	leaving  map[cluster.NodeID]*departing // the loop's: members that have announced their removal
+	quorum   Quorum                        // nil if corosync's votes are not available
+	counting chan struct{}                 // semaphore for querying corosync's votes
+	leaving  map[cluster.NodeID]*departing // members that have announced their removal; owned by the loop
 }
 
 const (
-	tallyTime = 3 * time.Second  // for a count that is shown
-	voteTime  = 20 * time.Second // for a change
+	tallyTime = 3 * time.Second  // limits a query of the votes
+	voteTime  = 20 * time.Second // limits a change
 )
 
-// errNoVotes answers where the votes are not counted.
+// errNoVotes refuses a change if corosync's votes are not available.
 var errNoVotes = &wire.Refusal{Code: wire.Unsupported, Message: "Operation not supported"}
 
-// tally asks the ring for its count; false: there was no answer in time. Only one
-// question is under way at a time, as a ring that hangs leaves it open.
+// tally queries corosync's votes, and returns false if it gets no answer in time. Only one query runs at a
+// time, because a query to a hung corosync never returns.
 func (q *voting) tally(ctx context.Context) (cluster.Tally, bool) {
 	if q.quorum == nil {
 		return cluster.Tally{}, false
@@ -64,10 +63,10 @@ func (q *voting) tally(ctx context.Context) (cluster.Tally, bool) {
 	return t, err == nil
 }
 
-// count puts the ring's own count in place of cmand's.
+// count replaces the votes that cmand has computed with those of corosync.
 func count(m *cluster.VoteTable, t cluster.Tally) {
 	m.Total, m.Quorum, m.Quorate = t.Total, t.Quorum, t.Quorate
-	if !m.TwoNode { // else cman showed another number
+	if !m.TwoNode { // with two_node, cman showed a different number than corosync
 		m.Expected = t.Expected
 	}
 	for i, n := range m.Nodes {
@@ -78,8 +77,8 @@ func count(m *cluster.VoteTable, t cluster.Tally) {
 	}
 }
 
-// change has the ring change something, and gives its refusal the C library's
-// words.
+// change calls f, which changes something in corosync. It converts an error to a refusal with the C
+// library's message.
 func (q *voting) change(ctx context.Context, what string, f func(ctx context.Context) error) error {
 	if q.quorum == nil {
 		return errNoVotes
@@ -101,13 +100,12 @@ func (q *voting) change(ctx context.Context, what string, f func(ctx context.Con
 	return &wire.Refusal{Code: code, Message: wire.SystemError(err)}
 }
 
-// errInvalid refuses a number that no ring would take.
+// errInvalid refuses an invalid number of votes.
 var errInvalid = &wire.Refusal{Code: wire.Invalid, Message: wire.SystemError(syscall.EINVAL)}
 
-// SetExpected sets the expected votes of the whole ring, and has all members
-// remember that for the configurations to come. What would leave the ring
-// without quorum is refused (cman, "Quorum arithmetic"): corosync takes it where
-// there is none now.
+// SetExpected sets the expected votes on all nodes, and makes the members keep that value across
+// configuration updates. It refuses a value that would leave the cluster without quorum
+// (cman, "Quorum arithmetic"). corosync itself would accept such a value while the cluster is inquorate.
 func (q *voting) SetExpected(ctx context.Context, n int) error {
 	if n < 1 {
 		return errInvalid
@@ -117,7 +115,7 @@ func (q *voting) SetExpected(ctx context.Context, n int) error {
 	if !q.query(ctx, func() { by, votes = q.userAtNode(by), q.votesAfterWait() }) {
 		return errStopping
 	}
-	if votes > 0 && !dissolves(n, votes) { // the members take the arbiter's vote again, and keep depending on it
+	if votes > 0 && !dissolves(n, votes) { // the members accept the arbiter's vote again, and still depend on it
 		q.runOnLoop(ctx, func() []local.Effect { return q.core.Expect(time.Now(), max(n, votes), by) })
 		return nil
 	}
@@ -125,12 +123,12 @@ func (q *voting) SetExpected(ctx context.Context, n int) error {
 		if dissolves(n, t.Total) {
 			return errInvalid
 		}
-		n = max(n, t.Total) // cman took less, which came to the same; corosync does not
+		n = max(n, t.Total) // cman accepted a lower value, with the same effect; corosync does not
 	}
 	return q.expect(ctx, n, by)
 }
 
-// votesAfterWait returns the votes of the ring and its arbiter while the members wait for newer
+// votesAfterWait returns the votes of the online nodes and the arbiter while the members wait for newer
 // state, and otherwise 0. It runs on the loop.
 func (q *voting) votesAfterWait() int {
 	if m, c := q.core.Manager(), q.conf(); m != nil && m.Outdated() && c.Arbiter != nil {
@@ -139,11 +137,11 @@ func (q *voting) votesAfterWait() int {
 	return 0
 }
 
-// dissolves reports whether votes so many are too few for a quorum.
+// dissolves reports whether total votes are too few for a quorum with these expected votes.
 func dissolves(expected, total int) bool { return max(expected, total)/2+1 > total }
 
-// expect is SetExpected for any caller. All replicas hear of it, so that no
-// configuration to come sets it back.
+// expect sets the expected votes in corosync without further checks. It then multicasts the value, so that a
+// later configuration update does not reset it.
 func (q *voting) expect(ctx context.Context, n int, by string) error {
 	err := q.change(ctx, "cannot set the expected votes", func(ctx context.Context) error { return q.quorum.SetExpected(ctx, n) })
 	if err == nil {
@@ -152,12 +150,12 @@ func (q *voting) expect(ctx context.Context, n int, by string) error {
 	return err
 }
 
-// maxVotes is the most that a node can have (cman, "leave, kill, expected, votes,
-// wait, version, debug").
+// maxVotes is the maximum number of votes of a node
+// (cman, "leave, kill, expected, votes, wait, version, debug").
 const maxVotes = 255
 
-// SetVotes gives a node, or the local one, so many votes, within the limits of
-// SetExpected.
+// SetVotes sets the votes of a node, or of this node if name is empty. Like SetExpected, it refuses a value
+// that would leave the cluster without quorum.
 func (q *voting) SetVotes(ctx context.Context, name string, votes int) error {
 	_, node, err := q.node(ctx, name)
 	switch {
@@ -179,7 +177,7 @@ func (q *voting) SetVotes(ctx context.Context, name string, votes int) error {
 	return err
 }
 
-// KillNode puts a node out of the ring.
+// KillNode evicts a node from the corosync membership.
 func (q *voting) KillNode(ctx context.Context, name string) error {
 	if name == "" {
 		return &wire.Refusal{Code: wire.UnknownNode, Message: "no node was specified"}

@@ -13,7 +13,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// watchTime is how long changes are gathered for a watcher.
+// watchTime is how long changes are collected before a watcher is updated.
 const watchTime = 50 * time.Millisecond
 
 // Watch emits the status now, and again whenever it has changed.
@@ -46,8 +46,8 @@ func (d *Daemon) Watch(ctx context.Context, emit func(wire.Event) error) error {
 	}
 }
 
-// event is what all watchers see now. It is made when the first of them looks after a
-// change, and is the same one when nothing is different.
+// event returns the current event for all watchers. It builds the event on the first call after a change,
+// and returns the same pointer as long as the content is equal. It runs on the loop.
 func (d *Daemon) event() *wire.Event {
 	if d.shown != nil && !d.stale {
 		return d.shown
@@ -62,7 +62,7 @@ func (d *Daemon) event() *wire.Event {
 	return d.shown
 }
 
-// changed notifies the watchers: something has happened.
+// changed invalidates the cached reports, drops finished migrations, and notifies the watchers.
 func (d *Daemon) changed() {
 	d.protection.current.Store(false)
 	d.stale = true

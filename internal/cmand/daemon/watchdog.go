@@ -9,13 +9,13 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// feed feeds the watchdog as long as the loop answers, and this node is well or runs
-// nothing. Where the watchdog hangs, it kills the machines itself.
+// feed feeds the watchdog while the loop answers, and either Core.Feeds allows it or no VM runs on this
+// node. If the watchdog process fails to kill the VMs in time, feed kills them.
 func (d *Daemon) feed(ctx context.Context) {
 	if d.o.Watchdog == nil {
 		return
 	}
-	for unfed := 0; ; { // times in a row: a clock would count when this process slept
+	for unfed := 0; ; { // counts iterations, because a clock would include time in which this process was paused
 		var well bool
 		var machines []string
 		var late int
@@ -42,14 +42,13 @@ func (d *Daemon) feed(ctx context.Context) {
 	}
 }
 
-// idle reports whether it is known that none of the machines runs here.
+// idle reports whether it is certain that none of the VMs runs on this node.
 func (d *Daemon) idle(machines []string) bool {
 	pids, err := d.o.Watchdog.Running(machines)
 	return err == nil && len(pids) == 0
 }
 
-// Machines are the names of the configuration's machines, as QEMU has them, those
-// inside services too.
+// Machines returns the QEMU names of all configured VMs, including those inside a <service>.
 func Machines(c *conf.Config) []string {
 	var names []string
 	for _, svc := range c.Services {
