@@ -1,28 +1,46 @@
 #!/bin/sh
-# planted.sh [FILE...]: plants the bugs of testdata/planted, one at a time, and says
-# which kept schedule, scenario or unit test finds each, or how long new schedules take. Nothing in
-# the tree changes.
-set -e
-cd "$(dirname "$0")/../../.."
-limit=${LIMIT:-5m}
+# planted.sh [PATCH...] applies each mutant (default: all of testdata/planted) as an overlay and
+# reports what finds it: a kept schedule, a unit test, or a random schedule of any generator within
+# $LIMIT (default 5m). It continues after a failure, and exits with status 1 if a mutant was not
+# found or did not build. The tree does not change.
+set -eu
+root=$(cd "$(dirname "$0")/../../.." && pwd)
+sim=$root/internal/testing/sim
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
-for patch in "${@:-internal/testing/sim/testdata/planted/*.patch}"; do
-	for p in $patch; do
-		name=$(basename "$p" .patch)
-		file=$(sed -n 's,^+++ b/,,p' "$p")
-		cp "$file" "$work/$name.go"
-		patch -s -F 3 "$work/$name.go" "$p"
-		printf '{"Replace":{"%s":"%s"}}' "$PWD/$file" "$work/$name.go" >"$work/overlay.json"
-		go test -c -overlay "$work/overlay.json" -o "$work/test" ./internal/testing/sim
-		if ! (cd internal/testing/sim && "$work/test" -test.run 'TestKept$') >"$work/out" 2>&1; then
-			printf '%-24s kept: %s\n' "$name" "$(sed -n 's,^    --- FAIL: TestKept/\([^ ]*\).txt .*,\1,p' "$work/out" | head -1)"
-		elif ! go test -overlay "$work/overlay.json" "./$(dirname "$file")" ./internal/cmand/daemon >"$work/out" 2>&1; then
-			printf '%-24s test: %s\n' "$name" "$(sed -n 's,^ *--- FAIL: \([^ ]*\) .*,\1,p' "$work/out" | tail -1)"
-		elif (cd internal/testing/sim && "$work/test" -test.run '^TestSchedules$' -test.failfast -test.timeout 0 -test.v -limit "$limit" -seeds 1000000000 -stop 1) >"$work/out" 2>&1; then
-			printf '%-24s NOT FOUND: %s\n' "$name" "$(grep -o '[0-9]* schedules in.*' "$work/out" | tail -1)"
-		else
-			printf '%-24s %s\n' "$name" "$(grep -m1 -o 'seed [0-9]* after .*' "$work/out")"
-		fi
-	done
+[ $# -gt 0 ] || set -- "$sim"/testdata/planted/*.patch
+
+report() { printf '%-24s %s\n' "$name" "$*"; }
+
+# build compiles the simulation with the mutant in $1.
+build() {
+	file=$(sed -n 's,^+++ b/,,p' "$1") &&
+		cp "$root/$file" "$work/mutant.go" &&
+		patch -s -F 3 "$work/mutant.go" <"$1" &&
+		printf '{"Replace":{"%s":"%s"}}' "$root/$file" "$work/mutant.go" >"$work/overlay.json" &&
+		go test -C "$sim" -c -overlay "$work/overlay.json" -o "$work/test" .
+}
+
+simulate() { (cd "$sim" && "$work/test" "$@") >"$work/out" 2>&1; }
+
+# search runs at most $1 schedules. The generators take turns, so a short search comes first.
+search() { simulate -test.run '^TestSchedules$' -test.v -limit "${LIMIT:-5m}" -seeds "$1" -stop 1; }
+
+status=0
+for patch in "$@"; do
+	name=$(basename "$patch" .patch)
+	if ! build "$patch"; then
+		report "NOT BUILT"
+		status=1
+	elif ! simulate -test.run '^TestKept$'; then
+		report "kept: $(sed -n 's,^    --- FAIL: TestKept/\([^ ]*\).txt .*,\1,p' "$work/out" | head -1)"
+	elif ! go test -C "$root" -overlay "$work/overlay.json" "./$(dirname "$file")" ./internal/cmand/daemon >"$work/out" 2>&1; then
+		report "test: $(sed -n 's,^ *--- FAIL: \([^ ]*\) .*,\1,p' "$work/out" | tail -1)"
+	elif ! search 1000 || ! search 1000000000; then
+		report "$(grep -m1 -o '[a-z]* seed [0-9]* after .*\|no trace of .*' "$work/out")"
+	else
+		report "NOT FOUND: $(grep -o '[0-9]* schedules in.*' "$work/out" | tail -1)"
+		status=1
+	fi
 done
+exit $status
