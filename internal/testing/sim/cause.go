@@ -51,8 +51,11 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	if m != nil && (h.suffered(a.Service) || m.Health.Fault == cluster.FaultWatchdog) && strings.Contains(s.set.limits, "fault_timeout") {
 		return
 	}
-	if m == nil || m.ByHand || s.split || !p.quorate || s.now-m.Since < healthy || s.now-p.quorateAt < healthy || s.now-h.MutedUntil < healthy ||
-		s.now-p.stalledUntil < healthy || s.now-s.formedAt < healthy || s.tampered[a.Service] || s.stuck[a.Service] {
+	if m == nil || !p.quorate {
+		return
+	}
+	lastDisturbed := max(m.Since, p.quorateAt, h.MutedUntil, p.stalledUntil, s.formedAt)
+	if s.now-lastDisturbed < healthy || s.exempt(ruleCause, subject{service: a.Service, run: m}) {
 		return
 	}
 	job, _, _ := strings.Cut(p.core.Manager().Activity(a.Service), ",")
@@ -112,7 +115,7 @@ func (s *Sim) hidden() {
 	for _, name := range sorted(s.failed) {
 		f := s.failed[name]
 		h := s.host(f.on)
-		if h.Runs[name] != f.machine || s.formedAt > f.at || s.tampered[name] || s.split {
+		if h.Runs[name] != f.machine || s.exempt(i6FailureShown, subject{service: name}) {
 			delete(s.failed, name)
 			continue
 		}

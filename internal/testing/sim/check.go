@@ -24,7 +24,11 @@ type checks struct {
 	fences   []int64                   // when
 	fencer   map[cluster.NodeID]round  // by victim
 	formedAt int64                     // when a cluster last formed
-	split    bool                      // a two-node cluster was: each half has its own truth
+
+	usage        usage // of the exemptions
+	twoNodeSplit bool  // a two_node cluster had a partition or a hang
+	wiped        bool  // a disk was wiped
+	forcedQuorum bool  // an administrator ran cman_tool expected
 
 	lies      map[string]int64 // machines that ran twice because of a lie: when that began
 	tampered  map[string]bool  // machines that an administrator started or moved himself
@@ -55,7 +59,7 @@ type moment struct {
 type mark struct{ applied uint64 }
 
 func newChecks() checks {
-	return checks{exits: map[member]cluster.Reason{}, inForce: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
+	return checks{usage: usage{}, exits: map[member]cluster.Reason{}, inForce: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
 		lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, tampered: map[string]bool{}, stuck: map[string]bool{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
 		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*simhost.Run]*asks{}, rules: newRules(), causes: newCauses(),
 		planned: plannedStops{lingers: map[string]int64{}}, reboots: reboots{owed: map[cluster.NodeID]int64{}, overridden: map[override]bool{}}}
@@ -74,7 +78,7 @@ func (s *Sim) configured(p *process, c *conf.Config) {
 	for _, acknowledged := range []map[string]mark{s.frozen, s.disabled} {
 		maps.DeleteFunc(acknowledged, func(name string, _ mark) bool { return c.Service(name) == nil })
 	}
-	if c.Version < p.version && s.pushed[p.version] != "" && !s.wanted["wipe"] {
+	if s.pushed[p.version] != "" && s.violated(i5Monotonic, subject{}, c.Version < p.version) {
 		s.fail("I5", "node %d went from version %d back to %d", p.h.ID, p.version, c.Version)
 	}
 	p.version = c.Version
@@ -167,22 +171,23 @@ func (s *Sim) stepped(p *process, effects []local.Effect) {
 	s.digests[at] = sum
 }
 
-// quorumFormed carries the acknowledged disables and freezes into a new quorum (I11), except in
-// the cases that docs/concepts.md lists.
+// quorumFormed carries the acknowledged disables and freezes into a new quorum (I11).
 func (s *Sim) quorumFormed(m *rgmanager.Manager, v rgmanager.View) {
-	coldStart := true
-	for _, member := range v.Members {
-		coldStart = coldStart && s.host(member.Node).disk.intent.Host != member.Host
-	}
-	oneOfTwo := m.Conf().TwoNode && len(v.Members) < 2
-	lost := s.wanted["wipe"] || oneOfTwo
+	s.forgetSettings(i11NewQuorum, subject{manager: m, view: &v})
 	for _, acknowledged := range []map[string]mark{s.frozen, s.disabled} {
-		if lost || coldStart && !m.Conf().RememberState {
-			clear(acknowledged)
-		}
 		for name := range acknowledged {
 			acknowledged[name] = mark{} // the new manager may count its events from zero
 		}
+	}
+}
+
+// forgetSettings stops checking the acknowledged freezes and disables that an exemption covers.
+func (s *Sim) forgetSettings(c check, about subject) {
+	for _, acknowledged := range []map[string]mark{s.frozen, s.disabled} {
+		maps.DeleteFunc(acknowledged, func(name string, _ mark) bool {
+			about.service = name
+			return s.exempt(c, about)
+		})
 	}
 }
 
@@ -195,7 +200,7 @@ func (s *Sim) checkPeriodically() {
 	s.checkRecovery()
 	s.timed()
 	for _, h := range s.hosts {
-		if h.exemptFromSelfStop() {
+		if s.exempt(i3Deadlines, subject{host: h}) {
 			continue
 		}
 		s.alone(h)

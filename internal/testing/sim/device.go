@@ -72,7 +72,7 @@ func (s *Sim) grantVote(r *ring) bool {
 	case !taken:
 		d.holder = r
 	case d.mode == "both":
-		d.shared, s.split = true, true
+		d.shared = true
 	default:
 		return false
 	}
@@ -114,9 +114,6 @@ func (r *ring) hasDeviceQuorum(ids cluster.NodeIDs, expected int) bool {
 	h := r.hosts[0]
 	return h.listed.device != "" && h.listed.conf.Tally(ids, ids, expected).Enough() && h.s.grantVote(r)
 }
-
-// mayLoseChanges reports whether two quorums may have run without knowing of each other.
-func (s *Sim) mayLoseChanges() bool { return s.set.twoNode || s.quorumDevice.shared }
 
 var errDeviceLost = errors.New("the quorum disk is not responding")
 

@@ -23,12 +23,9 @@
 // Then all faults end, and the cluster must become whole again. An administrator helps
 // only where lists of nodes do not fit each other.
 //
-// The invariants (safety, I1 to I13) are checked against what really runs, not against
-// what a node believes, and the placement of services against cluster.conf (see rules).
-// Some things are not promised, and so not checked: that a machine runs once when an
-// agent lies about the power, or an administrator starts it twice; and that what was
-// acknowledged outlives a split of a two-node cluster, a disk from a backup, or one that
-// could not take the record of a quorum.
+// The invariants are checked against what really runs, not against what a node believes, and
+// the placement of services against cluster.conf (see rules). The table in exemptions.go lists
+// the situations in which a check accepts a violation.
 //
 // A schedule that breaks an invariant is shrunk to the few commands that do so,
 // and kept in testdata, where a test plays it from then on. The flags -show SEED and

@@ -34,7 +34,7 @@ func (s *Sim) do(c scenario.Command) {
 			for _, other := range o.nodes {
 				h.parted = h.parted.With(other.ID)
 			}
-			s.split = s.split || s.set.twoNode
+			s.twoNodeSplit = s.twoNodeSplit || s.set.twoNode
 		}
 		s.topology()
 	case "vote":
@@ -113,7 +113,7 @@ func (s *Sim) parse(c scenario.Command) order {
 func (o order) happen(s *Sim, h *host) {
 	switch o.verb {
 	case "down", "killed":
-		if p := s.atRest(); s.predicting && p != nil {
+		if p := s.predictor(); p != nil {
 			s.predictPowerCut(p, h)
 		}
 		if p := h.proc; o.number > 0 && p != nil {
@@ -127,7 +127,7 @@ func (o order) happen(s *Sim, h *host) {
 		h.on()
 	case "expected": // only as the override for stale state: the simulated corosync does not follow
 		if p := h.proc; p != nil {
-			s.wanted["wipe"] = true // changes are lost, as with a disk
+			s.forcedQuorum = true
 			p.input(func() []local.Effect { return p.core.Expect(s.time(), o.number, "root") })
 		}
 	case "upgrade":
@@ -139,11 +139,11 @@ func (o order) happen(s *Sim, h *host) {
 	case "wipe":
 		if !h.powered {
 			h.wipe(s.inForce[1])
-			s.wanted["wipe"] = true
+			s.wiped = true
 		}
 	case "cut":
 		h.group = 1
-		s.split = s.split || s.set.twoNode
+		s.twoNodeSplit = s.twoNodeSplit || s.set.twoNode
 	case "ring":
 		s.tear(h)
 	case "lose":
@@ -155,7 +155,7 @@ func (o order) happen(s *Sim, h *host) {
 	case "hang":
 		if h.corosync && h.proc != nil {
 			h.hangs = s.now + int64(o.number)
-			s.split = s.split || s.set.twoNode
+			s.twoNodeSplit = s.twoNodeSplit || s.set.twoNode
 			if !slices.Contains(o.words, "corosync") { // else cmand keeps running
 				h.proc.stall(h.hangs)
 			}
@@ -265,7 +265,9 @@ func (s *Sim) tamper(h *host, verb, name string) {
 		return
 	}
 	s.tampered[name] = true
-	delete(s.disabled, name)
+	if _, ok := s.disabled[name]; ok && s.exempt(i11Virsh, subject{service: name}) {
+		delete(s.disabled, name)
+	}
 	for _, o := range s.hosts {
 		if o.Runs[name] != nil && (verb == "moved" || o == h) {
 			if o == h {
@@ -308,8 +310,7 @@ func (s *Sim) update(at *host, services []string, nodes []*host) {
 			next.services = append(next.services, service{name: name, autostart: true})
 		}
 	}
-	clear(s.frozen)
-	clear(s.disabled)
+	s.forgetSettings(i11Update, subject{})
 	text := next.text()
 	s.ask(at, &request{verb: "update"}, func(id string) rgmanager.Event {
 		return rgmanager.Proposed{ID: id, From: at.ID, At: s.time().UnixMilli(), By: "root", Text: text}

@@ -14,7 +14,9 @@ func (s *Sim) fenceBegun(p *process, a rgmanager.Fence) {
 	s.fencer[a.Victim] = round{p, a.On, a.Method, s.now}
 	others := slices.ContainsFunc(p.members, func(o member) bool { return o.id != a.On && p.core.Manager().Member(o.id).Incarnation != 0 })
 	fabric := slices.Contains(s.set.fencing, "fabric") // a member that is not unfenced runs nothing in its turn
-	if a.Method == 0 && last.by == a.On && last.seen == p && p.viewAt < last.at && others && !fabric && p.core.InStep() && s.waiting(p, a.Victim) > 1 {
+	again := a.Method == 0 && last.by == a.On && last.seen == p && p.viewAt < last.at
+	otherHasTurn := others && !fabric && p.core.InStep()
+	if again && otherHasTurn && s.waiting(p, a.Victim) > 1 {
 		s.fail("rule", "node %d tries to fence node %d again, and not another member", a.On, a.Victim)
 	}
 	for _, f := range p.core.Manager().Status(p.h.ID).Fencing {

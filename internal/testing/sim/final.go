@@ -6,6 +6,7 @@ import (
 
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
 // final looks whether a cluster without faults is whole again: I4, I5, I8, I9
@@ -17,18 +18,18 @@ func (s *Sim) final() {
 			continue
 		}
 		for _, name := range h.Names() {
-			if !s.tampered[name] && listed[0].proc.core.Conf().Service(name) != nil {
+			if !s.exempt(i10Stray, subject{service: name}) && listed[0].proc.core.Conf().Service(name) != nil {
 				s.fail("I10", "machine %s runs on node %d, which is not in cluster.conf any more", name, h.ID)
 			}
 		}
 	}
 	for _, h := range listed {
 		p := h.proc
-		if p == nil || !p.core.InStep() || !p.hasQuorum() {
-			if s.wanted["wipe"] && s.overruled() || s.lostForGood() {
-				return // with another list of nodes, that keeps h apart; or without a majority
-			}
+		absent := p == nil || !p.core.InStep() || !p.hasQuorum()
+		if s.violated(i10Member, subject{}, absent) {
 			s.fail("I10", "node %d takes no part: %+v", h.ID, p != nil)
+		}
+		if absent {
 			return
 		}
 		own, err := p.core.Manager().Hash()
@@ -37,7 +38,7 @@ func (s *Sim) final() {
 			s.fail("I4", "%v", err)
 		case hash != "" && (own != hash || p.ring != ring):
 			s.fail("I4", "node %d has another picture than node %d", h.ID, listed[0].ID)
-		case h.disk.conf != p.core.Text() && versionOf(h.disk.conf) <= p.core.Conf().Version: // a higher one stays, and is reported
+		case s.violated(i5OnDisk, subject{host: h}, h.disk.conf != p.core.Text()):
 			s.fail("I5", "node %d has another cluster.conf than the one in force", h.ID)
 		case h.disk.staged != "":
 			s.fail("I5", "node %d keeps a cluster.conf that was refused", h.ID)
@@ -49,9 +50,9 @@ func (s *Sim) final() {
 			}
 		}
 	}
-	inForce := listed[0].proc.core.Text() // of two nodes, the one that came first may not have had the update
+	inForce := listed[0].proc.core.Text()
 	for version, text := range s.pushed {
-		if at := versionOf(inForce); !s.wanted["wipe"] && !s.mayLoseChanges() && (version > at || version == at && text != inForce) {
+		if at := versionOf(inForce); s.violated(i5UpdateKept, subject{}, version > at || version == at && text != inForce) {
 			s.fail("I5", "an update to version %d was acknowledged, and is lost", version)
 		}
 	}
@@ -65,46 +66,77 @@ func (s *Sim) final() {
 // checkServices looks whether every service is where it should be.
 func (s *Sim) checkServices(m *rgmanager.Manager) {
 	st := m.Status(1)
-	if len(st.Fencing) > 0 {
-		if f := st.Fencing[0]; s.set.twoNode && s.host(f.Node).gone && strings.Contains(f.LastError, "fence_ack_manual") {
-			return // the last of two nodes, which may have been fenced itself, waits for an administrator
-		}
+	if s.violated(i10Fencing, subject{status: &st}, len(st.Fencing) > 0) {
 		s.fail("I10", "node %d is still to be fenced: %s", st.Fencing[0].Node, st.Fencing[0].LastError)
 	}
-	doubled := slices.ContainsFunc(st.Services, func(svc cluster.Service) bool { return len(svc.DuplicateOn) > 0 })
-	for _, svc := range st.Services {
-		c, name := m.Conf().Service(svc.Name), svc.Name
-		var on cluster.NodeIDs
-		for _, h := range s.hosts {
-			if h.Runs[name] != nil {
-				on = append(on, h.ID)
-			}
-		}
-		troubled := s.tampered[name] || s.stuck[svc.Name]
-		undefined := !slices.ContainsFunc(s.listed(), func(h *host) bool { return h.Defined[name] }) // its host was removed
-		depends := slices.IndexFunc(st.Services, func(o cluster.Service) bool { return o.Name == c.Depend && o.State != cluster.Started })
-		switch {
-		case len(on) == 0 && s.recordLost(m, name): // refusing the start is correct
-		case (svc.State == cluster.Stopped || svc.Retrying) && len(on) == 0 && undefined:
-		case m.Activity(svc.Name) != "" && len(svc.DuplicateOn) == 0:
-			s.fail("I10", "%s is still busy: %s", svc.Name, m.Activity(svc.Name))
-		case svc.Flags&cluster.Frozen != 0 && !s.wanted["freeze "+svc.Name] && s.allBack():
-			s.fail("I10", "%s is frozen, and nobody has asked for that", svc.Name)
-		case svc.Flags&cluster.Frozen != 0 || len(svc.DuplicateOn) > 0:
-		case svc.State == cluster.Started && !slices.Equal(on, cluster.NodeIDs{svc.Owner}) && !troubled:
-			s.fail("I10", "%s is shown on node %d and runs on %v", svc.Name, svc.Owner, on)
-		case svc.State == cluster.Started:
-		case s.split && svc.State == cluster.Disabled && (s.wanted["disable "+svc.Name] || strings.Contains(c.Recovery, "disable")): // in one half; the other one started it
-		case len(on) > 0 && !troubled:
-			s.fail("I10", "%s is shown as %s and runs on %v", svc.Name, svc.State, on)
-		case svc.State == cluster.Stopped && c.Domain != "" && (len(m.Conf().Nodes) < len(s.hosts) || len(s.listed()) < len(s.hosts)): // no node of its domain is left
-		case svc.State == cluster.Stopped && (depends >= 0 || c.Depend != "" && m.Conf().Service(c.Depend) == nil || s.set.exclusive() || doubled): // with a double a node cannot leave, nor come back
-		case svc.State == cluster.Disabled && (s.wanted["disable "+svc.Name] || !c.Autostart || strings.Contains(c.Recovery, "disable")):
-		case svc.State == cluster.Failed && (troubled || s.wanted["relocate "+svc.Name]):
-		default:
-			s.fail("I10", "%s is %s in a cluster without faults", svc.Name, svc.State)
+	if len(st.Fencing) > 0 {
+		return
+	}
+	for i, svc := range st.Services {
+		if about := (subject{manager: m, status: &st, shown: &st.Services[i], service: svc.Name}); !s.exempt(i10Service, about) {
+			s.checkService(about)
 		}
 	}
+}
+
+// checkService checks the final activity, location and state of one service (I10).
+func (s *Sim) checkService(about subject) {
+	m, svc := about.manager, about.shown
+	mustSettle := !s.exempt(i10Settled, about)
+	if activity := m.Activity(svc.Name); mustSettle && activity != "" {
+		s.fail("I10", "%s is still busy: %s", svc.Name, activity)
+	}
+	frozen := svc.Flags&cluster.Frozen != 0
+	if frozen && s.violated(i10Frozen, about, !s.everRequested(svc.Name, cluster.Freeze)) {
+		s.fail("I10", "%s is frozen, and nobody has asked for that", svc.Name)
+	}
+	if frozen || !mustSettle {
+		return
+	}
+	on := s.runsOn(svc.Name)
+	if svc.State == cluster.Started {
+		if s.violated(i10Location, about, !slices.Equal(on, cluster.NodeIDs{svc.Owner})) {
+			s.fail("I10", "%s is shown on node %d and runs on %v", svc.Name, svc.Owner, on)
+		}
+		return
+	}
+	if s.violated(i10Location, about, len(on) > 0) {
+		s.fail("I10", "%s is shown as %s and runs on %v", svc.Name, svc.State, on)
+	}
+	if s.shouldRun(about) {
+		s.fail("I10", "%s is %s in a cluster without faults", svc.Name, svc.State)
+	}
+}
+
+// shouldRun reports whether a service that is not started has neither a cause nor an exemption.
+func (s *Sim) shouldRun(about subject) bool {
+	c := about.manager.Conf().Service(about.service)
+	switch about.shown.State {
+	case cluster.Stopped:
+		awaited := slices.ContainsFunc(about.status.Services, func(o cluster.Service) bool { return o.Name == c.Depend && o.State != cluster.Started })
+		removed := c.Depend != "" && about.manager.Conf().Service(c.Depend) == nil
+		return s.violated(i10Stopped, about, !awaited && !removed)
+	case cluster.Disabled:
+		return c.Autostart && !s.mayBeDisabled(c)
+	case cluster.Failed:
+		return s.violated(i10Failed, about, true)
+	}
+	return true
+}
+
+// mayBeDisabled reports whether a request or the recovery policy can have disabled a service.
+func (s *Sim) mayBeDisabled(c *conf.Service) bool {
+	return s.everRequested(c.FullName(), cluster.Disable) || strings.Contains(c.Recovery, "disable")
+}
+
+// runsOn returns the nodes on which a service really runs.
+func (s *Sim) runsOn(name string) (on cluster.NodeIDs) {
+	for _, h := range s.hosts {
+		if h.Runs[name] != nil {
+			on = append(on, h.ID)
+		}
+	}
+	return on
 }
 
 // fencing reports whether a node is still to be fenced: one that is gone may be

@@ -32,8 +32,10 @@ func (h *host) restore() {
 	if h.backup != nil && !h.powered {
 		b := h.backup.clone()
 		h.disk, h.Defined, h.TPM = b.disk, b.defined, b.tpm
-		for name, acknowledged := range h.s.acknowledgedTPM { // what only this disk had is gone
-			h.s.acknowledgedTPM[name] = min(acknowledged, h.s.newestStoredTPM(name))
+		for name, tpm := range h.s.acknowledgedTPM {
+			if h.s.exempt(i13Restore, subject{service: name, tpm: tpm}) {
+				h.s.acknowledgedTPM[name] = h.s.newestStoredTPM(name)
+			}
 		}
 	}
 }

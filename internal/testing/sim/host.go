@@ -196,7 +196,7 @@ func (s *Sim) newWorld() *simhost.World {
 		s.trace(h.ID, "machine %s runs", vmOf(name))
 		s.checkRecordAtStart(s.host(h.ID), name, r)
 		s.lastRan[name] = s.host(h.ID)
-		s.vmStarted(s.host(h.ID), name, r.ByHand)
+		s.vmStarted(s.host(h.ID), name, r)
 	}
 	w.Ends = func(h *simhost.Host, name string) { s.trace(h.ID, "machine %s ends", vmOf(name)) }
 	return w

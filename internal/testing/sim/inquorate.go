@@ -17,7 +17,8 @@ func (s *Sim) alone(h *host) {
 	if s.set.agents != "" { // nothing but a reset ends what does not stop
 		bound += c.InquorateTimeout.Milliseconds() / 2
 	}
-	if !h.powered || h.hung || h.aloneSince == 0 || s.now-h.aloneSince < bound || s.now-h.stuckUntil < bound || len(s.hosts) == 1 {
+	overdue := h.powered && h.aloneSince != 0 && s.now-h.aloneSince >= bound
+	if !overdue || len(s.hosts) == 1 || s.exempt(i3Killed, subject{host: h, bound: bound}) {
 		return
 	}
 	for _, name := range h.Names() {
@@ -35,13 +36,18 @@ func (s *Sim) checkStopsBegun(h *host) {
 		return
 	}
 	lost := max(p.dissolvedAt, p.quorateAt) // a state may lapse while the ring has a quorum
-	if p.dissolvedAt == 0 || p.quorate || p.core.Manager() == nil || p.core.Manager().Quorate || !p.core.InStep() || s.now-lost < 4000 ||
-		s.now-p.stalledUntil < 10_000 || s.now-h.MutedUntil < 15_000 { // what is under way has to end first
+	m := p.core.Manager()
+	dissolved := p.dissolvedAt != 0 && !p.quorate && m != nil && !m.Quorate
+	delayed := s.now-p.stalledUntil < 10_000 || s.now-h.MutedUntil < 15_000 // what is under way has to end first
+	if !dissolved || !p.core.InStep() || s.now-lost < 4000 || delayed {
 		return
 	}
 	for _, name := range h.Names() {
 		stops := func(o *op) bool { a, ok := o.task.Action.(rgmanager.Stop); return ok && a.Service == name } // on a node that is leaving
-		if m := h.Runs[name]; m.Since < lost && !slices.ContainsFunc(p.tasks, stops) && s.askedFor(m).stop < lost && !m.ByHand && p.core.Manager().MayRunOn(name).Has(h.ID) {
+		r := h.Runs[name]
+		due := r.Since < lost && m.MayRunOn(name).Has(h.ID)
+		told := slices.ContainsFunc(p.tasks, stops) || s.askedFor(r).stop >= lost
+		if due && s.violated(i3StopBegun, subject{run: r}, !told) {
 			s.fail("I3", "node %d is not told to stop %s, %d ms after the quorum was lost", h.ID, name, s.now-lost)
 		}
 	}
@@ -87,7 +93,7 @@ func (s *Sim) stopped(h *host) {
 	}
 	for _, name := range h.Names() {
 		managed := p.core.Conf().Service(name) != nil // else a frozen one was taken out of cluster.conf
-		if managed && !s.tampered[name] && !s.stuck[name] {
+		if managed && s.violated(i3Stopped, subject{service: name}, true) {
 			s.fail("I3", "machine %s runs on node %d, which has no quorum for %d s", name, h.ID, (s.now-p.quorateAt)/1000)
 		}
 	}

@@ -57,10 +57,9 @@ func (m *maintenance) requested(w *request) {
 	}
 }
 
-func (m *maintenance) answered(w *request, result cluster.Result) {
-	if w.verb == cluster.MaintenanceOn && result == cluster.Success {
-		m.confirmed = !slices.ContainsFunc(m.offs, func(off *request) bool { return !off.answered || off.at >= w.at })
-	}
+// confirm handles a successful request to turn the mode on.
+func (m *maintenance) confirm(on *request) {
+	m.confirmed = !slices.ContainsFunc(m.offs, func(off *request) bool { return !off.answered || off.at >= on.at })
 }
 
 // checkMaintenance fails if a node starts, kills or fences anything in confirmed maintenance mode.
@@ -72,15 +71,9 @@ func (s *Sim) checkMaintenance(h *host, a rgmanager.Action) {
 	case rgmanager.Stop:
 		forbidden = a.Hard && h.Runs[a.Service] != nil && !h.Runs[a.Service].ByHand && !h.cut
 	}
-	if forbidden && s.maintenance.confirmed && !s.wanted["wipe"] {
+	if s.maintenance.confirmed && s.violated(ruleMaintenance, subject{}, forbidden) {
 		s.fail("maintenance", "node %d begins %q in maintenance mode", h.ID, a)
 	}
-}
-
-// exemptFromSelfStop reports whether a host is disarmed, or was armed too recently for the
-// deadlines of I3 to have passed.
-func (h *host) exemptFromSelfStop() bool {
-	return h.disarmed || h.proc != nil && h.proc.core.Disarmed() || h.switchedAt > 0 && h.s.now-h.switchedAt < 60_000
 }
 
 // endMaintenance turns the mode off after the last fault, as an administrator would.

@@ -173,7 +173,7 @@ func (b blockable) Migrate(ctx context.Context, svc conf.Service, node string, p
 }
 
 func (b blockable) Stop(ctx context.Context, svc conf.Service) error {
-	if !b.mayStop && b.Runs[svc.FullName()] != nil {
+	if b.Runs[svc.FullName()] != nil && !b.s.exempt(i16Stop, subject{unavoidable: b.mayStop}) {
 		b.touch("stop", svc.Name)
 	}
 	return b.Hypervisor.Stop(ctx, svc)

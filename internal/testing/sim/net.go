@@ -82,8 +82,9 @@ func (s *Sim) deafen(until int64) {
 // reaches reports whether two hosts hear each other: each has the other in its
 // list.
 func (h *host) reaches(o *host) bool {
-	return h == o || h.corosync && o.corosync && max(h.hangs, o.hangs) <= h.s.now && h.group == o.group && !h.parted.Has(o.ID) &&
-		h.listed.nodes.Has(o.ID) && o.listed.nodes.Has(h.ID)
+	running := h.corosync && o.corosync && max(h.hangs, o.hangs) <= h.s.now
+	connected := h.group == o.group && !h.parted.Has(o.ID)
+	return h == o || running && connected && h.listed.nodes.Has(o.ID) && o.listed.nodes.Has(h.ID)
 }
 
 // clique reports whether all of some hosts hear each other.

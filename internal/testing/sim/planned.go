@@ -71,7 +71,7 @@ func (p plannedStops) slowness() (ms int64) {
 
 // checkDestroyed fails if something that runs is ended without a graceful stop.
 func (s *Sim) checkDestroyed(h *host, service, how string) {
-	if s.planned.promised && h.Runs[service] != nil {
+	if h.Runs[service] != nil && s.violated(i17Destroyed, subject{}, true) {
 		s.fail("I17", "%s is destroyed on node %d: %s", service, h.ID, how)
 	}
 }
@@ -80,7 +80,8 @@ func (s *Sim) checkDestroyed(h *host, service, how string) {
 func (s *Sim) checkStopOrder(p *process, a rgmanager.Stop) {
 	m, h := p.core.Manager(), p.h
 	svc := m.Services[a.Service]
-	if !s.planned.promised || h.Runs[a.Service] == nil || svc == nil || svc.Job == nil || svc.Job.Kind != "leave" {
+	leaving := svc != nil && svc.Job != nil && svc.Job.Kind == "leave"
+	if h.Runs[a.Service] == nil || !leaving || s.exempt(i17StopOrder, subject{}) {
 		return
 	}
 	independent := !isVM(a.Service) && m.Conf().Service(a.Service).Depend == ""

@@ -47,7 +47,7 @@ func (s *Sim) predictPowerCut(p *process, h *host) {
 	s.after(predictionTime-500, func() { h.gone = false })
 	report.Risks = slices.DeleteFunc(report.Risks, func(r cluster.Risk) bool { return r.Node != nodeName(h.ID) })
 	for _, svc := range m.Status(p.h.ID).Services {
-		if svc.Owner != h.ID || svc.State != cluster.Started || slices.Contains(report.Pinned, svc.Name) {
+		if svc.Owner != h.ID || svc.State != cluster.Started || s.exempt(i18Protection, subject{service: svc.Name, pinned: report.Pinned}) {
 			continue
 		}
 		atRisk, wasLocal := slices.Contains(report.Unprotected(), svc.Name), h.Broken(svc.Name, "sharing")
@@ -59,7 +59,7 @@ func (s *Sim) predictPowerCut(p *process, h *host) {
 				return o.Runs[svc.Name] != nil && !o.Broken(svc.Name, "sharing", "uplink")
 			})
 			s.trace(0, "predicted: %s at risk %v", svc.Name, atRisk)
-			if works == atRisk && !s.faultsOff {
+			if s.violated(i18Outcome, subject{}, works == atRisk) {
 				s.fail("I18", "%s works after the failure of node %d: %v; the protection report said %v", svc.Name, h.ID, works, report.Risks)
 			}
 		})
@@ -87,6 +87,14 @@ func (s *Sim) checkPrediction(w *request, r rgmanager.Reply) {
 			s.fail("I18", "%s %s: %q; the dry run said %s on %d after %q", w.verb, w.service, r, want.result, want.owner, want.steps)
 		}
 	}
+}
+
+// predictor returns the process that predicts the outcome of the current command, or nil.
+func (s *Sim) predictor() *process {
+	if s.exempt(i18Predicted, subject{}) {
+		return nil
+	}
+	return s.inStep()
 }
 
 // atRest returns a process whose cluster has no operation in progress; nil if there is none.

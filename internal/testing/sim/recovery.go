@@ -16,7 +16,7 @@ const retryBound = probeInterval + 30_000 + 10_000
 // without a request or a change of members. Until then the status has an incident.
 func (s *Sim) checkRecovery() {
 	p := s.inStep()
-	if !s.faultsOff || p == nil || s.split || p.core.Manager().Maintenance.Active() {
+	if !s.faultsOff || p == nil || p.core.Manager().Maintenance.Active() {
 		clear(s.down)
 		return
 	}
@@ -24,8 +24,16 @@ func (s *Sim) checkRecovery() {
 	st := m.Status(p.h.ID)
 	for _, svc := range st.Services {
 		c := m.Conf().Service(svc.Name)
-		idle := c.VM != nil && svc.Flags&cluster.Frozen == 0 && !s.tampered[svc.Name] && !s.recordAway(m, svc.Name)
-		if !idle || !s.isPaused(svc) && !s.couldRun(m, st, c, svc) {
+		about := subject{manager: m, service: svc.Name}
+		due := false
+		switch {
+		case c.VM == nil || svc.Flags&cluster.Frozen != 0:
+		case s.isPaused(svc):
+			due = !s.exempt(i15Paused, about)
+		case s.couldRun(m, st, c, svc):
+			due = !s.exempt(i15Stopped, about)
+		}
+		if !due {
 			delete(s.down, svc.Name)
 			continue
 		}
@@ -50,10 +58,10 @@ func (s *Sim) isPaused(svc cluster.Service) bool {
 
 // couldRun reports whether a stopped VM should run and has a node, without asking the manager's placement.
 func (s *Sim) couldRun(m *rgmanager.Manager, st cluster.Status, c *conf.Service, svc cluster.Service) bool {
-	unwanted := m.Locked || s.wanted["stop "+svc.Name] || s.set.exclusive()
 	awaitsDependency := slices.ContainsFunc(st.Services, func(o cluster.Service) bool { return o.Name == c.Depend && o.State != cluster.Started })
 	defined := slices.ContainsFunc(s.listed(), func(h *host) bool { return h.Defined[svc.Name] && h.proc != nil })
-	if svc.State != cluster.Stopped || unwanted || awaitsDependency || !defined || len(m.MayRunOn(svc.Name)) > 0 || len(st.Fencing) > 0 {
+	blocked := m.Locked || awaitsDependency || len(m.MayRunOn(svc.Name)) > 0 || len(st.Fencing) > 0
+	if svc.State != cluster.Stopped || blocked || !defined {
 		return false
 	}
 	d := domainOf(m.Conf(), c)
@@ -93,13 +101,13 @@ func (s *Sim) checkRemedy(h *host, name string) {
 // checkEviction is I16 for fault_fencing: the VMs that worked have left the victim.
 func (s *Sim) checkEviction(p *process, a rgmanager.Evict) {
 	victim := s.host(a.Victim)
-	if p.core.Manager().Nodes[a.Victim] == nil || p.core.Manager().Nodes[a.Victim].Condemned == nil || s.split {
+	if p.core.Manager().Nodes[a.Victim] == nil || p.core.Manager().Nodes[a.Victim].Condemned == nil || s.exempt(i16Eviction, subject{}) {
 		return
 	}
 	s.trace(p.h.ID, "evicts node %d for a fault", a.Victim)
 	for _, name := range victim.Names() {
 		switch {
-		case !isVM(name) || s.tampered[name] || s.stuck[name] || p.core.Conf().Service(name) == nil:
+		case !isVM(name) || p.core.Conf().Service(name) == nil || s.exempt(i16EvictedVM, subject{service: name}):
 		case victim.suffered(name):
 			s.checkRemedy(victim, name)
 		default:
@@ -108,9 +116,7 @@ func (s *Sim) checkEviction(p *process, a rgmanager.Evict) {
 	}
 }
 
-// delayed reports whether a stopped VM may wait for its storage, for the end of a crash loop delay,
-// or for earlier starts that a slow system disk holds up.
+// delayed reports whether a stopped VM may wait for its storage or for the end of a crash loop delay.
 func (s *Sim) delayed(m *rgmanager.Manager, name string) bool {
-	behindSlowDisk := slices.Contains(m.Queued, name) && slices.ContainsFunc(s.hosts, func(h *host) bool { return h.slow > 1000 })
-	return m.Services[name].Backoff.Crashes > 1 || behindSlowDisk || slices.ContainsFunc(s.hosts, func(h *host) bool { return h.suffered(name) })
+	return m.Services[name].Backoff.Crashes > 1 || slices.ContainsFunc(s.hosts, func(h *host) bool { return h.suffered(name) })
 }

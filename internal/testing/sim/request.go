@@ -1,7 +1,7 @@
 package sim
 
 import (
-	"strings"
+	"slices"
 
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
@@ -23,7 +23,7 @@ type request struct {
 func (s *Sim) request(h *host, verb cluster.Verb, service string, target cluster.NodeID, byDomain bool) {
 	w := &request{verb: verb, service: service, target: target}
 	r := rgmanager.Request{ID: "dry run", From: h.ID, By: "root", Verb: verb, Service: service, Target: target, ByDomain: byDomain}
-	if p := s.atRest(); s.predicting && p != nil {
+	if p := s.predictor(); p != nil {
 		s.predictRequest(p, w, r)
 	}
 	s.ask(h, w, func(id string) rgmanager.Event {
@@ -83,6 +83,12 @@ func (s *Sim) requested(w *request) {
 	}
 }
 
+// everRequested reports whether one of the verbs was requested for a service at any time in this
+// run. The service is empty for requests that have none.
+func (s *Sim) everRequested(service string, verbs ...cluster.Verb) bool {
+	return slices.ContainsFunc(verbs, func(v cluster.Verb) bool { return s.wanted[string(v)+" "+service] })
+}
+
 // carriedOut wants what was withdrawn never to happen: I9.
 func (s *Sim) carriedOut(p *process, ev rgmanager.Event) {
 	if s.withdrawn[rgmanager.RequestID(ev)] {
@@ -95,8 +101,8 @@ func (s *Sim) carriedOut(p *process, ev rgmanager.Event) {
 func (s *Sim) replied(p *process, r rgmanager.Reply) {
 	w := p.asked[r.ID]
 	switch {
-	case w == nil && !strings.HasPrefix(r.ID, p.boot()+"-"):
-		return // the process that asked has ended
+	case s.exempt(i9Reply, subject{process: p, request: w, requestID: r.ID}):
+		return
 	case w == nil:
 		s.fail("I9", "node %d is told the answer %q, and has not asked", p.h.ID, r)
 		return
@@ -109,24 +115,32 @@ func (s *Sim) replied(p *process, r rgmanager.Reply) {
 	}
 	w.answered = true
 	s.checkPrediction(w, r)
-	s.maintenance.answered(w, r.Result)
 	s.trace(p.h.ID, "answer to %s %s: %s", w.verb, w.service, r.Result)
-	if w.verb == "update" && r.Result == cluster.Success {
+	if r.Result == cluster.Success && !s.exempt(i9Success, subject{request: w}) {
+		s.succeeded(p, w, r)
+	}
+}
+
+// succeeded checks what a reply of Success promises, or remembers it for later checks.
+func (s *Sim) succeeded(p *process, w *request, r rgmanager.Reply) {
+	switch w.verb {
+	case "update":
 		s.pushed[r.To] = p.core.Text()
-	}
-	if w.verb == cluster.Drain && r.Result == cluster.Success {
+	case cluster.Drain:
 		s.emptied(p, w)
+	case cluster.MaintenanceOn:
+		s.maintenance.confirm(w)
+	case cluster.Freeze:
+		s.rememberSetting(s.frozen, p, w)
+	case cluster.Disable:
+		s.rememberSetting(s.disabled, p, w)
 	}
-	const order = 45_000 // within that, requests may overtake each other
-	if p.core.Conf().Service(w.service) == nil {
-		return // taken out of cluster.conf meanwhile
-	}
-	if lifted, ok := s.lifted[w.service]; r.Result == cluster.Success && (!ok || lifted < w.at-order) && w.at >= s.formedAt {
-		switch w.verb {
-		case cluster.Freeze:
-			s.frozen[w.service] = mark{p.core.Applied()}
-		case cluster.Disable:
-			s.disabled[w.service] = mark{p.core.Applied()}
-		}
+}
+
+// rememberSetting records an acknowledged freeze or disable for I11.
+func (s *Sim) rememberSetting(acknowledged map[string]mark, p *process, w *request) {
+	listed := p.core.Conf().Service(w.service) != nil // an update may have removed it meanwhile
+	if listed && !s.exempt(i11Acknowledged, subject{service: w.service, request: w}) {
+		acknowledged[w.service] = mark{p.core.Applied()}
 	}
 }

@@ -83,16 +83,17 @@ func (r *rules) asked(w *request, now int64) {
 func (s *Sim) placed(p *process, name string, on cluster.NodeID, start bool) {
 	c := p.core.Conf()
 	svc := c.Service(name)
-	if svc == nil || s.split || s.tampered[name] {
+	about := subject{service: name}
+	if svc == nil || s.exempt(rulePlacement, about) {
 		return
 	}
 	m := p.core.Manager()
 	st := m.Status(p.h.ID)
 	inPlace := start && (lastOwner(st, name) == on || s.home[name] == on) // the latter after a relocation that failed
-	if d := domainOf(c, svc); d != nil && d.Restricted && !lists(c, d, on) && !inPlace && !s.wanted["restart "+name] {
+	if d := domainOf(c, svc); d != nil && d.Restricted && s.violated(ruleDomain, about, !lists(c, d, on) && !inPlace) {
 		s.fail("rule", "%s is put on node %d, which its domain does not have", name, on)
 	}
-	if s.wanted["enable "+name] || s.wanted["relocate "+name] || s.wanted["restart "+name] {
+	if s.exempt(ruleAutomatic, about) {
 		return
 	}
 	for i := range c.Services {
@@ -100,7 +101,8 @@ func (s *Sim) placed(p *process, name string, on cluster.NodeID, start bool) {
 		rec, _ := m.Record(o.FullName())
 		at := s.stands[o.FullName()]
 		there := rec.Started && rec.Owner == on && at.on == on && at.since < s.now-brief
-		if o != svc && there && !inPlace && (svc.Exclusive > 0 || o.Exclusive > 0) && !s.tampered[o.FullName()] {
+		conflict := !inPlace && (svc.Exclusive > 0 || o.Exclusive > 0)
+		if o != svc && there && s.violated(ruleExclusive, subject{service: name, peer: o.FullName()}, conflict) {
 			s.fail("rule", "%s is put on node %d, where %s is: one of them is exclusive", name, on, o.FullName())
 		}
 	}
@@ -121,19 +123,19 @@ func (s *Sim) placed(p *process, name string, on cluster.NodeID, start bool) {
 // emptied looks whether a node is empty whose drain was answered with success.
 func (s *Sim) emptied(p *process, w *request) {
 	h := s.host(w.target)
-	if s.split || s.drained[w.target] != w.at { // drained or undrained once more
+	requestedAgain := s.drained[w.target] != w.at
+	if requestedAgain || s.exempt(ruleDrain, subject{}) {
 		return
 	}
 	m := p.core.Manager()
 	for i := range m.Conf().Services {
-		c := &m.Conf().Services[i]
-		addedSince := m.Services[c.FullName()].State == cluster.Uninitialized // while the reply waited for the disks
-		foundSince := s.tampered[c.FullName()] && h.Runs[c.FullName()] != nil && m.Activity(c.FullName()) != "" && s.now-w.at < brief
-		if m.MayRunOn(c.FullName()).Has(h.ID) && !addedSince && !foundSince {
-			s.fail("rule", "node %d was drained with success, and may run %s", h.ID, c.FullName())
+		name := m.Conf().Services[i].FullName()
+		about := subject{host: h, manager: m, service: name, request: w}
+		if s.violated(ruleDrainedState, about, m.MayRunOn(name).Has(h.ID)) {
+			s.fail("rule", "node %d was drained with success, and may run %s", h.ID, name)
 		}
-		if h.Runs[c.FullName()] != nil && !s.tampered[c.FullName()] && !s.stuck[c.FullName()] {
-			s.fail("rule", "node %d was drained with success, and runs %s", h.ID, c.FullName())
+		if s.violated(ruleDrainedHost, about, h.Runs[name] != nil) {
+			s.fail("rule", "node %d was drained with success, and runs %s", h.ID, name)
 		}
 	}
 }
@@ -166,82 +168,6 @@ func (s *Sim) timed() {
 type pace struct {
 	manager    *rgmanager.Manager
 	at, passed int64
-}
-
-// outlived looks whether services outlive what they depend on by more than a
-// stop: by what the cluster shows, and by what runs.
-func (s *Sim) outlived() {
-	p := s.inStep()
-	if p == nil || p.core.Manager().Maintenance.Active() || s.split || s.now-p.viewAt < long || s.openUntil > s.now {
-		clear(s.bereft)
-		return
-	}
-	m := p.core.Manager()
-	shown := map[string]cluster.Service{}
-	for _, svc := range m.Status(p.h.ID).Services {
-		shown[svc.Name] = svc
-	}
-	runs := func(name string) bool {
-		return slices.ContainsFunc(s.hosts, func(h *host) bool { return h.Runs[name] != nil })
-	}
-	for i := range m.Conf().Services {
-		c := &m.Conf().Services[i]
-		name, svc, other := c.FullName(), shown[c.FullName()], shown[c.Depend]
-		o := m.Conf().Service(c.Depend)
-		troubled := o == nil || (svc.Flags|other.Flags)&cluster.Frozen != 0 || len(svc.DuplicateOn) > 0 || len(other.DuplicateOn) > 0 || s.tampered[c.FullName()] || s.stuck[name] ||
-			s.tampered[o.FullName()] || s.stuck[o.FullName()] || slices.ContainsFunc(s.hosts, func(h *host) bool { return s.now-h.MutedUntil < long })
-		without := svc.State == cluster.Started && m.Activity(name) == "" && (other.State == cluster.Stopped || other.State == cluster.Disabled || other.State == cluster.Recoverable)
-		hangs := func(p cluster.Problem) bool { return p.Severity == cluster.Hung && p.Affects(name) }
-		unstoppable := svc.Owner != 0 && slices.ContainsFunc(m.Health(svc.Owner).Problems, hangs) // I16
-		switch {
-		case troubled || unstoppable || !without && (!runs(c.FullName()) || runs(o.FullName())):
-			delete(s.bereft, name)
-		case s.bereft[name] == 0:
-			s.bereft[name] = s.now
-		case without && s.now-s.bereft[name] > brief, s.now-s.bereft[name] > 100_000+s.planned.slowness():
-			s.fail("rule", "%s (%s) outlives %s (%s), which it depends on, by %d ms", name, svc.State, c.Depend, other.State, s.now-s.bereft[name])
-		}
-	}
-}
-
-// rested looks whether services are left stopped that could run: everything is well,
-// their last start did not fail, and nobody wanted them to stop.
-func (s *Sim) rested() {
-	p := s.inStep()
-	if p == nil || p.core.Manager().Maintenance.Active() || p.core.Manager().Stopping || s.split || s.set.exclusive() || s.openUntil > s.now || p.stalledUntil > s.now-brief {
-		clear(s.idle)
-		return
-	}
-	m := p.core.Manager()
-	st := m.Status(p.h.ID)
-	var unfenced cluster.NodeIDs
-	for _, f := range st.Fencing {
-		unfenced = unfenced.With(f.Node)
-	}
-	if s.set.device != "" && m.Conf().CouldFormQuorum(unfenced) { // they might have the device's vote too
-		clear(s.idle)
-		return
-	}
-	fit := 0 // one alone does not start what has failed there
-	for _, n := range st.Members {
-		if n.Manager && !n.Drained && n.Problem == "" && s.host(n.ID).MutedUntil < s.now {
-			fit++
-		}
-	}
-	for _, svc := range st.Services {
-		c := m.Conf().Service(svc.Name)
-		if fit > 1 && !s.wanted["lock "] && !s.wanted["freeze "+svc.Name] && !s.wanted["unfreeze "+svc.Name] && svc.State == cluster.Stopped && svc.Flags == 0 && c.Domain == "" && c.Depend == "" && m.Activity(svc.Name) == "" &&
-			!s.delayed(m, svc.Name) && len(m.MayRunOn(svc.Name)) == 0 && !s.wanted["stop "+svc.Name] && !s.failing[svc.Name] && !s.tampered[svc.Name] && !s.stuck[svc.Name] {
-			if s.idle[svc.Name] == 0 {
-				s.idle[svc.Name] = s.now
-			}
-			if s.now-s.idle[svc.Name] > brief {
-				s.fail("rule", "%s has been stopped for %d ms, and could run", svc.Name, s.now-s.idle[svc.Name])
-			}
-		} else {
-			delete(s.idle, svc.Name)
-		}
-	}
 }
 
 func domainOf(c *conf.Config, svc *conf.Service) *conf.FailoverDomain {

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"flag"
 	"fmt"
+	"os"
 	"regexp"
 	"runtime"
 	"runtime/debug"
@@ -46,8 +47,14 @@ func TestSchedules(t *testing.T) {
 		})
 		fmt.Printf("hash %-12s %x\n", "total", total.Sum(nil))
 	default:
-		c := &campaign{begin: time.Now()}
+		c := &campaign{begin: time.Now(), usage: usage{}}
 		eachGenerator(t, c.simulate)
+		if long := *seeds > few || *limit > 0; long || testing.Verbose() {
+			c.usage.print(os.Stdout)
+		}
+		if regular := *seeds == few && *from == 1; regular && c.done == few {
+			checkExemptionsReached(t, c.usage)
+		}
 		t.Log(progress(c.done, c.failed, c.begin))
 	}
 }
@@ -95,6 +102,7 @@ type campaign struct {
 
 	mu           sync.Mutex
 	done, failed int
+	usage        usage
 }
 
 // simulate runs the generator's share of -seeds, for at most its share of -limit.
@@ -106,13 +114,13 @@ func (c *campaign) simulate(t *testing.T, g scheduleGenerator) {
 	doneBefore, failedBefore := c.done, c.failed
 	unreached := &situations{patterns: slices.Clone(g.reaches)}
 	eachSeed(*from, g.portion(shortened(*seeds)), func(seed uint64) bool {
-		err := g.schedule(seed).Run(unreached.tracer())
+		s, err := g.schedule(seed).play(unreached.tracer())
 		if err != nil {
 			t.Errorf("%s seed %d after %v: %v\nreproduce: go test -v ./internal/testing/sim -run '^TestSchedules$/^%s$' -show %d\n%v",
 				g.name, seed, time.Since(c.begin).Round(time.Second/10), err, g.name, seed, g.schedule(seed).Shrink())
 		}
 		timeLeft := *limit == 0 || time.Since(begin) < budget
-		return c.record(err) && timeLeft
+		return c.record(s.usage, err) && timeLeft
 	})
 	done := c.done - doneBefore
 	t.Log(progress(done, c.failed-failedBefore, begin))
@@ -122,9 +130,10 @@ func (c *campaign) simulate(t *testing.T, g scheduleGenerator) {
 }
 
 // record counts one schedule and reports whether the campaign continues.
-func (c *campaign) record(verdict error) bool {
+func (c *campaign) record(u usage, verdict error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.usage.add(u)
 	if verdict != nil {
 		c.failed++
 	}

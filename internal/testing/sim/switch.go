@@ -169,16 +169,7 @@ func (h powerSwitch) Unfence(context.Context, *conf.Config, cluster.NodeID) ([]c
 	}
 	if h.deceived = how == simhost.Lost; !h.deceived {
 		if h.cut {
-			for _, name := range h.Names() {
-				for _, o := range h.s.hosts {
-					if o.lied == h.host && o.apart { // as in Sim.started
-						h.s.tampered[name], h.s.lies[name] = true, h.s.now
-					}
-					if o != h.host && o.Runs[name] != nil && !h.s.tampered[name] {
-						h.s.fail("I1", "machine %s on node %d writes again while it runs on node %d", name, h.ID, o.ID)
-					}
-				}
-			}
+			h.s.checkResumedWrites(h.host)
 		}
 		h.s.trace(h.ID, "is registered with its storage")
 		h.cut, h.registered = false, true

@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"slices"
-
 	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
@@ -24,46 +22,11 @@ func (c *checks) askedFor(r *simhost.Run) *asks {
 	return a
 }
 
-// vmStarted checks I1 and I2 before a VM begins to run on a host, by what
-// is, not by what a node believes. What an administrator started is held
-// against the cluster only when it has asked there since: nothing helps against
-// an administrator that starts a VM at the same time.
-func (s *Sim) vmStarted(h *host, name string, admin bool) {
-	if !admin && slices.Contains(s.set.fencing, "fabric") && !h.registered && !h.deceived && !h.cut {
-		s.fail("unfence", "machine %s begins on node %d, which is not registered with its storage", name, h.ID)
-	}
-	before := func(o *op) bool { // ordered when the host did not know of its fencing
-		a, ok := o.task.Action.(rgmanager.Start)
-		return ok && a.Service == name && o.began < h.cutAt
-	}
-	uncancelled := func(source *host) bool { // a stalled cmand cannot cancel its migration
-		return source.proc != nil && source.proc.stalledUntil > s.now && slices.ContainsFunc(source.proc.tasks, func(o *op) bool {
-			a, ok := o.task.Action.(rgmanager.Migrate)
-			return ok && a.Service == name && o.began < h.cutAt
-		})
-	}
-	if by := h.cutBy; !admin && !slices.ContainsFunc(s.hosts, uncancelled) && !s.split && h.cut && !h.deceived && by != nil && !by.dead && h.proc != nil && h.proc.ring == by.ring && by.hasQuorum() && s.formedAt < h.cutAt && !slices.ContainsFunc(h.proc.tasks, before) {
-		s.fail("unfence", "machine %s begins on node %d, which node %d has cut off from its storage", name, h.ID, by.h.ID)
-	}
-	for _, o := range s.hosts {
-		switch m := o.Runs[name]; {
-		case m == nil, h.cut, o.cut && (s.split || o.hung || o.stuckUntil > s.now-60_000): // one of them cannot write
-		case o.lied != nil && o.apart, h.lied != nil && h.apart:
-			s.trace(o.ID, "runs %s for a second time: nothing could show the lie", vmOf(name))
-			s.tampered[name], s.lies[name] = true, s.now
-		case admin || m.ByHand && (s.askedFor(m).heard < m.Since || s.split):
-			s.tampered[name] = true
-		default:
-			s.fail("I1", "machine %s begins on node %d while it runs on node %d", name, h.ID, o.ID)
-		}
-	}
-}
-
 // limited looks at I12: whether a node has more to do at a time than cluster.conf
 // lets it have. What was decided in an earlier ring may concern no member any
 // more. A stop that cleans up after a start has the place of that.
 func (s *Sim) limited(p *process) {
-	if s.split {
+	if s.exempt(i12Limits, subject{}) {
 		return
 	}
 	type load struct{ starts, stops, migrations int }
@@ -106,14 +69,19 @@ func (s *Sim) taskBegun(p *process, service, what string) {
 	if what != "stop" && !p.quorate {
 		s.fail("I3", "node %d is to %s %s without quorum", p.h.ID, what, service)
 	}
-	if s.split {
-		return
+	holds := func(acknowledged map[string]mark) bool {
+		m, ok := acknowledged[service]
+		return ok && p.core.Applied() > m.applied
 	}
-	if f, ok := s.frozen[service]; ok && p.core.Applied() > f.applied && !(what == "stop" && p.core.Manager().Stopping) {
-		s.fail("I11", "node %d is to %s %s, which is frozen", p.h.ID, what, service)
+	setting := ""
+	switch {
+	case holds(s.frozen):
+		setting = "frozen"
+	case holds(s.disabled) && what != "stop":
+		setting = "disabled"
 	}
-	if d, ok := s.disabled[service]; ok && what != "stop" && p.core.Applied() > d.applied {
-		s.fail("I11", "node %d is to %s %s, which is disabled", p.h.ID, what, service)
+	if s.violated(i11Operation, subject{process: p, operation: what}, setting != "") {
+		s.fail("I11", "node %d is to %s %s, which is %s", p.h.ID, what, service, setting)
 	}
 }
 

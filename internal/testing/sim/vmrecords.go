@@ -70,19 +70,15 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 	m := p.core.Manager()
 	for name := range report.Stored {
 		role, ok := m.RecordRole(name, p.h.ID)
-		// A lone two_node member cannot know whether its peer has continued from an earlier state.
-		diverged := s.set.twoNode && slices.ContainsFunc(m.MayRunOn(name), func(id cluster.NodeID) bool { return m.Member(id).Incarnation == 0 })
-		if !ok || diverged || !m.RecordStatus(name).Current() || !m.StampDurable() {
+		if !ok || !m.RecordStatus(name).Current() || !m.StampDurable() {
 			continue
 		}
 		c, err := p.records.Newest(name)
 		if err != nil || c.Version != role.Version {
 			continue
 		}
-		// A former holder can publish a write that its failure had lost. If the VM has since run
-		// elsewhere without that write, the later run counts.
-		tpm, last := simhost.RecordedTPM(c.Record), s.lastRan[name]
-		if superseded := last != nil && last.ID != c.Version.Holder && last.TPM[name] < tpm; !superseded {
+		tpm := simhost.RecordedTPM(c.Record)
+		if !s.exempt(i13Acknowledged, subject{manager: m, service: name, holder: c.Version.Holder, tpm: tpm}) {
 			s.acknowledgedTPM[name] = max(s.acknowledgedTPM[name], tpm)
 		}
 	}
@@ -92,7 +88,7 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 func (s *Sim) recordLost(m *rgmanager.Manager, name string) bool {
 	r := m.VMRecords[name]
 	tookItAlong := func(h *host) bool { return h.gone && (h.ID == r.Version.Holder || s.storedOn(h, name, r.Version)) }
-	return s.recordAway(m, name) && (slices.ContainsFunc(s.hosts, tookItAlong) || s.wanted["wipe"])
+	return s.recordAway(m, name) && (slices.ContainsFunc(s.hosts, tookItAlong) || s.lostState())
 }
 
 func (s *Sim) storedOn(h *host, name string, v cluster.RecordVersion) bool {
@@ -105,33 +101,20 @@ func (s *Sim) recordAway(m *rgmanager.Manager, name string) bool {
 	newest := m.VMRecords[name].Version
 	available := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc != nil && h.proc.records.Has(name, newest) })
 	contentKept := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc == nil && s.storedOn(h, name, newest) })
-	holderless := m.VMRecords[name].Renumbered || !newest.IsZero() && (contentKept || s.wanted["wipe"])
+	holderless := m.VMRecords[name].Renumbered || !newest.IsZero() && (contentKept || s.lostState())
 	return (s.host(newest.Holder) != nil || holderless) && !available
 }
 
 // checkRecordAtStart checks I13: a VM starts on its newest acknowledged record.
-//
-// The guarantee does not cover wiped disks, or a VM that an administrator has started with virsh on
-// other state. With two_node it needs both nodes, and clocks that order their histories.
 func (s *Sim) checkRecordAtStart(h *host, name string, r *simhost.Run) {
-	if s.quorumDevice.shared || s.wanted["wipe"] || r.ByHand || s.tampered[name] {
+	acknowledged := s.acknowledgedTPM[name]
+	if acknowledged == 0 {
 		return
 	}
-	unordered := func(o *host) bool {
-		return s.split || o.skew != 0 || h.proc == nil || h.proc.core.Manager() == nil || h.proc.core.Manager().Member(o.ID).Incarnation == 0
+	if s.violated(i13Start, subject{host: h, service: name, run: r}, h.TPM[name] < acknowledged) {
+		s.fail("I13", "%s starts on node %d with TPM state %d, but all members had stored state %d", name, h.ID, h.TPM[name], acknowledged)
 	}
-	// The running node has decided on this start before it had the records of the one that has just joined.
-	orderedAlone := func(o *op) bool {
-		a, ok := o.task.Action.(rgmanager.Start)
-		return ok && a.Service == name && o.began < h.proc.viewAt
-	}
-	joinedLate := h.proc != nil && (h.proc.viewAt > h.proc.quorateAt+brief && s.now-h.proc.viewAt < 5000 || slices.ContainsFunc(h.proc.tasks, orderedAlone))
-	if s.set.twoNode && (joinedLate || slices.ContainsFunc(s.hosts, unordered)) {
-		s.acknowledgedTPM[name] = min(s.acknowledgedTPM[name], h.TPM[name])
-	}
-	if h.TPM[name] < s.acknowledgedTPM[name] {
-		s.fail("I13", "%s starts on node %d with TPM state %d, but all members had stored state %d", name, h.ID, h.TPM[name], s.acknowledgedTPM[name])
-	}
+	s.acknowledgedTPM[name] = min(acknowledged, h.TPM[name]) // after an excused start, the older state counts
 }
 
 // checkLeftovers checks that a former holder has removed its copy of a VM that runs elsewhere.
@@ -140,7 +123,8 @@ func (s *Sim) checkLeftovers(listed []*host) {
 		for _, name := range h.proc.records.Leftovers() {
 			role, ok := h.proc.core.Manager().RecordRole(name, h.ID)
 			heldElsewhere := ok && role.Quiet && !role.Holder && role.Version.Holder != h.ID
-			if heldElsewhere && h.Runs[name] == nil && !s.tampered[name] && h.proc.records.Has(name, role.Version) {
+			outdated := heldElsewhere && h.Runs[name] == nil && h.proc.records.Has(name, role.Version)
+			if outdated && s.violated(i13Leftover, subject{service: name}, true) {
 				s.fail("I13", "node %d keeps an outdated copy of %s", h.ID, name)
 			}
 		}

@@ -1,0 +1,146 @@
+package sim
+
+import (
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// check identifies a check that has exemptions. Its text names the invariant and what counts as
+// one evaluation. Periodic checks take a sample every five seconds.
+type check string
+
+const (
+	i1Start          check = "I1: a start, against each other node"
+	i1Unfence        check = "I1: a service that writes again after unfencing, against each other node"
+	i3Deadlines      check = "I3: a sample of a node, for all self-stop deadlines"
+	i3Killed         check = "I3: a sample of a node that is past the watchdog's deadline"
+	i3StopBegun      check = "I3: a sample of a service that runs after the loss of quorum"
+	i3Stopped        check = "I3: a sample of a service that runs past the stop deadline"
+	i5Monotonic      check = "I5: an activation after an acknowledged update"
+	i5OnDisk         check = "I5: a member's cluster.conf at the end"
+	i5UpdateKept     check = "I5: an acknowledged update at the end"
+	i6FailureShown   check = "I6: a sample of a service that still runs after a failed stop"
+	i9Reply          check = "I9: a reply"
+	i9Success        check = "I9: a reply of Success"
+	i10Stray         check = "I10: a service that runs on an unlisted node at the end"
+	i10Member        check = "I10: a listed node at the end"
+	i10Fencing       check = "I10: the fencing queue at the end"
+	i10Service       check = "I10: a service at the end"
+	i10Settled       check = "I10: the activity and state of a service at the end"
+	i10Frozen        check = "I10: a frozen service at the end"
+	i10Location      check = "I10: the location of a service at the end"
+	i10Stopped       check = "I10: a stopped service at the end"
+	i10Failed        check = "I10: a failed service at the end"
+	i10IdleCluster   check = "I10: a sample of the cluster, for services that could run"
+	i10Idle          check = "I10: a sample of a stopped service that could run"
+	i11Acknowledged  check = "I11: an acknowledged freeze or disable"
+	i11NewQuorum     check = "I11: a freeze or disable when a quorum forms"
+	i11Update        check = "I11: a freeze or disable when an update is proposed"
+	i11Virsh         check = "I11: a disable when virsh starts or moves the VM"
+	i11Operation     check = "I11: a start, graceful stop or migration"
+	i12Limits        check = "I12: a start, graceful stop or migration"
+	i13Acknowledged  check = "I13: a record that all members have stored"
+	i13Restore       check = "I13: an acknowledged record when a backup is restored"
+	i13Start         check = "I13: a start of a VM that has an acknowledged record"
+	i13Leftover      check = "I13: an outdated copy of a VM at the end"
+	i15Paused        check = "I15: a sample of a paused VM after the last fault"
+	i15Stopped       check = "I15: a sample of a stopped VM that has a node, after the last fault"
+	i16Eviction      check = "I16: an eviction for a fault"
+	i16EvictedVM     check = "I16: a VM on an evicted node"
+	i16Stop          check = "I16: a stop of a running VM through libvirtd"
+	i17Destroyed     check = "I17: a running service that is destroyed"
+	i17StopOrder     check = "I17: a stop on a leaving node"
+	i18Predicted     check = "I18: a request or a crash of a node"
+	i18Protection    check = "I18: a started service on a node whose failure is predicted"
+	i18Outcome       check = "I18: a predicted failover"
+	ruleRegistered   check = "unfence: a start with fabric fencing"
+	ruleNotCutOff    check = "unfence: a start on a node that its own quorum has cut off"
+	rulePlacement    check = "rule: a start or migration, for all placement rules"
+	ruleDomain       check = "rule: a start or migration in a restricted failover domain"
+	ruleAutomatic    check = "rule: a start or migration, for exclusive, depend and drain"
+	ruleExclusive    check = "rule: a start or migration beside a settled service"
+	ruleDrain        check = "rule: a drain that was answered with Success"
+	ruleDrainedState check = "rule: a service after a drain, by the manager's state"
+	ruleDrainedHost  check = "rule: a service after a drain, by what runs"
+	ruleOutlives     check = "rule: a sample of a service that outlives its dependency"
+	ruleCause        check = "cause: a stop of a healthy service"
+	ruleMaintenance  check = "maintenance: an action in confirmed maintenance mode"
+)
+
+// exemption is a situation in which checks accept a violation.
+type exemption struct {
+	name   string
+	from   []check
+	reason string
+	ends   string
+	// applies must have no side effects, because it also runs when nothing is violated.
+	applies func(*Sim, subject) bool
+	// then is optional. It runs when this is the first exemption in the table that excuses a violation.
+	then func(*Sim, subject)
+}
+
+// subject is what one evaluation of a check is about. A check sets the fields that its
+// exemptions read.
+type subject struct {
+	host, other   *host
+	process       *process
+	manager       *rgmanager.Manager
+	service, peer string           // peer is a second service that the check involves
+	run           *simhost.Run     // of service on host
+	status        *cluster.Status  // of manager
+	shown         *cluster.Service // service in that status
+	pinned        []string         // by the protection report
+	request       *request
+	requestID     string
+	operation     string // start, stop or migrate
+	unavoidable   bool   // the stop has no alternative
+	view          *rgmanager.View
+	holder        cluster.NodeID // of a VM record
+	tpm           int            // in that record
+	bound         int64          // the check's deadline, in milliseconds
+}
+
+// exemptionsFrom indexes the table by check, in the table's order.
+var exemptionsFrom = func() map[check][]*exemption {
+	index := map[check][]*exemption{}
+	for i := range exemptions {
+		for _, c := range exemptions[i].from {
+			index[c] = append(index[c], &exemptions[i])
+		}
+	}
+	return index
+}()
+
+// exempt counts one evaluation of a check and reports whether an exemption suspends it. It is for
+// checks whose outcome is not known yet; the others call violated.
+func (s *Sim) exempt(c check, about subject) bool { return s.evaluate(c, about, tally{uses: 1}) != nil }
+
+// violated counts one evaluation of a check and reports whether it is broken without an exemption.
+func (s *Sim) violated(c check, about subject, broken bool) bool {
+	use := tally{uses: 1, decided: 1}
+	if broken {
+		use.violations = 1
+	}
+	e := s.evaluate(c, about, use)
+	if broken && e != nil && e.then != nil {
+		e.then(s, about)
+	}
+	return broken && e == nil
+}
+
+// evaluate counts every exemption that applies, and returns the first or nil.
+func (s *Sim) evaluate(c check, about subject, use tally) (first *exemption) {
+	s.usage.count(counter{c, evaluations}, use)
+	for _, e := range exemptionsFrom[c] {
+		if !e.applies(s, about) {
+			continue
+		}
+		s.usage.count(counter{c, e.name}, use)
+		if first == nil {
+			first = e
+			s.usage.count(counter{c, anyExemption}, use)
+		}
+	}
+	return first
+}

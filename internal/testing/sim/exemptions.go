@@ -1,0 +1,479 @@
+package sim
+
+import (
+	"slices"
+	"strings"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+const (
+	never           = "never, for the rest of the run"
+	neverForService = "never, for the rest of the run and for that service"
+	neverInCluster  = "never in such a cluster"
+	onlyOnce        = "at once; it covers only that evaluation"
+	atRunEnd        = "it covers only the checks at the end of the run"
+	atNextSetting   = "when the next freeze or disable is acknowledged"
+)
+
+// overtaking is how long requests from different nodes may overtake each other, in milliseconds.
+const overtaking = 45_000
+
+var (
+	afterSplit = []check{i6FailureShown, i10Idle, i11Operation, i12Limits, i13Start, i15Paused, i15Stopped, i16Eviction,
+		i5UpdateKept, ruleNotCutOff, rulePlacement, ruleDrain, ruleOutlives, ruleCause}
+	afterLostState = []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i13Start, ruleMaintenance}
+)
+
+// wasSplit reports whether two quorums may have run without knowing of each other.
+func (s *Sim) wasSplit() bool { return s.twoNodeSplit || s.quorumDevice.shared }
+
+// lostState reports whether a node may have continued without acknowledged changes.
+func (s *Sim) lostState() bool { return s.wiped || s.forcedQuorum }
+
+func always(*Sim, subject) bool { return true }
+
+// exemptions lists every situation in which a check accepts a violation. To narrow an exemption,
+// change its applies function or remove a check from its list.
+var exemptions = []exemption{
+	// Fencing and manual starts. A cut-off node comes first, so that it does not count as a lie.
+	{
+		name: "cut-off-start", from: []check{i1Start, ruleRegistered},
+		reason:  "A node that is cut off from its storage cannot write.",
+		ends:    "when the node is unfenced or loses power",
+		applies: func(_ *Sim, c subject) bool { return c.host.cut },
+	}, {
+		name: "cut-off-copy", from: []check{i1Start},
+		reason: "The other copy cannot write, and its node hangs, cannot kill it, or may be in another quorum.",
+		ends:   "when that node is unfenced or loses power; without a hang or a split, 60 s after it can kill again or the run began",
+		applies: func(s *Sim, c subject) bool {
+			cannotKill := c.other.hung || c.other.stuckUntil > s.now-60_000
+			return c.other.cut && (cannotKill || s.wasSplit())
+		},
+	}, {
+		name: "undetectable-lie", from: []check{i1Start},
+		reason: "A fence device reported success for an unreachable node that kept running. No cluster can detect that.",
+		ends:   "when that node loses power; a service that ran twice stays tampered",
+		applies: func(_ *Sim, c subject) bool {
+			return c.other.lied != nil && c.other.apart || c.host.lied != nil && c.host.apart
+		},
+		then: func(s *Sim, c subject) {
+			s.trace(c.other.ID, "runs %s for a second time: nothing could show the lie", vmOf(c.service))
+			s.doubledByLie(c.service)
+		},
+	}, {
+		name: "manual-start", from: []check{i1Start, i3StopBegun, i13Start, ruleCause},
+		reason:  "An administrator started this copy with virsh, which the cluster cannot prevent.",
+		ends:    "when that copy ends",
+		applies: func(_ *Sim, c subject) bool { return c.run.ByHand },
+	}, {
+		name: "unseen-manual-copy", from: []check{i1Start},
+		reason: "An administrator started the other copy, and the cluster has not probed that node since.",
+		ends:   "when the result of a later probe is ordered; never after a split",
+		applies: func(s *Sim, c subject) bool {
+			r := c.other.Runs[c.service]
+			return r != nil && r.ByHand && (s.askedFor(r).heard < r.Since || s.wasSplit())
+		},
+	}, {
+		name: "false-registration", from: []check{ruleRegistered, ruleNotCutOff},
+		reason:  "An agent falsely reported that it unfenced the node, or fenced it in place of another.",
+		ends:    "when the node is unfenced or loses power",
+		applies: func(_ *Sim, c subject) bool { return c.host.deceived },
+	}, {
+		name: "ordered-before-fencing", from: []check{ruleNotCutOff},
+		reason: "The start began before the node was cut off, or the migration did and its source is stalled.",
+		ends:   "when that operation ends",
+		applies: func(s *Sim, c subject) bool {
+			return c.host.startBegan(c.service, c.host.cutAt) || s.stalledMigration(c.service, c.host.cutAt)
+		},
+	},
+
+	// Events that the simulation never forgets.
+	{
+		name: "two-node-split", from: afterSplit,
+		reason:  "With two_node, each half of a partition or hang has quorum and its own state.",
+		ends:    never,
+		applies: func(s *Sim, _ subject) bool { return s.twoNodeSplit },
+	}, {
+		name: "double-vote", from: afterSplit,
+		reason:  "The quorum device voted for two partitions at once, so each has its own state.",
+		ends:    never,
+		applies: func(s *Sim, _ subject) bool { return s.quorumDevice.shared },
+	}, {
+		name: "wiped-disk", from: afterLostState,
+		reason:  "A node lost its state directory and got an old cluster.conf.",
+		ends:    never,
+		applies: func(s *Sim, _ subject) bool { return s.wiped },
+	}, {
+		name: "forced-quorum", from: afterLostState,
+		reason:  "cman_tool expected lets nodes continue without the changes that they missed.",
+		ends:    never,
+		applies: func(s *Sim, _ subject) bool { return s.forcedQuorum },
+	}, {
+		name: "tampered",
+		from: []check{i1Unfence, i3Stopped, i6FailureShown, i10Stray, i10Location, i10Failed, i10Idle, i13Start, i13Leftover,
+			i15Paused, i15Stopped, i16EvictedVM, rulePlacement, ruleExclusive, ruleDrainedHost, ruleOutlives, ruleCause},
+		reason:  "An administrator started or moved the service with virsh, or it ran twice after an undetectable lie.",
+		ends:    neverForService,
+		applies: func(s *Sim, c subject) bool { return s.tampered[c.service] || s.tampered[c.peer] },
+	}, {
+		name:    "failed-stop-or-probe",
+		from:    []check{i3Stopped, i10Location, i10Failed, i10Idle, i16EvictedVM, ruleDrainedHost, ruleOutlives, ruleCause},
+		reason:  "A stop or a probe of the service failed, so it may run where the cluster cannot end it.",
+		ends:    neverForService,
+		applies: func(s *Sim, c subject) bool { return s.stuck[c.service] || s.stuck[c.peer] },
+	}, {
+		name: "ever-stopped", from: []check{i10Idle, i15Stopped},
+		reason:  "An administrator asked to stop the service. The check does not track whether that still holds.",
+		ends:    neverForService,
+		applies: func(s *Sim, c subject) bool { return s.everRequested(c.service, cluster.Stop) },
+	}, {
+		name: "ever-frozen-or-locked", from: []check{i10Idle},
+		reason: "A freeze, unfreeze or lock can leave a service stopped. The check does not track for how long.",
+		ends:   never,
+		applies: func(s *Sim, c subject) bool {
+			return s.everRequested("", cluster.Lock) || s.everRequested(c.service, cluster.Freeze, cluster.Unfreeze)
+		},
+	}, {
+		name: "ever-enabled", from: []check{ruleAutomatic},
+		reason:  "An enable can start a service as a last resort on the node where it was requested.",
+		ends:    neverForService,
+		applies: func(s *Sim, c subject) bool { return s.everRequested(c.service, cluster.Enable) },
+	}, {
+		name: "ever-relocated", from: []check{i10Failed, ruleAutomatic},
+		reason:  "A relocation can end on a node of last resort, or leave the service failed.",
+		ends:    neverForService,
+		applies: func(s *Sim, c subject) bool { return s.everRequested(c.service, cluster.Relocate) },
+	}, {
+		name: "ever-restarted", from: []check{ruleDomain, ruleAutomatic},
+		reason:  "A requested restart stays on its node, even if placement would not choose that node.",
+		ends:    neverForService,
+		applies: func(s *Sim, c subject) bool { return s.everRequested(c.service, cluster.Restart) },
+	},
+
+	// I3: stopping without quorum.
+	{
+		name: "maintenance-mode", from: []check{i3Deadlines},
+		reason: "Maintenance mode disarms the node, and the deadlines restart when it is armed again.",
+		ends:   "60 s after the node is armed again",
+		applies: func(s *Sim, c subject) bool {
+			h := c.host
+			disarmed := h.disarmed || h.proc != nil && h.proc.core.Disarmed()
+			return disarmed || h.switchedAt > 0 && s.now-h.switchedAt < 60_000
+		},
+	}, {
+		name: "hung-software-watchdog", from: []check{i3Killed},
+		reason:  "The node has no watchdog device, and the process that replaces it hangs.",
+		ends:    "never for that node",
+		applies: func(_ *Sim, c subject) bool { return c.host.hung },
+	}, {
+		name: "unkillable-vms", from: []check{i3Killed},
+		reason:  "The node's VMs ignore SIGKILL.",
+		ends:    "one deadline after they can be killed again",
+		applies: func(s *Sim, c subject) bool { return s.now-c.host.stuckUntil < c.bound },
+	},
+
+	// I5, I6 and I9: configuration, failed stops and replies.
+	{
+		name: "two-node-update", from: []check{i5UpdateKept},
+		reason:  "With two_node, a node that starts alone continues without the updates that it missed.",
+		ends:    neverInCluster,
+		applies: func(s *Sim, _ subject) bool { return s.set.twoNode },
+	}, {
+		name: "higher-version-on-disk", from: []check{i5OnDisk},
+		reason:  "cmand reports a cluster.conf that is newer than the active one, and does not overwrite it.",
+		ends:    atRunEnd,
+		applies: func(_ *Sim, c subject) bool { return versionOf(c.host.disk.conf) > c.host.proc.core.Conf().Version },
+	}, {
+		name: "failure-before-quorum", from: []check{i6FailureShown},
+		reason:  "A new quorum probes the service again, and need not know of the failed stop.",
+		ends:    "at the next failed stop",
+		applies: func(s *Sim, c subject) bool { return s.formedAt > s.failed[c.service].at },
+	}, {
+		name: "requester-ended", from: []check{i9Reply},
+		reason: "The cmand that made the request has ended, so no client waits for the reply.",
+		ends:   onlyOnce,
+		applies: func(_ *Sim, c subject) bool {
+			return c.request == nil && !strings.HasPrefix(c.requestID, c.process.boot()+"-")
+		},
+	}, {
+		name: "unverified-success", from: []check{i9Success},
+		reason: "No check compares Success with what happened, except for drain, freeze, disable, maintenance-on and update.",
+		ends:   "never for the other requests",
+		applies: func(_ *Sim, c subject) bool {
+			return !slices.Contains([]cluster.Verb{cluster.Drain, cluster.Freeze, cluster.Disable, cluster.MaintenanceOn, "update"}, c.request.verb)
+		},
+	},
+
+	// I10 and I15: recovery. An exemption from i10Member that excuses a violation also skips the
+	// remaining final checks, including those of I4, I5, I8, I9 and I13.
+	{
+		name: "majority-gone", from: []check{i10Member},
+		reason:  "So many nodes are gone for good that some node's cluster.conf can have no quorum.",
+		ends:    atRunEnd,
+		applies: func(s *Sim, _ subject) bool { return s.lostForGood() },
+	}, {
+		name: "overruled-node-list", from: []check{i10Member},
+		reason:  "After a wipe or a forced quorum, a newer cluster.conf with other nodes can keep a node out.",
+		ends:    atRunEnd,
+		applies: func(s *Sim, _ subject) bool { return s.lostState() && s.overruled() },
+	}, {
+		name: "last-of-two-waits", from: []check{i10Fencing},
+		reason: "The last node of two may have been fenced itself, so it waits for fence_ack_manual.",
+		ends:   atRunEnd,
+		applies: func(s *Sim, c subject) bool {
+			queue := c.status.Fencing
+			peerGone := s.set.twoNode && len(queue) > 0 && s.host(queue[0].Node).gone
+			return peerGone && strings.Contains(queue[0].LastError, "fence_ack_manual")
+		},
+	}, {
+		name: "record-lost", from: []check{i10Service},
+		reason: "The VM's newest record is gone for good, so refusing the start is correct.",
+		ends:   atRunEnd,
+		applies: func(s *Sim, c subject) bool {
+			return len(s.runsOn(c.service)) == 0 && s.recordLost(c.manager, c.service)
+		},
+	}, {
+		name: "record-away", from: []check{i15Paused, i15Stopped},
+		reason:  "No running cmand has the VM's newest record, so a start would violate I13.",
+		ends:    "when a node with that record returns",
+		applies: func(s *Sim, c subject) bool { return s.recordAway(c.manager, c.service) },
+	}, {
+		name: "definition-gone", from: []check{i10Service},
+		reason: "Only nodes that are gone or unlisted have the definition of the service.",
+		ends:   atRunEnd,
+		applies: func(s *Sim, c subject) bool {
+			waits := c.shown.State == cluster.Stopped || c.shown.Retrying
+			defined := slices.ContainsFunc(s.listed(), func(h *host) bool { return h.Defined[c.service] })
+			return waits && !defined && len(s.runsOn(c.service)) == 0
+		},
+	}, {
+		name: "reported-duplicate", from: []check{i10Settled, ruleOutlives},
+		reason: "The cluster reports a service that runs twice, and leaves the choice to an administrator.",
+		ends:   "when only one copy is left",
+		applies: func(_ *Sim, c subject) bool {
+			return showsDuplicate(c.status, func(name string) bool { return name == c.service || name == c.peer })
+		},
+	}, {
+		name: "any-duplicate", from: []check{i10Stopped},
+		reason:  "A node with a duplicate of any service can neither leave nor return.",
+		ends:    atRunEnd,
+		applies: func(_ *Sim, c subject) bool { return showsDuplicate(c.status, func(string) bool { return true }) },
+	}, {
+		name: "frozen-for-missing-node", from: []check{i10Frozen},
+		reason:  "The cluster can freeze a service that may run on a node that is gone or unlisted.",
+		ends:    atRunEnd,
+		applies: func(s *Sim, _ subject) bool { return !s.allBack() },
+	}, {
+		name: "disabled-in-one-half", from: []check{i10Location},
+		reason: "One half of a split disabled the service, and the other half started it.",
+		ends:   atRunEnd,
+		applies: func(s *Sim, c subject) bool {
+			return s.wasSplit() && c.shown.State == cluster.Disabled && s.mayBeDisabled(c.manager.Conf().Service(c.service))
+		},
+	}, {
+		name: "domain-may-be-empty", from: []check{i10Stopped},
+		reason: "A node is gone or unlisted. The check does not work out whether the failover domain has another.",
+		ends:   atRunEnd,
+		applies: func(s *Sim, c subject) bool {
+			nodeMissing := len(c.manager.Conf().Nodes) < len(s.hosts) || len(s.listed()) < len(s.hosts)
+			return nodeMissing && c.manager.Conf().Service(c.service).Domain != ""
+		},
+	}, {
+		name: "any-exclusive", from: []check{i10Stopped, i10Idle, i15Stopped},
+		reason:  "Some service is exclusive. The check does not work out whether a node is free.",
+		ends:    neverInCluster,
+		applies: func(s *Sim, _ subject) bool { return s.set.exclusive() },
+	}, {
+		name: "possible-rival-quorum", from: []check{i10IdleCluster},
+		reason: "The unfenced nodes could have quorum with the device's vote, so starts wait for fencing.",
+		ends:   "when they are fenced",
+		applies: func(s *Sim, c subject) bool {
+			return s.set.device != "" && c.manager.Conf().CouldFormQuorum(unfenced(c.status))
+		},
+	}, {
+		name: "slow-system-disk", from: []check{i10Idle},
+		reason: "One slow system disk delays the queued starts on all nodes. This is a weakness of the product.",
+		ends:   "when no disk is slow, or the start leaves the queue",
+		applies: func(s *Sim, c subject) bool {
+			return slices.Contains(c.manager.Queued, c.service) && slices.ContainsFunc(s.hosts, func(h *host) bool { return h.slow > 1000 })
+		},
+	},
+
+	// I11: frozen and disabled services.
+	{
+		name: "contrary-request", from: []check{i11Acknowledged},
+		reason: "A request that lifts the setting was made less than 45 s earlier, or later, and may be ordered after it.",
+		ends:   atNextSetting,
+		applies: func(s *Sim, c subject) bool {
+			lifted, ok := s.lifted[c.service]
+			return ok && lifted >= c.request.at-overtaking
+		},
+	}, {
+		name: "request-before-quorum", from: []check{i11Acknowledged},
+		reason:  "A quorum formed between the request and its reply, and may not have inherited the setting.",
+		ends:    atNextSetting,
+		applies: func(s *Sim, c subject) bool { return c.request.at < s.formedAt },
+	}, {
+		name: "one-of-two", from: []check{i11NewQuorum},
+		reason:  "With two_node, a node that forms a quorum alone may have missed the setting.",
+		ends:    atNextSetting,
+		applies: func(_ *Sim, c subject) bool { return c.manager.Conf().TwoNode && len(c.view.Members) < 2 },
+	}, {
+		name: "cold-start", from: []check{i11NewQuorum},
+		reason: "Without remember_state, the settings end when all members have rebooted, as in RHCS.",
+		ends:   atNextSetting,
+		applies: func(s *Sim, c subject) bool {
+			for _, member := range c.view.Members {
+				if s.host(member.Node).disk.intent.Host == member.Host {
+					return false
+				}
+			}
+			return !c.manager.Conf().RememberState
+		},
+	}, {
+		name: "any-update", from: []check{i11Update},
+		reason:  "An update can remove a service and its settings. The check does not track which services.",
+		ends:    atNextSetting,
+		applies: always,
+	}, {
+		name: "started-while-disabled", from: []check{i11Virsh},
+		reason:  "The cluster can adopt a disabled VM that an administrator starts with virsh.",
+		ends:    atNextSetting,
+		applies: always,
+	}, {
+		name: "cluster-stops", from: []check{i11Operation},
+		reason:  "A stop of the whole cluster also stops frozen services.",
+		ends:    "when the cluster has stopped",
+		applies: func(_ *Sim, c subject) bool { return c.operation == "stop" && c.process.core.Manager().Stopping },
+	},
+
+	// I13: VM records.
+	{
+		name: "two-node-clock-skew", from: []check{i13Start},
+		reason: "With two_node, the clocks order diverged histories. Any offset exempts, however small.",
+		ends:   "when both clocks are exact, which healing does not restore",
+		applies: func(s *Sim, _ subject) bool {
+			return s.set.twoNode && slices.ContainsFunc(s.hosts, func(h *host) bool { return h.skew != 0 })
+		},
+	}, {
+		name: "two-node-peer-absent", from: []check{i13Start},
+		reason: "With two_node, a lone node starts VMs without the records that it missed.",
+		ends:   "when both nodes are members",
+		applies: func(s *Sim, c subject) bool {
+			p := c.host.proc
+			absent := func(h *host) bool { return p == nil || p.core.Manager() == nil || !isMember(p.core.Manager(), h.ID) }
+			return s.set.twoNode && slices.ContainsFunc(s.hosts, absent)
+		},
+	}, {
+		name: "two-node-peer-joining", from: []check{i13Start},
+		reason: "With two_node, the start was decided before the records of the joining node arrived.",
+		ends:   "5 s after the join, or when a start that began before the join ends",
+		applies: func(s *Sim, c subject) bool {
+			p := c.host.proc
+			if !s.set.twoNode || p == nil {
+				return false
+			}
+			justJoined := p.viewAt > p.quorateAt+brief && s.now-p.viewAt < 5000
+			return justJoined || c.host.startBegan(c.service, p.viewAt)
+		},
+	}, {
+		name: "two-node-lone-record", from: []check{i13Acknowledged},
+		reason: "With two_node, the absent peer may run the VM and have continued from an earlier state.",
+		ends:   "when the peer joins or is fenced",
+		applies: func(s *Sim, c subject) bool {
+			absent := func(id cluster.NodeID) bool { return !isMember(c.manager, id) }
+			return s.set.twoNode && slices.ContainsFunc(c.manager.MayRunOn(c.service), absent)
+		},
+	}, {
+		name: "superseded-write", from: []check{i13Acknowledged},
+		reason: "A former holder published a write that its failure had lost. The later run elsewhere wins.",
+		ends:   onlyOnce,
+		applies: func(s *Sim, c subject) bool {
+			last := s.lastRan[c.service]
+			return last != nil && last.ID != c.holder && last.TPM[c.service] < c.tpm
+		},
+	}, {
+		name: "destroyed-by-restore", from: []check{i13Restore},
+		reason:  "A restored backup overwrote the last copy of the record.",
+		ends:    "when the next record is acknowledged",
+		applies: func(s *Sim, c subject) bool { return s.newestStoredTPM(c.service) < c.tpm },
+	},
+
+	// I16 to I18, and drains.
+	{
+		name: "unavoidable-stop", from: []check{i16Stop},
+		reason:  "A node that leaves or has lost quorum must stop its VMs, even on hung storage.",
+		ends:    onlyOnce,
+		applies: func(_ *Sim, c subject) bool { return c.unavoidable },
+	}, {
+		name: "schedule-with-faults", from: []check{i17Destroyed, i17StopOrder},
+		reason:  "Faults can destroy guests, and the check cannot tell them from the effects of a planned stop.",
+		ends:    "never, unless the schedule has the command `planned`",
+		applies: func(s *Sim, _ subject) bool { return !s.planned.promised },
+	}, {
+		name: "concurrent-events", from: []check{i18Predicted},
+		reason:  "A prediction holds only if nothing else happens: the command has `predict`, and the cluster is at rest.",
+		ends:    onlyOnce,
+		applies: func(s *Sim, _ subject) bool { return !s.predicting || s.atRest() == nil },
+	}, {
+		name: "pinned", from: []check{i18Protection},
+		reason:  "The protection report lists a VM that is pinned to its node apart from the risks.",
+		ends:    onlyOnce,
+		applies: func(_ *Sim, c subject) bool { return slices.Contains(c.pinned, c.service) },
+	}, {
+		name: "healed-since-prediction", from: []check{i18Outcome},
+		reason:  "Healing repaired the hosts after the prediction was made.",
+		ends:    never,
+		applies: func(s *Sim, _ subject) bool { return s.faultsOff },
+	}, {
+		name: "added-during-drain", from: []check{ruleDrainedState},
+		reason:  "An update added the service while the reply waited for the disks, and it has not been probed yet.",
+		ends:    "when the service has been probed",
+		applies: func(_ *Sim, c subject) bool { return c.manager.Services[c.service].State == cluster.Uninitialized },
+	}, {
+		name: "found-during-drain", from: []check{ruleDrainedState},
+		reason: "The cluster found a tampered service on the node while the reply waited, and is handling it.",
+		ends:   "20 s after the request",
+		applies: func(s *Sim, c subject) bool {
+			handled := c.host.Runs[c.service] != nil && c.manager.Activity(c.service) != ""
+			return s.tampered[c.service] && handled && s.now-c.request.at < brief
+		},
+	},
+}
+
+func isMember(m *rgmanager.Manager, id cluster.NodeID) bool { return m.Member(id).Incarnation != 0 }
+
+// showsDuplicate reports whether the status shows a second copy of a selected service.
+func showsDuplicate(st *cluster.Status, selected func(name string) bool) bool {
+	return slices.ContainsFunc(st.Services, func(svc cluster.Service) bool { return selected(svc.Name) && len(svc.DuplicateOn) > 0 })
+}
+
+// unfenced returns the nodes that are still to be fenced.
+func unfenced(st *cluster.Status) (ids cluster.NodeIDs) {
+	for _, f := range st.Fencing {
+		ids = ids.With(f.Node)
+	}
+	return ids
+}
+
+// startBegan reports whether a host has a start of the service under way that began before then.
+func (h *host) startBegan(service string, before int64) bool {
+	return slices.ContainsFunc(h.proc.tasks, func(o *op) bool {
+		a, ok := o.task.Action.(rgmanager.Start)
+		return ok && a.Service == service && o.began < before
+	})
+}
+
+// stalledMigration reports whether a stalled cmand, which cannot cancel anything, has a migration
+// of the service under way that began before then.
+func (s *Sim) stalledMigration(service string, before int64) bool {
+	migrates := func(o *op) bool {
+		a, ok := o.task.Action.(rgmanager.Migrate)
+		return ok && a.Service == service && o.began < before
+	}
+	return slices.ContainsFunc(s.hosts, func(h *host) bool {
+		return h.proc != nil && h.proc.stalledUntil > s.now && slices.ContainsFunc(h.proc.tasks, migrates)
+	})
+}

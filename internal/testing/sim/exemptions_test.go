@@ -1,0 +1,130 @@
+package sim
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+func (u usage) add(other usage) {
+	for c, t := range other {
+		u.count(c, t)
+	}
+}
+
+// print writes, for each check, how often each exemption suspended it. Exemptions can overlap.
+func (u usage) print(w io.Writer) {
+	fmt.Fprintf(w, "%-28s %10s %7s %10s\n", "exemption", "uses", "share", "violations")
+	for _, c := range slices.Sorted(maps.Keys(exemptionsFrom)) {
+		total := u[counter{c, evaluations}].uses
+		fmt.Fprintf(w, "%s (%d evaluations)\n", c, total)
+		line := func(name string) {
+			t := u[counter{c, name}]
+			violations := "-"
+			if t.decided > 0 {
+				violations = fmt.Sprint(t.violations)
+			}
+			fmt.Fprintf(w, "  %-26s %10d %6.1f%% %10s\n", name, t.uses, 100*float64(t.uses)/float64(max(total, 1)), violations)
+		}
+		for _, e := range exemptionsFrom[c] {
+			line(e.name)
+		}
+		if len(exemptionsFrom[c]) > 1 {
+			line(anyExemption)
+		}
+	}
+}
+
+// rareExemptions apply too seldom for the regular seeds to reach them reliably.
+var rareExemptions = []string{
+	"added-during-drain", "any-duplicate", "definition-gone", "destroyed-by-restore", "failure-before-quorum",
+	"forced-quorum", "found-during-drain", "frozen-for-missing-node", "healed-since-prediction", "last-of-two-waits",
+	"majority-gone", "ordered-before-fencing", "overruled-node-list", "pinned", "record-away", "record-lost",
+	"reported-duplicate", "requester-ended", "slow-system-disk", "started-while-disabled", "unseen-manual-copy",
+}
+
+// checkExemptionsReached fails if the regular seeds have not used an exemption, which suggests
+// that its condition or its check is dead.
+func checkExemptionsReached(t *testing.T, u usage) {
+	for _, e := range exemptions {
+		used := slices.ContainsFunc(e.from, func(c check) bool { return u[counter{c, e.name}].uses > 0 })
+		if !used && !slices.Contains(rareExemptions, e.name) {
+			t.Errorf("exemption %s was never used; delete it, or add it to rareExemptions", e.name)
+		}
+	}
+}
+
+func TestExemptionTable(t *testing.T) {
+	names := map[string]bool{}
+	for _, e := range exemptions {
+		if slices.Contains([]string{e.name, e.reason, e.ends}, "") || e.applies == nil || len(e.from) == 0 {
+			t.Errorf("exemption %q lacks a name, a reason, an end, a condition or a check", e.name)
+		}
+		if names[e.name] {
+			t.Errorf("two exemptions are named %s", e.name)
+		}
+		names[e.name] = true
+		if len(slices.Compact(slices.Sorted(slices.Values(e.from)))) != len(e.from) {
+			t.Errorf("exemption %s lists a check twice", e.name)
+		}
+	}
+	for _, name := range rareExemptions {
+		if !names[name] {
+			t.Errorf("rareExemptions lists %s, which does not exist", name)
+		}
+	}
+}
+
+// TestChecksAreEvaluated verifies that each declared check has an exemption, and that the code
+// evaluates it. Every exemption is therefore in use.
+func TestChecksAreEvaluated(t *testing.T) {
+	files, err := filepath.Glob("*.go")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var source strings.Builder
+	for _, file := range slices.DeleteFunc(files, func(f string) bool { return strings.HasSuffix(f, "_test.go") }) {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		source.Write(text)
+	}
+	declared := regexp.MustCompile(`(\w+) +check = "(.*)"`).FindAllStringSubmatch(source.String(), -1)
+	if len(declared) != len(exemptionsFrom) {
+		t.Errorf("%d checks are declared, and %d have exemptions; want the same number", len(declared), len(exemptionsFrom))
+	}
+	for _, d := range declared {
+		if !regexp.MustCompile(`\.(exempt|violated|forgetSettings)\(` + d[1] + `,`).MatchString(source.String()) {
+			t.Errorf("check %s is never evaluated", d[1])
+		}
+	}
+}
+
+func TestExemptionsAreCounted(t *testing.T) {
+	s := &Sim{checks: newChecks()}
+	if !s.violated(i5Monotonic, subject{}, true) {
+		t.Error("a violation without an exemption is accepted")
+	}
+	s.wiped = true
+	s.violated(i5Monotonic, subject{}, false)
+	s.forcedQuorum = true
+	if s.violated(i5Monotonic, subject{}, true) || !s.exempt(i5Monotonic, subject{}) {
+		t.Error("an exemption does not suspend its check")
+	}
+	want := usage{
+		{i5Monotonic, evaluations}:     {4, 3, 2},
+		{i5Monotonic, anyExemption}:    {3, 2, 1},
+		{i5Monotonic, "wiped-disk"}:    {3, 2, 1},
+		{i5Monotonic, "forced-quorum"}: {2, 1, 1},
+	}
+	if !maps.Equal(s.usage, want) {
+		t.Errorf("usage = %v; want %v", s.usage, want)
+	}
+}

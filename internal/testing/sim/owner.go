@@ -1,0 +1,62 @@
+package sim
+
+import (
+	"slices"
+
+	"fangnetz/internal/admin/simhost"
+)
+
+// vmStarted checks I1 and I2 before a service begins to run on a host. It uses what really runs,
+// not what a node believes.
+func (s *Sim) vmStarted(h *host, name string, r *simhost.Run) {
+	if !r.ByHand {
+		s.checkStorageAccess(h, name)
+	}
+	for _, o := range s.hosts {
+		runs := o.Runs[name] != nil
+		if (o != h || runs) && s.violated(i1Start, subject{host: h, other: o, service: name, run: r}, runs) {
+			s.fail("I1", "machine %s begins on node %d while it runs on node %d", name, h.ID, o.ID)
+		}
+	}
+}
+
+// checkStorageAccess fails if the cluster starts a service on a host that fabric fencing keeps
+// from its storage.
+func (s *Sim) checkStorageAccess(h *host, name string) {
+	about := subject{host: h, service: name}
+	if slices.Contains(s.set.fencing, "fabric") && s.violated(ruleRegistered, about, !h.registered) {
+		s.fail("unfence", "machine %s begins on node %d, which is not registered with its storage", name, h.ID)
+	}
+	if h.cutOffByOwnQuorum() && s.violated(ruleNotCutOff, about, true) {
+		s.fail("unfence", "machine %s begins on node %d, which node %d has cut off from its storage", name, h.ID, h.cutBy.h.ID)
+	}
+}
+
+// cutOffByOwnQuorum reports whether a host is in the ring of the quorum that has cut it off from
+// its storage, so that the cluster knows of it.
+func (h *host) cutOffByOwnQuorum() bool {
+	by := h.cutBy
+	if !h.cut || by == nil || h.proc == nil {
+		return false
+	}
+	sameQuorum := !by.dead && by.hasQuorum() && h.s.formedAt < h.cutAt
+	return sameQuorum && h.proc.ring == by.ring
+}
+
+// checkResumedWrites checks I1 when unfencing lets the services of a host write again.
+func (s *Sim) checkResumedWrites(h *host) {
+	for _, name := range h.Names() {
+		for _, o := range s.hosts {
+			if o.lied == h && o.apart {
+				s.doubledByLie(name)
+			}
+			if o != h && s.violated(i1Unfence, subject{service: name}, o.Runs[name] != nil) {
+				s.fail("I1", "machine %s on node %d writes again while it runs on node %d", name, h.ID, o.ID)
+			}
+		}
+	}
+}
+
+// doubledByLie notes that a service may run twice because a fence device lied. The cluster must
+// then raise an alarm.
+func (s *Sim) doubledByLie(name string) { s.tampered[name], s.lies[name] = true, s.now }
