@@ -34,7 +34,7 @@ for patch in "$@"; do
 		status=1
 	elif ! simulate -test.run '^TestKept$'; then
 		report "kept: $(sed -n 's,^    --- FAIL: TestKept/\([^ ]*\).txt .*,\1,p' "$work/out" | head -1)"
-	elif ! go test -C "$root" -overlay "$work/overlay.json" "./$(dirname "$file")" ./internal/cmand/daemon >"$work/out" 2>&1; then
+	elif ! go test -C "$root" -overlay "$work/overlay.json" "./$(dirname "$file")" ./internal/core/... ./internal/cmand/daemon >"$work/out" 2>&1; then
 		report "test: $(sed -n 's,^ *--- FAIL: \([^ ]*\) .*,\1,p' "$work/out" | tail -1)"
 	elif ! search 1000 || ! search 1000000000; then
 		report "$(grep -m1 -o '[a-z]* seed [0-9]* after .*\|no trace of .*' "$work/out")"
