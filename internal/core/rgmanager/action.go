@@ -10,120 +10,122 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Action is something that one node is to do.
+// Action is an output of the manager: an instruction for a node to carry out.
 type Action interface {
-	// Node is the node that carries it out; 0: every node.
+	// Node returns the node that carries out the action. 0 means every node.
 	Node() cluster.NodeID
-	// String is the action as scenario files and the log write it.
+	// String formats the action for scenario files and the log.
 	String() string
 }
 
 type (
-	// Probe asks a node what it runs. Answer: Probed.
+	// Probe asks a node which services it runs. The node answers with Probed.
 	Probe struct {
 		Op Op
 		On cluster.NodeID
-		// VMsOptional permits an answer with Probed.VMsUnknown.
+		// VMsOptional allows the node to answer with Probed.VMsUnknown set.
 		VMsOptional bool `json:",omitempty"`
 	}
 
-	// Find asks a node which of some services it runs. One event may lead to
-	// many such questions; they travel together. Answer: Found.
+	// Find asks a node which of the listed services it runs. All such questions that one event causes for
+	// a node are batched into one Find. The node answers with Found.
 	Find struct {
 		On       cluster.NodeID
 		Services []Sought
-		Quiet    bool // see Quiet
+		Quiet    bool // see func Quiet
 	}
 
-	// Start starts a service; one that runs already is a success. Definition
-	// is for VMs that the node does not know. Answer: Done.
+	// Start starts a service. It succeeds if the service is already running. Definition is the libvirt XML
+	// to use if the VM is not defined on the node. The node answers with Done.
 	Start struct {
 		Op         Op
 		On         cluster.NodeID
 		Service    string
 		Definition string
 		Record     StartRecord
-		Quiet      bool // see Quiet
+		Quiet      bool // see func Quiet
 	}
 
-	// Stop stops a service; one that does not run is a success. Hard leaves
-	// out the polite part. Answer: Done.
+	// Stop stops a service. It succeeds if the service is not running. Hard skips the graceful shutdown.
+	// The node answers with Done.
 	Stop struct {
 		Op      Op
 		On      cluster.NodeID
 		Service string
 		Hard    bool
-		// Guarded: do nothing, and answer Unstarted, if the stop would block libvirtd.
+		// Guarded tells the node to do nothing, and to set Done.Unstarted, if the stop would block
+		// libvirtd.
 		Guarded bool
-		Quiet   bool // see Quiet
+		Quiet   bool // see func Quiet
 	}
 
-	// Resume lets a VM continue if an I/O error has paused it. It has no answer.
+	// Resume resumes a VM that an I/O error has paused. The node sends no answer.
 	Resume struct {
 		On      cluster.NodeID
 		Service string
 	}
 
-	// Migrate moves a running VM to the node To. Answer: Done.
+	// Migrate live-migrates a VM to the node To. The source node answers with Done.
 	Migrate struct {
 		Op      Op
 		On      cluster.NodeID
 		Service string
 		To      cluster.NodeID
-		// Within bounds it; 0: the configuration does.
+		// Within is the timeout of the migration. 0 means that the configured timeout applies.
 		Within time.Duration
 	}
 
-	// Convalesce starts the resources of a running service that were given up.
-	// Answer: Done.
+	// Convalesce restarts the failed non-critical resources of a running service. The node answers with
+	// Done.
 	Convalesce struct {
 		Op      Op
 		On      cluster.NodeID
 		Service string
 	}
 
-	// Fence cuts Victim off by its method of that index, from 0. SelfFence is
-	// what the victim has announced of its watchdog. Answer: Fenced.
+	// Fence runs one fence method against Victim. Method is its zero-based index. SelfFence is how long
+	// after its loss the victim's watchdog has certainly reset it, or 0 if no watchdog can be relied on.
+	// The fencing node answers with Fenced.
 	Fence struct {
 		Op     Op
 		On     cluster.NodeID
 		Victim cluster.NodeID
 		Method int
-		// Fabric: it cuts the victim off from its storage, and leaves its power on.
+		// Fabric is set if the method revokes the victim's storage access and leaves it powered on.
 		Fabric    bool
 		SelfFence time.Duration
-		// Split: a reboot may end after its power-off, because a PowerOn follows.
+		// Split allows the agent to run only the power-off half of a reboot, because a PowerOn follows.
 		Split bool
 	}
 
-	// Unfence runs all devices of a node's <unfence>. Answer: Unfenced.
+	// Unfence runs all devices in a node's <unfence> section. The node answers with Unfenced.
 	Unfence struct {
 		Op Op
 		On cluster.NodeID
 	}
 
-	// Evict has the victim's corosync end, if it is in the ring.
+	// Evict makes the victim's corosync exit, if the victim is in the corosync membership.
 	Evict struct {
 		On     cluster.NodeID
 		Victim cluster.NodeID
 	}
 
-	// StopFencing ends a Fence or PowerOn whose result is not wanted any more.
+	// StopFencing cancels a Fence or PowerOn whose result is not needed.
 	StopFencing struct {
 		Op     Op
 		On     cluster.NodeID
 		Victim cluster.NodeID
 	}
 
-	// Stage stores a new cluster.conf durably beside the old one, or drops
-	// what was stored when Text is empty. Answer: Done.
+	// Stage writes a new cluster.conf durably next to the active one. If Text is empty, it discards the
+	// staged file instead. The node answers with Done.
 	Stage struct {
 		Op   Op
 		On   cluster.NodeID
 		Text string
 	}
 
-	// Activate makes cluster.conf what Text says. Answer: Done.
+	// Activate installs Text as the active cluster.conf. The node answers with Done.
 	Activate struct {
 		Op      Op
 		On      cluster.NodeID
@@ -131,55 +133,56 @@ type (
 		Version int
 	}
 
-	// Wait lets time pass. Answer: Elapsed.
+	// Wait starts a timer on a node. The node sends Elapsed when the timer expires.
 	Wait struct {
 		ID  Op
 		On  cluster.NodeID
 		For time.Duration
-		// Backoff is set for the pause before a retry or a resume, and for the time after which
-		// a VM counts as stable.
+		// Backoff is set if the timer is the delay before a retry or a resume, or the time after which a
+		// VM counts as stable.
 		Backoff BackoffKind
 	}
 
-	// Depart lets the cmand of a leaving node end: no managed service runs there.
+	// Depart allows the cmand of a leaving node to exit, because no managed service runs there.
 	Depart struct {
 		On cluster.NodeID
 	}
 
-	// Reply answers a Request, a Proposed or an Acknowledged.
+	// Reply returns the result of a Request, Proposed or Acknowledged event, or of fence_node, to the
+	// client.
 	Reply struct {
 		On     cluster.NodeID
 		ID     string
 		Result cluster.Result
-		// Owner is where the service runs now; 0: nowhere.
+		// Owner is the node that runs the service, or 0 if no node does.
 		Owner cluster.NodeID
-		// From and To are config_version before and now, in answer to a Proposed.
+		// From and To are the old and the new config_version. They are set only in a reply to Proposed.
 		From, To int
-		// Problem says in words why not; empty: Result says it.
+		// Problem explains a failure. It is empty if Result needs no explanation.
 		Problem string
-		// Errors are those of single members, in answer to a Proposed.
+		// Errors holds the errors of individual members. It is set only in a reply to Proposed.
 		Errors map[cluster.NodeID]string
 	}
 
-	// History is a line for the history that every node keeps.
+	// History appends an entry to the cluster history, of which every node keeps a copy.
 	History struct {
 		Entry cluster.Entry
 	}
 
-	// Note is a line for a node's log, in the original's words where it had
-	// some (rgmanager, "Log texts").
+	// Note writes a line to a node's log. It uses the RHCS wording where RHCS has an equivalent message
+	// (rgmanager, "Log texts").
 	Note struct {
 		On    cluster.NodeID
 		Level string // info, notice, warning, err, crit
 		Text  string
-		// Everywhere marks an event of the whole cluster, which the other members log too.
+		// Everywhere marks a cluster-wide message, which the other members log too.
 		Everywhere bool `json:"-"`
 		// ForMonitors marks a line that scenarios omit, so that existing scenario files still match.
 		ForMonitors bool `json:"-"`
 	}
 )
 
-// Sought is one service of a Find.
+// Sought is one of the services that a Find asks about.
 type Sought struct {
 	Op      Op
 	Service string // full name

@@ -32,8 +32,8 @@ func (m *Manager) indexGroups() {
 	}
 }
 
-// peersOn returns the other members of a service's group that are on a node or on their way to it.
-// A strict group also counts those that are leaving the node or may be running there.
+// peersOn returns the other members of the service's anti-affinity group that are on a node or are moving
+// to it. For a strict group, it also returns members that are leaving the node or may be running there.
 func (s *service) peersOn(id cluster.NodeID) (names []string) {
 	if s.group == nil {
 		return nil
@@ -47,7 +47,8 @@ func (s *service) peersOn(id cluster.NodeID) (names []string) {
 	return names
 }
 
-// comparePeers orders two nodes for a service, the one with fewer members of its group first.
+// comparePeers orders two nodes for a service. The node with fewer other members of the service's
+// anti-affinity group sorts first.
 func (s *service) comparePeers(a, b cluster.NodeID) int { return len(s.peersOn(a)) - len(s.peersOn(b)) }
 
 // violations lists the started services that share a node with another member of their group.

@@ -6,22 +6,25 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// agenda separates the few services that an event can concern from the many that rest. A failover
-// has several events per service, so its cost would be quadratic if each of them read all services.
+// agenda separates the few services that an event can affect ("awake") from the many idle ones
+// ("resting"). A failover causes several events per service, so its cost would be quadratic if each event
+// scanned all services.
 //
-// The agenda is a cache: decisions are the same without it. It exists only during a run of the
-// events that keepsAgenda accepts. Those must call Manager.wake before they change a resting service.
+// The agenda is a cache: decisions are the same without it. It exists only during a sequence of events
+// that keepsAgenda accepts. The handlers of those events must call Manager.wake before they change a
+// resting service.
 type agenda struct {
 	awake []*service // in the order of Manager.order
-	// owners has the owner of each service when it came to rest, by service.index.
+	// owners holds the owner that each service had when it began to rest, indexed by service.index.
 	owners []cluster.NodeID
 	// resting counts the resting services by owner.
 	resting map[cluster.NodeID]int
-	// lines are those of Manager.Queued; nil: they have changed.
+	// lines caches the waiting lines derived from Manager.Queued. It is nil if they must be rebuilt.
 	lines []*line
 }
 
-// keepsAgenda reports whether an event is of a kind that each start of a VM causes.
+// keepsAgenda reports whether the agenda stays valid across an event. That is true of the event types that
+// every VM start causes.
 func keepsAgenda(ev Event) bool {
 	switch ev.(type) {
 	case Done, Found, RecordChanged, Measured, IntentStored:
@@ -30,7 +33,8 @@ func keepsAgenda(ev Event) bool {
 	return false
 }
 
-// prepareAgenda brings the agenda up to date for an event, or drops it.
+// prepareAgenda updates the agenda before an event is applied, or discards it if keepsAgenda rejects the
+// event.
 func (m *Manager) prepareAgenda(ev Event) {
 	if !keepsAgenda(ev) {
 		m.agenda = nil
@@ -52,7 +56,7 @@ func (m *Manager) prepareAgenda(ev Event) {
 	a.awake = awake
 }
 
-// rests reports whether a service has no job, and Manager.supervise has nothing to do for it.
+// rests reports whether a service is idle: it has no job, and Manager.supervise has nothing to do for it.
 func (s *service) rests(anyProblems bool) bool {
 	timed := s.Backoff.Timer != (Op{}) || s.FaultTimer != (Op{})
 	if s.Job != nil || timed || s.Impairment != (impairment{}) {
@@ -65,7 +69,8 @@ func (s *service) rests(anyProblems bool) bool {
 	return s.State == cluster.Disabled || s.SlotWait != nil
 }
 
-// wake puts a service on the agenda, because its state, job or SlotWait changes.
+// wake adds a service to the agenda's awake list. Call it before changing the service's state, job or
+// SlotWait.
 func (m *Manager) wake(s *service) {
 	a := m.agenda
 	if a == nil || m.Services[s.name] != s {
@@ -80,8 +85,8 @@ func (m *Manager) wake(s *service) {
 	}
 }
 
-// awake returns at least the services that do not rest, in the order of cluster.conf.
-// Manager.wake changes the list in place.
+// awake returns a list that includes every service that is not resting, in cluster.conf order.
+// Manager.wake modifies the list in place.
 func (m *Manager) awake() []*service {
 	if m.agenda == nil {
 		return m.order

@@ -8,9 +8,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A VM that should run and does not is tried again, without a limit. Failed starts, crash loops
-// and resumes after I/O errors share one set of delays and one timer per service. The timer is
-// derived from the state after each event, so no path that stops a VM can forget it.
+// A VM that should be running but is not is retried indefinitely. Failed starts, crash loops and resumes
+// after I/O errors share one set of delays and one timer per service. The timer is derived from the state
+// after each event, so code that stops a VM does not have to start the timer.
 
 var whyCrashLoop = reason.Define("crash-loop", "the VM keeps stopping; the next start is in {0}")
 
@@ -20,23 +20,25 @@ var retryDelays = [...]time.Duration{5 * time.Second, 10 * time.Second, 20 * tim
 const (
 	// stableTime is how long a VM must work before its earlier failures are forgotten.
 	stableTime = 2 * time.Minute
-	// resumeTime is the same after a resume. A resume that does not help fails at the next write.
+	// resumeTime is how long a resumed VM must work before its earlier resumes are forgotten. It can be
+	// short, because after a useless resume the VM pauses again at its next write.
 	resumeTime = 15 * time.Second
-	// crashLoop is the number of crashes in a row from which the status reports an incident.
+	// crashLoop is the number of consecutive crashes at which the status reports an incident.
 	crashLoop = 3
 )
 
 // backoff counts the recent failures of a service.
 type backoff struct {
 	Timer Op `json:",omitzero"`
-	// Attempts counts the retries since the service last ran, or the resumes that have not lasted.
+	// Attempts counts the retries since the service last ran, or the resumes since the VM last worked for
+	// resumeTime.
 	Attempts int `json:",omitempty"`
 	// Crashes counts the recoveries since the VM was last stable.
 	Crashes int `json:",omitempty"`
-	// Reported: the log and the history have a failed start, and omit the retries.
+	// Reported is set once a failed start is in the log and the history. Failed retries are then omitted.
 	Reported bool `json:",omitempty"`
-	// Origin is the node on which a delayed recovery began; 0: none is delayed. Relocating says
-	// that its policy has chosen another node.
+	// Origin is the node on which a delayed recovery began, or 0 if no recovery is delayed. Relocating is
+	// set if that recovery is to start the service on another node.
 	Origin     cluster.NodeID `json:",omitempty"`
 	Relocating bool           `json:",omitempty"`
 }
@@ -45,10 +47,11 @@ func (b backoff) delay() time.Duration {
 	return retryDelays[min(b.Attempts+max(0, b.Crashes-2), len(retryDelays)-1)]
 }
 
-// reset forgets the failures. The timer is left to Manager.supervise.
+// reset clears the failure counters. It keeps the timer, which Manager.supervise maintains.
 func (b *backoff) reset() { *b = backoff{Timer: b.Timer} }
 
-// markRetried marks the services that are retried: those that run a VM, and what they depend on.
+// markRetried marks the services whose failed starts are retried: those that run a VM, and their
+// dependencies.
 func (m *Manager) markRetried() {
 	for _, s := range m.order {
 		s.retried = false
@@ -66,7 +69,8 @@ func (m *Manager) markRetried() {
 // hasGuest reports whether a service is a VM or contains one.
 func (s *service) hasGuest() bool { return s.conf.VM != nil || len(s.conf.Machines) > 0 }
 
-// unattended reports whether a service has no operation and may get an automatic one.
+// unattended reports whether the manager may begin an automatic operation on a service: the service has no
+// current or queued job, is not frozen, and is not paused by maintenance mode.
 func (m *Manager) unattended(s *service) bool {
 	return s.Job == nil && s.SlotWait == nil && !s.Frozen && !m.paused()
 }
@@ -81,7 +85,8 @@ func (m *Manager) awaitsResume(s *service) bool {
 	return paused && m.node(s.Owner).answers() && !m.suffers(s, s.Owner, isStorageFault)
 }
 
-// backoffPurpose returns what the back-off timer of a service should be counting; empty: nothing.
+// backoffPurpose returns the purpose and duration of the back-off timer that a service needs. The purpose
+// is empty if it needs none.
 func (m *Manager) backoffPurpose(s *service) (purpose, time.Duration) {
 	working := s.State == cluster.Started && s.Impairment.Fault == ""
 	switch {
@@ -89,7 +94,7 @@ func (m *Manager) backoffPurpose(s *service) (purpose, time.Duration) {
 		return resumedTimer, resumeTime
 	case working && s.Backoff.Crashes > 0:
 		return stableTimer, stableTime
-	case working, len(s.AwaitsRoom) > 0 && !s.Backoff.Reported: // see Manager.useFreedRoom
+	case working, len(s.AwaitsRoom) > 0 && !s.Backoff.Reported: // Manager.useFreedRoom starts a waiting service
 	case m.awaitsRetry(s) && (s.Backoff.Timer != Op{} || len(m.candidates(s, m.eligible())) > 0):
 		return retryTimer, s.Backoff.delay()
 	case m.awaitsResume(s):
@@ -98,7 +103,7 @@ func (m *Manager) backoffPurpose(s *service) (purpose, time.Duration) {
 	return "", 0
 }
 
-// supervise starts and cancels the timers of the services.
+// supervise starts and cancels the back-off and fault timers of the services to match their state.
 func (m *Manager) supervise() {
 	if !m.Quorate {
 		return
@@ -116,7 +121,8 @@ func (m *Manager) supervise() {
 	}
 }
 
-// backoffElapsed makes the next attempt, unless the service no longer waits for it.
+// backoffElapsed handles the expiry of a back-off timer: it makes the next attempt, or clears the counters
+// of a VM that has kept working. It does nothing if the service does not need that timer any more.
 func (m *Manager) backoffElapsed(s *service, expired purpose) {
 	b := &s.Backoff
 	if p, _ := m.backoffPurpose(s); p != expired {
@@ -145,8 +151,8 @@ func (m *Manager) backoffElapsed(s *service, expired purpose) {
 // Resuming reports whether a VM has been resumed repeatedly and is not stable yet.
 func (m *Manager) Resuming(name string) bool { return m.Services[name].Backoff.Attempts > 1 }
 
-// restartNow continues a recovery whose policy has chosen between its node and another one.
-// From the second crash in a row, the VM stays stopped for the back-off delay.
+// restartNow continues a recovery after the policy has chosen between restarting in place and relocating.
+// From the second consecutive crash on, the VM first stays stopped for the back-off delay.
 func (m *Manager) restartNow(s *service) {
 	j := s.Job
 	switch b := &s.Backoff; {
@@ -187,14 +193,14 @@ func (m *Manager) countResult(s *service, j *job) {
 	}
 }
 
-// noteAttempt is Manager.note for the messages that every retry would repeat.
+// noteAttempt logs like Manager.note, except during a retry, which would only repeat the message.
 func (m *Manager) noteAttempt(s *service, id cluster.NodeID, level, format string, args ...any) {
 	if !s.Job.Retry {
 		m.note(id, level, format, args...)
 	}
 }
 
-// BackoffKind says what a Wait is for, if it belongs to the back-off of a service.
+// BackoffKind identifies the purpose of a Wait that belongs to the back-off of a service.
 type BackoffKind int
 
 // The kinds of back-off waits.
@@ -206,8 +212,8 @@ const (
 
 var backoffKinds = map[purpose]BackoffKind{retryTimer: UntilAttempt, resumeTimer: UntilAttempt, resumedTimer: UntilStable, stableTimer: UntilStable}
 
-// Quiet reports whether an action or an event belongs to an attempt that is repeated without a
-// limit. The daemon leaves those out of its log. No decision depends on it.
+// Quiet reports whether an action or an event belongs to an attempt that is repeated indefinitely. The
+// daemon omits those from its log. No decision depends on the result.
 func Quiet(x fmt.Stringer) bool {
 	switch x := x.(type) {
 	case Find:
@@ -223,7 +229,7 @@ func Quiet(x fmt.Stringer) bool {
 	case Elapsed:
 		return x.Quiet
 	case Broken:
-		return x.ProgramFailed // a recovery that it causes has its own messages
+		return x.ProgramFailed // a resulting recovery logs its own messages
 	case Resume, Impaired:
 		return true
 	}

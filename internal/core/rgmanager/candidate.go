@@ -6,8 +6,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Candidates says of every configured node, sorted, how well it suits a
-// service and why not better; nil when there is no such service.
+// Candidates returns the placement score of every configured node for a service, sorted by node ID, with
+// the reason why the score is not higher. It returns nil if the service does not exist.
 func (m *Manager) Candidates(name string) []cluster.Candidate {
 	s := m.Services[name]
 	if s == nil {
@@ -75,5 +75,5 @@ func (m *Manager) why(s *service, chosen cluster.NodeID, online cluster.NodeIDs)
 	return reason.Combine(whyAside, reason.New(whyRated, m.nodeName(chosen), rate(chosen).Score), others)
 }
 
-// maxOthers is how many nodes a reason speaks of that were not chosen.
+// maxOthers is the maximum number of rejected nodes that an explanation lists.
 const maxOthers = 4

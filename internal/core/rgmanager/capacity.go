@@ -23,8 +23,8 @@ func (m *Manager) rank() {
 	})
 }
 
-// footprint returns the nodes on which a service needs room: wherever it may be running, the
-// node that its job has chosen, and the node to which a failed move would return it.
+// footprint returns the nodes on which a service needs capacity: those that may be running it, the node
+// that its job has chosen, and the node to which a failed move would return it.
 func (s *service) footprint() cluster.NodeIDs {
 	j := s.Job
 	if j == nil || j.Kind == look {
@@ -39,14 +39,14 @@ func (s *service) footprint() cluster.NodeIDs {
 	return ids
 }
 
-// keepsPlace reports whether the service is on a node, or was when its job began. Running there
-// again needs no further room.
+// keepsPlace reports whether the service is on a node, or was there when its job began. Starting it there
+// again needs no additional capacity.
 func (s *service) keepsPlace(id cluster.NodeID) bool {
 	return s.Owner == id || s.Job != nil && s.Job.From == id
 }
 
-// ledger has the capacity of each node that has reported its size. It is computed on demand,
-// and is valid until Manager.freeSlot or the end of the step.
+// ledger holds the capacity of each node that has reported its size. It is computed on demand, and is
+// valid until the next Manager.freeSlot call or the end of the step.
 type ledger map[cluster.NodeID]*cluster.Capacity
 
 func (l ledger) add(ids cluster.NodeIDs, size cluster.Size) {
@@ -57,7 +57,7 @@ func (l ledger) add(ids cluster.NodeIDs, size cluster.Size) {
 	}
 }
 
-// capacity returns the ledger entry of a node; nil if its size is unknown.
+// capacity returns the ledger entry of a node, or nil if the node's size is unknown.
 func (m *Manager) capacity(id cluster.NodeID) *cluster.Capacity {
 	if m.ledger != nil {
 		return m.ledger[id]
@@ -104,7 +104,8 @@ func (m *Manager) freeFor(s *service, id cluster.NodeID) cluster.MiB {
 	}
 }
 
-// lacksMemory reports whether a service exceeds the free memory of a node, under any policy.
+// lacksMemory reports whether a service needs more memory than a node has free, regardless of the
+// placement policy.
 func (m *Manager) lacksMemory(s *service, id cluster.NodeID) bool {
 	return s.Demand.Memory > 0 && s.Demand.Memory > m.freeFor(s, id)
 }
@@ -113,7 +114,8 @@ func (m *Manager) lacksMemory(s *service, id cluster.NodeID) bool {
 // different architectures agree.
 const fullLoad = 1_000_000
 
-// load returns how full a node would be with more (or less) memory allocated.
+// load returns the memory utilization of a node, scaled to fullLoad, after allocating more. more may be
+// negative.
 func load(c *cluster.Capacity, more cluster.MiB) int64 {
 	if c == nil {
 		return fullLoad
@@ -121,7 +123,8 @@ func load(c *cluster.Capacity, more cluster.MiB) int64 {
 	return int64((c.Allocated.Memory + more) * fullLoad / max(1, c.Usable))
 }
 
-// loadWith returns how full a service would leave a node, or 0 if memory placement does not apply.
+// loadWith returns the load that a node would have with the service added, or 0 if memory placement does
+// not apply.
 func (m *Manager) loadWith(s *service, id cluster.NodeID) int64 {
 	if !m.byMemory() || s.Demand.Memory == 0 {
 		return 0

@@ -38,7 +38,8 @@ func (m *Manager) clocks(selected func(*node) bool) []*clock.Node {
 	return list
 }
 
-// logSkew warns of a clock that differs from the others, once for each change.
+// logSkew logs a message when a node's clock deviates from the others or is synchronized again, once per
+// change.
 func (m *Manager) logSkew(id cluster.NodeID) {
 	skew, changed := m.NewSkew(m.node(id).Clock)
 	if !changed {

@@ -7,14 +7,14 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A node that leaves takes its vote with it, and nodes without quorum destroy their VMs. One rule
-// makes every planned stop safe:
+// The cluster loses the vote of a node that leaves, and inquorate nodes destroy their VMs. One rule makes
+// every planned stop safe:
 //
 //	A leaving node keeps its vote until the staying nodes have quorum by themselves, or until
 //	no member runs a service or DLM.
 //
-// In the second case the cluster is stopping: nothing starts or migrates, and all members stop
-// their services as if they were leaving. That changes no Intent, so the next quorum starts them
+// In the second case the whole cluster is stopping: nothing starts or migrates, and all members stop their
+// services as if they were leaving. The Intent does not change, so the next quorum starts the services
 // again. The cluster resumes as soon as enough nodes return.
 
 var (
@@ -43,32 +43,32 @@ func (m *Manager) deviceChanged(ev DeviceChanged) {
 	}
 }
 
-// AwaitsDevice reports whether an event would tell the manager something new.
+// AwaitsDevice reports whether ev would change the recorded quorum device state of a member.
 func (m *Manager) AwaitsDevice(ev DeviceChanged) bool {
 	n := m.node(ev.Node)
 	return n.takesPart() && n.DeviceLost != ev.Lost
 }
 
-// withdraws reports whether the node's vote is about to go.
+// withdraws reports whether the cluster is about to lose the node's vote through a planned stop.
 func (n *node) withdraws() bool { return n.leaves() || n.Departed }
 
 // stays reports whether the node's vote can be relied on.
 func (n *node) stays() bool { return n.takesPart() && !n.leaves() && !n.evicted() || n.Lingers }
 
-// mayStay also counts a node whose cmand may be starting or restarting.
+// mayStay is like stays, but also accepts a node whose cmand may be starting or restarting.
 func (n *node) mayStay() bool {
 	return n.stays() || n.State == lost || n.down() && n.Online && !n.Departed
 }
 
-// quorateAlone reports whether some nodes would keep the quorum without the others.
+// quorateAlone reports whether the given nodes would keep quorum without the others.
 func (m *Manager) quorateAlone(ids cluster.NodeIDs) bool {
 	t := m.conf.Tally(ids, ids, m.ExpectedByHand)
 	hasDevice := slices.ContainsFunc(ids, func(id cluster.NodeID) bool { return !m.node(id).DeviceLost })
-	uncounted := !m.tally(m.conf, m.online()).Enough() // cman_tool votes has given the quorum
+	uncounted := !m.tally(m.conf, m.online()).Enough() // quorum exists only through cman_tool votes
 	return len(ids) > 0 && (t.EnoughWithoutDevice() || hasDevice && t.Enough() || uncounted)
 }
 
-// followStop begins and ends the stop of the cluster.
+// followStop recomputes state.Stopping, and so begins or ends a stop of the whole cluster.
 func (m *Manager) followStop() {
 	stopping := m.Quorate && m.anyNode((*node).withdraws) && !m.quorateAlone(m.nodesWhere((*node).mayStay))
 	if stopping == m.Stopping {
@@ -85,26 +85,27 @@ func (m *Manager) followStop() {
 	}
 }
 
-// strandedNodes returns the nodes that must stop their services although they stay.
+// strandedNodes returns the nodes that are not leaving but must stop their services, because they would
+// lose quorum.
 func (m *Manager) strandedNodes() cluster.NodeIDs {
 	return filter(m.nodeIDs(), func(id cluster.NodeID) bool { return m.Empties(id) && !m.node(id).leaves() })
 }
 
-// Empties reports whether a planned stop takes all services off a member. In maintenance mode
-// the staying nodes keep theirs without quorum.
+// Empties reports whether a planned stop removes all services from a member. In maintenance mode, the
+// nodes that stay keep their services even without quorum.
 func (m *Manager) Empties(id cluster.NodeID) bool {
 	n := m.node(id)
 	return n.leaves() || m.Stopping && n.takesPart() && !m.Maintenance.On
 }
 
-// mustStop reports whether a planned stop has to take a service off a node. A leaving node
-// leaves frozen and disabled services running. On a staying node, quorum loss would destroy them.
+// mustStop reports whether a planned stop has to remove a service from a node. A leaving node keeps frozen
+// and disabled services running. A stranded node stops them too, because quorum loss would destroy them.
 func (m *Manager) mustStop(s *service, id cluster.NodeID) bool {
 	stranded := m.Empties(id) && !m.node(id).leaves()
 	return s.MayRun.Has(id) && (!unmanaged(s) || stranded && s.State != cluster.Failed)
 }
 
-// servicesStopped reports whether no node that is being emptied has anything left to stop.
+// servicesStopped reports whether all nodes that a planned stop is emptying have stopped their services.
 func (m *Manager) servicesStopped() bool {
 	return all(m.nodeIDs(), func(id cluster.NodeID) bool {
 		n := m.node(id)
@@ -112,7 +113,8 @@ func (m *Manager) servicesStopped() bool {
 	})
 }
 
-// StopsStorage reports whether a member must stop its shared storage now, because that needs quorum.
+// StopsStorage reports whether a member must stop its shared storage now, while the cluster still has the
+// quorum that this requires.
 func (m *Manager) StopsStorage(id cluster.NodeID) bool {
 	return m.Stopping && m.Empties(id) && m.servicesStopped()
 }
@@ -126,17 +128,17 @@ func (m *Manager) votesNeeded() bool {
 	return !m.Stopping || !m.servicesStopped() || slices.ContainsFunc(m.nodeIDs(), runsDLM)
 }
 
-// Leaves reports whether a node's cmand has been told to end.
+// Leaves reports whether a node's cmand has been asked to shut down.
 func (m *Manager) Leaves(id cluster.NodeID) bool { return m.node(id).leaves() }
 
-// OnlyVotes reports whether a leaving node runs nothing, and remains only for the others.
+// OnlyVotes reports whether a leaving node runs no managed service, and stays only to provide its vote.
 func (m *Manager) OnlyVotes(id cluster.NodeID) bool {
 	n := m.node(id)
 	return n.State == leaving && n.answers() && !m.busy(id)
 }
 
-// StopSteps counts what the planned stops of all nodes still have to do. It changes whenever a
-// service begins or ends its stop.
+// StopSteps returns a measure of the work that remains in the planned stops of all nodes. The value
+// changes whenever a service begins or finishes stopping.
 func (m *Manager) StopSteps() (steps int) {
 	for _, id := range filter(m.nodeIDs(), m.Empties) {
 		if m.OnlyVotes(id) {
@@ -161,9 +163,9 @@ func (m *Manager) stopsCluster(id cluster.NodeID) bool {
 	return m.Quorate && !m.Maintenance.On && m.node(id).stays() && len(rest) > 0 && !m.quorateAlone(rest)
 }
 
-// stopsLater reports whether a service must wait for others that a planned stop takes away: for
-// its dependants, and for VMs, which may use it without saying so. Those are the VMs of its
-// node, or all VMs while the cluster is stopping.
+// stopsLater reports whether a planned stop must stop other services before this one. Its dependants stop
+// first. So do VMs, which may use the service without declaring a dependency. Only the VMs on the same
+// node count, or all VMs while the cluster is stopping.
 func (m *Manager) stopsLater(s *service, id cluster.NodeID) bool {
 	if !m.Empties(id) {
 		return false
@@ -180,7 +182,7 @@ func (m *Manager) stopsLater(s *service, id cluster.NodeID) bool {
 	return !needsGuest && slices.ContainsFunc(m.order, guest) || !circular && slices.ContainsFunc(m.dependent, dependant)
 }
 
-// recordDestroyed reports a VM that its node destroys at quorum loss.
+// recordDestroyed writes a log line and a history entry for a VM that its node destroys on quorum loss.
 func (m *Manager) recordDestroyed(s *service, id cluster.NodeID) {
 	if s.hasGuest() && s.Owner == id {
 		m.note(id, "warning", "Destroying %s without a shutdown, because this node has lost quorum", s.name)

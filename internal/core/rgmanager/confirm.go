@@ -9,9 +9,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// fencingClaimed takes an agent's success. A node that was cut off from its storage
-// runs on; it is put out of the ring, where its cmand then ends its VMs. So does one whose
-// own watchdog has ended them already.
+// fencingClaimed handles a fence agent's report of success. A fabric-fenced node keeps running, so it is
+// evicted from the membership, and its cmand then kills its VMs. A node whose own watchdog has already
+// killed its VMs may also keep running, and is evicted too.
 func (m *Manager) fencingClaimed(id cluster.NodeID) {
 	n := m.node(id)
 	v := &n.Victim
@@ -27,9 +27,9 @@ func (m *Manager) fencingClaimed(id cluster.NodeID) {
 	m.startTimer(m.conf.RingTimeout(), ringTimer, id)
 }
 
-// outlive is how long after its loss a node that is cut off from its storage
-// alone may continue to run its VMs. Services cannot be killed: a node that does not stop
-// them resets itself after inquorate_timeout.
+// outlive returns how long a lost node that is only fabric-fenced may keep running its services. The time
+// is longer if the cluster has a <service>. Unlike a VM, that cannot be killed, so a node that fails to
+// stop it resets itself after inquorate_timeout.
 func (m *Manager) outlive() time.Duration {
 	if slices.ContainsFunc(m.conf.Services, func(c conf.Service) bool { return c.VM == nil }) {
 		return m.Timeouts().FabricServices
@@ -37,8 +37,8 @@ func (m *Manager) outlive() time.Duration {
 	return m.Timeouts().FabricVMWait
 }
 
-// gone continues when the victim has left the ring. One that still has its power
-// has to have ended its VMs by itself.
+// gone confirms the fencing of a victim that has left the corosync membership. A fabric-fenced victim is
+// still powered on, so confirmation waits until it has had time to kill its VMs (outliveTimer).
 func (m *Manager) gone(id cluster.NodeID) {
 	if m.node(id).Victim.Fabric && m.timerRuns(outliveTimer, id) {
 		return
@@ -46,8 +46,8 @@ func (m *Manager) gone(id cluster.NodeID) {
 	m.fencingConfirmed(id)
 }
 
-// outlived is called when a victim without its storage must have ended its
-// VMs. One that has come back into the ring meanwhile, without its cmand, is put out again.
+// outlived is called when a fabric-fenced victim must have killed its VMs. If the victim's corosync has
+// rejoined in the meantime without its cmand, the victim is evicted again.
 func (m *Manager) outlived(id cluster.NodeID) {
 	switch n := m.node(id); {
 	case n.State != fenceClaimed:
@@ -58,7 +58,8 @@ func (m *Manager) outlived(id cluster.NodeID) {
 	}
 }
 
-// stillInRing tries the next method: what was claimed cannot be true.
+// stillInRing handles a victim that is still in the corosync membership when ringTimer expires. The
+// reported success must be false, so it records a failure and tries the next method.
 func (m *Manager) stillInRing(id cluster.NodeID) {
 	n := m.node(id)
 	if n.State != fenceClaimed || !n.Online {
@@ -78,12 +79,14 @@ func (m *Manager) stillInRing(id cluster.NodeID) {
 	m.tryMethod(id)
 }
 
-// untrue says why a success that was reported is none.
+// untrue returns the reason for rejecting a reported fencing success: the victim has not left the
+// membership.
 func (m *Manager) untrue(id cluster.NodeID) reason.Reason {
 	return reason.New(whyFalseSuccess, m.nodeName(id), m.conf.RingTimeout())
 }
 
-// fencingConfirmed ends a fencing: the agent reported success, and the victim is gone.
+// fencingConfirmed completes a fencing: the agent has reported success, and the victim has left the
+// membership.
 func (m *Manager) fencingConfirmed(id cluster.NodeID) {
 	n := m.node(id)
 	v := &n.Victim
@@ -96,7 +99,8 @@ func (m *Manager) fencingConfirmed(id cluster.NodeID) {
 		why += "; " + describe(v.Tried[i].Attempt)
 	}
 	m.record(cluster.Entry{Began: v.Since, What: "fence", By: v.ByHand, From: v.By, To: id, Reason: why})
-	own := v.Watchdog // it ends what runs, and resets the host only if that fails
+	// The watchdog kills the workloads, and resets the host only if that fails.
+	own := v.Watchdog
 	m.confirmDown(id)
 	n.SaidOff = n.SaidOff && !own
 }

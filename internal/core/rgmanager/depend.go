@@ -5,14 +5,14 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// dependencyMet reports whether what a service depends on is started, on a node that
-// can say so; what cluster.conf does not have counts as met.
+// dependencyMet reports whether a service's dependency is started on a node that can report its state. A
+// dependency that cluster.conf does not list counts as met.
 func (m *Manager) dependencyMet(s *service) bool {
 	o := m.Services[s.conf.Depend]
 	return o == nil || o.State == cluster.Started && m.answersFor(o, o.Owner)
 }
 
-// unmet says in words why dependencyMet is false.
+// unmet returns the reason why dependencyMet is false.
 func (m *Manager) unmet(s *service) reason.Reason {
 	if o := m.Services[s.conf.Depend]; o.State == cluster.Started {
 		return reason.New(whyDependencyUnreachable, s.conf.Depend, m.nodeName(o.Owner))
@@ -20,7 +20,7 @@ func (m *Manager) unmet(s *service) reason.Reason {
 	return reason.New(whyDependencyStopped, s.conf.Depend)
 }
 
-// dependants starts what waits for a service that may have been started.
+// dependants starts, or moves back, the services that depend on the named service, if that is started.
 func (m *Manager) dependants(name string) {
 	online := m.eligible()
 	for _, s := range m.dependent {
@@ -31,8 +31,8 @@ func (m *Manager) dependants(name string) {
 	}
 }
 
-// enforceDependencies stops what runs without what it depends on, whatever has led to
-// that, as soon as nothing else is being done with it.
+// enforceDependencies stops each running service that has lost its dependency, whatever the cause. A
+// service that has a job is stopped after the job ends. A queued migration is cancelled.
 func (m *Manager) enforceDependencies() {
 	if m.paused() || !m.Quorate {
 		return
@@ -45,7 +45,7 @@ func (m *Manager) enforceDependencies() {
 		if j := s.Job; j != nil && j.Phase == queued && j.Then == migrating {
 			j.addReason(reason.New(whyDependencyStopped, s.conf.Depend))
 			m.finish(s, cluster.DependencyRule)
-			continue // it is looked at again when what follows has been done
+			continue // checked again after the deferred work of this step
 		}
 		if s.Job == nil {
 			m.note(s.Owner, "warning", "Stopping service %s: Dependency missing", s.name)
@@ -54,8 +54,9 @@ func (m *Manager) enforceDependencies() {
 	}
 }
 
-// dependencyLost reports whether what a service depends on has stopped, or has died. One
-// that is being stopped may end first; one that no node has looked for yet may run.
+// dependencyLost reports whether a service's hard dependency has stopped or failed. A dependency that is
+// still stopping does not count until the stop completes. Neither does one that has not been probed yet,
+// because it may be running.
 func (m *Manager) dependencyLost(s *service) bool {
 	o := m.Services[s.conf.Depend]
 	if o == nil || m.softDependency(s) {

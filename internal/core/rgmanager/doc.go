@@ -1,29 +1,25 @@
-// Package rgmanager makes every decision of the cluster: where a service
-// runs, when it is started, stopped, migrated and recovered, which node is
-// fenced, and when a new cluster.conf takes effect.
+// Package rgmanager makes every decision of the cluster: where a service runs, when it is started,
+// stopped, migrated and recovered, which node is fenced, and when a new cluster.conf takes effect.
 //
-// It is one deterministic state machine. Each node feeds it the same events
-// in the same order and so holds the same picture; a node then carries out
-// the actions that name it and multicasts their end as the next event. There
-// is no clock, no I/O and no randomness in here: times ride in the events,
-// stamped by their sender, and a delay is the action Wait, whose end comes
-// back as the event Elapsed.
+// It is a deterministic, replicated state machine. Every node applies the same events in the same order
+// and therefore holds the same state. Each node then carries out the actions addressed to it, and
+// multicasts their results as new events. The package uses no clock, I/O or randomness. Events carry the
+// timestamps of their senders, and a delay is a Wait action whose expiry returns as an Elapsed event.
 //
-// The rules are rgmanager's in distributed mode (rgmanager, "Events and what
-// they trigger" to "Failure, recovery policy, restart limits") and fenced's
-// (cman, "Fencing semantics"). Where several of the original's nodes would
-// have raced for a service, or shuffled, one with the fewest services wins; of
-// these the lowest id starts it, and the highest is the target of a move.
+// The rules are those of two RHCS daemons: rgmanager in distributed mode
+// (rgmanager, "Events and what they trigger" to "Failure, recovery policy, restart limits") and fenced
+// (cman, "Fencing semantics"). Where RHCS nodes would race for a service or choose at random, the node
+// with the fewest services wins. Among equal nodes, a start goes to the lowest node ID, and a move to the
+// highest.
 //
-// One rule comes before all others: each service carries the set of nodes that may
-// be running it (MayRun), and it is started on a node only when no other node is
-// left in that set. A node leaves the set when it has stopped the service, has
-// looked and not found it, or was fenced; the target of a migration only when that
-// is over (pendingMigration).
+// The central safety rule: each service records the set of nodes that may be running it (MayRun), and it
+// is started on a node only when no other node is left in that set. A node leaves the set when it has
+// stopped the service, has probed and not found it, or was fenced. The target of a migration cannot leave
+// the set before the migration has ended (pendingMigration).
 //
-// A second rule keeps each cluster.conf that was acknowledged (rejectReason,
-// lacksOwnQuorum). The members that store it have a quorum, and a cluster forms only
-// with nodes that have one; as two quorums share a node, one of them has the file.
-// The highest version counts, but only of nodes that were in the latest established
-// quorum (epoch.Epochs): the update that another node has stored may have been given up since.
+// A second rule ensures that an acknowledged cluster.conf is never lost (rejectReason, lacksOwnQuorum).
+// The members that store an update must have quorum, and so must the members that form a cluster. Any two
+// quorums share a node, so one of the forming members has the file. The highest version wins, but only
+// among the nodes that were in the latest established quorum (epoch.Epochs), because an update that
+// another node has stored may have been aborted since.
 package rgmanager

@@ -9,9 +9,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// drain empties a node: nothing is started there any more, and what runs there
-// is migrated, or stopped and started elsewhere if it cannot be migrated. What
-// has nowhere to go, and what is frozen, stays.
+// drain handles a drain or undrain request. A drained node accepts no services. Its services are migrated,
+// or relocated if they cannot migrate. Frozen services, and services with no eligible target, stay. An
+// undrain moves the services back.
 func (m *Manager) drain(r Request) {
 	n := m.node(r.Target)
 	switch {
@@ -40,24 +40,24 @@ func (m *Manager) drain(r Request) {
 	m.failback(r.Target)
 }
 
-// drain is an administrator's request to empty a node or to fill it again, until
-// it is answered: by where its services then are.
+// drain is a pending drain or undrain request. It is answered when all moves have ended, and the result
+// depends on where the services are then.
 type drain struct {
 	Request Request
 	Began   Time
-	// Failed is why a service was not moved, or why its move failed, by full name.
+	// Failed holds the reason why a service was not moved or why its move failed, by full service name.
 	Failed map[string]reason.Reason
 }
 
-// noteUnmoved notes why a service is not where a drain of id wants it, for the answer
-// to that drain.
+// noteUnmoved records why the pending drain or undrain of node id could not move a service. The reason
+// appears in the reply to that request.
 func (m *Manager) noteUnmoved(id cluster.NodeID, name string, why reason.Reason) {
 	if n := m.node(id); n.Drain != nil {
 		n.Drain.Failed[name] = why
 	}
 }
 
-// evacuate moves a service away from a node that is to be empty.
+// evacuate moves a service off its owner if the owner is drained.
 func (m *Manager) evacuate(s *service) {
 	id := s.Owner
 	n := m.node(id)
@@ -90,31 +90,31 @@ func (m *Manager) evacuate(s *service) {
 	}
 }
 
-// setHome notes the node that a service has to leave, unless it had to leave another one
-// before.
+// setHome records the node that a service has to leave, so that the service can return later. An earlier
+// home node is kept.
 func (m *Manager) setHome(s *service, id cluster.NodeID) {
 	if s.Home == 0 {
 		s.Home = id
 	}
 }
 
-// updateHome takes in what the end of a job means for the way home.
+// updateHome updates service.Home, the node to which a service will return, after a job has ended.
 func (m *Manager) updateHome(s *service, j *job) {
 	returning := j.Drain != 0 && j.Drain == j.Target
 	switch {
 	case j.Request != nil && j.From != s.Owner && j.Kind != restart:
-		s.Home = 0 // an administrator has taken it from there
+		s.Home = 0 // an administrator has moved or stopped the service
 	case returning && s.Owner != j.Target && (s.Owner == 0 || j.Phase == queued || !m.eligible().Has(j.Target)):
-		s.Home = j.Target // that node has gone again, or the service has to wait, or gave way
+		s.Home = j.Target // retry later: it is stopped or queued, or the node is ineligible
 	case j.Tried.Has(s.Home) && m.eligible().Has(s.Home):
-		s.Home = 0 // it does not start there
+		s.Home = 0 // the service failed to start on its home node
 	case j.Request == nil && j.Drain == 0 && j.Target != 0 && j.Target == s.Owner:
-		s.Home = 0 // a better node has it now
+		s.Home = 0 // the service has moved to a better node
 	}
 }
 
-// bringBack moves a service back to the node that it had to leave, if that is
-// drained no more. One for which it is too early returns later.
+// bringBack moves a service back to its home node, unless that node is still drained. If the move is only
+// temporarily impossible, the service keeps its home node and returns later.
 func (m *Manager) bringBack(s *service) {
 	id := s.Home
 	n := m.node(id)
@@ -162,7 +162,7 @@ func (m *Manager) bringBack(s *service) {
 	}
 }
 
-// answerDrains answers the requests that wait for a node to be empty, or full again.
+// answerDrains replies to the drain and undrain requests whose moves have all ended.
 func (m *Manager) answerDrains() {
 	for _, id := range m.nodeIDs() {
 		d := m.node(id).Drain
@@ -192,9 +192,9 @@ func (m *Manager) unmanagedGuests(id cluster.NodeID) (warnings []string) {
 	return warnings
 }
 
-// remains says what keeps a drain or undrain from having succeeded, now that
-// nothing is on its way any more: what may run on a node that should be empty,
-// or was to be moved and does not run. What returns later is no failure.
+// remains lists the outstanding services of a drain or undrain whose moves have all ended, one line each.
+// failed has the services that may still run on the drained node, or whose move has failed. later has the
+// services that will return to the undrained node later, which is not a failure.
 func (m *Manager) remains(id cluster.NodeID) (failed, later []string) {
 	n := m.node(id)
 	for _, s := range m.order {
@@ -224,12 +224,12 @@ func (m *Manager) remains(id cluster.NodeID) (failed, later []string) {
 	return failed, later
 }
 
-// moving reports whether a service is still on its way from or to a node that
-// is drained or undrained.
+// moving reports whether a job is still moving a service from or to a node that has a pending drain or
+// undrain request.
 func (m *Manager) moving(id cluster.NodeID) bool {
 	drained := m.node(id).Drained
 	for name, s := range m.Services {
-		_, noted := m.node(id).Drain.Failed[name] // it is on its way after all
+		_, noted := m.node(id).Drain.Failed[name] // recorded as unmoved, but a job may move it after all
 		if j := s.Job; j != nil && (j.Drain == id || drained && (noted || s.Owner == id || s.MayRun.Has(id) || j.Node == id || j.Target == id || j.Origin == id)) {
 			return true
 		}

@@ -8,12 +8,12 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// evaluate considers starting every service, on every ready node, lowest id
-// first (rgmanager, "Events and what they trigger"). The lowest priority number
-// gets the first slot.
+// evaluate considers starting every service on the eligible nodes, lowest node ID first
+// (rgmanager, "Events and what they trigger"). The service with the lowest priority number gets the first
+// slot.
 func (m *Manager) evaluate() { m.considerThose(func(*service) bool { return true }) }
 
-// considerThose is evaluate for some of the services.
+// considerThose is like evaluate, but only for the services that which selects.
 func (m *Manager) considerThose(which func(*service) bool) {
 	online := m.eligible()
 	for _, s := range m.ranked {
@@ -23,8 +23,8 @@ func (m *Manager) considerThose(which func(*service) bool) {
 	}
 }
 
-// transitional reports whether a state is one of passage: without a job it would
-// never end.
+// transitional reports whether a state is an intermediate one, which a service can leave only through a
+// job.
 func transitional(st cluster.State) bool {
 	switch st {
 	case cluster.Starting, cluster.Stopping, cluster.Recoverable, cluster.Recovering:
@@ -33,20 +33,21 @@ func transitional(st cluster.State) bool {
 	return false
 }
 
-// unaccounted reports whether a service may be running and no start will search for it.
-// blocked says that no service can start now.
+// unaccounted reports whether a service needs a look job: it may be running somewhere, and no start will
+// search for it. blocked is true if no service can start at present.
 func (m *Manager) unaccounted(s *service, blocked bool) bool {
 	if s.State != cluster.Uninitialized {
 		return s.State == cluster.Stopped && s.removed && len(s.MayRun) > 0
 	}
 	held := s.Frozen || blocked
-	unmeasured := m.constrained(s) // the search reports its size, and rules out the nodes that do not run it
+	// The search reports the size of the service, and rules out the nodes that do not run it.
+	unmeasured := m.constrained(s)
 	return len(s.MayRun) > 0 && (s.removed || held || unmeasured || m.unwanted(s))
 }
 
-// consider starts a service that is stopped, or has it looked for when its job
-// was given up as a node went down. What is blocked is considered again when
-// the nodes have answered or are fenced.
+// consider starts a stopped service. If the state of the service is unknown, for example because its job
+// was abandoned when a node went down, it searches for the service instead. A blocked service is
+// considered again when the blocking nodes have answered or are fenced.
 func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	if !m.Quorate || s.Job != nil || len(s.DuplicateOn) > 1 || len(m.blockers(s, 0)) > 0 {
 		return
@@ -82,7 +83,7 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 		}
 		return
 	}
-	if slices.Contains(ids, s.Home) { // its home is free again
+	if slices.Contains(ids, s.Home) { // its home node is available again
 		ids = cluster.NodeIDs{s.Home}
 	}
 	chosen := placement.Start(m.toPlace(s), facts{loads{m}, s}, ids, m.conf.Limits.Starts)
@@ -93,13 +94,14 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	m.begin(s, &job{Kind: start, Origin: chosen, Why: m.why(s, chosen, online)})
 }
 
-// considerLater considers a service after the requests that waited for its job.
+// considerLater calls consider later in this step, after the requests that were queued behind the
+// service's job.
 func (m *Manager) considerLater(s *service) {
 	m.laterWith(s, func() { m.consider(s, m.eligible()) })
 }
 
-// considerRivals considers the services that exclusive has kept off a node, because another
-// one might run there, which does not.
+// considerRivals is called when s turns out not to run on a node. It reconsiders the services that the
+// exclusive rule kept off that node while s might have been running there.
 func (m *Manager) considerRivals(s *service) {
 	if len(m.exclusive) == 0 {
 		return
@@ -109,8 +111,8 @@ func (m *Manager) considerRivals(s *service) {
 	})
 }
 
-// stay has the services whose domain has nofailback remain where a shutdown of the node that
-// came up has moved them. An undrain brings them back all the same.
+// stay applies nofailback when a node rejoins: services in a nofailback domain stay where the node's
+// shutdown moved them. It skips a drained node, because an undrain moves services back despite nofailback.
 func (m *Manager) stay(id cluster.NodeID) {
 	if m.node(id).Drained {
 		return
@@ -123,18 +125,18 @@ func (m *Manager) stay(id cluster.NodeID) {
 	}
 }
 
-// failback moves services to a node that came up where they belong. One that
-// something is being done with is looked at when that has ended.
+// failback moves services to a node that has become available, if it is their home node or suits them
+// better. A service that has a job is checked when the job ends.
 func (m *Manager) failback(id cluster.NodeID) {
 	for _, s := range m.ranked {
 		m.offerNode(s, id)
 	}
 }
 
-// offerNode is failback for one service.
+// offerNode performs failback for one service.
 func (m *Manager) offerNode(s *service, id cluster.NodeID) {
 	if j := s.Job; j != nil {
-		if j.Drain != id { // else it is on its way back
+		if j.Drain != id { // otherwise the job is already moving it back
 			j.Joined = j.Joined.With(id)
 		}
 		return
@@ -145,15 +147,15 @@ func (m *Manager) offerNode(s *service, id cluster.NodeID) {
 	m.moveTo(s, id)
 }
 
-// stopsToo reports whether what a service depends on is being stopped for a move: then it is
-// stopped as well, and starts where it suits best.
+// stopsToo reports whether a service's dependency is being relocated. The service is then stopped as well,
+// and starts again on the best node.
 func (m *Manager) stopsToo(s *service) bool {
 	o := m.Services[s.conf.Depend]
 	return o != nil && o.Job != nil && o.Job.Kind == relocate
 }
 
-// moveTo moves a service to a node, if it runs and that node suits it better. An owner
-// that has not answered yet suits it as well as when it has.
+// moveTo moves a running service to a node that has a better placement score than its owner. An owner that
+// has not answered its probe yet is scored as if it had.
 func (m *Manager) moveTo(s *service, id cluster.NodeID) {
 	if m.paused() || m.onProbation(id) || m.awaitsLibvirt(s, s.Owner) || m.storageHangs(s) || !m.safeToMove(s, id) {
 		return

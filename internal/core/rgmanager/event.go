@@ -11,125 +11,125 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Time is milliseconds since the epoch: by the clock of the sender in events and
-// stamps, by Manager.Clock in what the manager remembers.
+// Time is a Unix time in milliseconds. Events and message timestamps use the sender's clock. The manager's
+// state uses cluster time (see Manager.Clock).
 type Time = clock.Time
 
-// Op names an operation or a timer.
+// Op identifies an operation or a timer.
 type Op struct {
-	// N rises. No two operations that any member knows of have the same, whichever
-	// manager has decided on them: see View.LastOp.
+	// N is an increasing number. It is unique among all operations that any member knows of, even if the
+	// managers of different partitions created them. See View.LastOp.
 	N uint64
-	// Incarnation is that of the node which carries the operation out. Actions are
-	// stamped with it, and their answers return it; 0: a timer, or inside the manager.
+	// Incarnation identifies the cmand process that carries out the operation. The manager sets it in each
+	// action, and the answer echoes it. It is 0 for timers and in the manager's own state.
 	Incarnation uint64 `json:",omitempty"`
 }
 
 func (o Op) String() string { return fmt.Sprintf("%d/%d", o.Incarnation, o.N) }
 
-// Event is what happened, in the order that all nodes share.
+// Event is an input of the manager. All nodes apply the same events in the same order.
 type Event interface {
-	// String is the event as scenario files and the log write it.
+	// String formats the event for scenario files and the log.
 	String() string
 	kind() string
 }
 
 type (
-	// View is a new membership.
+	// View reports a new cluster membership.
 	View struct {
 		Ring cluster.RingID
-		// Online are the nodes in the ring. Members are those of them whose cmand takes
-		// part, sorted by node.
+		// Online lists the nodes in the corosync membership. Members lists those whose cmand has joined,
+		// sorted by node ID.
 		Online  cluster.NodeIDs
 		Members []Member
-		// Left says how cmands have ended since the view before.
+		// Left lists the cmand processes that have left since the previous view, and how each one left.
 		Left []cluster.Departure
-		// CorosyncStays: the corosync of a cmand that has left keeps running, as in scenarios.
+		// CorosyncStays is set if corosync keeps running on a node whose cmand has left, as in scenarios.
 		CorosyncStays bool `json:",omitempty"`
-		// Quorate is the ring's verdict. The manager may want more (lacksOwnQuorum).
+		// Quorate is set if corosync reports quorum. The manager may require more (see lacksOwnQuorum).
 		Quorate bool
-		// LastOp is the greatest Op.N that a member has heard of, also from a state that
-		// it has given up: numbers continue after it. 0: no member has joined.
+		// LastOp is the highest Op.N that any member has seen, even in a state that it has discarded.
+		// Numbering continues after it. It is 0 if no member has joined.
 		LastOp uint64 `json:",omitempty"`
-		// Latest is the greatest number of a quorum that a member was told (Epochs).
+		// Latest is the highest epoch that any member has seen (see epoch.Epochs).
 		Latest uint64 `json:",omitempty"`
-		// Protocol is the version that all members speak; 0: as before.
+		// Protocol is the protocol version that all members use. 0 keeps the current version.
 		Protocol int `json:",omitempty"`
-		// Unclean is set when the cluster forms and all its members went down
-		// without leaving: each may have been fenced by a node that is not here.
+		// Unclean is set when the cluster forms and none of its members had shut down cleanly. Each of
+		// them may have been fenced by a node that is absent from this view.
 		Unclean bool `json:"Wary"`
-		// Lapsed: the state is of members that were not in the quorum all the time, such as
-		// a node that hung. Others may have decided something since.
+		// Lapsed is set if the state comes from members that were not continuously in the quorum, such as
+		// a node that hung. Other nodes may have made decisions in the meantime.
 		Lapsed bool `json:",omitempty"`
-		// Intent is the newest one that a member has stored.
+		// Intent is the newest intent that any member has stored.
 		Intent Intent `json:",omitzero"`
-		// ColdStart: no member has been in a quorum since its host booted.
+		// ColdStart is set if no member has been in a quorum since its host booted.
 		ColdStart bool `json:",omitempty"`
 	}
 
-	// Request is what an administrator wants done with a service, or with a node.
+	// Request is an administrator's command for a service or a node.
 	Request struct {
-		// ID is unique and chosen by From; the Reply carries it.
+		// ID is a unique identifier that the node From chooses. The Reply echoes it.
 		ID   string
 		From cluster.NodeID
 		At   Time
-		// By is the user, e.g. root@node1, for the history.
+		// By names the user for the history, for example root@node1.
 		By   string
 		Verb cluster.Verb
-		// Service is a full name; empty: the request is about a node, or about all.
+		// Service is a full service name. It is empty if the request concerns a node or the whole cluster.
 		Service string
-		// Target is the node that was asked for; 0: any.
+		// Target is the requested node. 0 means any node.
 		Target cluster.NodeID
-		// ByDomain: the failover domain chooses (enable -F).
+		// ByDomain lets the failover domain choose the node (clusvcadm -e -F).
 		ByDomain bool
 	}
 
-	// Done ends the operation Op that a node was told to carry out.
+	// Done reports the result of the operation Op.
 	Done struct {
 		Op      Op
 		Node    cluster.NodeID
 		At      Time
-		Error   string // empty: success
-		Running bool   // Migrate that failed: it still runs here
-		// Unstarted: the operation failed with nothing begun. What is known of the
-		// service is what was known before.
+		Error   string // empty on success
+		Running bool   // after a failed Migrate: the VM still runs on Node
+		// Unstarted is set if the operation failed before it had any effect, so the state of the service
+		// is unchanged.
 		Unstarted bool `json:",omitempty"`
-		// Failure is what has failed, of a service; nil: not known.
+		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
-		Quiet   bool                     `json:",omitempty"` // see Quiet
+		Quiet   bool                     `json:",omitempty"` // see func Quiet
 	}
 
-	// Found says which services a node runs, in answer to Find.
+	// Found answers a Find. It reports which of the listed services a node runs.
 	Found struct {
 		Node     cluster.NodeID
 		At       Time
 		Services []Sighting
 		// Measurement is set with memory placement, so that a start uses the latest size.
 		Measurement Measurement `json:",omitzero"`
-		Quiet       bool        `json:",omitempty"` // see Quiet
+		Quiet       bool        `json:",omitempty"` // see func Quiet
 	}
 
-	// Fenced ends the operation Op that was to fence Victim by one method.
+	// Fenced reports the result of the operation Op, which ran one fence method against Victim.
 	Fenced struct {
 		Op     Op
 		Victim cluster.NodeID
 		At     Time
 		// Error is empty when all devices of the method have reported success.
 		Error string
-		// Attempts has one for each device that was tried.
+		// Attempts has one entry for each device that was tried.
 		Attempts []cluster.Attempt `json:",omitempty"`
-		// Manual: the method waits for a person.
+		// Manual is set if the method requires an administrator's acknowledgement.
 		Manual bool `json:",omitempty"`
-		// CutOff: the member that was to fence has itself been cut off from its storage.
+		// CutOff is set if the member that ran the method has itself been fabric-fenced.
 		CutOff bool `json:",omitempty"`
-		// LeftOff: the agent has run only the first half of a reboot, see Fence.Split.
+		// LeftOff is set if the agent has run only the power-off half of a reboot. See Fence.Split.
 		LeftOff bool `json:",omitempty"`
-		// ByHand: it was fence_node, and Op is zero.
+		// ByHand is set if an administrator ran fence_node. Op is then zero.
 		ByHand *ByHand `json:",omitempty"`
 	}
 
-	// Expected is an administrator's word on how many votes there are
-	// (cman_tool expected), which the ring has taken.
+	// Expected reports that an administrator has set the expected votes with cman_tool expected, and that
+	// corosync has accepted the value.
 	Expected struct {
 		From  cluster.NodeID
 		At    Time
@@ -137,17 +137,17 @@ type (
 		Votes int
 	}
 
-	// Unfenced ends the operation Op: Node has unfenced itself.
+	// Unfenced reports the result of the operation Op, in which Node unfenced itself.
 	Unfenced struct {
 		Op    Op
 		Node  cluster.NodeID
 		At    Time
-		Error string // empty: success
-		// ByHand is the user who ran fence_node -U; Op is zero then.
+		Error string // empty on success
+		// ByHand names the user who ran fence_node -U. If it is set, Op is zero.
 		ByHand string `json:",omitempty"`
 	}
 
-	// Probed says which services a node runs, in answer to Probe.
+	// Probed answers a Probe. It reports which services a node runs.
 	Probed struct {
 		Op          Op
 		Node        cluster.NodeID
@@ -157,28 +157,28 @@ type (
 		// Measurement is set with memory placement, so that sizes are known before any start.
 		Measurement Measurement     `json:",omitzero"`
 		Storage     cluster.Storage `json:",omitzero"`
-		// VMsUnknown: libvirtd did not answer, so Running says nothing about VMs.
+		// VMsUnknown is set if libvirtd did not respond. Running then has no information about VMs.
 		VMsUnknown bool `json:",omitempty"`
 	}
 
-	// Broken says that a service that should run on a node does not.
+	// Broken reports that a service has failed on the node where it should be running.
 	Broken struct {
 		Node    cluster.NodeID
 		At      Time
 		Service string
-		// Op is the service's latest operation when that was seen: if another one has
-		// begun since, the report says nothing.
+		// Op is the service's latest operation at the time of the failure. The report is ignored if
+		// another operation has begun since.
 		Op Op
-		// Reason is libvirt's word, e.g. crashed.
+		// Reason describes the failure. For a VM, it is libvirt's term, such as "crashed".
 		Reason string
-		// ProgramFailed: the VM runs, but its status_program has failed.
+		// ProgramFailed is set if the VM is running but its status_program has failed.
 		ProgramFailed bool `json:",omitempty"`
-		// Failure is what has failed; nil: not known.
+		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
 	}
 
-	// Sighted says that a node runs a service where the manager does not expect
-	// it (Manager.Expects), or runs it no more.
+	// Sighted reports that a service is running on a node where the manager does not expect it (see
+	// Manager.Expects), or that it has stopped running there.
 	Sighted struct {
 		Node    cluster.NodeID
 		At      Time
@@ -186,8 +186,8 @@ type (
 		Running bool
 	}
 
-	// Partial says that a service runs without resources that were given up as not
-	// critical, or with all of them again.
+	// Partial reports that a service is running without some failed non-critical resources, or that all
+	// its resources are running again.
 	Partial struct {
 		Node    cluster.NodeID
 		At      Time
@@ -199,7 +199,7 @@ type (
 		Failure   *cluster.ResourceFailure `json:",omitempty"` // the cause, if known
 	}
 
-	// Proposed is a new cluster.conf, to be stored by all or by none.
+	// Proposed submits a new cluster.conf. Either all members store it, or none does.
 	Proposed struct {
 		ID   string
 		From cluster.NodeID
@@ -208,54 +208,54 @@ type (
 		Text string
 	}
 
-	// Acknowledged is an administrator's word that a node is off.
+	// Acknowledged is an administrator's confirmation that a node is powered off (fence_ack_manual).
 	Acknowledged struct {
 		ID   string
 		From cluster.NodeID
 		At   Time
 		By   string // as in Request
 		Node cluster.NodeID
-		// Incarnation is that of the node when this was said: of a later one it says
-		// nothing.
+		// Incarnation is the node's incarnation at the time of the confirmation. The confirmation does not
+		// apply to a later incarnation.
 		Incarnation uint64
 	}
 
-	// Leaving says that a node's cmand was told to end.
+	// Leaving reports that a node's cmand has been asked to shut down.
 	Leaving struct {
 		Node cluster.NodeID
 		At   Time
-		Host bool `json:",omitempty"` // its host is shut down or rebooted
-		All  bool `json:",omitempty"` // all members are to leave
+		Host bool `json:",omitempty"` // the host is shutting down or rebooting
+		All  bool `json:",omitempty"` // all members must leave
 	}
 
-	// Elapsed ends a Wait.
+	// Elapsed reports that the timer of a Wait has expired.
 	Elapsed struct {
 		Wait  Op
 		At    Time
-		Quiet bool `json:",omitempty"` // see Quiet
+		Quiet bool `json:",omitempty"` // see func Quiet
 	}
 )
 
-// ByHand is a fence_node that succeeded; the Reply says that it was heard.
+// ByHand describes a successful run of fence_node. The manager acknowledges it with a Reply.
 type ByHand struct {
 	ID     string
 	From   cluster.NodeID
 	By     string // as in Request
-	Method int    // index of the method that succeeded, from 0
-	// Incarnation is that of the victim before the agent was run.
+	Method int    // zero-based index of the method that succeeded
+	// Incarnation is the victim's incarnation before the agent ran.
 	Incarnation uint64
 }
 
-// Sighting is one service of a Found.
+// Sighting is the result for one service in a Found.
 type Sighting struct {
 	Op         Op
 	Running    bool
 	Definition Definition
-	Error      string `json:",omitempty"` // the node cannot tell
+	Error      string `json:",omitempty"` // why the node could not determine whether the service runs
 	Defined    bool   `json:"-"`          // libvirt has a definition; only the sender's daemon uses this
 }
 
-// Definition is libvirt's XML of a VM, as one node knows it.
+// Definition is the libvirt XML of a VM, as read on one node.
 type Definition struct {
 	XML string `json:",omitempty"`
 }
@@ -263,15 +263,15 @@ type Definition struct {
 // Member is one node of a View.
 type Member struct {
 	Node cluster.NodeID
-	// Incarnation numbers the lives of the node's cmand, as Manager.Member returns it.
-	// 0: it has started, or lost what it knew, since the latest view, and gets the next.
+	// Incarnation identifies one run of the node's cmand, as Manager.Member returns it. 0 means that cmand
+	// has started, or has lost its state, since the previous view. The manager then assigns a new number.
 	Incarnation uint64 `json:",omitempty"`
-	// Host differs each time the host is booted. Unfenced: it has unfenced itself
-	// since then.
+	// Host is the boot ID, which changes at each boot. Unfenced is set if the node has unfenced itself
+	// since that boot.
 	Host     string
 	Unfenced bool
-	// Watchdog is how many milliseconds after its last feeding the armed watchdog
-	// resets the host; 0: it has none.
+	// Watchdog is the timeout of the node's armed watchdog in milliseconds: the time from the last feeding
+	// to the reset of the host. It is 0 if no watchdog is armed.
 	Watchdog int64
 }
 
@@ -378,7 +378,7 @@ func (e Leaving) String() string {
 }
 func (e Elapsed) String() string { return fmt.Sprintf("elapsed %s", e.Wait) }
 
-// failure is how an event writes an error; empty: none.
+// failure formats an error as a suffix for the String of an event. It returns "" if text is empty.
 func failure(text string) string {
 	if text == "" {
 		return ""
@@ -386,13 +386,13 @@ func failure(text string) string {
 	return " failed: " + text
 }
 
-// envelope is an event on its way between nodes.
+// envelope is the wire format of an event.
 type envelope struct {
 	Kind  string
 	Event json.RawMessage
 }
 
-// EncodeEvent is the event as it travels between nodes.
+// EncodeEvent serializes an event for transmission to the other nodes.
 func EncodeEvent(ev Event) ([]byte, error) {
 	body, err := json.Marshal(ev)
 	if err != nil {
@@ -409,8 +409,8 @@ var eventTypes = []Event{
 	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{},
 }
 
-// DecodeEvent undoes EncodeEvent. A kind that this release does not know is
-// an error; the caller drops the event.
+// DecodeEvent parses the output of EncodeEvent. It returns an error for an event kind that this release
+// does not know. The caller then drops the event.
 func DecodeEvent(data []byte) (Event, error) {
 	var env envelope
 	if err := json.Unmarshal(data, &env); err != nil {

@@ -6,27 +6,28 @@ type storage struct {
 	Host string `json:",omitempty"`
 	// Access is changed only by storage.apply.
 	Access access `json:",omitempty"`
-	// Registered: the node has been unfenced at least once since it booted, so a fabric
+	// Registered is set if the node has been unfenced at least once since it booted, so that a fabric
 	// agent has a registration to remove.
 	Registered bool `json:",omitempty"`
 }
 
-// access says whether a node can write to shared storage.
+// access describes whether a node can write to shared storage.
 type access string
 
 const (
-	accessNone      access = ""          // must run <unfence> first, if it has one
+	accessNone      access = ""          // the node must first run its <unfence> section, if it has one
 	accessGranted   access = "granted"   // unfenced
 	accessAttempted access = "attempted" // unfenced, but a fabric agent has been started against it
-	accessDoubtful  access = "doubtful"  // the agent may have acted; must unfence again, whatever the node reports
+	accessDoubtful  access = "doubtful"  // the agent may have acted; the node must unfence again, whatever it reports
 	accessFenced    access = "fenced"    // fabric-fenced by this partition
 	accessLost      access = "lost"      // fabric-fenced by another partition
 )
 
-// accessChange maps the states that an event changes to their successors.
+// accessChange is the transition table for one event. It maps each affected state to its successor.
 type accessChange map[access]access
 
-// The transition table of fabric fencing. Only a reboot or fence_node -U ends the two fenced states.
+// The transition tables of fabric fencing. A node leaves accessFenced and accessLost for an unfenced state
+// only through a reboot or fence_node -U.
 var (
 	onReboot = accessChange{accessGranted: accessNone, accessAttempted: accessNone, accessDoubtful: accessNone,
 		accessFenced: accessNone, accessLost: accessNone}
@@ -44,7 +45,7 @@ func (s *storage) apply(change accessChange) {
 	}
 }
 
-// rejoin takes in what a joining member reports about its host.
+// rejoin updates the state from the boot ID and the unfencing status that a joining member reports.
 func (s *storage) rejoin(member Member) {
 	if member.Host != s.Host && member.Host != "" {
 		s.apply(onReboot)

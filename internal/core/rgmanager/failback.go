@@ -5,8 +5,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// With failback_delay, a node that has failed is on probation until it has worked for that long.
-// It accepts services, but none moves back to it.
+// With failback_delay, a node that has failed is on probation until it has worked for that long. During
+// probation it accepts services, but no service fails back to it.
 
 var whyReturnsAfterDelay = reason.Define("returns-after-delay", "will move back when failback_delay has passed")
 
@@ -15,7 +15,7 @@ func (m *Manager) noteNodeFailed(id cluster.NodeID) {
 	m.node(id).Failed = m.conf.FailbackDelay > 0
 }
 
-// beginProbation starts the delay of a node that has failed and works again.
+// beginProbation starts the failback_delay timer for a failed node that is working again.
 func (m *Manager) beginProbation(id cluster.NodeID) {
 	if n := m.node(id); n.Failed && n.State == ready {
 		m.stopTimer(failbackTimer, id)
@@ -23,7 +23,8 @@ func (m *Manager) beginProbation(id cluster.NodeID) {
 	}
 }
 
-// onProbation is false during an undrain, because an administrator asks for the services then.
+// onProbation reports whether failback_delay still prevents failback to a node. It returns false during an
+// undrain, because an administrator has then asked for the services to return.
 func (m *Manager) onProbation(id cluster.NodeID) bool {
 	n := m.node(id)
 	return n.Failed && m.conf.FailbackDelay > 0 && n.Drain == nil

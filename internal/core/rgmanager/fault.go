@@ -9,14 +9,14 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A started VM can stop working while its node stays a member. By default the status only reports
-// that. With fault_timeout, the VM is moved once its owner has been unfit, and another node fit,
+// A started VM can stop working while its node stays a member. By default, this is only reported in the
+// status. With fault_timeout, the VM is moved once its owner has been unhealthy, and another node healthy,
 // for that long. If all nodes have the same fault, nothing is done.
 
 var whyOwnerUnfit = reason.Define("owner-unfit", "fault_timeout expired on {0}: {1}")
 
-// minFaultTimeout exceeds the time by which the probes of two nodes can differ. A shorter timeout
-// could mistake a fault of all nodes for one of the owner.
+// minFaultTimeout is longer than the largest interval between two nodes' detection of the same fault. With
+// a shorter timeout, a fault of all nodes could be mistaken for a fault of only the owner.
 const minFaultTimeout = 30 * time.Second
 
 // Impaired reports a change in the fault of a started VM.
@@ -37,11 +37,11 @@ func (e Impaired) String() string {
 	return fmt.Sprintf("impaired %s on %d: %s", e.Service, e.Node, e.Detail)
 }
 
-// impairment is what the owner reports of a started VM that does not work.
+// impairment is the owner's report about a started VM that does not work.
 type impairment struct {
 	Fault  cluster.Fault `json:",omitempty"`
 	Detail string        `json:",omitempty"`
-	// ProgramFails: the status_program has failed while the owner had a fault.
+	// ProgramFails is set if the status_program has failed while the owner had a fault.
 	ProgramFails bool `json:",omitempty"`
 }
 
@@ -62,21 +62,23 @@ func (m *Manager) impaired(ev Impaired) {
 // Fault returns the fault that the owner of a VM has reported.
 func (m *Manager) Fault(name string) cluster.Fault { return m.Services[name].Impairment.Fault }
 
-// ownerFault reports whether the storage or an uplink of a VM has failed on its owner.
+// ownerFault reports whether storage or an uplink that a VM needs has failed on the VM's owner.
 func (m *Manager) ownerFault(s *service) bool {
 	return m.suffers(s, s.Owner, isStorageFault) || m.suffers(s, s.Owner, isLostUplink)
 }
 
-// lostDisks reports whether failed storage keeps a VM from working on a node. A guest that still
-// runs and has lost only a mount that it reads, such as that of an ISO image, can be live-migrated.
+// lostDisks reports whether failed storage keeps a VM from working on a node. It returns false if the
+// guest is still running and has lost only a read-only mount, such as that of an ISO image. Such a guest
+// can be live-migrated.
 func (m *Manager) lostDisks(s *service, id cluster.NodeID) bool {
 	return m.suffers(s, id, func(p *cluster.Problem) bool {
 		return isStorageFault(p) && (!p.Need.ReadOnly || s.Impairment.pausedByStorage())
 	})
 }
 
-// excusesProgram reports whether a fault of the host explains a failed status_program. A restart
-// would then lose the guest for nothing, so the failure only acts as a fault_timeout.
+// excusesProgram reports whether a fault of the host explains a failed status_program. A restart would
+// then destroy the guest without fixing anything, so the failure only starts the fault timer, as
+// fault_timeout does. excusesProgram also updates Impairment.ProgramFails.
 func (m *Manager) excusesProgram(s *service) bool {
 	s.Impairment.ProgramFails = m.ownerFault(s)
 	return s.Impairment.ProgramFails || s.Impairment.pausedByStorage()
@@ -89,11 +91,11 @@ const (
 	noRemedy remedy = iota
 	restartGuest
 	moveAway         // by live migration, if the VM allows it
-	restartElsewhere // after the VM is destroyed
+	restartElsewhere // destroy the VM, then start it on another node
 	fenceOwner
 )
 
-// remedy returns what would make a VM work again, and the node that would then run it.
+// remedy returns the action that would make a VM work again, and the node that would then run it.
 func (m *Manager) remedy(s *service) (remedy, cluster.NodeID) {
 	if !m.unattended(s) || m.Locked || s.removed || len(s.MayRun) != 1 {
 		return noRemedy, 0
@@ -126,7 +128,8 @@ func (m *Manager) remedy(s *service) (remedy, cluster.NodeID) {
 	return noRemedy, 0
 }
 
-// faultPurpose returns what the fault timer of a service should be counting; empty: nothing.
+// faultPurpose returns the purpose and duration of the fault timer that a service needs. The purpose is
+// empty if it needs none.
 func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 	if s.Impairment.ProgramFails && !m.ownerFault(s) {
 		s.Impairment.ProgramFails = false
@@ -138,7 +141,7 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 	switch r, _ := m.remedy(s); {
 	case r == noRemedy:
 		return "", 0
-	case dead && r == restartGuest: // there is no guest to lose
+	case dead && r == restartGuest: // the guest is already dead, so a restart loses nothing
 		return deadTimer, retryDelays[0]
 	case dead && s.conf.VM.FaultTimeout == 0:
 		return "", 0
@@ -146,7 +149,8 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 	return faultTimer, max(s.conf.VM.FaultTimeout, minFaultTimeout)
 }
 
-// faultTimedOut applies the remedy. If that fails, the timer begins again.
+// faultTimedOut applies the remedy when the fault timer expires. If the remedy fails, the timer starts
+// again.
 func (m *Manager) faultTimedOut(s *service) {
 	r, target := m.remedy(s)
 	j := &job{Kind: relocate, Origin: s.Owner, Target: target, Remedy: true,
@@ -166,7 +170,8 @@ func (m *Manager) faultTimedOut(s *service) {
 	m.begin(s, j)
 }
 
-// destroys reports whether the stop of a job skips the shutdown, which the guest could not carry out.
+// destroys reports whether a job's Stop skips the graceful shutdown, because the guest could not perform
+// one.
 func (m *Manager) destroys(s *service) bool {
 	return s.Job.Remedy && (s.Job.Kind == recovery || m.suffers(s, s.Job.Node, isStorageFault))
 }

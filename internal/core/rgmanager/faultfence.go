@@ -10,26 +10,26 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// With fault_fencing, a node is fenced for a VM that it can neither run nor stop. The node is
-// first condemned: it accepts nothing, and its other VMs leave as at a shutdown. It is then evicted
-// from the membership, and from there on it is fenced like any lost node.
+// With fault_fencing, a node is fenced if it can neither run nor stop a VM. The node is first marked as
+// "condemned": it accepts no services, and its other VMs migrate away as in a host shutdown. It is then
+// evicted from the membership and fenced like any lost node.
 
 var (
 	whyCondemned     = reason.Define("condemned", "about to be fenced by fault_fencing")
 	whyNodeCondemned = reason.Define("node-condemned", "{0} is about to be fenced by fault_fencing; {1}")
 )
 
-// condemnation is the state of a member that fault_fencing has chosen.
+// condemnation is the state of a member that fault_fencing is about to fence.
 type condemnation struct {
 	// For is the VM whose fault_timeout has expired.
 	For string
-	// Evicted: the node has been told to leave the membership.
+	// Evicted is set once the Evict action has been issued.
 	Evicted bool `json:",omitempty"`
 }
 
 func (n *node) evicted() bool { return n.Condemned != nil && n.Condemned.Evicted }
 
-// fencesFor reports whether cluster.conf allows fencing for a service.
+// fencesFor reports whether cluster.conf allows fault_fencing to fence a node because of this service.
 func (m *Manager) fencesFor(s *service) bool {
 	return m.conf.FaultFencing && s.conf.VM != nil && !s.removed && s.conf.VM.FaultTimeout > 0
 }
@@ -50,7 +50,7 @@ func (m *Manager) condemn(id cluster.NodeID, s *service) {
 	m.note(0, "warning", "%s cannot run or stop %s; moving its other VMs before it is fenced", m.nodeName(id), s.name)
 }
 
-// reprieve ends a condemnation.
+// reprieve cancels a node's condemnation.
 func (m *Manager) reprieve(id cluster.NodeID) {
 	if n := m.node(id); n.Condemned != nil {
 		n.Condemned, n.Policy, n.Until = nil, "", 0
@@ -65,7 +65,7 @@ func (m *Manager) noteSpared(id cluster.NodeID, why string) {
 	}
 }
 
-// spare ends a condemnation and lets the VMs return.
+// spare cancels a node's condemnation, logs the reason, and lets its VMs return.
 func (m *Manager) spare(id cluster.NodeID, why string) {
 	m.noteSpared(id, why)
 	m.reprieve(id)
@@ -75,7 +75,7 @@ func (m *Manager) spare(id cluster.NodeID, why string) {
 	})
 }
 
-// fencingObstacle returns why fault_fencing must leave a node alone; empty if it need not.
+// fencingObstacle returns why fault_fencing must not fence a node, or "" if it may.
 func (m *Manager) fencingObstacle(id cluster.NodeID) string {
 	busy := m.nodesWhere(func(n *node) bool { return n.State != ready && !n.down() || n.Condemned != nil }).Without(id)
 	if len(busy) > 0 {
@@ -95,11 +95,12 @@ func (m *Manager) fencingObstacle(id cluster.NodeID) string {
 	return ""
 }
 
-// stranded returns why the fencing of a node would leave a service down that may run there.
+// stranded returns why a service that may be running on a node would stay down if the node were fenced. It
+// returns "" if the service is no obstacle to fencing.
 func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 	limit := placement.Unshared
 	if m.storageHangs(s) {
-		limit = placement.Healthy // it cannot migrate
+		limit = placement.Healthy // the VM cannot migrate
 	}
 	switch {
 	case !s.MayRun.Has(id) || s.Job != nil:
@@ -117,7 +118,8 @@ func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 	return ""
 }
 
-// advanceCondemnations moves the VMs off a condemned node, and evicts it when none is left that can move.
+// advanceCondemnations moves the VMs off each condemned node, and evicts the node when no movable VM is
+// left.
 func (m *Manager) advanceCondemnations() {
 	for _, id := range m.nodeIDs() {
 		c := m.node(id).Condemned
@@ -140,12 +142,13 @@ func (m *Manager) advanceCondemnations() {
 	}
 }
 
-// worksOn reports whether a service has a guest on a node that fencing would harm.
+// worksOn reports whether a service has a working guest on a node, which fencing the node would kill.
 func (m *Manager) worksOn(s *service, id cluster.NodeID) bool {
 	return s.Owner == id && s.hasGuest() && !m.storageHangs(s) && s.Impairment.Fault != cluster.FaultDead
 }
 
-// whySpared returns why a condemnation for a service no longer holds; empty if it does.
+// whySpared returns why a node that was condemned because of s should not be fenced after all, or "" if it
+// should.
 func (m *Manager) whySpared(id cluster.NodeID, s *service) string {
 	if s == nil {
 		return "the VM was removed"
@@ -166,7 +169,8 @@ func (m *Manager) evict(id cluster.NodeID) {
 	m.startTimer(m.conf.RingTimeout()+GraceTime, evictTimer, id)
 }
 
-// recoverFailed lets a VM start again whose stop failed on a node that is now known to be off.
+// recoverFailed moves a VM from failed to stopped, so that it can start again. It applies with
+// fault_fencing, if the VM's stop failed on a node that has since been confirmed off.
 func (m *Manager) recoverFailed(s *service, id cluster.NodeID) {
 	onlyThere := s.State == cluster.Failed && s.Job == nil && slices.Equal(s.MayRun, cluster.NodeIDs{id}) && s.PendingMigration == nil
 	requested := s.StoppedBy == stop || s.StoppedBy == disable

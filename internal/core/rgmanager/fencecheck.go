@@ -6,10 +6,11 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// FenceChecked reports the status queries that Node has made of fence devices.
+// FenceChecked reports the results of the status queries that Node has sent to fence devices.
 type FenceChecked struct {
 	Node cluster.NodeID
-	// Problems says, by victim, why no method passed. An empty text means that one did.
+	// Problems maps each checked node to the reason why none of its fence methods passed. An empty string
+	// means that one method passed.
 	Problems map[cluster.NodeID]string
 }
 
@@ -29,8 +30,8 @@ type fenceCheck struct {
 // fenceCheckOverlap is how long a success from one member outweighs failures from others, in milliseconds.
 const fenceCheckOverlap = 60_000
 
-// fenceChecked stores results. Members take turns at fencing, so it is enough if one of them,
-// other than the victim, reaches the devices.
+// fenceChecked stores the results of a check. Members take turns at fencing, so it is enough if one member
+// other than the victim can reach the devices.
 func (m *Manager) fenceChecked(ev FenceChecked) {
 	for victim, problem := range ev.Problems {
 		n := m.node(victim)

@@ -5,7 +5,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// byHand is a fence_node that succeeded before the node was missed.
+// byHand records a successful run of fence_node, which may precede the cluster's detection of the node's
+// loss.
 type byHand struct {
 	At     Time
 	By     string // the user
@@ -13,15 +14,15 @@ type byHand struct {
 	Fabric bool `json:",omitempty"`
 }
 
-// fenceNode takes a fence_node that succeeded. It holds for a victim, and for a
-// node that leaves the ring in the time that a dead one would take.
+// fenceNode handles a successful run of fence_node. The success counts if the node is already a victim, or
+// if it leaves the corosync membership within the time that a dead node would take (RingTimeout).
 func (m *Manager) fenceNode(id cluster.NodeID, h ByHand) {
-	if !m.Quorate { // the others could not hear it
+	if !m.Quorate { // the other nodes cannot receive the report
 		m.do(Reply{On: h.From, ID: h.ID, Result: cluster.NoQuorum})
 		return
 	}
 	n, methods := m.node(id), m.methods(id)
-	if h.Incarnation != n.Incarnation { // the ring was stuck meanwhile, or the agent took long
+	if h.Incarnation != n.Incarnation { // the membership was stalled, or the agent was slow
 		m.do(Reply{On: h.From, ID: h.ID, Result: cluster.Failure, Problem: m.nodeName(id) + " has rejoined the cluster in the meantime"})
 		return
 	}
@@ -52,8 +53,8 @@ func (m *Manager) fenceNode(id cluster.NodeID, h ByHand) {
 	m.startTimer(m.conf.RingTimeout(), byHandTimer, id)
 }
 
-// checkFenceNode is called when a node that fence_node is said to have fenced should
-// have left the ring.
+// checkFenceNode is called when a node should have left the corosync membership after a successful
+// fence_node. If the node is still online, it records the fencing as failed.
 func (m *Manager) checkFenceNode(id cluster.NodeID) {
 	n := m.node(id)
 	if n.ByHand == nil {
@@ -67,7 +68,7 @@ func (m *Manager) checkFenceNode(id cluster.NodeID) {
 	n.ByHand = nil
 }
 
-// fencedByHand takes fence_node's success for that of the method under way.
+// fencedByHand completes a victim's current fencing attempt with the success that fence_node has reported.
 func (m *Manager) fencedByHand(id cluster.NodeID) {
 	n := m.node(id)
 	v := &n.Victim
@@ -76,13 +77,13 @@ func (m *Manager) fencedByHand(id cluster.NodeID) {
 	}
 	m.move(id, fenceClaimed)
 	v.Method, v.Fabric, v.ByHand = n.ByHand.Method, n.ByHand.Fabric, n.ByHand.By
-	if !m.node(v.By).takesPart() { // else it has had its turn
+	if !m.node(v.By).takesPart() { // otherwise keep the member that last tried to fence
 		v.By = m.lowestMember()
 	}
 	m.fencingClaimed(id)
 }
 
-// forgetByHand drops what fence_node has said of an earlier life of a node.
+// forgetByHand discards a node's fence_node result, so that it cannot apply to a later incarnation.
 func (m *Manager) forgetByHand(id cluster.NodeID) {
 	m.stopTimer(byHandTimer, id)
 	m.node(id).ByHand = nil

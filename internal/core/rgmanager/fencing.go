@@ -9,19 +9,20 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// nodeLost deals with a node whose cmand is gone: in good order, alone while its
-// ring is intact (it has GraceTime to come back), or with the whole node.
+// nodeLost handles a node whose cmand has left the membership. If cmand left cleanly, the node's managed
+// services count as stopped. If only cmand is gone and corosync is still a member, cmand has GraceTime to
+// return. If the whole node is gone, its fencing is scheduled.
 func (m *Manager) nodeLost(id cluster.NodeID, delay time.Duration) {
 	n := m.node(id)
 	switch {
 	case n.down():
 		m.note(0, "info", "State change: %s DOWN", m.nodeName(id))
 		for _, s := range m.order {
-			if !unmanaged(s) { // else it may run on without its cmand
+			if !unmanaged(s) { // an unmanaged service may keep running without cmand
 				m.clearOwner(s, id, knownDown)
 			}
 			if j := s.Job; j != nil && j.Node == id && (j.Phase == stopping || j.Phase == cleaning) {
-				m.jobDone(s, Done{Op: j.Op, Node: id}) // there was nothing to stop, else it had not left
+				m.jobDone(s, Done{Op: j.Op, Node: id}) // a clean exit proves that nothing was left to stop
 			}
 			m.migrationResolved(s, id)
 		}
@@ -34,9 +35,8 @@ func (m *Manager) nodeLost(id cluster.NodeID, delay time.Duration) {
 	}
 }
 
-// ringLost deals with nodes that have left the ring since their cmand was gone:
-// those in their GraceTime must be fenced, and a fencing that an agent has reported
-// is confirmed.
+// ringLost handles the nodes whose corosync has left the membership after their cmand. A node that is
+// still in its GraceTime must be fenced. A fencing whose agent has reported success can be confirmed.
 func (m *Manager) ringLost(delay time.Duration) {
 	for _, id := range m.nodeIDs() {
 		if n := m.node(id); n.State == lost && !n.Online {
@@ -50,14 +50,14 @@ func (m *Manager) ringLost(delay time.Duration) {
 	}
 }
 
-// graceOver has a node fenced whose cmand did not come back within GraceTime.
+// graceOver schedules the fencing of a node whose cmand did not return within GraceTime.
 func (m *Manager) graceOver(id cluster.NodeID) {
 	m.note(0, "info", "State change: %s DOWN", m.nodeName(id))
 	m.scheduleFencing(id, m.conf.FenceDaemon.PostFailDelay, reason.New(whyDaemonLost))
 }
 
-// scheduleFencing decides that a node is to be fenced, after a delay in which it may
-// still come back (cman, "Fencing semantics").
+// scheduleFencing makes a node a victim. Fencing begins after delay, during which the node may still
+// rejoin (cman, "Fencing semantics").
 func (m *Manager) scheduleFencing(id cluster.NodeID, delay time.Duration, why reason.Reason) {
 	n := m.node(id)
 	if n.victim() {
@@ -80,54 +80,55 @@ func (m *Manager) scheduleFencing(id cluster.NodeID, delay time.Duration, why re
 	}
 }
 
-// abandonNode gives up what a node was to do that will not answer, and marks what it has
-// as recoverable.
+// abandonNode aborts the jobs that wait for a lost node, and marks the services that the node owns as
+// recoverable.
 func (m *Manager) abandonNode(id cluster.NodeID) {
 	for _, s := range m.order {
 		if s.Job != nil && s.Job.Node == id {
 			s.Job.addReason(reason.New(whyNodeDown, m.nodeName(id)))
 			k := s.Job.Kind
 			m.abandon(s, cluster.TargetDead)
-			if k == disable || k == remove { // it must not be recovered elsewhere
+			if k == disable || k == remove { // the service must not be recovered elsewhere
 				m.disown(s, cmp.Or(s.Owner, s.LastOwner), cluster.Disabled)
 			}
-			if k == remove { // an update may list it again
+			if k == remove { // a configuration update may add the service again
 				m.reinitialize(s)
 			}
 		}
 		if s.Owner == id && (s.Job == nil || s.Job.Kind == look) {
 			m.disown(s, id, cluster.Recoverable)
 		}
-		if len(s.MayRun) == 0 { // cut off from us, it may have a quorum of its own and start it
+		// The lost node may have quorum in another partition and start the service there.
+		if len(s.MayRun) == 0 {
 			s.suspect(id)
 		}
 	}
 }
 
-// victim is the record of a node on its way to being fenced.
+// victim records the progress of a node's fencing.
 type victim struct {
-	// Since is when that was decided, and Why the reason.
+	// Since is when the fencing was scheduled, and Why is the reason.
 	Since Time
 	Why   reason.Reason
-	// Op is the operation of the Fence that is under way. Only used while fencing.
+	// Op is the operation of the running Fence. It is only used in the state fencing.
 	Op Op
-	// By is the member that carries it out, or did last.
+	// By is the member that runs the fence agents, or that ran them last.
 	By cluster.NodeID
-	// Method is the index of the method under way, from 0 in file order.
+	// Method is the zero-based index of the current fence method, in cluster.conf order.
 	Method int
-	// Fabric: that method cuts the victim off from its storage and leaves its power
-	// on.
+	// Fabric is set if the current method revokes the victim's storage access and leaves it powered on.
 	Fabric bool `json:",omitempty"`
-	// Watchdog: it waits for the victim's own watchdog, which may leave its power on too.
+	// Watchdog is set if the current method waits for the victim's own watchdog, which may also leave the
+	// victim powered on.
 	Watchdog bool `json:",omitempty"`
-	// ByHand is the user whose fence_node has succeeded; empty: an agent's word.
+	// ByHand names the user whose fence_node succeeded. It is empty if cmand ran the agent itself.
 	ByHand string `json:",omitempty"`
-	// Attempts counts the rounds that failed: all methods, by one member.
+	// Attempts counts the failed rounds. In one round, one member tries all methods.
 	Attempts int
-	// Error is the latest failure, and Tried are the attempts of the latest round.
+	// Error is the latest failure, and Tried lists the attempts of the latest round.
 	Error reason.Reason
 	Tried []attempt `json:",omitempty"`
-	// Told are the failures that the history has already.
+	// Told holds the keys of the failures that are already in the history, so that each is recorded once.
 	Told []string `json:",omitempty"`
 }
 
@@ -143,10 +144,10 @@ func (a attempt) shown() cluster.Attempt {
 	return a.Attempt
 }
 
-// delayVictims has the victims that no member has tried to fence yet wait again when
-// one of them comes back, for another may follow (fencing-quorum, "fenced:
-// details not in cman.md"); not for ever, as a node could that joins again and
-// again.
+// delayVictims restarts the fencing delay of the victims that no member has tried to fence yet. It is
+// called when one victim rejoins, because others may follow
+// (fencing-quorum, "fenced: details not in cman.md"). The extension is limited, so that a node that
+// rejoins repeatedly cannot postpone fencing forever.
 func (m *Manager) delayVictims() {
 	fail, join := m.conf.FenceDaemon.PostFailDelay, m.conf.FenceDaemon.PostJoinDelay
 	for _, id := range m.nodeIDs() {
@@ -158,7 +159,7 @@ func (m *Manager) delayVictims() {
 	}
 }
 
-// acknowledged is fence_ack_manual: the administrator says that the victim is
+// acknowledged handles fence_ack_manual, with which an administrator confirms that a victim is powered
 // off.
 func (m *Manager) acknowledged(ev Acknowledged) {
 	n := m.node(ev.Node)
@@ -171,7 +172,7 @@ func (m *Manager) acknowledged(ev Acknowledged) {
 			Problem: "node " + m.nodeName(ev.Node) + " is not waiting to be fenced"})
 		return
 	}
-	if ev.Incarnation != n.Incarnation { // it came back after that was said, and is lost once more
+	if ev.Incarnation != n.Incarnation { // the node rejoined after the confirmation and was lost again
 		m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.InvalidOperation, Problem: "node " + m.nodeName(ev.Node) + " has rejoined the cluster in the meantime"})
 		return
 	}
@@ -186,8 +187,9 @@ func (m *Manager) acknowledged(ev Acknowledged) {
 	m.confirmDown(ev.Node)
 }
 
-// leftBehind lists the services that a node may run, also those that were frozen when
-// cluster.conf lost them. Others that it does not list are an administrator's own.
+// leftBehind returns the sorted names of the services that may be running on a node, including those that
+// were frozen when they were removed from cluster.conf. Other unlisted services are the administrator's
+// responsibility and are omitted.
 func (m *Manager) leftBehind(id cluster.NodeID) []string {
 	names := m.mayRunOn(id)
 	for name, o := range m.Orphans {
@@ -199,7 +201,8 @@ func (m *Manager) leftBehind(id cluster.NodeID) []string {
 	return names
 }
 
-// mayRunOn lists the services of cluster.conf that a node may run, in no order.
+// mayRunOn returns the names of the configured services that may be running on a node, in no particular
+// order.
 func (m *Manager) mayRunOn(id cluster.NodeID) []string {
 	var names []string
 	for name, s := range m.Services {
@@ -210,9 +213,9 @@ func (m *Manager) mayRunOn(id cluster.NodeID) []string {
 	return names
 }
 
-// confirmDown takes over what a node ran that is known to be off now.
+// confirmDown marks a node as down once it is known to be off or fenced, and recovers its services.
 func (m *Manager) confirmDown(id cluster.NodeID) {
-	if m.node(id).State == lost { // acknowledged before it was to be fenced
+	if m.node(id).State == lost { // acknowledged before its fencing was scheduled
 		m.abandonNode(id)
 	}
 	m.move(id, down)
@@ -228,19 +231,19 @@ func (m *Manager) confirmDown(id cluster.NodeID) {
 	}
 	m.evaluate()
 	for _, s := range m.order {
-		if s.migratory() { // it may have been on its way there from a node that is drained
+		if s.migratory() { // its migration from a drained node to this node may have been interrupted
 			m.evacuate(s)
 		}
 	}
 }
 
-// clearOwner marks a service as stopped if a node had it that is known to run it
-// no more; a failed or disabled one stays so.
+// clearOwner records that a service is not running on a node. If the node owned the service and no job is
+// in progress, the service becomes stopped. A failed or disabled service keeps its state.
 func (m *Manager) clearOwner(s *service, id cluster.NodeID, why evidence) {
 	m.ruleOut(s, id, why)
 	s.DuplicateOn = s.DuplicateOn.Without(id)
 	if s.Job != nil {
-		s.Job.RunningOn = s.Job.RunningOn.Without(id) // it had answered before
+		s.Job.RunningOn = s.Job.RunningOn.Without(id) // discard the node's earlier answer
 	}
 	if s.Job == nil && (s.Owner == id || s.State == cluster.Recoverable && s.LastOwner == id) {
 		m.disown(s, id, cluster.Stopped)

@@ -7,8 +7,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// finish ends a service's job and answers its request. What follows from that is
-// done later in the step.
+// finish ends a service's job and answers its request. Follow-up work is deferred to later in the step
+// (see Manager.finished).
 func (m *Manager) finish(s *service, r cluster.Result) {
 	j := s.Job
 	if j.LastResort && r == cluster.Success {
@@ -41,10 +41,10 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	}
 }
 
-// finished looks at what a job's end makes possible: the next request, moves that had to
-// wait for it, services that depend on this one, and a start elsewhere.
+// finished does the follow-up work of a job that has ended: queued requests, postponed moves, starts of
+// dependent services, and a start on another node.
 func (m *Manager) finished(s *service, j *job) {
-	// requests have waited: they come before what the cluster does by itself
+	// Queued requests take precedence over automatic operations.
 	unwanted := m.nextRequests(s)
 	if s.Job != nil && s.Job != j {
 		s.Job.Joined = union(s.Job.Joined, j.Joined)
@@ -60,16 +60,16 @@ func (m *Manager) finished(s *service, j *job) {
 	}
 	m.bringBack(s)
 	m.dependants(s.name)
-	// Another node starts what its node was leaving; what it depends on is back; it was
-	// added to cluster.conf again; or a node has come up that was not tried.
+	// Consider a start in four cases: the service was stopped because its node is leaving, its dependency
+	// may be back, it was added to cluster.conf again, or a node that was not tried has joined.
 	again := j.Kind == remove || len(fresh) > 0 && (j.starts() || j.Kind == recovery)
 	if !unwanted && (j.Kind == leave || j.Kind == stop && j.Request == nil || again) {
 		m.consider(s, m.eligible())
 	}
 }
 
-// stays reports whether a service is left on a drained node after a job: a move away has
-// failed, and the next one would too. Where the target was lost another one may do.
+// stays reports whether a service stays on a drained node after a job, because a move has failed and
+// another attempt would fail too. If the move failed because its target was lost, another target may work.
 func (m *Manager) stays(s *service, j *job) bool {
 	failed := j.Drain == s.Owner
 	lost := j.Target != 0 && j.Target != s.Owner && !m.eligible().Has(j.Target)
@@ -79,8 +79,8 @@ func (m *Manager) stays(s *service, j *job) bool {
 	return failed && j.Target != s.Owner && !lost || j.LastResort && s.moveKind() == relocate
 }
 
-// nextRequests takes the requests that have waited for a service, up to one that leads
-// to a job. It reports whether one of them wants it stopped.
+// nextRequests processes a service's queued requests until one of them begins a job. It reports whether
+// any processed request was a stop or a disable.
 func (m *Manager) nextRequests(s *service) (unwanted bool) {
 	for s.Job == nil && len(s.Queue) > 0 {
 		next := s.Queue[0]
@@ -91,7 +91,8 @@ func (m *Manager) nextRequests(s *service) (unwanted bool) {
 	return unwanted
 }
 
-// abandon drops a service's job and queue, its operation's result unknown.
+// abandon aborts a service's job, whose outcome is unknown, and answers the job's request and all queued
+// requests with r.
 func (m *Manager) abandon(s *service, r cluster.Result) {
 	queue := s.Queue
 	s.Queue = nil
@@ -105,14 +106,14 @@ func (m *Manager) abandon(s *service, r cluster.Result) {
 	}
 }
 
-// refuse answers a request that leads to no job, whether that is a success or not. It says why
-// in words where the result alone does not.
+// refuse answers a request that needs no job, and records it in the history. Despite the name, result may
+// be a success. why is an optional explanation of result.
 func (m *Manager) refuse(r *Request, result cluster.Result, owner cluster.NodeID, why string) {
 	m.do(Reply{On: r.From, ID: r.ID, Result: result, Owner: owner, Problem: why})
 	m.record(cluster.Entry{Service: r.Service, What: string(r.Verb), By: r.By, From: owner, To: r.Target, Result: result, Reason: why})
 }
 
-// answer replies to a request, if a job has one.
+// answer replies to a request. It does nothing if r is nil, as for an automatic job.
 func (m *Manager) answer(r *Request, result cluster.Result, owner cluster.NodeID) {
 	if r != nil {
 		m.do(Reply{On: r.From, ID: r.ID, Result: result, Owner: owner})

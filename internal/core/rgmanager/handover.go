@@ -9,12 +9,13 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// A new configuration may move a resource from one service to another. It would then be on
-// two nodes for a while, such as a file system that is mounted twice. So the new service
-// waits until the old one has let go of it, or the update is refused.
+// A new configuration may move a resource from one service to another. The resource could then be active
+// on two nodes at once, for example as a file system that is mounted twice. To prevent that, either the
+// new service waits until the old one has stopped, or the update is rejected.
 
-// handover says which resource a configuration would take from a service that may run, for
-// one that cannot wait for it, or out of one that stays; empty: none.
+// handover returns an error message if configuration c moves a resource unsafely, or "" if it does not.
+// Moving a resource out of a service that may be running is safe only if c removes that service, that
+// service is not frozen, and the receiving service is not running and so can wait.
 func (m *Manager) handover(c *conf.Config) string {
 	holder := map[string]*conf.Service{}
 	for _, s := range m.order {
@@ -24,7 +25,7 @@ func (m *Manager) handover(c *conf.Config) string {
 			}
 		}
 	}
-	orphan := map[string]string{} // by resource
+	orphan := map[string]string{} // resource name to orphan name
 	for _, name := range slices.Sorted(maps.Keys(m.Orphans)) {
 		for _, resource := range m.Orphans[name].Resources {
 			orphan[resource] = name
@@ -42,11 +43,11 @@ func (m *Manager) handover(c *conf.Config) string {
 			}
 			now := m.Services[to.FullName()]
 			if now != nil && slices.Contains(now.conf.Resources, name) {
-				continue // both had it
+				continue // the two services already share the resource
 			}
 			stays, old := c.Service(from.FullName()), m.Services[from.FullName()]
 			if stays != nil && slices.Contains(stays.Resources, name) {
-				continue // both will have it, which ccs_tool check says
+				continue // the two services will share the resource, which ccs_tool check reports
 			}
 			if stays != nil || old.Frozen || now != nil && len(now.MayRun) > 0 {
 				return fmt.Sprintf("Cannot move %s from %s to %s: %s may be running on %s. Disable it first.",
@@ -57,8 +58,8 @@ func (m *Manager) handover(c *conf.Config) string {
 	return ""
 }
 
-// awaitsRemoval says which service that is being stopped for good still has a resource of
-// this one; empty: none.
+// awaitsRemoval returns why a service must wait: a removed service that is still being stopped holds one
+// of its resources. It returns the zero Reason if there is no such service.
 func (m *Manager) awaitsRemoval(s *service) reason.Reason {
 	for _, from := range m.Removed {
 		for _, name := range from.Resources {

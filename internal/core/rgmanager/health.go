@@ -10,16 +10,16 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Each node reports the needs of VMs that it does not meet. Placement, dry runs, the protection
-// report and the status all read that report through fitness and startObstacle. A report never
-// proves that a VM is off.
+// Each node reports which requirements of VMs it does not meet. Placement, dry runs, the protection report
+// and the status all read that report through fitness and startObstacle. A report never proves that a VM
+// is off.
 
 var (
 	whyStorageHangs   = reason.Define("storage-hangs", "{1} on {0}; stopping or moving the VM would block libvirtd there")
 	whyReturnsWhenFit = reason.Define("returns-when-fit", "will move back when the node is ready for it: {0}")
 )
 
-// HealthChanged replaces the problems of a node. It precedes the node's Probed.
+// HealthChanged replaces the list of a node's problems. A joining node sends it before its Probed.
 type HealthChanged struct {
 	Node   cluster.NodeID
 	Health cluster.NodeHealth
@@ -31,10 +31,11 @@ func (e HealthChanged) String() string {
 	return fmt.Sprintf("health of %d: %s", e.Node, cluster.Plural(len(e.Health.Problems), "problem"))
 }
 
-// health is the latest report of a member.
+// health is the latest health report of a member.
 type health struct {
 	cluster.NodeHealth
-	// byService indexes Problems on demand. The key "" has those of the whole node.
+	// byService is an index of Problems by service name, built on demand. The key "" holds the problems
+	// that affect the whole node.
 	byService map[string][]*cluster.Problem
 }
 
@@ -88,7 +89,7 @@ func (m *Manager) anyProblems() bool {
 	return m.anyNode(func(n *node) bool { return len(n.Health.Problems) > 0 })
 }
 
-// The classes of problems that rules ask for.
+// The following predicates select classes of problems for Manager.suffers and Manager.problems.
 
 func anyProblem(*cluster.Problem) bool { return true }
 
@@ -114,13 +115,14 @@ func preventsArrival(p *cluster.Problem) bool {
 	return p.Severity == cluster.Blocker || harmsRunningVM(p)
 }
 
-// suffers reports whether a VM has a problem of a class on a node.
+// suffers reports whether a node has a problem of the given class that affects a VM.
 func (m *Manager) suffers(s *service, id cluster.NodeID, class func(*cluster.Problem) bool) bool {
 	n := m.Nodes[id]
 	return n != nil && slices.ContainsFunc(n.Health.of(s), class)
 }
 
-// problems describes the problems of a class that a VM has on a node; empty if there are none.
+// problems describes a node's problems of the given class that affect a VM. It returns "" if there are
+// none.
 func (m *Manager) problems(s *service, id cluster.NodeID, class func(*cluster.Problem) bool) string {
 	var texts []string
 	for _, p := range m.node(id).Health.of(s) {
@@ -142,14 +144,15 @@ func (m *Manager) whyUnfit(s *service, id cluster.NodeID) reason.Reason {
 	return reason.New(whyDetail, m.nodeName(id), reason.New(placement.NotReady, m.problems(s, id, anyProblem)))
 }
 
-// alternative returns the best node other than id that accepts a VM and is no less fit than limit.
+// alternative returns the best node other than id that accepts a VM and whose fitness is no worse than
+// limit. It returns false if there is no such node.
 func (m *Manager) alternative(s *service, id cluster.NodeID, limit placement.Fitness) (cluster.NodeID, bool) {
 	others := filter(m.eligible(), func(o cluster.NodeID) bool { return o != id && m.fitness(s, o) <= limit })
 	return m.bestTarget(s, others, others)
 }
 
-// passedOver reports whether a start that would stay on a node should go to a fit one instead.
-// A VM on a local disk stays, because its data is there.
+// passedOver reports whether a service that would restart on node id should start on a healthy node
+// instead. A VM on a local disk stays, because its data is there.
 func (m *Manager) passedOver(s *service, id cluster.NodeID) bool {
 	if m.fitness(s, id) < placement.Lacking || m.suffers(s, id, isUnshared) {
 		return false
@@ -158,14 +161,16 @@ func (m *Manager) passedOver(s *service, id cluster.NodeID) bool {
 	return ok
 }
 
-// safeToMove reports whether a running VM may be sent to a node without a request that names it.
+// safeToMove reports whether a node is healthy enough for the manager to choose it as the target for a
+// running VM.
 func (m *Manager) safeToMove(s *service, id cluster.NodeID) bool {
 	target := m.fitness(s, id)
 	hookMaySupply := target == placement.Lacking && m.node(id).Health.Hooks
 	return hookMaySupply || target < placement.Lacking && target <= m.fitness(s, s.Owner)
 }
 
-// healthChanged stores a report. For the VMs that the node now suits better, it is like a join.
+// healthChanged stores a health report. VMs for which the node's fitness has improved are reconsidered, as
+// if the node had just joined.
 func (m *Manager) healthChanged(ev HealthChanged) {
 	n := m.node(ev.Node)
 	if !n.takesPart() {
@@ -176,7 +181,7 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 	if !m.Quorate || !n.answers() {
 		return
 	}
-	m.freeSlot() // the queue has chosen its nodes by the old report
+	m.freeSlot() // queued operations chose their nodes using the old report
 	improved := filter(m.ranked, func(s *service) bool { return n.Health.fitness(s) < before.fitness(s) })
 	if slices.ContainsFunc(improved, func(s *service) bool { return before.fitness(s) >= placement.Failing }) {
 		m.noteNodeFailed(ev.Node)
@@ -192,5 +197,5 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 	}
 }
 
-// Health returns the latest report of a member. The caller may not change it.
+// Health returns the latest health report of a member. The caller must not modify it.
 func (m *Manager) Health(id cluster.NodeID) cluster.NodeHealth { return m.node(id).Health.NodeHealth }

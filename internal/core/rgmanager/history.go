@@ -4,8 +4,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// record adds an entry to the history of every node. It ends now, and began
-// now when it does not say otherwise.
+// record adds an entry to the history on every node. The entry ends at the current time, which is also the
+// default for e.Began.
 func (m *Manager) record(e cluster.Entry) {
 	if e.Began == 0 {
 		e.Began = m.Now
@@ -14,13 +14,13 @@ func (m *Manager) record(e cluster.Entry) {
 	m.do(History{e})
 }
 
-// recordJob adds a job that has ended.
+// recordJob adds a finished job to the history.
 func (m *Manager) recordJob(s *service, j *job, r cluster.Result, owner cluster.NodeID) {
 	if j.Kind == look && (j.AlreadyReported || len(j.RunningOn) < 2 && owner == j.From) {
-		return // nothing new
+		return // the search found nothing new
 	}
 	if j.Retry && s.State == cluster.Stopped {
-		return // the incident has the latest cause
+		return // a failed retry; the incident shows the latest cause
 	}
 	e := cluster.Entry{Began: j.Began, Service: s.name, What: j.what(), From: j.From, To: owner, Result: r, Reason: j.Why.Summary(),
 		Failure: m.shownFailure(s, j.Began)}
@@ -28,12 +28,12 @@ func (m *Manager) recordJob(s *service, j *job, r cluster.Result, owner cluster.
 		e.By = j.Request.By
 	}
 	if r != cluster.Success && owner == 0 && j.Kind != stop && j.Kind != disable {
-		e.To = j.Node // where it failed
+		e.To = j.Node // the node where the job failed
 	}
 	m.record(e)
 }
 
-// what is the history's word for the job.
+// what returns the name under which the job appears in the history.
 func (j *job) what() string {
 	switch {
 	case j.Request != nil:

@@ -2,13 +2,13 @@ package rgmanager
 
 import "slices"
 
-// What a node was told to do may end when that does not matter any more: its
-// replica has given up the state that decided on it, as after a partition, or
-// lost what it was doing. Therefore each action is stamped with the incarnation of
-// the node that it is for, its answer returns the stamp, and current is the one
-// place where the answers of other lives are dropped.
+// The result of an operation can arrive when it is obsolete. The node's replica may have discarded the
+// state that ordered the operation, for example after a partition, or may have lost track of its
+// operations. Each action is therefore stamped with the incarnation of its node, and the answer echoes the
+// stamp. Manager.current is the only place that drops answers from earlier incarnations.
 
-// stamped is an action for the present incarnation of its node.
+// stamped returns the action stamped with the current incarnation of its node. An action that is not an
+// operation is returned unchanged.
 func (m *Manager) stamped(a Action) Action {
 	if o, ok := a.(operation); ok {
 		return o.stamped(m.node(a.Node()).Incarnation)
@@ -16,18 +16,18 @@ func (m *Manager) stamped(a Action) Action {
 	return a
 }
 
-// current returns an event without its stamp. It reports false for the answer of
-// an incarnation that is over.
+// current returns an event with its incarnation stamp removed. It returns false if the event is an answer
+// from an incarnation that has ended.
 func (m *Manager) current(ev Event) (Event, bool) {
 	a, ok := ev.(answer)
-	if !ok || a.op() == (Op{}) { // none, or the word of an administrator
+	if !ok || a.op() == (Op{}) { // not an answer, or the result of an administrator's command
 		return ev, true
 	}
 	is := a.op().Incarnation
 	return a.bare(), is != 0 && m.anyNode(func(n *node) bool { return n.Incarnation == is })
 }
 
-// operation is an action that has an answer.
+// operation is an action that carries an incarnation stamp in its Op.
 type operation interface {
 	stamped(incarnation uint64) Action
 }
@@ -49,17 +49,17 @@ func (a Find) stamped(i uint64) Action {
 	return a
 }
 
-// answer is an event that ends an operation.
+// answer is an event that reports the result of an operation.
 type answer interface {
 	op() Op
-	bare() Event // without the stamp
+	bare() Event // returns the event without its incarnation stamp
 }
 
 func (e Done) op() Op     { return e.Op }
 func (e Probed) op() Op   { return e.Op }
 func (e Fenced) op() Op   { return e.Op }
 func (e Unfenced) op() Op { return e.Op }
-func (e Found) op() Op { // all questions of one Find are for the same incarnation
+func (e Found) op() Op { // all services in one Find have the same incarnation
 	if len(e.Services) == 0 {
 		return Op{}
 	}

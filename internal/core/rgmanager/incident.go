@@ -9,15 +9,16 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// incident reports a service that should run and is not known to be running completely.
-// It is derived from the state for display, and no decision depends on it.
+// incident describes the problem of a service that should run but is not known to be fully working. It
+// returns nil if there is none. The result is derived from the state for display, and no decision depends
+// on it.
 func (m *Manager) incident(s *service) *cluster.Incident {
 	switch {
 	case !m.Quorate || m.Maintenance.On || s.Frozen:
 		return nil
 	case m.impairedCause(s) != "":
 		return &cluster.Incident{Kind: cluster.IncidentImpaired, Cause: m.impairedCause(s)}
-	case s.Backoff.Reported && (s.Job != nil || s.SlotWait != nil): // an attempt resolves nothing yet
+	case s.Backoff.Reported && (s.Job != nil || s.SlotWait != nil): // the incident lasts until a retry succeeds
 		return &cluster.Incident{Kind: cluster.IncidentDown, Cause: m.downCause(s)}
 	case s.Job != nil || s.SlotWait != nil:
 		return nil
@@ -34,7 +35,7 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 	return &cluster.Incident{Kind: cluster.IncidentDown, Cause: m.downCause(s)}
 }
 
-// impairedCause explains why a VM does not work although it starts; empty if nothing is known.
+// impairedCause explains why a VM does not work although it starts. It returns "" if no cause is known.
 func (m *Manager) impairedCause(s *service) string {
 	var causes []string
 	if s.Backoff.Crashes >= crashLoop && !s.Backoff.Reported && s.State != cluster.Failed {
@@ -54,7 +55,8 @@ func (m *Manager) impairedCause(s *service) string {
 	return strings.Join(causes, "; ")
 }
 
-// shouldRun is false for a service that is off by request or by its configuration.
+// shouldRun reports whether a service is meant to run. It returns false for a service that a request or
+// the configuration has turned off.
 func (m *Manager) shouldRun(s *service) bool {
 	if s.State == cluster.Disabled {
 		return s.StoppedBy == recovery // recovery="disable" or "restart-disable"
@@ -62,7 +64,8 @@ func (m *Manager) shouldRun(s *service) bool {
 	return !s.removed && !m.unwanted(s) && s.StoppedBy != stop
 }
 
-// noteStopper records at the end of a job whether a request or a recovery left the service off.
+// noteStopper sets StoppedBy at the end of a job, to record whether a request or a recovery left the
+// service off.
 func (m *Manager) noteStopper(s *service, j *job) {
 	if j.Kind == look {
 		return

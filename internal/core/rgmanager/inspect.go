@@ -5,10 +5,10 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// These functions answer questions about the manager, or put it into a given state.
-// The daemon, scenarios and simulations use them.
+// The functions in this file query the manager or put it into a given state. The daemon, scenarios and
+// simulations use them.
 
-// Activity is what is being done with a service, in words; empty: nothing.
+// Activity describes a service's current job. It returns "" if the service has none.
 func (m *Manager) Activity(name string) string {
 	if s := m.Services[name]; s != nil && s.Job != nil {
 		return s.Job.String()
@@ -16,22 +16,20 @@ func (m *Manager) Activity(name string) string {
 	return ""
 }
 
-// Moving reports whether a migration of a service may be under way, during
-// which it is on two nodes.
+// Moving reports whether a migration of a service may be in progress. During a migration, the VM exists on
+// two nodes.
 func (m *Manager) Moving(name string) bool {
 	s := m.Services[name]
 	return s != nil && s.Job != nil && (s.Job.Phase == migrating || s.Job.Phase == settling)
 }
 
-// Keeps reports whether a service keeps a node from leaving. One of which nothing is known
-// yet does not count.
+// Keeps reports whether a service prevents a node from leaving. An uninitialized service does not count.
 func (m *Manager) Keeps(name string, id cluster.NodeID) bool {
 	s := m.Services[name]
 	return s != nil && s.MayRun.Has(id) && !unmanaged(s) && s.State != cluster.Uninitialized
 }
 
-// MayRunOn returns the nodes that may be running a service. The caller may not
-// change them.
+// MayRunOn returns the nodes that may be running a service. The caller must not modify the list.
 func (m *Manager) MayRunOn(name string) cluster.NodeIDs {
 	if s := m.Services[name]; s != nil {
 		return s.MayRun
@@ -39,22 +37,22 @@ func (m *Manager) MayRunOn(name string) cluster.NodeIDs {
 	return nil
 }
 
-// Passed is the manager's own time, milliseconds since a beginning of its choice.
+// Passed returns the cluster time in milliseconds. Only differences between two values are meaningful.
 func (m *Manager) Passed() Time { return m.Now }
 
-// MustBeFenced reports whether a node is to be fenced.
+// MustBeFenced reports whether a node is a victim, whose fencing is pending or in progress.
 func (m *Manager) MustBeFenced(id cluster.NodeID) bool {
 	return m.node(id).victim()
 }
 
-// TimerPending reports whether the end of a Wait still matters.
+// TimerPending reports whether the timer of a Wait has neither expired nor been cancelled.
 func (m *Manager) TimerPending(id Op) bool {
 	w := m.Timers[id.N]
 	return w != nil && w.Op == id
 }
 
-// BestTarget is the node that would be chosen for a service; some nodes may be
-// left out. It reports false when no node may run it.
+// BestTarget returns the node to which a service would be moved, excluding the nodes in without. It
+// returns false if no node may run the service.
 func (m *Manager) BestTarget(name string, without cluster.NodeIDs) (cluster.NodeID, bool) {
 	s := m.Services[name]
 	if s == nil {
@@ -65,9 +63,8 @@ func (m *Manager) BestTarget(name string, without cluster.NodeIDs) (cluster.Node
 	return m.bestTarget(s, candidates, online)
 }
 
-// StartCandidates returns the nodes that would by themselves start a service
-// that does not run, sorted. What is about to be started does not count as
-// running: all nodes looked at once.
+// StartCandidates returns the nodes that would start a stopped service automatically, sorted. Services
+// that are about to start do not count as running, as if all nodes decided at the same moment.
 func (m *Manager) StartCandidates(name string) cluster.NodeIDs {
 	s := m.Services[name]
 	if s == nil {
@@ -81,10 +78,9 @@ func (m *Manager) StartCandidates(name string) cluster.NodeIDs {
 	})
 }
 
-// LoadState makes the manager believe that st is how things stand and that
-// nothing is under way: members with a resource manager take part, all other
-// nodes are known to run nothing, and a service is at most where it says. What
-// st does not name stays unchanged. What is under way is forgotten.
+// LoadState sets the manager's state from a status, and discards all work in progress. Online nodes that
+// run a resource manager become ready, and the other nodes become down. A service may be running only
+// where st shows it. Nodes and services that st does not list are unchanged.
 func (m *Manager) LoadState(st cluster.Status) {
 	m.Quorate, m.state.Formed, m.Locked = st.Quorate, true, st.Manager.Locked
 	if st.Manager.Maintenance == cluster.InMaintenance {
@@ -112,14 +108,13 @@ func (m *Manager) LoadState(st cluster.Status) {
 		case s.Owner != 0:
 			s.suspect(s.Owner)
 		case s.State == cluster.Failed && m.node(s.LastOwner).takesPart():
-			s.suspect(s.LastOwner) // its stop failed there
+			s.suspect(s.LastOwner) // its stop failed on that node
 		}
 	}
 }
 
-// Consider has one node alone look at every service, as each of the original's
-// nodes did when it became ready; Step decides for all nodes at once. It returns
-// what is to be done.
+// Consider evaluates every service for a single node, as each RHCS node did when it became ready, and
+// returns the resulting actions. Step, in contrast, decides for all nodes at once.
 func (m *Manager) Consider(id cluster.NodeID) []Action {
 	m.actions, m.finds, m.slotUse, m.placed, m.work = nil, nil, nil, nil, nil
 	for _, s := range m.order {

@@ -7,26 +7,28 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Intent is what administrators have ordered. Every member of a quorum keeps it on disk, and
-// a quorum that forms adopts the newest one among its members.
+// Intent holds the administrators' persistent settings, such as which services are disabled or frozen.
+// Every member of a quorum stores it on disk, and a newly formed quorum adopts the newest one among its
+// members.
 type Intent struct {
 	Revision Revision
 	Locked   bool            `json:",omitempty"`
 	Drained  cluster.NodeIDs `json:",omitempty"`
-	// Services has the services that differ from their defaults, by full name.
+	// Services holds the services whose settings differ from the defaults, by full name.
 	Services map[string]serviceIntent `json:",omitempty"`
-	// Maintenance also survives a cold start, because a node outside the quorum may be disarmed.
+	// Maintenance survives even a cold start, because a node outside the quorum may have disarmed its
+	// watchdog.
 	Maintenance Maintenance `json:",omitzero"`
 }
 
-// serviceIntent is the stored part of wanted.
+// serviceIntent is the part of the wanted struct that is stored on disk.
 type serviceIntent struct {
 	Want        want           `json:",omitempty"`
 	Frozen      bool           `json:",omitempty"`
 	UnmanagedOn cluster.NodeID `json:",omitempty"`
 }
 
-// want says whether a service should run.
+// want specifies whether a service should run.
 type want string
 
 const (
@@ -35,15 +37,16 @@ const (
 	wantDisabled want = "disabled"
 )
 
-// Revision orders intents.
+// Revision is the version of an Intent.
 type Revision struct {
-	Epoch uint64 // of the quorum that made the change
-	// Serial rises with every change and follows the wall clock, which orders the changes of a
-	// two-node cluster: it has no epochs.
+	Epoch uint64 // epoch of the quorum that made the change
+	// Serial increases with every change and follows the wall clock. The wall clock orders the changes in
+	// a two-node cluster, which has no epochs.
 	Serial Time
 }
 
-// Compare is negative if r is older than other, and positive if it is newer.
+// Compare returns a negative number if r is older than other, a positive number if it is newer, and 0 if
+// they are equal.
 func (r Revision) Compare(other Revision) int {
 	return cmp.Or(cmp.Compare(r.Epoch, other.Epoch), cmp.Compare(r.Serial, other.Serial))
 }
@@ -78,8 +81,8 @@ func (s *service) intent() serviceIntent {
 	return i
 }
 
-// restoreIntent adopts a stored intent if it is newer. After a cold start the orders are
-// dropped as in RHCS, unless remember_state is set.
+// restoreIntent adopts a stored intent if it is newer than the current one. After a cold start, all
+// settings except maintenance mode are dropped, as in RHCS, unless remember_state is set.
 func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 	if i.Revision.Compare(m.Revision) <= 0 {
 		return
@@ -119,7 +122,7 @@ func (m *Manager) setUnmanagedOn(s *service, id cluster.NodeID) {
 	}
 }
 
-// inferWant sets Want for a record that comes without it: from a status.
+// inferWant derives Want for a service loaded from a status, which does not include that field.
 func (m *Manager) inferWant(s *service) {
 	switch {
 	case s.State == cluster.Disabled:
@@ -144,8 +147,9 @@ func (m *Manager) intentStored(ev IntentStored) {
 	}
 }
 
-// Durable reports whether every later quorum will include a node that has stored a revision, or wait for one.
-// Where votes cannot guarantee that, as with two_node or a quorum device, all members must have stored it too.
+// Durable reports whether revision r cannot be lost: every later quorum will include, or wait for, a node
+// that has stored it. Where votes cannot guarantee that, as with two_node or a quorum device, all members
+// must have stored it too.
 func (m *Manager) Durable(r Revision) bool {
 	has := func(n *node) bool { return n.Stored.Compare(r) >= 0 }
 	byVotes := m.tally(m.conf, m.online()).Enough()

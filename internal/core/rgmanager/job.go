@@ -7,100 +7,103 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// kind is what a job is for.
+// kind is the purpose of a job.
 type kind string
 
 const (
-	start          kind = "start"            // no request: the manager decided
+	start          kind = "start"            // automatic start, without a request
 	enable         kind = "enable"           // clusvcadm -e
 	enableByDomain kind = "enable by domain" // clusvcadm -e -F
 	relocate       kind = "relocate"         // clusvcadm -r, failback, drain
 	restart        kind = "restart"          // clusvcadm -R
 	migrate        kind = "migrate"          // clusvcadm -M, failback, drain
-	stop           kind = "stop"             // clusvcadm -s, or what it depends on has stopped
+	stop           kind = "stop"             // clusvcadm -s, or the service's dependency has stopped
 	disable        kind = "disable"          // clusvcadm -d
-	recovery       kind = "recover"          // its status check failed
+	recovery       kind = "recover"          // the service's status check failed
 	convalesce     kind = "convalesce"       // clusvcadm -c
-	leave          kind = "leave"            // its node is leaving
-	remove         kind = "remove"           // it is not in cluster.conf any more
-	look           kind = "look"             // it was seen where it is not expected
+	leave          kind = "leave"            // the service's node is leaving
+	remove         kind = "remove"           // the service was removed from cluster.conf
+	look           kind = "look"             // search for a service whose location is unknown or unexpected
 )
 
-// phase is what a job is waiting for. A start is finding and then starting; a relocation
-// is stopping before that. A migration is migrating, and settling if its end is in doubt.
+// phase identifies the result that a job is waiting for. A start goes through finding and then starting. A
+// relocation goes through stopping before those. A migration goes through migrating, and then through
+// settling if its outcome is uncertain.
 type phase string
 
 const (
-	queued    phase = "queued"    // a slot; the phase Then follows
-	finding   phase = "finding"   // every ready node to say whether it runs the service
-	settling  phase = "settling"  // the same, of both ends of a migration
-	starting  phase = "starting"  // Start
-	cleaning  phase = "cleaning"  // Stop, after a Start that failed
-	stopping  phase = "stopping"  // Stop
-	migrating phase = "migrating" // Migrate
+	queued    phase = "queued"    // waits for a slot, then enters the phase job.Then
+	finding   phase = "finding"   // waits for the nodes to report whether they run the service
+	settling  phase = "settling"  // like finding, for the source and target of a migration
+	starting  phase = "starting"  // waits for Start
+	cleaning  phase = "cleaning"  // waits for the Stop that follows a failed Start
+	stopping  phase = "stopping"  // waits for Stop
+	migrating phase = "migrating" // waits for Migrate
 
-	convalescing phase = "convalescing" // Convalesce
+	convalescing phase = "convalescing" // waits for Convalesce
 )
 
-// job is what is being done with one service. A service has one at a time.
+// job is the operation in progress on a service. A service has at most one job at a time.
 type job struct {
 	Kind kind
-	// Request gets the answer; nil: no request has led to this job.
+	// Request is the request to answer when the job ends. It is nil for an automatic job.
 	Request *Request `json:",omitempty"`
-	// Origin is the node that the job begins with: where it starts or stops the
-	// service, or moves it from. It is also the last resort of a relocation.
+	// Origin is the job's first node: where it starts or stops the service, or the source of a move. A
+	// relocation falls back to Origin if all other nodes fail.
 	Origin cluster.NodeID
-	// Target is the node that was asked for; 0: any.
+	// Target is the requested node. 0 means any node.
 	Target cluster.NodeID
-	// Tried are the nodes where it failed.
+	// Tried lists the nodes on which the job has failed.
 	Tried cluster.NodeIDs
-	// Relocating: Origin could not start it, and others are tried in turn. In a disable:
-	// it was failed.
+	// Relocating is set if the service cannot start on Origin, so that other nodes are tried in turn. In a
+	// disable job, it means that the service becomes disabled even if the stop fails, as when a failed
+	// service is disabled.
 	Relocating bool
-	// LastResort: others could not either, and Origin is tried once more.
+	// LastResort is set if no other node could start the service, and Origin is tried once more.
 	LastResort bool
-	// Joined are nodes that came up since it began. A move to them, or a start there, is
-	// considered when it has ended.
+	// Joined lists the nodes that have become available since the job began. A move to them, or a start on
+	// them, is considered when the job ends.
 	Joined cluster.NodeIDs
-	// Drain is the node that is being drained or shut down, or filled again; 0: none.
+	// Drain is the node whose drain, undrain, shutdown or return caused the job, or 0 if there is none.
 	Drain cluster.NodeID `json:",omitempty"`
-	// Retry: an earlier start has failed, so this one is reported only if it succeeds.
+	// Retry is set if an earlier start has failed. This job is then reported only if it succeeds.
 	Retry bool `json:",omitempty"`
-	// Remedy: fault_timeout has caused the job.
+	// Remedy is set if the expiry of the service's fault timer caused the job.
 	Remedy bool `json:",omitempty"`
 
 	Began Time
-	// From is the owner when it began.
+	// From is the service's owner when the job began.
 	From cluster.NodeID
-	// Why are its reasons, for the history.
+	// Why holds the reasons for the job, for the history.
 	Why reason.Reason
-	// Fault is what went wrong last.
+	// Fault is the job's most recent failure.
 	Fault reason.Reason `json:",omitzero"`
 
-	// Phase is what it waits for; Then follows when that is a slot.
+	// Phase is the current phase. If it is queued, Then is the phase to enter when a slot is free.
 	Phase phase
 	Then  phase `json:",omitempty"`
-	// Op is the operation of the phase.
+	// Op is the operation of the current phase.
 	Op Op
-	// Node is where the phase happens, or will.
+	// Node is the node that carries out the current phase, or that will do so when a slot is free.
 	Node cluster.NodeID
 
-	// Awaiting are the nodes that were asked and have not answered; RunningOn those
-	// that run it; Unknown those that could not tell. Only used while finding and
+	// Awaiting lists the queried nodes that have not answered yet. RunningOn lists those that run the
+	// service, and Unknown those that could not determine that. All three are only used while finding and
 	// settling.
 	Awaiting, RunningOn, Unknown cluster.NodeIDs
-	// Rounds is how often both ends of a migration were asked. Only used while
+	// Rounds counts how often the source and target of a migration were queried. It is only used while
 	// settling.
 	Rounds int
-	// Suspect: Node may have run it before the Start, and could not tell. Only used
-	// while starting.
+	// Suspect is set if Node may have been running the service before the Start, because the search could
+	// not rule that out. It is only used while starting.
 	Suspect bool `json:",omitempty"`
-	// AlreadyReported: the alarm was raised before. Only used to look for it.
+	// AlreadyReported is set if the service was already reported as active on the same set of multiple
+	// nodes. It is only used in a look job.
 	AlreadyReported bool `json:",omitempty"`
 }
 
-// starts reports whether the job is to start its service, wherever that runs
-// now; a migration does not.
+// starts reports whether the job's purpose is to start the service, after stopping it if necessary. It
+// returns false for a migration.
 func (j *job) starts() bool {
 	switch j.Kind {
 	case start, enable, enableByDomain, relocate, restart:
@@ -109,7 +112,7 @@ func (j *job) starts() bool {
 	return false
 }
 
-// acts reports whether Node was told to do something, and has not answered.
+// acts reports whether the job is waiting for Node to complete an operation.
 func (j *job) acts() bool {
 	switch j.Phase {
 	case starting, cleaning, stopping, migrating, convalescing:
@@ -124,10 +127,10 @@ func (j *job) addReason(r reason.Reason) {
 	j.Why.Text = reason.Shorten(j.Why.Text)
 }
 
-// begin starts a job on a service that has none. It does not end it: what ends at
-// once does so later in the step.
+// begin starts a job on a service that has none. It never finishes the job: a job that can complete
+// immediately does so later in the step.
 func (m *Manager) begin(s *service, j *job) {
-	if m.placed != nil { // counted in this step already
+	if m.placed != nil { // keep the cached service counts of this step current
 		placed := m.placed
 		placed[s.location()]--
 		defer func() { placed[s.location()]++ }()
@@ -176,15 +179,15 @@ func (m *Manager) begin(s *service, j *job) {
 	}
 }
 
-// opOf numbers the job's next operation.
+// opOf allocates the Op for the job's next operation, and records it as the service's latest.
 func (m *Manager) opOf(s *service) Op {
 	s.LastOp = m.nextOp()
 	s.Job.Op = s.LastOp
 	return s.LastOp
 }
 
-// startNow sends the Start. From here on the service may run on that node alone:
-// every other one has said that it does not run it, or is off.
+// startNow sends the Start. From this point, only the job's node may be running the service: every other
+// node has reported that it does not run the service, or is down.
 func (m *Manager) startNow(s *service) {
 	j := s.Job
 	switch s.State {
@@ -199,7 +202,7 @@ func (m *Manager) startNow(s *service) {
 	s.Restarts++
 	if s.State != cluster.Recovering {
 		s.Restarts = 0
-		if !j.Retry { // the incident still shows it
+		if !j.Retry { // during retries, the incident keeps showing the failure
 			s.Failure = nil
 		}
 	}
@@ -207,11 +210,12 @@ func (m *Manager) startNow(s *service) {
 	s.Owner, s.Changed = j.Node, m.Now
 	j.Suspect = s.MayRun.Has(j.Node)
 	s.suspect(j.Node)
-	j.Phase = starting // in the slot of the search
+	j.Phase = starting // reuses the slot that the search acquired
 	m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Definition: s.Definition, Record: m.startRecord(s.name), Quiet: j.Retry})
 }
 
-// stopOn stops the service on id; its state meanwhile is st.
+// stopOn stops the service on node id as soon as a stop slot is free. Meanwhile the service is in state
+// st.
 func (m *Manager) stopOn(s *service, id cluster.NodeID, st cluster.State) {
 	m.transition(s, st)
 	s.Changed = m.Now
@@ -227,8 +231,8 @@ func (m *Manager) stopOn(s *service, id cluster.NodeID, st cluster.State) {
 	m.stopNow(s)
 }
 
-// stopNow sends the Stop, in a slot that the job has. A node that is off has
-// nothing to stop, nor has one that is not heard and had said so before.
+// stopNow takes a stop slot and sends the Stop. It skips the Stop if the node is down, or if the node
+// cannot be queried and was already known not to run the service.
 func (m *Manager) stopNow(s *service) {
 	j := s.Job
 	j.Phase = stopping

@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// leaving stops what a node runs, so that others can start it, and then lets
-// the node go.
+// leaving begins a node's graceful shutdown. The node's services are stopped or migrated, so that other
+// nodes can run them, and the node is then released.
 func (m *Manager) leaving(ev Leaving) {
 	if !m.node(ev.Node).takesPart() {
 		return
@@ -43,7 +43,8 @@ func (m *Manager) beginLeave(ev Leaving) {
 	}
 }
 
-// forgetVacated lets the VMs migrate again that an earlier shutdown of a node has tried to migrate.
+// forgetVacated clears the record of the migrations that an earlier shutdown of a node attempted, so that
+// those VMs can be migrated again.
 func (m *Manager) forgetVacated(id cluster.NodeID) {
 	for _, s := range m.order {
 		if s.Vacated == id {
@@ -52,8 +53,8 @@ func (m *Manager) forgetVacated(id cluster.NodeID) {
 	}
 }
 
-// depart stops what runs on each node that is being emptied, and releases the leaving nodes
-// that nothing needs any more.
+// depart removes the services from each node that a planned stop is emptying. It releases a leaving node
+// once the node runs no managed service and its vote is not needed, or if there is no quorum.
 func (m *Manager) depart() {
 	m.followStop()
 	for _, id := range m.nodeIDs() {
@@ -86,19 +87,20 @@ func (m *Manager) vacateNode(id cluster.NodeID, stranded bool) {
 	}
 }
 
-// vacate does to one service what its owner, which is leaving, wants done.
+// vacate migrates or stops one service of a node that is being emptied, according to the node's shutdown
+// policy.
 func (m *Manager) vacate(s *service) {
 	id := s.Owner
 	n := m.node(id)
 	hangs := m.storageHangs(s)
 	if hangs && slices.ContainsFunc(m.order, func(o *service) bool { return o.Owner == id && o.hasGuest() && !o.Frozen && !m.storageHangs(o) }) {
-		return // its stop can block libvirtd, so the other VMs leave first
+		return // stopping this VM can block libvirtd, so the other VMs leave first
 	}
 	wanted := n.Policy == conf.ShutdownMigrate && s.Vacated != id && !s.removed && !m.dependencyLost(s)
 	possible := s.State == cluster.Started && s.migratory() && len(s.DuplicateOn) < 2 && !hangs
 	if wanted && possible {
 		if len(m.blockers(s, id)) > 0 {
-			return // it may have been on its way to a node that is to be fenced first
+			return // the VM may have been migrating to a node that must be fenced first
 		}
 		online := m.eligible()
 		if target, ok := m.bestTarget(s, online, online); ok {
@@ -123,8 +125,8 @@ func (m *Manager) vacate(s *service) {
 	m.begin(s, j)
 }
 
-// evacuationOver has what has not begun to migrate from a node that is shutting
-// down stopped instead.
+// evacuationOver handles the expiry of a leaving node's shutdown timeout. VMs whose migration has not
+// begun are stopped instead.
 func (m *Manager) evacuationOver(id cluster.NodeID) {
 	n := m.node(id)
 	if n.Policy != conf.ShutdownMigrate {
@@ -139,8 +141,8 @@ func (m *Manager) evacuationOver(id cluster.NodeID) {
 	}
 }
 
-// holdFor freezes a service that was stopped because its node is shut down, if it is
-// to wait for that node.
+// holdFor freezes a service that was stopped for its node's shutdown, if the shutdown policy is freeze.
+// The service then waits for that node to return.
 func (m *Manager) holdFor(id cluster.NodeID, s *service) {
 	unwanted := slices.ContainsFunc(s.Queue, func(r Request) bool { return r.Verb == cluster.Stop || r.Verb == cluster.Disable })
 	if n := m.node(id); n.Policy == conf.ShutdownFreeze && !unwanted {
@@ -149,14 +151,15 @@ func (m *Manager) holdFor(id cluster.NodeID, s *service) {
 	}
 }
 
-// thaw has a service start again that waited for its node, which has now said
-// what it runs.
+// thaw unfreezes and starts a service that holdFor froze, after its node has returned and reported its
+// services.
 func (m *Manager) thaw(s *service, id cluster.NodeID) {
-	if n := m.node(id); s.FrozenUntil != id || n.takesPart() && !n.cutOff() && (m.keptOut(id) || n.Shared.FailbackDue) { // unfencing and storage come first
+	// The node must first be unfenced and have its shared storage ready.
+	if n := m.node(id); s.FrozenUntil != id || n.takesPart() && !n.cutOff() && (m.keptOut(id) || n.Shared.FailbackDue) {
 		return
 	}
 	s.Frozen, s.FrozenUntil = false, 0
-	s.Home = id // if it cannot start yet
+	s.Home = id // in case the service cannot start yet
 	idle := s.Job == nil && s.State == cluster.Stopped
 	mayStart := !m.Locked && !m.paused() && m.dependencyMet(s) && len(m.blockers(s, 0)) == 0
 	if idle && mayStart && m.fit(s, id, m.eligible()).Allowed() && !m.passedOver(s, id) {
@@ -164,37 +167,37 @@ func (m *Manager) thaw(s *service, id cluster.NodeID) {
 	}
 }
 
-// departAgain looks for what may run on a node that is leaving.
+// departAgain searches again for the services that may be running on a node that is being emptied.
 func (m *Manager) departAgain(id cluster.NodeID) {
 	if n := m.node(id); !n.leaves() && !m.Empties(id) || !n.answers() || !m.Quorate {
 		return
 	}
 	for _, s := range m.unresolved(id) {
-		if m.Maintenance.On && s.Owner == 0 { // adoption could wait for a node that is never fenced
+		if m.Maintenance.On && s.Owner == 0 { // adopting the service could wait for a node that is never fenced
 			m.begin(s, &job{Kind: leave, Origin: id})
 			continue
 		}
-		if len(s.DuplicateOn) > 1 { // an administrator has started it there a second time
+		if len(s.DuplicateOn) > 1 { // an administrator has started a second instance on this node
 			m.do(Stop{Op: m.nextOp(), On: id, Service: s.name})
 		}
 		m.begin(s, &job{Kind: look, Origin: id, Why: reason.New(whyNodeLeaving, m.nodeName(id))})
 	}
 }
 
-// unresolved returns the services that keep a node from leaving, though nothing
-// is being done with them: whether they run there is not known.
+// unresolved returns the services that have no job but prevent a node from leaving, because it is unknown
+// whether they run there.
 func (m *Manager) unresolved(id cluster.NodeID) []*service {
 	return filter(m.order, func(s *service) bool { return s.Job == nil && s.Owner != id && m.mustStop(s, id) })
 }
 
-// unmanaged reports whether a service is left alone wherever it may run, also
-// when cmand leaves: it is frozen, its stop failed, or it is disabled and an
-// administrator started it himself.
+// unmanaged reports whether the cluster leaves a service untouched wherever it may be running, even when
+// cmand leaves. That is the case if the service is frozen, if its stop failed, or if it is disabled, so
+// that only an administrator can have started it.
 func unmanaged(s *service) bool {
 	return s.Frozen || s.Job == nil && (s.State == cluster.Failed || s.State == cluster.Disabled)
 }
 
-// busy reports whether a managed service may run on the node.
+// busy reports whether a node may still be running a service that its planned stop must remove.
 func (m *Manager) busy(id cluster.NodeID) bool {
 	return slices.ContainsFunc(m.order, func(s *service) bool { return m.mustStop(s, id) })
 }

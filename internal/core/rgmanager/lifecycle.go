@@ -8,48 +8,46 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Lifecycle is where a node stands: whether its cmand takes part, and if not,
-// what is done so that its services may be started elsewhere. It is stored once
-// for each node and changed by Manager.move alone; the methods of node derive
-// from it what else is asked about a node.
+// Lifecycle is the state of a node. It shows whether the node's cmand is a member and, if not, the
+// progress of the fencing that allows its services to start elsewhere. It is stored once per node, and
+// only Manager.move changes it. Predicates such as node.takesPart are derived from it.
 type Lifecycle string
 
 // The states of a node. The diagram is in README.md.
 const (
-	// down: it left in good order, was fenced, or is new. It runs no managed
-	// service; what is frozen, failed or disabled may have stayed there
-	// (Manager.leftBehind).
+	// down means that the node left cleanly, was fenced, or is new. It runs no managed service, but
+	// frozen, failed or disabled services may still run there (see Manager.leftBehind).
 	down Lifecycle = "down"
-	// unknown: no quorum has accounted for it yet. It may run anything.
+	// unknown means that no quorum has determined the node's state yet. It may be running any service.
 	unknown Lifecycle = "unknown"
-	// dormant: its cmand takes part, and there is no quorum.
+	// dormant means that the node's cmand is a member, but there is no quorum.
 	dormant Lifecycle = "dormant"
-	// joining: its cmand takes part, and has not said yet what it runs.
+	// joining means that the node's cmand is a member, but has not yet reported which services it runs.
 	joining Lifecycle = "joining"
-	// ready: it has said that, and may be given work.
+	// ready means that the node has reported its services and may be given work.
 	ready Lifecycle = "ready"
-	// leaving: its cmand was told to end. Its services are being stopped.
+	// leaving means that the node's cmand was asked to shut down. Its services are being stopped.
 	leaving Lifecycle = "leaving"
-	// released: its cmand was told that it may end.
+	// released means that the node's cmand has been given permission to exit.
 	released Lifecycle = "released"
-	// lost: its cmand is gone, and it is still in the ring. It has GraceTime to come
-	// back.
+	// lost means that the node's cmand is gone while its corosync is still a member. cmand has GraceTime
+	// to return.
 	lost Lifecycle = "lost"
-	// fence pending: it is to be fenced when a delay is over.
+	// fencePending means that the node will be fenced when a delay expires.
 	fencePending Lifecycle = "fence pending"
-	// fencing: a fence agent is under way.
+	// fencing means that a fence agent is running against the node.
 	fencing Lifecycle = "fencing"
-	// fence claimed: an agent has reported success, but the node is still in the
-	// ring, or may still be ending its VMs.
+	// fenceClaimed means that an agent has reported success, but the node is still in the corosync
+	// membership or may still be killing its VMs.
 	fenceClaimed Lifecycle = "fence claimed"
-	// await ack: it is not fenced. It must join, or an administrator must say
-	// that it is off (fence_ack_manual).
+	// awaitAck means that the node is not fenced automatically. It must rejoin, or an administrator must
+	// confirm with fence_ack_manual that it is off.
 	awaitAck Lifecycle = "await ack"
 )
 
-// lifecycleMoves lists which states may follow each. A node that is neither a
-// member nor down goes to down only when it is known to be off: a fencing was
-// confirmed, an administrator said so, or clean_start trusts it.
+// lifecycleMoves lists the states that may follow each state. A node that is not a member goes to down
+// only when it is known to be off: its fencing was confirmed, an administrator acknowledged it, or
+// clean_start exempts it from fencing.
 var lifecycleMoves = map[Lifecycle][]Lifecycle{
 	down:         {dormant, fencePending},
 	unknown:      {dormant, down, lost, fencePending, awaitAck},
@@ -65,9 +63,9 @@ var lifecycleMoves = map[Lifecycle][]Lifecycle{
 	awaitAck:     {fencePending, fenceClaimed, dormant, down, unknown},
 }
 
-// lifecycleTimers lists the states during which a node's timer may count: it ends
-// with them. Those that are not listed belong to a job, or to node.ByHand, and end
-// with that.
+// lifecycleTimers lists the node states in which each kind of timer may run. The timer is cancelled when
+// the node leaves those states. A timer that is not listed has another owner, such as a job or
+// node.ByHand, and is cancelled with that owner.
 var lifecycleTimers = map[purpose][]Lifecycle{
 	graceTimer:    {lost},
 	fenceTimer:    {fencePending},
@@ -90,23 +88,23 @@ func (n *node) takesPart() bool {
 	return false
 }
 
-// answers reports whether the node has said what it runs, and so can be asked
-// again: also when it is leaving.
+// answers reports whether the node has reported which services it runs, and so can be queried again. This
+// includes a leaving node.
 func (n *node) answers() bool { return n.State == ready || n.Probed }
 
-// AwaitsProbe reports whether a joining member has yet to say what it runs.
+// AwaitsProbe reports whether any joining member has yet to report which services it runs.
 func (m *Manager) AwaitsProbe() bool {
 	return m.anyNode(func(n *node) bool { return n.State == joining && !n.Probed })
 }
 
-// leaves reports whether the node's cmand was told to end: it is given nothing new.
+// leaves reports whether the node's cmand was asked to shut down. Such a node gets no new work.
 func (n *node) leaves() bool { return n.State == leaving || n.State == released }
 
 // down reports whether the node is known to run no managed service.
 func (n *node) down() bool { return n.State == down }
 
-// victim reports whether the node must be fenced before its services may be
-// started elsewhere; Victim says how far that has come.
+// victim reports whether the node must be fenced before its services may start elsewhere. node.Victim
+// holds the progress of the fencing.
 func (n *node) victim() bool { return n.State.victim() }
 
 // victim reports whether a node in that state must be fenced.
@@ -118,11 +116,11 @@ func (l Lifecycle) victim() bool {
 	return false
 }
 
-// move takes a node to another state. With the old one end its timers, a fence
-// agent that is under way, and what is kept for that state alone.
+// move changes a node's state. It cancels the timers of the old state and any running fence agent, and
+// clears the fields that only the old state uses.
 //
-// A move that the table does not have is made all the same, for a panic would
-// end every cmand at once; Lifecycle reports it to scenarios and simulations.
+// A transition that lifecycleMoves does not list is still made, because a panic would crash every cmand at
+// once. Manager.Lifecycle reports it to scenarios and simulations.
 func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
 	n := m.node(id)
 	from := n.State
@@ -158,9 +156,9 @@ func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
 	}
 }
 
-// Lifecycle returns where a node stands. The error names a move that is not in
-// the table, or what does not go together with the state: scenarios and
-// simulations look for it after each event.
+// Lifecycle returns a node's state. It also returns an error if an unlisted transition has occurred, or if
+// the node's other data is inconsistent with its state. Scenarios and simulations check for that error
+// after each event.
 func (m *Manager) Lifecycle(id cluster.NodeID) (Lifecycle, error) {
 	n := m.node(id)
 	state := n.State
