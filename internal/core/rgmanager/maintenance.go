@@ -36,7 +36,7 @@ func (m Maintenance) Active() bool { return len(m.Disarmed) > 0 }
 // maintenanceSwitch is a request to change the mode that has not been answered yet.
 type maintenanceSwitch struct {
 	Request Request
-	// Probing is set in the last step, which waits for the answers of Unconfirmed.
+	// Probing is set in the last step, which waits until the nodes in Unconfirmed answer a probe.
 	Probing     bool
 	Unconfirmed cluster.NodeIDs
 }
@@ -71,7 +71,8 @@ func (r Request) switchesMaintenance() bool {
 	return r.Verb == cluster.MaintenanceOn || r.Verb == cluster.MaintenanceOff
 }
 
-// allowedInMaintenance reports whether a request can neither start nor move a service.
+// allowedInMaintenance reports whether a request is allowed in maintenance mode, which means that it can
+// neither start nor move a service.
 func (r Request) allowedInMaintenance() bool {
 	switch r.Verb {
 	case cluster.Stop, cluster.Disable, cluster.Freeze, cluster.Unfreeze, cluster.Lock, cluster.Unlock:
@@ -141,7 +142,8 @@ func (m *Manager) switchRefusal(r Request) (cluster.Result, string) {
 	return cluster.Success, ""
 }
 
-// leaveMaintenance has the members arm themselves and fences the missing nodes.
+// leaveMaintenance turns the mode off, fences the missing nodes and probes the members, so that they
+// confirm that they are armed.
 func (m *Manager) leaveMaintenance() {
 	if m.Maintenance.On {
 		m.Maintenance.On = false
@@ -155,7 +157,7 @@ func (m *Manager) leaveMaintenance() {
 	m.probeMembers()
 }
 
-// suspendFencing parks a node that would be fenced until the mode ends.
+// suspendFencing postpones the fencing of a node until maintenance mode ends.
 func (m *Manager) suspendFencing(id cluster.NodeID) {
 	m.move(id, awaitAck)
 	m.node(id).Victim.Error = reason.New(whyMaintenance)
@@ -172,7 +174,7 @@ func (m *Manager) probeMembers() {
 	}
 }
 
-// confirmMode takes the answer to a node's latest probe as confirmation of its WatchdogMode.
+// confirmMode treats a node's answer to its latest probe as confirmation of its WatchdogMode.
 func (m *Manager) confirmMode(id cluster.NodeID) {
 	if m.Switch != nil {
 		m.Switch.Unconfirmed = m.Switch.Unconfirmed.Without(id)
@@ -180,8 +182,8 @@ func (m *Manager) confirmMode(id cluster.NodeID) {
 	m.markArmed(id)
 }
 
-// markArmed removes a node from Disarmed while the mode ends. After the last node, a new
-// probe finds the services that failed in the meantime.
+// markArmed removes a node from Disarmed while maintenance mode is ending. After the last node is removed,
+// the members are probed again to find the services that failed in the meantime.
 func (m *Manager) markArmed(id cluster.NodeID) {
 	if m.maintenancePhase() != cluster.LeavingMaintenance || !m.Maintenance.Disarmed.Has(id) {
 		return
@@ -201,7 +203,7 @@ func (m *Manager) markArmed(id cluster.NodeID) {
 	})
 }
 
-// advanceMaintenance takes the next step of a switch. It runs after every event.
+// advanceMaintenance performs the next step of a pending mode change. It runs after every event.
 func (m *Manager) advanceMaintenance() {
 	for _, id := range slices.Clone(m.Maintenance.Disarmed) {
 		if m.Quorate && m.node(id).down() {
@@ -212,7 +214,7 @@ func (m *Manager) advanceMaintenance() {
 	case sw == nil || len(sw.Unconfirmed) > 0 || len(m.unstored()) > 0:
 	case sw.Probing:
 		m.endSwitch(cluster.Success, m.awaitedFencing())
-	case m.Maintenance.On: // the members disarm themselves now
+	case m.Maintenance.On: // the members disarm themselves at this step
 		m.probeMembers()
 	default: // all members have stored Disarmed
 		m.Maintenance.On = true
@@ -233,7 +235,8 @@ func (m *Manager) endSwitch(result cluster.Result, why string) {
 	m.stopTimer(switchTimer, 0)
 }
 
-// interruptSwitch fails the pending request. The first step of entering is rolled back.
+// interruptSwitch fails the pending request to change the mode. If the mode was being turned on and is not
+// on yet, the change is rolled back.
 func (m *Manager) interruptSwitch(cause string) {
 	switch {
 	case m.Switch == nil:
@@ -259,8 +262,9 @@ func (m *Manager) switchTimedOut() {
 	m.interruptSwitch("timed out waiting for the disk or libvirt of " + m.names(late))
 }
 
-// maintenanceForbids reports whether an update must wait for the end of the mode. It could
-// stop a service, or add a node that is not in Disarmed.
+// maintenanceForbids reports whether a configuration update must wait until maintenance mode ends. That
+// applies if the update changes services or nodes, because it could stop a service or add a node that is
+// not in Disarmed.
 func (m *Manager) maintenanceForbids(next *conf.Config) bool {
 	if !m.paused() {
 		return false
@@ -270,8 +274,8 @@ func (m *Manager) maintenanceForbids(next *conf.Config) bool {
 	return err != nil || !sameNodes || !reflect.DeepEqual(active.Services, next.Services)
 }
 
-// AwaitedStore returns the next IntentStored that a switch waits for, or nil. Dry runs and
-// scenarios have no disks and apply it at once.
+// AwaitedStore returns the next IntentStored event that a mode change is waiting for, or nil. Dry runs and
+// scenarios have no disks, so they apply the event immediately.
 func (m *Manager) AwaitedStore() Event {
 	if m.Switch == nil || len(m.unstored()) == 0 {
 		return nil

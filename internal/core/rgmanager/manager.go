@@ -13,46 +13,48 @@ import (
 	"fangnetz/internal/model/timing"
 )
 
-// Manager is one node's replica of all decisions. It is not safe for
+// Manager is one node's replica of the state machine that makes the cluster's decisions. It is not safe for
 // concurrent use: one goroutine owns it.
 type Manager struct {
 	state
-	// protocol is the version that the cluster speaks (speak).
+	// protocol is the protocol version that the cluster uses. See Manager.speak.
 	protocol int
 
-	// conf is what state.Config says, with the services of state.Removed.
+	// conf is the parsed state.Config, plus the services in state.Removed.
 	conf *conf.Config
-	// order has the services as conf lists them, and ranked has them by priority.
-	// dependent and exclusive are the services with depend= and exclusive=.
+	// order lists the services in cluster.conf order, and ranked lists them by priority. dependent and
+	// exclusive list the services with depend= and exclusive=.
 	order, ranked, dependent, exclusive []*service
 	groups                              []*group
-	// ids are the keys of state.Nodes, sorted; nil: they have changed.
+	// ids caches the sorted keys of state.Nodes. nil means that it must be rebuilt.
 	ids []cluster.NodeID
-	// agenda is nil unless the latest event has kept it.
+	// agenda caches which services an event can affect. It is nil unless keepsAgenda accepted the latest
+	// event.
 	agenda *agenda
 
-	// What follows is of one Step.
+	// The following fields are valid for one Step only.
 
 	actions []Action
-	// finds is the index in actions of the Find for a node.
+	// finds maps a node to the index of its Find in actions.
 	finds map[cluster.NodeID]int
-	// work is what is left to do, in order.
+	// work is the FIFO queue of deferred work. See work.go.
 	work []func()
-	// slotUse counts the slots in use; nil: to be counted when it is asked for.
+	// slotUse counts the slots in use. nil means that it is recomputed on demand.
 	slotUse slotUse
-	// placed counts the services that each node has, or gets; nil: likewise.
+	// placed counts the services that each node runs or is about to run. nil means that it is recomputed on
+	// demand.
 	placed map[cluster.NodeID]int
 	ledger ledger
-	// slotFreed: what is queued may find a slot.
+	// slotFreed is set if a slot or room on a node may have become free for a waiting service.
 	slotFreed bool
 
-	// unlisted is the first move of a node that lifecycleMoves does not have.
+	// unlisted records the first invariant violation, such as a state transition that is missing from
+	// lifecycleMoves or transitions. Manager.Lifecycle reports it to the tests.
 	unlisted error
 }
 
-// New returns a manager that knows the configuration and nothing else: the
-// state of a cluster that is just forming. The text must have passed
-// conf.Parse.
+// New returns a manager that knows only the configuration, as in a cluster that is just forming. config is
+// the text of cluster.conf and must have passed conf.Parse.
 func New(config string) (*Manager, error) {
 	m := &Manager{protocol: NewestProtocol, state: state{
 		Nodes:    map[cluster.NodeID]*node{},
@@ -72,8 +74,8 @@ func New(config string) (*Manager, error) {
 	return m, nil
 }
 
-// load makes text the configuration that the rules read. Services that it no longer
-// lists stay in conf until they have stopped (state.Removed).
+// load parses text and makes it the active configuration. Services that were removed from it stay in m.conf
+// until they have stopped (state.Removed).
 func (m *Manager) load(text string) error {
 	c, err := parse(text)
 	if err != nil {
@@ -131,22 +133,21 @@ func union(a, b cluster.NodeIDs) cluster.NodeIDs {
 	return a
 }
 
-// Formed reports whether there ever was a quorum. Before that a manager knows only
-// its cluster.conf.
+// Formed reports whether the cluster has ever had quorum. Until then a manager knows only its cluster.conf.
 func (m *Manager) Formed() bool { return m.state.Formed }
 
-// Epochs are those of the quorums that there were.
+// Epochs returns the epochs (sequence numbers) of the quorums so far.
 func (m *Manager) Epochs() epoch.Epochs { return m.state.Epochs }
 
-// SetEpochs says, before the first event, which they were.
+// SetEpochs sets the epochs of earlier quorums. It must be called before the first event.
 func (m *Manager) SetEpochs(e epoch.Epochs) { m.state.Epochs = e }
 
-// Conf is the configuration in force. The caller may not change it.
+// Conf returns the active configuration. The caller must not modify it.
 func (m *Manager) Conf() *conf.Config { return m.conf }
 
-// Step applies ev, the next event in the order that all nodes share, and
-// returns what is to be done, in order. An event that makes no sense now is
-// dropped.
+// Step applies ev, the next event in the cluster-wide order, and returns the resulting actions in the order
+// in which they must be performed. An event that is stale or does not apply to the current state is
+// ignored.
 func (m *Manager) Step(ev Event) []Action {
 	m.actions, m.finds, m.slotUse, m.placed, m.slotFreed = nil, nil, nil, nil, false
 	m.ledger = nil
@@ -158,7 +159,8 @@ func (m *Manager) Step(ev Event) []Action {
 	m.apply(ev)
 	m.finishStep()
 	m.completeReboots()
-	if _, searched := ev.(Found); !searched || m.slotFreed { // most events of a failover change no timer
+	// Most events of a failover are Found events, which change no timer unless they free a slot.
+	if _, searched := ev.(Found); !searched || m.slotFreed {
 		m.supervise()
 	}
 	m.ledger = nil
@@ -233,10 +235,10 @@ func (m *Manager) apply(ev Event) {
 	}
 }
 
-// do adds an action to those of this step.
+// do appends an action to the result of the current Step.
 func (m *Manager) do(a Action) { m.actions = append(m.actions, m.stamped(a)) }
 
-// note logs on node id, or on all members when that is 0.
+// note logs a message on node id, or on all members if id is 0.
 func (m *Manager) note(id cluster.NodeID, level, format string, args ...any) {
 	n := Note{On: id, Level: level, Text: fmt.Sprintf(format, args...)}
 	if id == 0 {
@@ -245,14 +247,14 @@ func (m *Manager) note(id cluster.NodeID, level, format string, args ...any) {
 	m.do(n)
 }
 
-// nextOp returns a number that no other operation has.
+// nextOp allocates a unique operation number.
 func (m *Manager) nextOp() Op {
 	m.LastOp++
 	return Op{N: m.LastOp}
 }
 
-// node returns what is known of a node, never nil: one that was removed from
-// cluster.conf, or was never in it, is down, and what is written to it is lost.
+// node returns the state of a node, and never returns nil. For a node that is not in state.Nodes, it
+// returns a temporary value in state down, so changes to that value are lost.
 func (m *Manager) node(id cluster.NodeID) *node {
 	if n := m.Nodes[id]; n != nil {
 		return n
@@ -260,10 +262,10 @@ func (m *Manager) node(id cluster.NodeID) *node {
 	return &node{State: down}
 }
 
-// lists reports whether a node is in cluster.conf, or was and still takes part.
+// lists reports whether a node is known: it is in cluster.conf, or was removed from it while a member.
 func (m *Manager) lists(id cluster.NodeID) bool { return m.Nodes[id] != nil }
 
-// nodeIDs returns all known nodes, sorted. The caller may not change the list.
+// nodeIDs returns all known nodes, sorted. The caller must not modify the list.
 func (m *Manager) nodeIDs() []cluster.NodeID {
 	if m.ids == nil {
 		m.ids = slices.Sorted(maps.Keys(m.Nodes))
@@ -276,18 +278,18 @@ func (m *Manager) ready() cluster.NodeIDs {
 	return slices.DeleteFunc(m.answering(), func(id cluster.NodeID) bool { return m.Stopping || m.node(id).leaves() || m.keptOut(id) })
 }
 
-// answering returns the nodes that can be asked what they run, sorted: also
-// those that are leaving.
+// answering returns the sorted nodes that can be asked which services they run. It includes nodes that are
+// leaving.
 func (m *Manager) answering() cluster.NodeIDs {
 	return m.nodesWhere((*node).answers)
 }
 
-// nodesWhere returns the nodes that something holds for, sorted.
+// nodesWhere returns the sorted nodes that satisfy a predicate.
 func (m *Manager) nodesWhere(is func(*node) bool) cluster.NodeIDs {
 	return m.nodesAmong(m.nodeIDs(), is)
 }
 
-// nodesAmong returns the nodes of a list for which is holds.
+// nodesAmong returns the nodes in list that satisfy a predicate.
 func (m *Manager) nodesAmong(list cluster.NodeIDs, is func(*node) bool) cluster.NodeIDs {
 	var ids cluster.NodeIDs
 	for _, id := range list {
@@ -298,8 +300,8 @@ func (m *Manager) nodesAmong(list cluster.NodeIDs, is func(*node) bool) cluster.
 	return ids
 }
 
-// lowestMember is the lowest node whose cmand takes part; 0 if there is none. It
-// counts time for all, and logs what concerns no node.
+// lowestMember returns the member with the lowest node ID, or 0 if there are no members. That member runs
+// the cluster's timers and logs the messages that concern no particular node.
 func (m *Manager) lowestMember() cluster.NodeID {
 	for _, id := range m.nodeIDs() {
 		if m.node(id).takesPart() {
@@ -312,7 +314,7 @@ func (m *Manager) lowestMember() cluster.NodeID {
 // nodeName returns the name that cluster.conf gives a node, for the log.
 func (m *Manager) nodeName(id cluster.NodeID) string { return m.conf.NodeName(id) }
 
-// names lists nodes by name, for the log.
+// names returns a comma-separated list of node names, for messages.
 func (m *Manager) names(ids cluster.NodeIDs) string {
 	names := make([]string, len(ids))
 	for i, id := range ids {
@@ -321,7 +323,7 @@ func (m *Manager) names(ids cluster.NodeIDs) string {
 	return strings.Join(names, ", ")
 }
 
-// anyNode reports whether is holds for any node.
+// anyNode reports whether any node satisfies a predicate.
 func (m *Manager) anyNode(is func(*node) bool) bool {
 	return slices.ContainsFunc(m.nodeIDs(), func(id cluster.NodeID) bool { return is(m.node(id)) })
 }

@@ -6,17 +6,17 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// The central safety rule: a service starts on a node only when no other node is in its MayRun.
-// Only this file assigns that set, and a test enforces this. Adding a node is always safe.
-// Removing one needs evidence.
+// The central safety rule: a service starts on a node only when no other node is in the service's MayRun
+// set. Only this file assigns that set, and a test enforces this. Adding a node is always safe. Removing
+// one requires evidence.
 
-// evidence is why a node is known not to run a service.
+// evidence is the reason why a node is known not to run a service.
 type evidence string
 
 const (
-	stoppedThere evidence = "stopped"  // the node has stopped the service, or has not begun to start it
+	stoppedThere evidence = "stopped"  // the node has stopped the service, or never began to start it
 	probedThere  evidence = "probed"   // the node has searched for the service and not found it
-	migrationEnd evidence = "migrated" // the source of a migration has reported where the VM stayed
+	migrationEnd evidence = "migrated" // the source of a migration has reported that the VM did not move
 	knownDown    evidence = "down"     // the node was fenced, or has left cleanly
 )
 
@@ -29,7 +29,7 @@ func (s *service) suspectAtFormation(notDown cluster.NodeIDs) {
 	s.MayRun = union(append(cluster.NodeIDs{}, notDown...), s.MayRun)
 }
 
-// ruleOut records that a node does not run a service. The target of a pending migration stays,
+// ruleOut records that a node does not run a service. The target of a pending migration stays in MayRun,
 // because the VM can still arrive there.
 func (m *Manager) ruleOut(s *service, id cluster.NodeID, why evidence) {
 	m.checkEvidence(s.name, id, why)
@@ -38,8 +38,9 @@ func (m *Manager) ruleOut(s *service, id cluster.NodeID, why evidence) {
 	}
 }
 
-// checkEvidence reports to the tests, through Manager.Lifecycle, when a node is ruled out that is
-// neither down nor a member. Nothing can be known about such a node.
+// checkEvidence records an invariant violation if a node is ruled out without valid evidence. The node must
+// be down, or be a member that has reported; nothing can be known about any other node. Manager.Lifecycle
+// reports the violation to the tests.
 func (m *Manager) checkEvidence(name string, id cluster.NodeID, why evidence) {
 	n := m.node(id)
 	canReport := why != knownDown && n.takesPart()
@@ -63,7 +64,8 @@ func (s *service) forgetExceptLocation() {
 	s.observed = observed{State: s.State, MayRun: s.MayRun, PendingMigration: s.PendingMigration}
 }
 
-// makeOrphan records a service that is no longer managed as the orphan o, with the nodes that may run it.
+// makeOrphan stores o as the orphan record of a service that stops being managed. The orphan inherits the
+// service's MayRun set.
 func (m *Manager) makeOrphan(s *service, o orphan) {
 	o.MayRun = s.MayRun
 	m.setOrphan(s.name, o)

@@ -10,15 +10,15 @@ import (
 
 // Measurement is what a node reports about its capacity.
 type Measurement struct {
-	Host *HostSize `json:",omitempty"` // nil: no news
-	// Sizes has the VMs of which the node has a definition, by service.
+	Host *HostSize `json:",omitempty"` // nil if there is nothing new to report
+	// Sizes holds the sizes of the VMs that are defined on the node, by service name.
 	Sizes map[string]cluster.Size `json:",omitempty"`
 }
 
 // IsZero reports whether there is nothing to report.
 func (r Measurement) IsZero() bool { return r.Host == nil && len(r.Sizes) == 0 }
 
-// HostSize is the hardware of a node, and its domains that cluster.conf does not list.
+// HostSize describes a node's hardware and its libvirt domains that cluster.conf does not list.
 type HostSize struct {
 	cluster.Size
 	Unmanaged []cluster.Guest `json:",omitempty"`
@@ -36,23 +36,23 @@ func (e Measured) String() string {
 	return fmt.Sprintf("measured %s on %d", cluster.Plural(len(e.Sizes), "VM"), e.Node)
 }
 
-// demand is the size of a service and the node that reported it. It outlives quorum loss.
+// demand is the size of a service and the node that reported it. It survives quorum loss.
 type demand struct {
 	cluster.Size
 	By cluster.NodeID
 }
 
-// sizeAuthority is the node with the definitive size of a service; 0 if there is none.
+// sizeAuthority returns the node whose report of a service's size is authoritative, or 0 if there is none.
 func (m *Manager) sizeAuthority(s *service) cluster.NodeID { return cmp.Or(s.Owner, m.holder(s.name)) }
 
-// Measures reports whether a node is responsible for the size of a service.
+// Measures reports whether a node is responsible for reporting the size of a service.
 func (m *Manager) Measures(id cluster.NodeID, name string) bool {
 	s := m.Services[name]
 	return s != nil && (id == m.sizeAuthority(s) || id == s.Demand.By || !m.node(s.Demand.By).takesPart())
 }
 
-// changesDemand reports whether a size replaces the known one. Nodes can have different
-// definitions of a VM. Until the authority has reported, the largest counts.
+// changesDemand reports whether a reported size replaces the known one. Nodes can have different
+// definitions of a VM, so the largest size is used until the sizeAuthority has reported.
 func (m *Manager) changesDemand(name string, reported demand) bool {
 	s := m.Services[name]
 	if s == nil || s.Demand == reported {

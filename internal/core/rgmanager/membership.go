@@ -8,9 +8,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// membership takes over a new view. A member with another incarnation has left
-// and come back between two views. One that cluster.conf does not list takes no
-// part: it could not be fenced.
+// membership applies a new view. A member whose incarnation has changed left and rejoined between two
+// views. A node that cluster.conf does not list is not accepted as a member, because it could not be
+// fenced.
 func (m *Manager) membership(ev View) {
 	m.interruptSwitch("the cluster membership changed")
 	m.speak(ev.Protocol)
@@ -18,11 +18,11 @@ func (m *Manager) membership(ev View) {
 	if !wasQuorate || ev.Lapsed {
 		m.restoreIntent(ev.Intent, ev.ColdStart)
 	}
-	m.freeSlot() // what waits for a node that is gone must learn that
+	m.freeSlot() // services that wait for a departed node must be reconsidered
 	m.resetStaleCheck(ev)
 	m.Ring, m.Quorate, m.LastOp = ev.Ring, ev.Quorate, max(m.LastOp, ev.LastOp)
 	if m.conf.VotesOf(ev.Online) == m.conf.VotesOf(m.nodeIDs()) {
-		m.ExpectedByHand = 0 // all are back
+		m.ExpectedByHand = 0 // all nodes are back
 	} else if m.ExpectedByHand > 0 {
 		m.ExpectedByHand = m.conf.ExpectedAfter(ev.Online, m.ExpectedByHand)
 	}
@@ -64,7 +64,7 @@ func (m *Manager) membership(ev View) {
 		m.intentChanged() // a node that confirms this revision has stored the new roster
 	}
 	delay := m.conf.FenceDaemon.PostFailDelay
-	if len(joined) > 0 { // fenced: a join at the same time has its delay count
+	if len(joined) > 0 { // as in fenced, a simultaneous join selects post_join_delay
 		delay = m.conf.FenceDaemon.PostJoinDelay
 	}
 	if slices.ContainsFunc(joined, victims.Has) {
@@ -86,8 +86,8 @@ func (m *Manager) membership(ev View) {
 	m.evaluate()
 }
 
-// changes takes over which cmands take part, and returns the nodes where one has gone, and
-// those where one has come. A node can be both.
+// changes updates the node states from a view. It returns the nodes whose cmand has left and those whose
+// cmand has joined. A node whose cmand restarted is in both lists.
 func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 	here := map[cluster.NodeID]Member{}
 	for _, member := range ev.Members {
@@ -124,14 +124,14 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 	return left, joined
 }
 
-// join begins a new incarnation of a node. That its host was booted since it was
-// cut off from its storage ends that.
+// join starts a new incarnation of a node. A fabric-fenced node stops counting as fenced if its host has
+// rebooted since it was fenced.
 func (m *Manager) join(id cluster.NodeID, member Member) {
 	n := m.node(id)
 	if n.SaidOff && !n.cutOff() && n.Host == member.Host && member.Host != "" {
 		m.neverOff(id)
 	}
-	if m.contested() { // it may have had the quorum too, and started something
+	if m.contested() { // the node may have had quorum too, and started services
 		m.mayRunAll(id)
 	}
 	m.move(id, dormant)
@@ -143,8 +143,8 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 	n.Watchdog, n.Unfence, n.Problem = member.Watchdog, Op{}, reason.Reason{}
 }
 
-// neverOff raises the alarm: a node is back that was said to be off, and has not been
-// booted since. It may still run what it ran then.
+// neverOff raises an alarm for a node that was reported as powered off but has rejoined without rebooting.
+// The node may still be running its services.
 func (m *Manager) neverOff(id cluster.NodeID) {
 	why := "the node was reported as powered off but rejoined without rebooting"
 	m.note(0, "crit", "fencing of %s is unreliable: %s; check its fence device", m.nodeName(id), why)
@@ -152,7 +152,7 @@ func (m *Manager) neverOff(id cluster.NodeID) {
 	m.mayRunAll(id)
 }
 
-// mayRunAll notes that a node may run any service that is not known to run elsewhere.
+// mayRunAll records that a node may be running any service that has no owner.
 func (m *Manager) mayRunAll(id cluster.NodeID) {
 	for _, s := range m.order {
 		if s.Owner == 0 {
@@ -161,9 +161,9 @@ func (m *Manager) mayRunAll(id cluster.NodeID) {
 	}
 }
 
-// lacksOwnQuorum reports whether a quorum is there only by the votes of nodes whose
-// cmand takes no part. Nothing is begun with that: they may know of a newer
-// cluster.conf, and would be fenced by a few.
+// lacksOwnQuorum reports whether quorum depends on the votes of online nodes whose cmand has not joined.
+// The manager does not act on such a quorum: those nodes may have a newer cluster.conf, and a minority
+// would fence them.
 func (m *Manager) lacksOwnQuorum() bool {
 	absent, here := m.nodesWhere(func(n *node) bool { return n.Online && !n.takesPart() }), m.nodesWhere((*node).takesPart)
 	t := m.tally(m.conf, here)
@@ -174,18 +174,18 @@ func (m *Manager) lacksOwnQuorum() bool {
 	return true
 }
 
-// KeepsQuorum reports whether some nodes of a ring that had the quorum have it still. A quorum
-// device may have voted for the others. Where votes were not what gave the quorum, nothing speaks
-// against it.
+// KeepsQuorum reports whether rest, a subset of the quorate corosync membership ring, still has quorum. The
+// quorum device is not counted for a proper subset, because it may have voted for the other nodes. If the
+// votes of ring were not enough for quorum either, the votes of rest are not checked.
 func (m *Manager) KeepsQuorum(ring, rest cluster.NodeIDs) bool {
 	kept, had := m.conf.Tally(rest, ring, m.ExpectedByHand), m.conf.Tally(ring, ring, m.ExpectedByHand)
 	return m.Quorate && (kept.EnoughWithoutDevice() || len(rest) == len(ring) || !had.Enough())
 }
 
-// establish notes that a quorum's number is on the disks of enough of its members: a node sends
-// no event before it is on its own (daemon.Persist). Each later quorum has one of them in
-// it, and gets a higher number. Where their votes are not what gives the quorum, all must
-// have it.
+// establish marks the current epoch as established once enough members have stored it. A node that has
+// answered its probe has stored the epoch, because its daemon sends no event before that write
+// (local.Persist) is durable. Every later quorum includes one of these members and therefore gets a higher
+// epoch. If their votes are not enough for quorum, all online nodes must have stored the epoch.
 func (m *Manager) establish() {
 	heard, online := m.nodesWhere((*node).answers), m.online()
 	if m.tally(m.conf, heard).Enough() || len(heard) == len(online) {
@@ -199,13 +199,13 @@ func (m *Manager) trustedOff(id cluster.NodeID) bool {
 	return exempt && !m.Maintenance.Disarmed.Has(id)
 }
 
-// form begins again with a quorum: nothing is known of the services until every
-// configured node has said what it runs, has been fenced, or is trusted
-// through clean_start (rgmanager, "Daemon life cycle, quorum, fencing").
+// form initializes the state for a new quorum. Nothing is known about the services until every configured
+// node has reported what it runs, has been fenced, or is trusted through clean_start
+// (rgmanager, "Daemon life cycle, quorum, fencing").
 //
-// An unclean node of a two-node cluster does not fence the other one to get its
-// way: it may have been fenced by it, and they would take turns for ever. It
-// waits until the other joins or an administrator acknowledges that it is off.
+// unclean is set in a two-node cluster if the members did not shut down cleanly. Such a node does not fence
+// its peer: the peer may have fenced it, and the two would fence each other forever. It waits until the
+// peer joins or an administrator acknowledges that the peer is off.
 func (m *Manager) form(unclean bool) {
 	m.state.Formed = true
 	m.closeBranches()
@@ -234,10 +234,11 @@ func (m *Manager) form(unclean bool) {
 	}
 	for _, s := range m.order {
 		m.forgetObserved(s)
-		s.suspectAtFormation(mayRun) // a node that left cleanly stays, because of a failed or frozen service
+		// A node that left cleanly stays in MayRun if it left a failed or frozen service behind.
+		s.suspectAtFormation(mayRun)
 	}
 	for _, id := range m.nodeIDs() {
-		if m.node(id).State == released { // it has not ended, and may have something left to stop
+		if m.node(id).State == released { // its cmand has not exited and may have services to stop
 			m.move(id, leaving)
 		}
 		if m.node(id).takesPart() {
@@ -246,11 +247,11 @@ func (m *Manager) form(unclean bool) {
 	}
 }
 
-// forgetQuorum ends all work, as the quorum is lost: unless there is another one already, every
-// member stops what it may run, at once. A stop that is under way on a node that is
-// leaving may take its time: nothing else keeps that node.
+// forgetQuorum aborts all work after quorum is lost. If stop is set, every member immediately stops the
+// services that it may be running. It is not set in maintenance mode, or if a new quorum already exists. A
+// stop in progress on a leaving node may finish normally, because that node waits for nothing else.
 func (m *Manager) forgetQuorum(stop bool) {
-	if u := m.Update; u != nil && u.Active { // it is in force on some
+	if u := m.Update; u != nil && u.Active { // the update is already active on some nodes
 		for _, id := range u.Waiting {
 			u.Errors[id] = reason.New(whyUpdateUnconfirmed)
 		}
@@ -290,8 +291,8 @@ func (m *Manager) forgetQuorum(stop bool) {
 	}
 }
 
-// quorumLost ends what a quorum has begun on a node: it is probed, or fenced,
-// when there is one again.
+// quorumLost cancels the work in progress on a node after quorum is lost. The next quorum probes or fences
+// the node.
 func (m *Manager) quorumLost(id cluster.NodeID) {
 	n := m.node(id)
 	m.forgetByHand(id)
@@ -308,9 +309,9 @@ func (m *Manager) quorumLost(id cluster.NodeID) {
 	}
 }
 
-// reassignWork gives the waits and fencings of a cmand that is gone to the lowest
-// member. Time starts again there. left are the nodes whose cmand is gone, also those
-// where the next one takes part already: it knows nothing of them.
+// reassignWork moves the timers, power-ons and fencing operations of departed members to remaining members.
+// Timers restart from zero on the lowest member. left lists the nodes whose cmand has left. It includes
+// nodes where a new cmand has already joined, because the new process knows nothing of that work.
 func (m *Manager) reassignWork(left cluster.NodeIDs) {
 	by := m.lowestMember()
 	continues := func(id cluster.NodeID) bool {
@@ -334,7 +335,7 @@ func (m *Manager) reassignWork(left cluster.NodeIDs) {
 		if n.State != fencing || continues(n.Victim.By) {
 			continue
 		}
-		n.Victim.Op = Op{} // it ended with its node
+		n.Victim.Op = Op{} // the agent died with the member that ran it
 		m.move(id, fencePending)
 		m.fence(id)
 	}

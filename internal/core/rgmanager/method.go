@@ -11,10 +11,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// fence begins a round on a victim: one member tries its methods in file order
-// (cman, "Fencing semantics"). The lowest member has the first round; when all
-// methods have failed the next member has the next one, for the way to the
-// switch may be broken from one of them only.
+// fence starts a fencing round, in which one member tries the victim's methods in cluster.conf order
+// (cman, "Fencing semantics"). The lowest member runs the first round. If all methods fail, the next member
+// runs the next round, because the fence device may be unreachable from only one member.
 func (m *Manager) fence(id cluster.NodeID) {
 	n := m.node(id)
 	if n.State != fencePending || !m.Quorate {
@@ -26,7 +25,7 @@ func (m *Manager) fence(id cluster.NodeID) {
 	}
 	v := &n.Victim
 	v.By, v.Method, v.Tried = m.memberAfter(v.By), 0, nil
-	if m.CutOff(v.By) { // it has lost to the victim, and must not fence it
+	if m.CutOff(v.By) { // this member lost the fence race and must not fence the victim
 		m.roundFailed(id)
 		return
 	}
@@ -34,8 +33,7 @@ func (m *Manager) fence(id cluster.NodeID) {
 	m.tryMethod(id)
 }
 
-// memberAfter is the member with the next higher id whose cmand takes part; the
-// lowest comes after the highest.
+// memberAfter returns the member with the next higher node ID. It wraps around to the lowest member.
 func (m *Manager) memberAfter(id cluster.NodeID) cluster.NodeID {
 	up := m.nodesWhere((*node).takesPart)
 	if i := slices.IndexFunc(up, func(o cluster.NodeID) bool { return o > id }); i >= 0 {
@@ -44,9 +42,9 @@ func (m *Manager) memberAfter(id cluster.NodeID) cluster.NodeID {
 	return m.lowestMember()
 }
 
-// selfFence is how long after its loss a node has certainly reset itself; 0: it
-// has announced no armed watchdog, and may never do so (fencing-quorum,
-// "Self-fencing and watchdogs").
+// selfFence returns the time after which a lost node is certain to have reset itself. It returns 0 in a
+// two-node cluster, and if the node has reported no armed watchdog; the node may then never reset
+// (fencing-quorum, "Self-fencing and watchdogs").
 func (m *Manager) selfFence(n *node) time.Duration {
 	if n.Watchdog == 0 || m.conf.TwoNode {
 		return 0
@@ -54,7 +52,7 @@ func (m *Manager) selfFence(n *node) time.Duration {
 	return m.Timeouts().Watchdog + time.Duration(n.Watchdog)*time.Millisecond
 }
 
-// methods are those of a node, in file order.
+// methods returns the fence methods of a node, in cluster.conf order.
 func (m *Manager) methods(id cluster.NodeID) []conf.FenceMethod {
 	if n := m.conf.NodeByID(id); n != nil {
 		return n.Fence
@@ -62,10 +60,10 @@ func (m *Manager) methods(id cluster.NodeID) []conf.FenceMethod {
 	return nil
 }
 
-// tryMethod runs the victim's next method that can count, or ends the round. A
-// node without any is asked for once a round, so that the log tells of it.
+// tryMethod runs the victim's next method that can be effective, or fails the round if none is left. For a
+// node without methods it still issues one Fence per round, so that the failure is logged.
 func (m *Manager) tryMethod(id cluster.NodeID) {
-	if m.Maintenance.On { // a fence_node had no effect
+	if m.Maintenance.On { // reached after a fence_node that had no effect
 		m.roundFailed(id)
 		return
 	}
@@ -73,7 +71,7 @@ func (m *Manager) tryMethod(id cluster.NodeID) {
 	v := &n.Victim
 	for ; v.Method == 0 || v.Method < len(methods); v.Method++ {
 		if v.Method < len(methods) {
-			if n.cutOff() && m.fabric(methods[v.Method]) { // and it has not been booted since
+			if n.cutOff() && m.fabric(methods[v.Method]) { // already fabric-fenced, and not rebooted since
 				v.Fabric = true
 				m.fencingClaimed(id)
 				return
@@ -97,7 +95,7 @@ func (m *Manager) tryMethod(id cluster.NodeID) {
 	m.roundFailed(id)
 }
 
-// fenceAction is the method under way.
+// fenceAction returns the Fence action for the victim's current method.
 func (m *Manager) fenceAction(id cluster.NodeID) Fence {
 	v := &m.node(id).Victim
 	split := slices.ContainsFunc(m.Reboots, func(r *reboot) bool { return r.Off == v.Op })
@@ -111,8 +109,8 @@ func (m *Manager) selfFencing(method conf.FenceMethod) bool {
 	})
 }
 
-// fabric reports whether a method cuts a node off from its storage rather than
-// from its power: it uses a device that some node's <unfence> names.
+// fabric reports whether a method blocks a node's storage access instead of cutting its power. That is the
+// case if the method uses a device that appears in any node's <unfence>.
 func (m *Manager) fabric(method conf.FenceMethod) bool {
 	return slices.ContainsFunc(method.Devices, func(d conf.Device) bool {
 		return slices.ContainsFunc(m.conf.Nodes, func(n conf.Node) bool {
@@ -121,9 +119,9 @@ func (m *Manager) fabric(method conf.FenceMethod) bool {
 	})
 }
 
-// ineffective says why a method cannot cut the victim off, although its agent
-// would report success; empty: it can. Where a node has not been unfenced,
-// no key is registered that could be removed (fencing-quorum, "Unfencing").
+// ineffective returns why a method cannot fence the victim even though its agent would report success. It
+// returns the zero Reason if the method is effective. For example, a node that has not been unfenced has no
+// registered key that the agent could remove (fencing-quorum, "Unfencing").
 func (m *Manager) ineffective(method conf.FenceMethod, victim, by cluster.NodeID) reason.Reason {
 	if m.Maintenance.Disarmed.Has(victim) && (m.fabric(method) || m.selfFencing(method)) {
 		return reason.New(whyDisarmed, m.nodeName(victim))
@@ -142,8 +140,8 @@ func (m *Manager) ineffective(method conf.FenceMethod, victim, by cluster.NodeID
 	return reason.Reason{}
 }
 
-// fenced ends the method under way. A success is a claim: the victim must also
-// have left the ring.
+// fenced handles the result of the current fence method. A reported success is not enough: the victim must
+// also leave the corosync membership.
 func (m *Manager) fenced(ev Fenced) {
 	n := m.node(ev.Victim)
 	switch {
@@ -156,7 +154,8 @@ func (m *Manager) fenced(ev Fenced) {
 		m.fenceNode(ev.Victim, *ev.ByHand)
 		return
 	case n.State != fencing || n.Victim.Op != ev.Op:
-		if n.takesPart() && n.maybeCutOff() && m.Quorate { // it came back, and the agent acted all the same
+		// The victim has rejoined, but the agent may have blocked its storage access anyway.
+		if n.takesPart() && n.maybeCutOff() && m.Quorate {
 			n.apply(onUnfenceRequired)
 			m.unfence(ev.Victim)
 		}
@@ -186,8 +185,8 @@ func (m *Manager) fenced(ev Fenced) {
 	m.tryMethod(ev.Victim)
 }
 
-// selfCutOff is told when a member has found that it was cut off from its
-// storage, as the loser of two halves does: what it runs cannot write any more.
+// selfCutOff handles a member that has detected that it is fabric-fenced, as happens to the losing side of
+// a partition. Its services cannot write to shared storage.
 func (m *Manager) selfCutOff(id cluster.NodeID) {
 	n := m.node(id)
 	if !n.takesPart() || n.cutOff() {
@@ -198,8 +197,8 @@ func (m *Manager) selfCutOff(id cluster.NodeID) {
 	m.admit(id)
 }
 
-// attempted adds one run of an agent to the victim's record, and a failure to
-// the history, once: attempts may continue for days.
+// attempted adds one run of an agent to the victim's record. Each distinct failure is added to the history
+// only once, because attempts may continue for days.
 func (m *Manager) attempted(id cluster.NodeID, a cluster.Attempt, failure reason.Reason) {
 	v := &m.node(id).Victim
 	a.By, a.At, a.Error = v.By, m.Shown(m.Now), failure.Text
@@ -210,7 +209,7 @@ func (m *Manager) attempted(id cluster.NodeID, a cluster.Attempt, failure reason
 	}
 }
 
-// describe names what was tried.
+// describe returns the method, device and agent of an attempt, for the history.
 func describe(a cluster.Attempt) string {
 	text := fmt.Sprintf("method %q, device %q", a.Method, a.Device)
 	if a.Agent != "" {
@@ -219,13 +218,13 @@ func describe(a cluster.Attempt) string {
 	return text
 }
 
-// maxTold bounds how many different failures of one victim the history gets.
+// maxTold limits the number of distinct failures that the history records for one victim.
 const maxTold = 64
 
-// tell adds a failure to the history that it does not have yet.
+// tell adds a fencing failure to the history, unless the history already has it.
 func (m *Manager) tell(id cluster.NodeID, prefix string, why reason.Reason) {
 	v := &m.node(id).Victim
-	timeless := strings.Map(func(r rune) rune { // agents stamp their words with the time
+	timeless := strings.Map(func(r rune) rune { // ignore digits, because agent output has timestamps
 		if r >= '0' && r <= '9' {
 			return -1
 		}
@@ -237,7 +236,8 @@ func (m *Manager) tell(id cluster.NodeID, prefix string, why reason.Reason) {
 	}
 }
 
-// roundFailed has the next member try, after override_time, for ever.
+// roundFailed schedules another round, which the next member runs after override_time. The number of rounds
+// is unlimited.
 func (m *Manager) roundFailed(id cluster.NodeID) {
 	v := &m.node(id).Victim
 	m.note(v.By, "err", "fence %s failed", m.nodeName(id))
@@ -246,8 +246,8 @@ func (m *Manager) roundFailed(id cluster.NodeID) {
 	m.startTimer(max(m.conf.FenceDaemon.OverrideTime, time.Second), fenceTimer, id)
 }
 
-// methodsChanged begins again with a victim whose methods a new configuration
-// has changed; a success that was reported stays one of the method it was.
+// methodsChanged restarts the fencing of a victim after a configuration update has changed its methods. A
+// success that was already reported still counts for the old method.
 func (m *Manager) methodsChanged(id cluster.NodeID) {
 	if slices.ContainsFunc(m.methods(id), m.fabric) {
 		m.stopTimer(outliveTimer, id)

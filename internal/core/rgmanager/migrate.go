@@ -9,13 +9,14 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// migrateOn moves a running service to the node that its job prefers, as soon
-// as both ends have a slot.
+// migrateOn migrates a running VM to the target of its job, as soon as the source and the target both have
+// a free slot.
 func (m *Manager) migrateOn(s *service) {
 	j := s.Job
 	j.Node = s.Owner
 	m.book(s)
-	if others := s.MayRun.Without(s.Owner); len(others) > 0 { // seen there, while the owner could not tell
+	if others := s.MayRun.Without(s.Owner); len(others) > 0 {
+		// The VM was seen on another node, and the owner could not determine whether it runs the VM.
 		j.addReason(reason.New(whyMayAlsoRun, m.names(others)))
 		m.laterFor(s, func(s *service) { m.finish(s, cluster.Failure) })
 		return
@@ -37,16 +38,16 @@ func (m *Manager) migrateOn(s *service) {
 	m.do(a)
 }
 
-// pendingMigration is a migration of which its source has not told the end. Until then,
-// or until the source is off, the VM may arrive at the target at any time,
-// whatever that has said before.
+// pendingMigration is a migration whose result the source has not reported. Until the source reports or is
+// known to be down, the VM may arrive at the target at any time, regardless of what the target reported
+// earlier.
 type pendingMigration struct {
 	Op       Op
 	From, To cluster.NodeID
 }
 
-// migrationResolved ends what a node was sending: it is off, or has nothing under way. The
-// target has to be asked now.
+// migrationResolved clears the pending migration whose source is from, because that node is down or has no
+// migration in progress. Earlier answers of the target are stale, so it must be asked again.
 func (m *Manager) migrationResolved(s *service, from cluster.NodeID) {
 	if s.PendingMigration == nil || s.PendingMigration.From != from {
 		return
@@ -63,11 +64,12 @@ func (m *Manager) migrationResolved(s *service, from cluster.NodeID) {
 	}
 }
 
-// migrateNow begins a migration that had to wait, if its target still suits.
+// migrateNow starts a migration that was waiting for a slot, if its target is still eligible.
 func (m *Manager) migrateNow(s *service) {
 	j := s.Job
 	online := m.eligible()
-	if j.Drain != 0 && j.Drain == s.Owner && !m.fit(s, j.Target, online).Allowed() { // any other node will do
+	if j.Drain != 0 && j.Drain == s.Owner && !m.fit(s, j.Target, online).Allowed() {
+		// A drain accepts any other node as the target.
 		j.Target, _ = m.bestTarget(s, j.untried(online.Without(s.Owner)), online)
 	}
 	switch {
@@ -82,12 +84,12 @@ func (m *Manager) migrateNow(s *service) {
 	}
 }
 
-// migrated ends a Migrate. When it is not certain where the VM runs now,
-// both ends are asked.
+// migrated handles the result of a Migrate. If the location of the VM is uncertain, it queries the source
+// and the target.
 func (m *Manager) migrated(s *service, ev Done) {
 	j := s.Job
 	s.PendingMigration = nil
-	if m.node(j.Target).down() { // fenced while it may have been arriving there
+	if m.node(j.Target).down() { // fenced while the VM may have been arriving there
 		m.ruleOut(s, j.Target, knownDown)
 	}
 	if ev.Error == "" {
@@ -105,8 +107,9 @@ func (m *Manager) migrated(s *service, ev Done) {
 	m.locate(s, settling, m.ends(j))
 }
 
-// tryNextTarget continues a refused migration with another node, if any other node will do. A
-// migration that has transferred memory is not repeated: the guest is then the likely cause.
+// tryNextTarget retries a refused migration with another target, if the job accepts any target. It reports
+// whether it found one. A migration that has transferred memory is not retried, because the guest is then
+// the likely cause of the failure.
 func (m *Manager) tryNextTarget(s *service) bool {
 	j, owner := s.Job, m.node(s.Owner)
 	if j.rebalances() && m.Rebalance != nil {
@@ -131,8 +134,7 @@ func (j *job) untried(ids cluster.NodeIDs) cluster.NodeIDs {
 	return filter(ids, func(id cluster.NodeID) bool { return !j.Tried.Has(id) })
 }
 
-// arrived ends a migration that its source calls a success. The target may have
-// gone down since, and the VM with it.
+// arrived completes a migration that succeeded. The target may have gone down since, taking the VM with it.
 func (m *Manager) arrived(s *service) {
 	j := s.Job
 	if n := m.node(j.Target); n.down() || n.victim() {
@@ -153,12 +155,12 @@ func (m *Manager) arrived(s *service) {
 	m.finish(s, cluster.Success)
 }
 
-// settleRounds is how often both ends of a broken migration are asked, three
-// seconds apart, while libvirt may still be cleaning up.
+// settleRounds is the maximum number of times that the source and target of a failed migration are queried.
+// The queries are three seconds apart, because libvirt may still be cleaning up.
 const settleRounds = 10
 
-// resolveMigration decides, from what both ends of a broken migration have said, where
-// the VM runs.
+// resolveMigration decides where the VM runs after a failed migration, based on the answers of the source
+// and the target.
 func (m *Manager) resolveMigration(s *service) {
 	j := s.Job
 	m.freeSlot()
@@ -171,7 +173,8 @@ func (m *Manager) resolveMigration(s *service) {
 	switch {
 	case len(j.RunningOn) > 1:
 		m.duplicateFound(s)
-	case !sure && !slices.ContainsFunc(j.Unknown, m.answering().Has): // they will be heard, or fenced
+	case !sure && !slices.ContainsFunc(j.Unknown, m.answering().Has):
+		// The nodes that did not answer will either report later or be fenced.
 		m.disown(s, source, cluster.Recoverable)
 		s.Changed = m.Now
 		j.addReason(reason.New(whyNotYetKnownOn, m.names(j.Unknown)))
@@ -187,14 +190,14 @@ func (m *Manager) resolveMigration(s *service) {
 		m.arrived(s)
 	case j.RunningOn.Has(source):
 		m.finish(s, cluster.RunsOnOriginal)
-	default: // gone at both ends: recovered like any other that failed
+	default: // the VM runs on neither node, so recover it like any failed service
 		m.answer(j.Request, cluster.Failure, 0)
 		m.recordJob(s, j, cluster.Failure, 0)
 		m.begin(s, &job{Kind: recovery, Origin: source, Drain: j.Drain, Why: reason.New(whyLostInMigration)})
 	}
 }
 
-// askEndsAgain asks both ends once more.
+// askEndsAgain queries the source and target of a failed migration again when the timer op expires.
 func (m *Manager) askEndsAgain(op Op) {
 	for _, s := range m.order {
 		if s.Job != nil && s.Job.Phase == settling && s.Job.Op == op {
@@ -203,7 +206,7 @@ func (m *Manager) askEndsAgain(op Op) {
 	}
 }
 
-// ends returns the ends of a migration that can be asked.
+// ends returns the source and target of a migration, omitting a node that cannot be queried.
 func (m *Manager) ends(j *job) cluster.NodeIDs {
 	return m.nodesAmong(cluster.NodeIDs{j.Node}.With(j.Target), (*node).answers)
 }

@@ -8,9 +8,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// done ends an operation.
+// done handles the result of an operation.
 func (m *Manager) done(ev Done) {
-	if ev.Op == (Op{}) || m.updateDone(ev) { // Resume has stopped something that no job is about
+	if ev.Op == (Op{}) || m.updateDone(ev) { // a zero Op is a Stop from Manager.Resume, which has no job
 		return
 	}
 	for _, s := range m.awake() {
@@ -21,9 +21,9 @@ func (m *Manager) done(ev Done) {
 	}
 }
 
-// jobDone takes the end of the operation that a job waits for, and begins its
-// next phase. An error never leads to a start: first it must be certain that
-// nothing runs (stopFailed, or the Stop of the phase cleaning).
+// jobDone handles the result of the operation that a job is waiting for, and starts the job's next phase.
+// An error never leads directly to another start, because it must first be certain that the service is not
+// running. See stopFailed, and the Stop in the cleaning phase.
 func (m *Manager) jobDone(s *service, ev Done) { m.endOperation(s, ev, reason.Literal(ev.Error)) }
 
 // interrupt fails the operation that a job waits for.
@@ -44,8 +44,9 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 		if ev.Error != "" {
 			m.noteAttempt(s, j.Node, "warning", "#68: Failed to start %s; %s", s.name, ev.Error)
 			m.disown(s, j.Node, cluster.Recoverable)
-			if j.Phase = cleaning; ev.Unstarted { // a stop that gets no answer either would end in failed
-				if !j.Suspect { // else it may still run there
+			if j.Phase = cleaning; ev.Unstarted {
+				// Skip the cleanup: that Stop could go unanswered too, which would mark the service failed.
+				if !j.Suspect { // otherwise the service may still be running there
 					m.ruleOut(s, j.Node, stoppedThere)
 				}
 				m.tryNext(s)
@@ -73,7 +74,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 			m.tryNext(s)
 			return
 		}
-		j.Phase = "" // holds no slot
+		j.Phase = "" // release the slot
 		m.afterStop(s)
 	case migrating:
 		m.migrated(s, ev)
@@ -82,16 +83,16 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 	}
 }
 
-// tryNext continues after a failed start of which nothing is left.
+// tryNext continues a job after a failed start that left nothing running.
 func (m *Manager) tryNext(s *service) {
-	s.Job.Phase = "" // holds no slot
+	s.Job.Phase = "" // release the slot
 	m.transition(s, cluster.Recovering)
 	s.Changed = m.Now
 	m.startFailed(s)
 }
 
-// stopFailed keeps the service where it is: it is not started again before
-// an administrator has disabled it.
+// stopFailed marks a service as failed after its stop has failed. The service is not started again until an
+// administrator has disabled it.
 func (m *Manager) stopFailed(s *service, why string) {
 	j := s.Job
 	result := cluster.Aborted
@@ -100,14 +101,14 @@ func (m *Manager) stopFailed(s *service, why string) {
 	m.note(j.Node, "crit", "#12: RG %s failed to stop; intervention required: %s", s.name, why)
 	m.noteState(s)
 	switch {
-	case j.Kind == disable && j.Relocating: // was failed before
+	case j.Kind == disable && j.Relocating: // the service was already failed
 		m.transition(s, cluster.Disabled)
 		result = cluster.Warning
-		// what is left of it is the administrator's affair now
+		// The administrator is responsible for any resources that are still active.
 		m.setUnmanagedOn(s, j.Node)
 		m.note(j.Node, "alert", "Marking %s as 'disabled', but some resources may still be allocated!", s.name)
 	case j.Kind == stop || j.Kind == disable || j.Kind == enableByDomain,
-		j.Phase == cleaning && (j.Node != j.Origin || j.LastResort): // another node than the one that was asked
+		j.Phase == cleaning && (j.Node != j.Origin || j.LastResort): // not the first attempt on the origin
 		result = cluster.Failure
 	}
 	if j.Phase == cleaning || j.Kind == relocate {
@@ -116,7 +117,7 @@ func (m *Manager) stopFailed(s *service, why string) {
 	m.finish(s, result)
 }
 
-// afterStop continues a job whose service has been stopped in good order.
+// afterStop continues a job whose service has stopped cleanly.
 func (m *Manager) afterStop(s *service) {
 	j := s.Job
 	if s.Owner != 0 {
@@ -126,7 +127,8 @@ func (m *Manager) afterStop(s *service) {
 	s.Changed = m.Now
 	s.Partial = false
 	recovers := j.Kind == recovery && !strings.EqualFold(s.conf.Recovery, "disable")
-	if n := m.node(j.Node); n.leaves() && (j.Kind == restart || recovers) { // as if it had been stopped for that
+	if n := m.node(j.Node); n.leaves() && (j.Kind == restart || recovers) {
+		// Apply shutdown_policy as if the service had been stopped for the shutdown.
 		switch n.Policy {
 		case conf.ShutdownFreeze:
 			m.holdFor(j.Node, s)
@@ -138,7 +140,7 @@ func (m *Manager) afterStop(s *service) {
 	}
 	switch j.Kind {
 	case disable, remove:
-		for _, id := range s.MayRun { // it turned up there meanwhile
+		for _, id := range s.MayRun { // the service was seen on these nodes in the meantime
 			if s.PendingMigration == nil && m.node(id).answers() {
 				m.stopOn(s, id, cluster.Stopping)
 				return
@@ -146,7 +148,7 @@ func (m *Manager) afterStop(s *service) {
 		}
 		m.transition(s, cluster.Disabled)
 		m.note(j.Node, "notice", "Service %s is %s", s.name, s.State)
-		if j.Kind == remove && !s.removed { // it was added again meanwhile
+		if j.Kind == remove && !s.removed { // the service was added again in the meantime
 			m.reinitialize(s)
 		}
 		m.finish(s, cluster.Success)
@@ -169,7 +171,7 @@ func (m *Manager) afterStop(s *service) {
 	}
 }
 
-// adopt notes that a service runs on one node, and on no other.
+// adopt records that a service is started on one node and runs on no other.
 func (m *Manager) adopt(s *service, id cluster.NodeID) {
 	if s.Owner != id && s.Owner != 0 {
 		s.LastOwner, s.Impairment = s.Owner, impairment{}
@@ -178,20 +180,22 @@ func (m *Manager) adopt(s *service, id cluster.NodeID) {
 	s.Owner, s.DefinedOn = id, id
 	s.runsOnlyOn(id)
 	s.AwaitsRoom = nil
-	if s.Changed == 0 { // else it counts as never started, and without autostart is not recovered
+	// With Changed at 0, the service would count as never started. Without autostart, it would then not be
+	// recovered.
+	if s.Changed == 0 {
 		s.Changed = m.Now
 	}
 }
 
-// resumeJob repeats the operation that a node was on when its cmand died;
-// runs says whether the service runs there now.
+// resumeJob continues a job whose operation was interrupted when the node's cmand died. runs says whether
+// the service is running on that node.
 func (m *Manager) resumeJob(s *service, runs bool) {
 	j := s.Job
 	switch j.Phase {
 	case starting:
-		if runs && s.conf.VM == nil { // some of it
+		if runs && s.conf.VM == nil { // possibly only some of its resources are running
 			switch {
-			case m.Locked: // the rest may not be started
+			case m.Locked: // the remaining resources must not be started
 				m.interrupt(s, reason.New(whyRestartedAnd, reason.New(whyLocked)))
 				return
 			case !m.dependencyMet(s):
@@ -206,7 +210,7 @@ func (m *Manager) resumeJob(s *service, runs bool) {
 			m.jobDone(s, Done{Op: j.Op, Node: j.Node})
 			return
 		}
-		// An administrator may have started it elsewhere meanwhile, with virsh.
+		// An administrator may have started the VM elsewhere with virsh in the meantime.
 		m.transition(s, cluster.Stopped)
 		s.Owner = 0
 		m.ruleOut(s, j.Node, probedThere)

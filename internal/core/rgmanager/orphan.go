@@ -12,12 +12,13 @@ import (
 // it inherits MayRun.
 type orphan struct {
 	MayRun cluster.NodeIDs
-	// A frozen orphan keeps its Resources, and its nodes cannot be removed.
+	// A frozen orphan keeps its Resources reserved, and the nodes in MayRun cannot be removed from
+	// cluster.conf.
 	Frozen    bool     `json:",omitempty"`
 	Resources []string `json:",omitempty"`
 }
 
-// setOrphan records an orphan, or forgets it if it runs nowhere.
+// setOrphan stores an orphan, or deletes it if no node may be running it.
 func (st *state) setOrphan(name string, o orphan) {
 	if st.Orphans == nil {
 		st.Orphans = map[string]orphan{}
@@ -27,7 +28,7 @@ func (st *state) setOrphan(name string, o orphan) {
 	}
 }
 
-// probedOrphans takes in which unconfigured services a node runs.
+// probedOrphans updates the orphans from the services that a node reports as running.
 func (m *Manager) probedOrphans(ev Probed) {
 	askedLibvirt := !ev.VMsUnknown && slices.ContainsFunc(m.order, func(s *service) bool { return s.conf.VM != nil })
 	for name := range m.Orphans {

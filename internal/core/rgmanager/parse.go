@@ -6,18 +6,18 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// parsed is a cluster.conf and its text.
+// parsed pairs the text of a cluster.conf with its parsed form.
 type parsed struct {
 	text string
 	conf *conf.Config
 }
 
-// latest is what was parsed last. It is needed in each phase of an update, and by each
-// manager that is made of a Snapshot; a large one takes tens of milliseconds.
+// latest caches the most recently parsed configuration. Each phase of an update and each manager restored
+// from a Snapshot needs it, and parsing a large file takes tens of milliseconds.
 var latest atomic.Pointer[parsed]
 
-// parse reads a cluster.conf, unless it was the latest one that was read. The caller may
-// not change it.
+// parse parses the text of a cluster.conf, or returns the cached result. The caller must not modify the
+// result.
 func parse(text string) (*conf.Config, error) {
 	if l := latest.Load(); l != nil && l.text == text {
 		return l.conf, nil

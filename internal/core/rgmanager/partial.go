@@ -2,8 +2,8 @@ package rgmanager
 
 import "fangnetz/internal/model/cluster"
 
-// partial notes whether a service runs without all of its resources (services,
-// "Independent and non-critical subtrees").
+// partial records whether a service is running without some of its resources
+// (services, "Independent and non-critical subtrees").
 func (m *Manager) partial(ev Partial) {
 	s := m.Services[ev.Service]
 	if s == nil || s.Owner != ev.Node || s.State != cluster.Started || s.LastOp != ev.Op || s.Job != nil {
@@ -21,8 +21,8 @@ func (m *Manager) partial(ev Partial) {
 	}
 }
 
-// planConvalesce starts the resources again that were given up (clusvcadm, "What
-// each request does, by service state": Convalesce).
+// planConvalesce plans clusvcadm -c, which restarts the non-critical resources that were stopped after a
+// failure (clusvcadm, "What each request does, by service state": Convalesce).
 func (m *Manager) planConvalesce(s *service) (*job, cluster.Result) {
 	switch {
 	case s.Frozen:
@@ -30,7 +30,7 @@ func (m *Manager) planConvalesce(s *service) (*job, cluster.Result) {
 	case s.State == cluster.Started && !s.Partial:
 		return nil, cluster.AlreadyRunning
 	case s.State == cluster.Started && !m.node(s.Owner).answers():
-		return nil, cluster.TryAgain // it would not hear of it
+		return nil, cluster.TryAgain // the owner would not receive the action
 	case s.State == cluster.Started:
 		return &job{Kind: convalesce, Origin: s.Owner}, 0
 	case transitional(s.State), s.State == cluster.Migrating:
@@ -39,14 +39,14 @@ func (m *Manager) planConvalesce(s *service) (*job, cluster.Result) {
 	return nil, cluster.InvalidOperation
 }
 
-// convalesceOn has the owner do that; the service keeps running.
+// convalesceOn tells the owner to restart the stopped resources. The service keeps running.
 func (m *Manager) convalesceOn(s *service) {
 	s.Job.Node, s.Job.Phase = s.Owner, convalescing
 	m.note(s.Owner, "notice", "Repairing %s", s.name)
 	m.do(Convalesce{Op: m.opOf(s), On: s.Owner, Service: s.name})
 }
 
-// convalesced takes the end of a Convalesce.
+// convalesced handles the result of a Convalesce.
 func (m *Manager) convalesced(s *service, ev Done) cluster.Result {
 	if ev.Error != "" {
 		m.note(s.Owner, "warning", "Failed to repair %s", s.name)

@@ -7,8 +7,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// blockers returns the nodes that keep a service from being started on id:
-// they may run it and cannot be asked, or they may have a newer record of it.
+// blockers returns the nodes that prevent a service from starting on id. Such a node may be running the
+// service and cannot be queried, or it may have a newer VM record.
 func (m *Manager) blockers(s *service, id cluster.NodeID) cluster.NodeIDs {
 	ids := m.possibleRivals()
 	for _, n := range m.unreportedVoters(s) {
@@ -40,8 +40,8 @@ func (m *Manager) candidates(s *service, online cluster.NodeIDs) cluster.NodeIDs
 	})
 }
 
-// startable reports whether a service that does not run would start by itself, if a
-// node suits it.
+// startable reports whether a service that is not running would start automatically if a node were
+// eligible.
 func (m *Manager) startable(s *service) bool {
 	switch s.State {
 	case cluster.Disabled, cluster.Failed, cluster.Recovering:
@@ -50,8 +50,8 @@ func (m *Manager) startable(s *service) bool {
 	return !s.Frozen && !m.unwanted(s) && m.dependencyMet(s) && m.awaitsRemoval(s).IsZero()
 }
 
-// rival returns the first service because of which exclusive forbids another
-// one on a node; empty: none does.
+// rival returns the name of the first service that conflicts with s on a node because one of the two is
+// exclusive, or "" if there is none. taken reports whether a service occupies a node.
 func (m *Manager) rival(s *service, id cluster.NodeID, taken func(*service, cluster.NodeID) bool) string {
 	rivals := m.exclusive
 	if s.conf.Exclusive > 0 {
@@ -73,14 +73,13 @@ func (s *service) has(id cluster.NodeID) bool {
 // takes reports whether the service runs on a node, or is about to.
 func (s *service) takes(id cluster.NodeID) bool { return s.has(id) || s.headedFor(id) }
 
-// unlocated reports whether the service counts as stopped and may run on a node all the
-// same: it has not been looked for since the node said so.
+// unlocated reports whether the service is stopped or uninitialized but may still be running on a node,
+// because no search has ruled that node out yet.
 func (s *service) unlocated(id cluster.NodeID) bool {
 	return (s.State == cluster.Stopped || s.State == cluster.Uninitialized) && s.MayRun.Has(id)
 }
 
-// headedFor reports whether the service is about to be started on a node, or on its
-// way there.
+// headedFor reports whether the service is about to start on a node or is migrating to it.
 func (s *service) headedFor(id cluster.NodeID) bool {
 	j := s.Job
 	if j == nil {
@@ -95,15 +94,15 @@ func (s *service) headedFor(id cluster.NodeID) bool {
 	return false
 }
 
-// noneFree reports whether placement.LeastLoaded would have the service wait: none of the
-// willing nodes can start it now.
+// noneFree reports whether placement.LeastLoaded would make a service wait rather than start it on one of
+// the nodes that are in both ids and willing. It returns false if there is no such node.
 func (m *Manager) noneFree(ids, willing cluster.NodeIDs) bool {
 	left := filter(ids, willing.Has)
 	return len(left) > 0 && placement.LeastLoaded(loads{m}, left, m.conf.Limits.Starts) == 0
 }
 
-// serviceCount is how many services a node has, or is about to get: of nodes that
-// suit a service equally, one with the fewest gets it.
+// serviceCount returns the number of services that a node runs or is about to run. Among equally suitable
+// nodes, placement prefers the one with the fewest.
 func (m *Manager) serviceCount(id cluster.NodeID) int {
 	if m.placed == nil {
 		m.placed = map[cluster.NodeID]int{}
@@ -127,8 +126,8 @@ func (m *Manager) serviceCount(id cluster.NodeID) int {
 	return m.placed[id]
 }
 
-// location is the node that the service is on, or will be when all goes well; 0:
-// none, or it is not known yet.
+// location returns the node that the service is on, or will be on if its job succeeds. It returns 0 if
+// there is no such node or it is not known yet.
 func (s *service) location() cluster.NodeID {
 	j := s.Job
 	if j == nil || j.Kind == look {

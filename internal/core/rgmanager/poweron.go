@@ -11,11 +11,11 @@ import (
 // Most agents reboot a node by switching it off and on. The cluster runs the two steps
 // separately, so that recovery does not wait for the second.
 //
-// The power-on is owed as soon as the power-off is ordered, because the fencing node can die
-// before it reports. Only the agent's metadata tells whether a method is split, so PowerOn
-// does nothing for other methods.
+// The power-on is recorded as pending as soon as the power-off is ordered, because the fencing node can die
+// before it reports. Only the agent's metadata shows whether a method can be split into the two steps, so
+// PowerOn does nothing for other methods.
 
-// PowerOn completes the reboot that a Fence with Split may have begun. Answer: PoweredOn.
+// PowerOn completes the reboot that a Fence with Split may have begun. The node responds with PoweredOn.
 type PowerOn struct {
 	Op     Op
 	On     cluster.NodeID
@@ -23,14 +23,14 @@ type PowerOn struct {
 	Method int
 }
 
-// Node is the member that runs the agent.
+// Node returns the member that runs the agent.
 func (a PowerOn) Node() cluster.NodeID { return a.On }
 
 func (a PowerOn) String() string { return fmt.Sprintf("power on %d by %d", a.Victim, a.On) }
 
 func (a PowerOn) stamped(i uint64) Action { a.Op.Incarnation = i; return a }
 
-// PoweredOn ends a PowerOn.
+// PoweredOn reports the result of a PowerOn.
 type PoweredOn struct {
 	Op    Op
 	Error string `json:",omitempty"`
@@ -44,20 +44,20 @@ func (e PoweredOn) op() Op { return e.Op }
 
 func (e PoweredOn) bare() Event { e.Op.Incarnation = 0; return e }
 
-// reboot is a fence method that may have left its victim off.
+// reboot records a run of a fence method that may have left its victim powered off.
 type reboot struct {
 	Victim cluster.NodeID
 	Method int
-	By     cluster.NodeID // the member that is to switch the victim on
-	Off    Op             // of the Fence
-	On     Op             // of the PowerOn; zero: it has not been ordered
+	By     cluster.NodeID // the member that must power the victim on
+	Off    Op             // the Fence operation
+	On     Op             // the PowerOn operation; zero until it is ordered
 }
 
 func (r *reboot) powerOn() PowerOn {
 	return PowerOn{Op: r.On, On: r.By, Victim: r.Victim, Method: r.Method}
 }
 
-// beginReboot notes that the method under way may leave its victim off.
+// beginReboot records that the current fence method may leave its victim powered off.
 func (m *Manager) beginReboot(id cluster.NodeID) {
 	v := &m.node(id).Victim
 	switchesPower := v.Method < len(m.methods(id)) && !v.Fabric && !v.Watchdog
@@ -67,16 +67,17 @@ func (m *Manager) beginReboot(id cluster.NodeID) {
 	}
 }
 
-// poweredOff takes the result of the method under way, whether or not it proves to be true:
-// a device that is wired to the wrong host has switched that one off.
+// poweredOff drops the pending power-on unless the agent ran only the power-off step. It does not wait
+// until the fencing is confirmed: a device that is wired to the wrong host has powered off that host, which
+// needs the power-on too.
 func (m *Manager) poweredOff(ev Fenced) {
 	if !ev.LeftOff {
 		m.dropReboots(func(r *reboot) bool { return r.Off == ev.Op })
 	}
 }
 
-// completeReboots orders each power-on whose power-off has ended or was interrupted. That needs
-// no quorum: a host that boots runs nothing, and its vote may be the one that is missing.
+// completeReboots orders each power-on whose power-off has finished or was interrupted. It needs no quorum:
+// a host that boots runs no services, and its vote may be needed to regain quorum.
 func (m *Manager) completeReboots() {
 	m.dropReboots(func(r *reboot) bool { return m.conf.NodeByID(r.Victim) == nil })
 	for _, r := range m.Reboots {
@@ -87,7 +88,8 @@ func (m *Manager) completeReboots() {
 	}
 }
 
-// poweredOn ends a reboot. A failure is not retried, because an administrator may be at the host by then.
+// poweredOn handles the result of a PowerOn. A failure is not retried, because an administrator may be
+// working on the host by then.
 func (m *Manager) poweredOn(ev PoweredOn) {
 	i := slices.IndexFunc(m.Reboots, func(r *reboot) bool { return r.On == ev.Op })
 	if i < 0 {
@@ -101,7 +103,8 @@ func (m *Manager) poweredOn(ev PoweredOn) {
 	}
 }
 
-// leavePowerAlone cancels the power-on of a node that has rejoined, or that an administrator has dealt with.
+// leavePowerAlone cancels the pending power-on of a node that has rejoined, or that an administrator has
+// handled.
 func (m *Manager) leavePowerAlone(id cluster.NodeID) {
 	m.dropReboots(func(r *reboot) bool { return r.Victim == id })
 }

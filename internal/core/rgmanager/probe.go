@@ -7,7 +7,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// probe asks a node what it runs; it gets no work before it has answered.
+// probe asks a node which services it runs. A joining node gets no work until it has answered.
 func (m *Manager) probe(id cluster.NodeID) {
 	n := m.node(id)
 	if n.State == dormant {
@@ -23,19 +23,21 @@ func (m *Manager) vmsOptional(n *node) bool {
 	return plainService && (!n.answers() || n.VMsUnknown)
 }
 
-// awaitsLibvirt reports whether a node has reported its other services, but not this one, which has a VM.
+// awaitsLibvirt reports whether s contains a VM and the node has so far reported only its services without
+// VMs.
 func (m *Manager) awaitsLibvirt(s *service, id cluster.NodeID) bool {
 	n := m.Nodes[id]
 	return n != nil && n.VMsUnknown && s.hasGuest()
 }
 
-// answersFor reports whether a node has said if it runs a service, and so can be asked again.
+// answersFor reports whether a node has reported the state of a service, and so can be queried about it
+// again.
 func (m *Manager) answersFor(s *service, id cluster.NodeID) bool {
 	return m.node(id).answers() && !m.awaitsLibvirt(s, id)
 }
 
-// probed takes in what a node runs. What was begun after the question is not
-// touched by the answer.
+// probed handles a node's report of the services that it runs. The report is ignored for a service whose
+// latest operation began after the probe was sent.
 func (m *Manager) probed(ev Probed) {
 	n := m.node(ev.Node)
 	if !n.takesPart() || ev.Op != n.Probe || !m.Quorate {
@@ -50,12 +52,12 @@ func (m *Manager) probed(ev Probed) {
 	} else {
 		n.Probed = n.leaves()
 	}
-	if n.VMsUnknown = ev.VMsUnknown; n.VMsUnknown { // one of its services may start libvirtd
+	if n.VMsUnknown = ev.VMsUnknown; n.VMsUnknown { // one of the node's services may start libvirtd
 		n.Probe = m.nextOp()
 		m.do(Probe{Op: n.Probe, On: ev.Node})
 	}
 	m.establish()
-	m.freeSlot() // what waited for this answer
+	m.freeSlot() // queued services may have been waiting for this answer
 	m.measured(ev.Node, ev.Measurement)
 	m.probedOrphans(ev)
 	for _, s := range m.order {
@@ -99,7 +101,8 @@ func (m *Manager) nodeAvailable(id cluster.NodeID) {
 	m.failback(id)
 }
 
-// runsByHand notes that an administrator runs a service that is disabled or has failed.
+// runsByHand logs that a disabled or failed service is running, presumably started manually. For a disabled
+// service it also records the node in UnmanagedOn.
 func (m *Manager) runsByHand(s *service, id cluster.NodeID) {
 	if s.State == cluster.Disabled {
 		m.setUnmanagedOn(s, id)
@@ -107,14 +110,15 @@ func (m *Manager) runsByHand(s *service, id cluster.NodeID) {
 	m.note(id, "warning", "%s is %s but is running on this node", s.name, s.State)
 }
 
-// applyProbe takes in whether one node runs a service, after that node looked.
+// applyProbe updates a service from one node's probe result.
 func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 	switch {
 	case s.Job != nil && s.Job.Node == id && s.Job.Phase != queued:
 		m.resumeJob(s, runs)
-	case runs && s.State == cluster.Disabled && m.paused() && s.MayRun.Has(id): // decided when the mode ends
+	case runs && s.State == cluster.Disabled && m.paused() && s.MayRun.Has(id):
+		// The decision is deferred until maintenance mode ends.
 	case runs && s.State == cluster.Disabled && s.Job == nil:
-		if s.MayRun.Has(id) && !s.Frozen && s.UnmanagedOn != id { // it was disabled while the node was away
+		if s.MayRun.Has(id) && !s.Frozen && s.UnmanagedOn != id { // disabled while the node was offline
 			m.begin(s, &job{Kind: disable, Origin: id, Why: reason.New(whyDisabledButRunning, m.nodeName(id))})
 			return
 		}
@@ -137,13 +141,13 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 				m.fail(s, reason.New(whyNotRunningOn, m.nodeName(id)))
 			}
 		})
-	default: // also what was being started or stopped when its cmand died
+	default: // includes a service that was starting or stopping when the node's cmand died
 		m.clearOwner(s, id, probedThere)
 	}
 }
 
-// updateDefinition takes a node's definition of a VM that has no record. It accepts the node that
-// had the VM last, or the first node that reports one.
+// updateDefinition stores a node's definition of a VM that has no record. It accepts the definition from
+// the node that had the VM last, or from the first node that reports one.
 func (m *Manager) updateDefinition(s *service, from cluster.NodeID, d Definition) {
 	if d.XML != "" && (s.DefinedOn == 0 || s.DefinedOn == from) {
 		s.Definition, s.DefinedOn = d.XML, from

@@ -12,9 +12,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Protection lets each node fail in a copy of the manager, and reports the started services that
-// do not come back. Operations in progress are completed first. deviceProblem says why the quorum
-// device cannot be relied on; it is the only input that is not replicated.
+// Protection simulates the failure of each node in a copy of the manager, and reports the started services
+// that would not recover. Operations in progress are completed first. deviceProblem says why the quorum
+// device is unreliable; it is the only input that is not replicated.
 func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
 	report := cluster.Protection{Risks: []cluster.Risk{}}
 	t, err := m.forecast()
@@ -48,7 +48,7 @@ func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
 	return report, nil
 }
 
-// risks returns what the failure of one node would do. Services with the same cause share a risk.
+// risks returns the risks that the failure of one node poses. Services with the same cause share a risk.
 func (m *Manager) risks(id cluster.NodeID, examined []*service, deviceProblem string) (risks []cluster.Risk, err error) {
 	add := func(kind cluster.RiskKind, cause string, services ...*service) {
 		for _, s := range services {
@@ -95,7 +95,7 @@ func (m *Manager) risks(id cluster.NodeID, examined []*service, deviceProblem st
 	return risks, nil
 }
 
-// assumeFenced is a step in which a node is lost and successfully fenced.
+// assumeFenced simulates a step in which a node is lost and successfully fenced.
 func (m *Manager) assumeFenced(id cluster.NodeID) {
 	m.node(id).Online = false
 	m.move(id, unknown)
@@ -104,8 +104,8 @@ func (m *Manager) assumeFenced(id cluster.NodeID) {
 	m.finishStep()
 }
 
-// retryUnplaced lets the back-off expire for the VMs that found no node. A later step of the
-// recovery may have freed one, such as the stop of an exclusive dependant.
+// retryUnplaced expires the back-off of the VMs for which no node was found. A later step of the recovery,
+// such as the stop of an exclusive dependent service, may have freed a node.
 func (t *trial) retryUnplaced() {
 	for _, s := range t.m.ranked {
 		if b := s.Backoff; b.Timer != (Op{}) && !b.Reported && t.m.awaitsRetry(s) {
@@ -179,7 +179,8 @@ func (m *Manager) whyLost(s *service) (cluster.RiskKind, string) {
 	return kind, strings.Join(causes, "; ")
 }
 
-// forecast returns a trial without a request. A rebalance does not continue in it.
+// forecast returns a trial on a copy of the manager, without a request. A rebalance in progress does not
+// continue in the copy.
 func (m *Manager) forecast() (*trial, error) {
 	copied, err := m.clone()
 	if err == nil {
@@ -188,8 +189,9 @@ func (m *Manager) forecast() (*trial, error) {
 	return &trial{m: copied}, err
 }
 
-// clone is a fast Restore of a Snapshot. Idle services are copied without encoding them: of what
-// they refer to, only the restart history is ever modified in place.
+// clone is a faster equivalent of Snapshot followed by Restore. Idle services without a restart history are
+// copied shallowly instead of being encoded. That is safe because the restart history is the only data they
+// reference that is modified in place.
 func (m *Manager) clone() (*Manager, error) {
 	c := &Manager{protocol: m.protocol, conf: m.conf, state: state{Services: make(map[string]*service, len(m.Services))}}
 	rest := m.state

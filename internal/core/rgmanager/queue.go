@@ -7,14 +7,14 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// slotWait is what a service waits for.
+// slotWait describes the slot that a service is waiting for.
 type slotWait struct {
 	Slot slot
 	On   []cluster.NodeID
 }
 
-// awaitSlot lets a service wait until one of the nodes has a slot of that kind, or
-// for a migration all of them.
+// awaitSlot queues a service until one of the nodes has a free slot of kind k. A migration needs a free
+// slot on all of the nodes.
 func (m *Manager) awaitSlot(s *service, k slot, ids ...cluster.NodeID) {
 	s.SlotWait = &slotWait{Slot: k, On: ids}
 	m.wake(s)
@@ -22,7 +22,8 @@ func (m *Manager) awaitSlot(s *service, k slot, ids ...cluster.NodeID) {
 		return
 	}
 	at := len(m.Queued)
-	for ; at > 0; at-- { // from the end: most have the same priority, and there may be thousands
+	// Search from the end: there may be thousands of entries, and most have the same priority.
+	for ; at > 0; at-- {
 		if o := m.Services[m.Queued[at-1]]; o == nil || o.conf.Priority <= s.conf.Priority {
 			break
 		}
@@ -30,23 +31,23 @@ func (m *Manager) awaitSlot(s *service, k slot, ids ...cluster.NodeID) {
 	m.Queued, s.mayBeQueued = slices.Insert(m.Queued, at, s.name), true
 }
 
-// unqueue takes a service out of the queue for slots.
+// unqueue removes a service from the slot queue.
 func (m *Manager) unqueue(name string) {
 	if i := slices.Index(m.Queued, name); i >= 0 {
 		m.Queued = slices.Delete(m.Queued, i, i+1)
 	}
 }
 
-// line has the entries of Manager.Queued that wait for the same condition. If one of them must
-// keep waiting, so must all.
+// line groups the entries of Manager.Queued that wait for the same condition. If one of them must keep
+// waiting, so must all.
 type line struct{ waiters []waiter }
 
 type waiter struct {
-	place int // orders the waiters of all lines
+	place int // position in the whole queue, across all lines
 	name  string
 }
 
-// lines sorts the queue into lines. Entries that no longer wait form a line too.
+// lines groups the queue into lines. Entries that have stopped waiting form a line too.
 func (m *Manager) lines() []*line {
 	if m.agenda != nil && m.agenda.lines != nil {
 		return m.agenda.lines
@@ -69,7 +70,7 @@ func (m *Manager) lines() []*line {
 	return lines
 }
 
-// appendCondition appends a key for everything that Manager.mayResume reads of a service.
+// appendCondition appends a key that encodes every field of the service that Manager.mayResume reads.
 func (s *service) appendCondition(key []byte) []byte {
 	if s == nil || s.SlotWait == nil {
 		return key
@@ -83,8 +84,8 @@ func (s *service) appendCondition(key []byte) []byte {
 	return key
 }
 
-// dispatchQueue continues what waits, the lowest priority number first, as far as
-// there are slots. It passes over the queue once.
+// dispatchQueue resumes the queued services for which slots are free, lowest priority number first. It
+// makes one pass over the queue.
 func (m *Manager) dispatchQueue() {
 	if len(m.Queued) == 0 || !m.Quorate || !m.slotFreed {
 		return
@@ -105,7 +106,8 @@ func (m *Manager) dispatchQueue() {
 	}
 }
 
-// takeWaiter removes from its line the first waiter, at or behind a place, that can leave the queue.
+// takeWaiter finds the first waiter at position from or later that can leave the queue, and removes it from
+// its line.
 func (m *Manager) takeWaiter(lines []*line, from int, willing cluster.NodeIDs) (waiter, bool) {
 	type head struct {
 		waiter
@@ -122,7 +124,7 @@ func (m *Manager) takeWaiter(lines []*line, from int, willing cluster.NodeIDs) (
 	slices.SortFunc(heads, func(a, b head) int { return a.place - b.place })
 	for _, h := range heads {
 		if s := m.Services[h.name]; s == nil || s.SlotWait == nil || m.mayResume(s, willing) {
-			copy(h.line.waiters[1:], h.line.waiters[:h.at]) // it is usually the first
+			copy(h.line.waiters[1:], h.line.waiters[:h.at]) // the waiter is usually first, so little is copied
 			h.line.waiters = h.line.waiters[1:]
 			return h.waiter, true
 		}
@@ -137,5 +139,5 @@ func (m *Manager) mayResume(s *service, willing cluster.NodeIDs) bool {
 	if w.Slot == moveSlot && !all(w.On, free) || !slices.ContainsFunc(w.On, free) {
 		return false
 	}
-	return s.Job != nil || !m.noneFree(w.On, willing) // otherwise it would only wait again
+	return s.Job != nil || !m.noneFree(w.On, willing) // otherwise the service would only be queued again
 }

@@ -7,9 +7,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// The status, dry runs and the protection report predict operations with these functions.
+// The status, dry runs and the protection report use these functions to predict the outcome of operations.
 
-// startObstacle returns why a start on a node is known to fail; empty if nothing is known.
+// startObstacle returns why a start on a node is known to fail, or "" if no problem is known.
 func (m *Manager) startObstacle(s *service, id cluster.NodeID) string {
 	if r := m.VMRecords[s.name]; r.Problem != "" && m.holder(s.name) != id {
 		return "the VM record is stale: " + r.Problem
@@ -17,7 +17,8 @@ func (m *Manager) startObstacle(s *service, id cluster.NodeID) string {
 	return m.problems(s, id, preventsStart)
 }
 
-// defect returns what would be wrong with a VM that moves from one node to another and does start there.
+// defect returns the problem that a VM would have after it moves between two nodes and starts successfully,
+// such as a disk that is not shared. Both results are empty if no problem is known.
 func (m *Manager) defect(s *service, from, to cluster.NodeID) (cluster.RiskKind, string) {
 	on := func(id cluster.NodeID, class func(*cluster.Problem) bool) string {
 		return "on " + m.nodeName(id) + ", " + m.problems(s, id, class)
@@ -33,7 +34,7 @@ func (m *Manager) defect(s *service, from, to cluster.NodeID) (cluster.RiskKind,
 	return "", ""
 }
 
-// predict returns why an operation is known to fail; empty if nothing is known.
+// predict returns why an operation is known to fail, or "" if no problem is known.
 func (m *Manager) predict(a Action) string {
 	switch a := a.(type) {
 	case Start:
@@ -48,7 +49,7 @@ func (m *Manager) predict(a Action) string {
 	return ""
 }
 
-// notReady returns why a node would not run a VM correctly; empty if nothing is known.
+// notReady returns why a node would not run a VM correctly, or "" if no problem is known.
 func (m *Manager) notReady(s *service, id cluster.NodeID) string {
 	if id == s.Owner {
 		return m.problems(s, id, preventsStart)
@@ -98,7 +99,7 @@ func (m *Manager) showReadiness(shown *cluster.Service, s *service, online clust
 
 // stopsWithNode reports whether the failure of a node stops a service through its dependencies.
 func (m *Manager) stopsWithNode(s *service, id cluster.NodeID) bool {
-	for range m.dependent { // the count ends a cycle
+	for range m.dependent { // the bound guards against dependency cycles
 		needed := m.Services[s.conf.Depend]
 		if needed == nil || s.Frozen || m.softDependency(s) {
 			return false
@@ -119,7 +120,7 @@ func (m *Manager) allowedNodes(s *service) cluster.NodeIDs {
 	})
 }
 
-// absence words the common reasons for which a node accepts no service.
+// absence returns the reason why a node accepts no services, for the common cases.
 func (m *Manager) absence(id cluster.NodeID) string {
 	switch n := m.node(id); {
 	case !n.Online:

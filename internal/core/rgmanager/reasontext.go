@@ -2,7 +2,8 @@ package rgmanager
 
 import "fangnetz/internal/core/reason"
 
-// The reasons. Their codes and arguments are part of the protocol, but their wording is not.
+// These are the reason codes. The codes and their arguments are part of the protocol, but their wording is
+// not.
 var (
 	// Lists.
 	whyComma  = reason.Define("comma", "{0}, {1}")

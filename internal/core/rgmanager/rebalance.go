@@ -12,11 +12,12 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A rebalance makes the best single live migration, waits for it, and repeats until no migration
-// helps. Each one reduces the anti-affinity violations, or else the higher load of its two
-// nodes. The run therefore ends, and a second run finds nothing to do.
+// A rebalance performs the best single live migration, waits for it, and repeats until no migration helps.
+// Each migration reduces either the anti-affinity violations or the higher load of its two nodes. A
+// rebalance therefore terminates, and a second run finds nothing to do.
 
-// A migration must be worth its cost. Both limits are percentages of the load of the source.
+// These limits ensure that a migration is worth its cost. They cap the load of the target before and after
+// the migration, as a percentage of the load of the source.
 const (
 	maxTargetLoadBefore = 80
 	maxTargetLoadAfter  = 95
@@ -27,12 +28,12 @@ type rebalance struct {
 	Request Request
 	Began   Time
 	Moved   int
-	// Service is being migrated to Target; empty between migrations.
+	// Service is being migrated to Target. It is empty between migrations.
 	Service string
 	Target  cluster.NodeID
-	// Failed has the target of each VM whose last migration failed.
+	// Failed maps each VM whose last migration failed to the target of that migration.
 	Failed map[string]cluster.NodeID
-	// Refused has the targets that have refused a VM. Only after a refusal is a VM tried again.
+	// Refused maps a VM to the targets that refused it. A failed migration is retried only after a refusal.
 	Refused map[string]cluster.NodeIDs `json:",omitempty"`
 }
 
@@ -43,7 +44,7 @@ func (r *rebalance) refused(name string, target cluster.NodeID) {
 	r.Refused[name] = r.Refused[name].With(target)
 }
 
-// mayTry reports whether the earlier migrations of a VM allow one to a target.
+// mayTry reports whether a VM may be migrated to a target, given its earlier failures in this rebalance.
 func (r *rebalance) mayTry(name string, target cluster.NodeID) bool {
 	failedOn, refused := r.Failed[name], r.Refused[name]
 	return (failedOn == 0 || refused.Has(failedOn)) && !refused.Has(target)
@@ -53,8 +54,8 @@ func (r *rebalance) mayTry(name string, target cluster.NodeID) bool {
 type improvement struct {
 	service   *service
 	target    cluster.NodeID
-	separated int             // how many fewer members of its group the target has
-	score     placement.Score // of the target, if the migration separates
+	separated int             // how many fewer anti-affinity peers the target has than the source
+	score     placement.Score // the target's domain score; set only if separated is not 0
 	relief    int64           // how much the higher load of the two nodes falls
 }
 
@@ -162,8 +163,8 @@ func (m *Manager) bestImprovement(risky riskyMoves) (chosen improvement) {
 	return chosen
 }
 
-// benefit rates the migration of a VM to a node. Only anti-affinity can take a VM to a node that
-// its failover domain rates lower.
+// benefit rates the migration of a VM to a node. Only anti-affinity can justify a move to a node that the
+// VM's failover domain rates lower.
 func (m *Manager) benefit(s *service, id cluster.NodeID, online cluster.NodeIDs) (_ improvement, helps bool) {
 	from, to := m.capacity(s.Owner), m.capacity(id)
 	source, target := load(from, 0), load(to, s.Demand.Memory)

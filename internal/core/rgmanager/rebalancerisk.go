@@ -10,21 +10,22 @@ import (
 // Evenly spread memory can leave no node with room for a large VM. A rebalance therefore computes
 // the protection report that each migration would lead to, and skips one that adds a risk.
 
-// riskBudget limits the reports that one event may compute, as reports × services × nodes. They
-// run on the event loop, and one takes about 10 µs for each service and node.
+// riskBudget limits the protection reports that one event may compute, as reports × services × nodes.
+// Reports run on the event loop, and each takes about 10 µs per service and node.
 const riskBudget = 50_000
 
-// riskyMoves has, by target, the smallest VM whose arrival was found to add a risk.
+// riskyMoves maps a target to the memory size of the smallest VM whose migration there adds a risk.
 type riskyMoves map[cluster.NodeID]cluster.MiB
 
-// covers assumes that a larger VM would add the same risk.
+// covers reports whether a migration is already known to be risky. It assumes that a larger VM would add
+// the same risk as a smaller one.
 func (r riskyMoves) covers(s *service, target cluster.NodeID) bool {
 	size, found := r[target]
 	return found && s.Demand.Memory >= size
 }
 
-// safeImprovement returns the most useful migration that adds no risk, and a line for each one
-// that it has skipped.
+// safeImprovement returns the most useful migration that adds no risk, and messages that describe the
+// skipped migrations.
 func (m *Manager) safeImprovement() (next improvement, skipped []string) {
 	risky := riskyMoves{}
 	var before []cluster.Risk
@@ -47,16 +48,17 @@ func (m *Manager) safeImprovement() (next improvement, skipped []string) {
 	return improvement{}, skipped
 }
 
-// risksAfter returns the risks of the protection report after a migration, or without one.
+// risksAfter returns the risks in the protection report after a migration. For the zero improvement it
+// returns the current risks.
 func (m *Manager) risksAfter(move improvement) []cluster.Risk {
 	t, err := m.forecast()
 	if err != nil {
-		return nil // the state has been encoded before
+		return nil // not expected: the state has been encoded before
 	}
 	if move.service != nil {
 		t.m.adopt(t.m.Services[move.service.name], move.target)
 	}
-	report, _ := t.m.Protection("") // as above
+	report, _ := t.m.Protection("") // can fail only in forecast, as above
 	return report.Risks
 }
 

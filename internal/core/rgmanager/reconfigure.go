@@ -9,22 +9,21 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// reconfigure puts a new configuration in force (rgmanager, "Configuration
-// changes while running"). Services that stay are not touched; new ones are
-// started when every node has said that it does not run them; those that were
-// removed are stopped, except a frozen one, which is left running and is no longer
-// managed.
+// reconfigure activates a new configuration (rgmanager, "Configuration changes while running"). Existing
+// services are not touched. A new service starts once every node has reported that it does not run it. A
+// removed service is stopped, unless it is frozen; it then keeps running unmanaged.
 func (m *Manager) reconfigure(text string) {
 	old, removed := m.conf, m.removedServices()
 	if err := m.load(text); err != nil {
-		return // checked when it was proposed
+		return // the text was validated when it was proposed
 	}
 	m.note(0, "notice", "Reconfiguring")
-	m.intentChanged() // it refers to nodes, services and autostart
+	m.intentChanged() // the intent refers to nodes, services and autostart
 	m.freeSlot()      // the limits may have changed
 	for _, n := range m.conf.Nodes {
 		if !m.lists(n.ID) {
-			m.Nodes[n.ID] = &node{State: down, storage: m.RemovedCutOff[n.ID]} // new: it never ran a managed service
+			// A new node has never run a managed service, so it counts as down.
+			m.Nodes[n.ID] = &node{State: down, storage: m.RemovedCutOff[n.ID]}
 			delete(m.RemovedCutOff, n.ID)
 		}
 	}
@@ -53,13 +52,13 @@ func (m *Manager) reconfigure(text string) {
 	m.index()
 	for _, s := range removed {
 		if !s.removed && s.Job == nil && s.State == cluster.Disabled {
-			m.reinitialize(s) // it is listed again
+			m.reinitialize(s) // the service is back in cluster.conf
 		}
 	}
 	for _, s := range m.order {
 		id := s.FrozenUntil
 		if n := m.node(id); id != 0 && (m.conf.NodeByID(id) == nil || n.State == ready && !m.keptOut(id)) {
-			m.thaw(s, id) // it will not be back, or waits for no unfencing any more
+			m.thaw(s, id) // the node was removed, or has stopped needing unfencing
 		}
 	}
 	for _, id := range m.ready() {
@@ -81,10 +80,11 @@ func (m *Manager) reconfigure(text string) {
 	}
 }
 
-// dropNode removes a node that cluster.conf does not list any more.
+// dropNode forgets a node that was removed from cluster.conf.
 func (m *Manager) dropNode(id cluster.NodeID) {
 	m.forgetByHand(id)
-	for name := range m.Orphans { // an administrator's own: nothing could ask or fence the node
+	// The cluster cannot query or fence a removed node, so its orphans are left to the administrator.
+	for name := range m.Orphans {
 		m.ruleOutOrphan(name, id, knownDown)
 	}
 	if gone := m.node(id); gone.cutOff() || gone.maybeCutOff() {
@@ -96,8 +96,8 @@ func (m *Manager) dropNode(id cluster.NodeID) {
 	delete(m.Nodes, id)
 }
 
-// lose has a service stopped that cluster.conf does not list any more. A frozen one is left
-// alone; what it has is given to no other.
+// lose handles a service that was removed from cluster.conf by marking it for stopRemoved. A frozen service
+// keeps running as an orphan, and no other service may use its resources.
 func (m *Manager) lose(s *service) {
 	if !s.Frozen {
 		m.note(s.Owner, "notice", "%s was removed from the config", s.name)
@@ -111,8 +111,8 @@ func (m *Manager) lose(s *service) {
 	m.makeOrphan(s, orphan{Frozen: true, Resources: s.conf.Resources})
 }
 
-// drop removes the record of a service that is no longer managed. It continues to run
-// if it is frozen, or if an administrator has started it although it is disabled.
+// drop forgets a service that is not managed any more. The service keeps running if it is frozen, or if an
+// administrator started it manually while it was disabled.
 func (m *Manager) drop(s *service) {
 	m.abandon(s, cluster.NoService)
 	m.cancelTimers(s)
@@ -120,17 +120,16 @@ func (m *Manager) drop(s *service) {
 	m.makeOrphan(s, orphan{})
 }
 
-// list changes the services of the configuration in force. The one before is not changed: others
-// may be reading it.
+// list replaces the services of the active configuration. It modifies a copy, because others may still be
+// reading the previous configuration.
 func (m *Manager) list(services []conf.Service) {
 	c := *m.conf
 	c.Services = services
 	m.conf = &c
 }
 
-// stopRemoved stops what cluster.conf does not list any more, and forgets what is
-// known to run nowhere. A failed one stays to be seen until an administrator
-// has disabled it.
+// stopRemoved stops the services that were removed from cluster.conf, and forgets those that are known to
+// run nowhere. A failed service stays visible until an administrator has disabled it.
 func (m *Manager) stopRemoved() {
 	if m.paused() || len(m.Removed) == 0 || !m.Quorate {
 		return
@@ -143,7 +142,7 @@ func (m *Manager) stopRemoved() {
 		disabled := s.State == cluster.Disabled && len(m.blockers(s, s.UnmanagedOn)) == 0
 		if s.Job == nil && (stopped || disabled) {
 			m.drop(s)
-			m.later(m.evaluate) // another may have waited for its resources
+			m.later(m.evaluate) // another service may be waiting for the freed resources
 			gone := func(o conf.Service) bool { return o.FullName() == s.name }
 			m.Removed = slices.DeleteFunc(m.Removed, gone)
 			m.list(slices.DeleteFunc(slices.Clone(m.conf.Services), gone))

@@ -9,17 +9,17 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// The rules in this file order the generations of a VM record that different quorums have made
+// The rules in this file order the generations of a VM record that different quorums have created
 // (internal/model/vmrecord/README.md, "Order of generations").
 
-// branch is the work that the present quorum has done on a record. It is zero if there is none.
+// branch describes the changes that the current quorum has made to a record. It is zero if there are none.
 type branch struct {
-	Base cluster.RecordVersion // what the quorum found
-	Term uint64                // of its first generation
+	Base cluster.RecordVersion // the version before the quorum's first change
+	Term uint64                // the term of the quorum's first generation
 }
 
-// quorumTerm is the lowest term for work of the present quorum. Its upper half is the epoch.
-// Where quorums have no epochs, its lower half is the time in seconds, as in a Revision.
+// quorumTerm returns the lowest term that the current quorum may give a generation. The upper 32 bits are
+// the epoch. If quorums have no epochs, the lower 32 bits are the time in seconds, as in a Revision.
 func (m *Manager) quorumTerm() uint64 {
 	term := m.Latest() << 32
 	if !epoch.Numbered(m.conf) {
@@ -28,16 +28,17 @@ func (m *Manager) quorumTerm() uint64 {
 	return term
 }
 
-// isWork reports whether a change shows that the VM is in use here. Other changes are what a
-// node finds in libvirt while other nodes may have gone further.
+// isWork reports whether a change shows that this quorum is using the VM. Any other change only reflects
+// what a node found in libvirt, and other nodes may have newer state.
 func (m *Manager) isWork(ev RecordChanged) bool {
 	onlyHere := len(m.Services[ev.Service].MayRun.Without(ev.Node)) == 0
 	compared := !slices.ContainsFunc(m.nodeIDs(), m.AwaitsInventory)
 	return compared && (ev.Running || onlyHere && !m.VMRecords[ev.Service].Version.IsZero())
 }
 
-// unreportedVoters returns the online nodes whose records a VM must wait for. Only a quorum of
-// inventories is sure to include the newest record, and a node can vote without having sent its own.
+// unreportedVoters returns the online nodes whose records a VM must wait for before it starts. Only the
+// inventories of a quorum are sure to include the newest record, and a node can vote without having sent
+// its inventory.
 func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
 	if s.conf.VM == nil || s.Owner != 0 || len(m.RecordKeys) == 0 {
 		return nil
@@ -50,7 +51,8 @@ func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
 	return voters
 }
 
-// closeBranches ends the work of a quorum. The next one compares its members' records again.
+// closeBranches resets the branch of every record, so that a new quorum compares its members' records
+// again.
 func (st *state) closeBranches() {
 	for name, r := range st.VMRecords {
 		r.Branch, r.Renumbered = branch{}, false
@@ -58,14 +60,14 @@ func (st *state) closeBranches() {
 	}
 }
 
-// inUse reports whether the present quorum has changed a record, or runs the VM on it.
+// inUse reports whether the current quorum has changed a record or runs the VM from it.
 func (m *Manager) inUse(name string) bool {
 	r, s := m.VMRecords[name], m.Services[name]
 	return s != nil && (r.Branch.Term != 0 || s.Owner != 0 && r.Stored.Has(s.Owner))
 }
 
-// reconcile compares the record of a joining node with the cluster's. A record that is in use
-// wins. Otherwise the later one does.
+// reconcile compares the record of a joining node with the cluster's record. The cluster's record wins if
+// it is in use. Otherwise the later version wins.
 func (m *Manager) reconcile(name string, id cluster.NodeID, theirs cluster.RecordVersion) {
 	r := m.VMRecords[name]
 	ours := r.Version
@@ -93,8 +95,8 @@ func (m *Manager) warnDiverged(name, losers string, lost, kept cluster.RecordVer
 	m.record(cluster.Entry{Service: name, What: "record", Result: cluster.Warning, Reason: text})
 }
 
-// inventoryReported takes the records of a joining node. A holder that lacks its own latest
-// generation has gone back in time, so its libvirt no longer counts as the newest state.
+// inventoryReported handles the records of a joining node. A holder that lacks its own latest generation
+// has been rolled back to older state, so its libvirt definition stops being authoritative.
 func (m *Manager) inventoryReported(ev RecordsReported) {
 	before := mapValues(m.VMRecords, func(r vmRecord) cluster.RecordVersion { return r.Version })
 	for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
@@ -111,8 +113,8 @@ func (m *Manager) inventoryReported(ev RecordsReported) {
 	}
 }
 
-// renumber makes a generation with the same content. Each node that has the content stores it
-// under the new version, and the first of them sends it to the others.
+// renumber creates a new generation with unchanged content. Each node that has the content stores it under
+// the new version, and the first of them sends it to the others.
 func (m *Manager) renumber(name string, term uint64, holder cluster.NodeID) {
 	r := m.VMRecords[name]
 	r.Version.Term, r.Version.Holder, r.Stored, r.Renumbered = term, holder, nil, true

@@ -8,8 +8,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// broken takes a service that does not run any more where it should. A report
-// that is older than the service's newest operation says nothing.
+// broken handles a report that a service has failed on its owner. A report that is older than the service's
+// latest operation is ignored.
 func (m *Manager) broken(ev Broken) {
 	if m.paused() {
 		return
@@ -26,7 +26,7 @@ func (m *Manager) broken(ev Broken) {
 		if j.Phase != queued {
 			return
 		}
-		m.finish(s, cluster.Failure) // it waited for its turn, and has nothing to move now
+		m.finish(s, cluster.Failure) // the job was waiting for a slot, and has nothing left to move
 		m.later(func() { m.broken(ev) })
 		return
 	}
@@ -34,7 +34,7 @@ func (m *Manager) broken(ev Broken) {
 	if s.conf.VM != nil {
 		m.note(ev.Node, "notice", "status on %s %q returned 7 (unspecified): %s", s.conf.Type, s.conf.Name, ev.Reason)
 	} else {
-		m.note(ev.Node, "notice", "%s", ev.Reason) // it names the resource
+		m.note(ev.Node, "notice", "%s", ev.Reason) // the reason already names the resource
 	}
 	if len(s.DuplicateOn) > 0 {
 		m.begin(s, &job{Kind: look, Origin: ev.Node, Why: reason.New(whyEndedOn, m.nodeName(ev.Node))})
@@ -43,7 +43,7 @@ func (m *Manager) broken(ev Broken) {
 	m.fail(s, reason.New(whyStatusCheck, m.nodeName(ev.Node), ev.Reason))
 }
 
-// failed notes what has failed of a service on a node, for clustat.
+// failed records which resource of a service failed on a node, for clustat.
 func (m *Manager) failed(s *service, on cluster.NodeID, f *cluster.ResourceFailure) {
 	if f != nil {
 		of := *f
@@ -52,8 +52,8 @@ func (m *Manager) failed(s *service, on cluster.NodeID, f *cluster.ResourceFailu
 	}
 }
 
-// shownFailure is the latest failure of a service since a time, as people see it;
-// nil: none.
+// shownFailure returns the latest failure of a service, with its time converted for display. It returns nil
+// if there was no failure at or after since.
 func (m *Manager) shownFailure(s *service, since Time) *cluster.ResourceFailure {
 	if s == nil || s.Failure == nil || s.Failure.At < since {
 		return nil
@@ -63,7 +63,7 @@ func (m *Manager) shownFailure(s *service, since Time) *cluster.ResourceFailure 
 	return &f
 }
 
-// fail stops a service whose check failed; recover decides what is next.
+// fail stops a service whose status check failed. Manager.recover then decides what happens next.
 func (m *Manager) fail(s *service, why reason.Reason) {
 	if m.paused() {
 		return
@@ -77,7 +77,8 @@ func (m *Manager) recover(s *service) {
 	j := s.Job
 	policy := strings.ToLower(s.conf.Recovery)
 	switch {
-	case policy == "disable" && len(s.MayRun) == 0: // else it is looked for first: it may have moved
+	// If MayRun is not empty, the service may have moved, so the later cases search for it first.
+	case policy == "disable" && len(s.MayRun) == 0:
 		m.transition(s, cluster.Disabled)
 		m.finish(s, cluster.Success)
 	case m.Locked:
@@ -107,8 +108,8 @@ func (m *Manager) recover(s *service) {
 	}
 }
 
-// exceeded counts one more restart on a node and reports whether that is more
-// than max_restarts within restart_expire_time; the count then begins again.
+// exceeded counts one more restart on a node, and reports whether that exceeds max_restarts within
+// restart_expire_time. If it does, the count is reset.
 func (m *Manager) exceeded(s *service, id cluster.NodeID) bool {
 	if s.conf.MaxRestarts <= 0 {
 		return false

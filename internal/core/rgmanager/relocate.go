@@ -22,17 +22,18 @@ func (m *Manager) startFailed(s *service) {
 	m.tryNextNode(s)
 }
 
-// tryNextNode tries the next node (rgmanager, "Failure, recovery policy, restart
-// limits": Relocation).
+// tryNextNode chooses the next node for a start or relocation and starts the service there
+// (rgmanager, "Failure, recovery policy, restart limits": Relocation).
 func (m *Manager) tryNextNode(s *service) {
 	j := s.Job
-	m.placed, m.ledger = nil, nil // it has left a place
+	m.placed, m.ledger = nil, nil // stale, because the service has left a node
 	online := m.eligible()
 	requested := m.fit(s, j.Target, online)
-	if j.Target != 0 && (requested.Rival != "" || requested.Rule == placement.NotReady) { // since it was chosen
+	if j.Target != 0 && (requested.Rival != "" || requested.Rule == placement.NotReady) {
+		// The target has become unsuitable since it was chosen.
 		j.Tried = j.Tried.With(j.Target)
 	}
-	own := j.Kind == relocate && j.Request == nil // a failback: it was well where it was
+	own := j.Kind == relocate && j.Request == nil // a failback: the service was healthy on its origin
 	others := slices.DeleteFunc(slices.Clone(online), func(id cluster.NodeID) bool {
 		return j.Tried.Has(id) || id == j.Origin && j.Kind != enableByDomain && !own
 	})
@@ -54,9 +55,9 @@ func (m *Manager) tryNextNode(s *service) {
 	}
 }
 
-// alone reports whether no other node is left that could be tried: then a service stays
-// stopped. Drained ones are there, but may not have it: that is the case of the last
-// resort. So is a service that ran on a drained node.
+// alone reports whether no other node is left to try, in which case the service stays stopped. It returns
+// false if an untried node is ready but not eligible, such as a drained node, or if the service ran on an
+// origin that is drained. Both cases lead to lastResort.
 func (m *Manager) alone(j *job, others cluster.NodeIDs) bool {
 	if len(others) > 0 {
 		return false
@@ -67,11 +68,12 @@ func (m *Manager) alone(j *job, others cluster.NodeIDs) bool {
 	return !slices.ContainsFunc(m.ready(), func(id cluster.NodeID) bool { return id != j.Origin && !j.Tried.Has(id) })
 }
 
-// lastResort starts a service where it came from, when no other node could.
+// lastResort starts a service on the job's origin after no other node could start it.
 func (m *Manager) lastResort(s *service) {
 	j := s.Job
 	unfit := j.From != j.Origin && m.fit(s, j.Origin, m.eligible()).Score == placement.Illegal
-	if !m.ready().Has(j.Origin) || m.node(j.Origin).storageBlocks() || unfit { // a drained one is better than none, if it ran there
+	// A drained origin is acceptable if the service ran there, because the alternative is an outage.
+	if !m.ready().Has(j.Origin) || m.node(j.Origin).storageBlocks() || unfit {
 		m.outOfNodes(s)
 		return
 	}
@@ -80,8 +82,8 @@ func (m *Manager) lastResort(s *service) {
 	m.startOn(s, j.Origin)
 }
 
-// giveUp leaves the service stopped until the next transition, or disabled if
-// it was so.
+// giveUp finishes a job and leaves the service stopped until it is next evaluated. A disabled or failed
+// service keeps its state.
 func (m *Manager) giveUp(s *service, r cluster.Result) {
 	if s.State != cluster.Disabled && s.State != cluster.Failed {
 		m.transition(s, cluster.Stopped)

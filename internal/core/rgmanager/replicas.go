@@ -4,8 +4,9 @@ import "fangnetz/internal/model/cluster"
 
 func isOldReplica(p *cluster.Problem) bool { return p.Need.Kind == cluster.NeedReplica }
 
-// lacksData says why a relocation would stop a VM although no target has its current data: their DRBD
-// replicas may be old, or they have a local file in place of a shared disk. It is empty if a target has the data.
+// lacksData returns why a relocation would stop a VM although no target has its current data. Each target
+// may have an outdated DRBD replica, or has a local file in place of a shared disk. It returns "" if a
+// target has the data.
 func (m *Manager) lacksData(s *service, j *job) string {
 	targets := m.eligible().Without(s.Owner)
 	if j.Target != 0 {

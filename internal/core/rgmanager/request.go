@@ -9,8 +9,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// RequestID is the id that the Reply to an administrator's request carries; empty for
-// events that are none.
+// RequestID returns the ID that the Reply to an event carries, or "" if the event is not a request.
 func RequestID(ev Event) string {
 	switch ev := ev.(type) {
 	case Request:
@@ -31,8 +30,8 @@ func RequestID(ev Event) string {
 	return ""
 }
 
-// request begins what an administrator asked for, or refuses it with the
-// original's code (clusvcadm, "What each request does, by service state").
+// request starts the work for an administrator's request, or refuses it with the result code of RHCS
+// (clusvcadm, "What each request does, by service state").
 func (m *Manager) request(r Request) {
 	s := m.Services[r.Service]
 	switch {
@@ -56,7 +55,8 @@ func (m *Manager) request(r Request) {
 		m.refuse(&r, cluster.Deadlock, 0, "")
 	case s.Job != nil && s.Job.Kind == relocate:
 		m.refuse(&r, cluster.TryAgain, 0, "the service is being relocated")
-	case s.Job != nil && s.Job.Phase == queued && s.Job.Then == migrating && s.Job.Request == nil: // a failback or drain that has not begun
+	case s.Job != nil && s.Job.Phase == queued && s.Job.Then == migrating && s.Job.Request == nil:
+		// The job is a failback or drain migration that has not begun, so the request may cancel it.
 		if r.Verb == cluster.Freeze {
 			s.Queue = append(s.Queue, r)
 			m.finish(s, cluster.Failure)
@@ -64,9 +64,9 @@ func (m *Manager) request(r Request) {
 			old := s.Job
 			m.finish(s, cluster.Failure)
 			if d := m.node(old.Drain).Drain; d != nil {
-				delete(d.Failed, r.Service) // what becomes of it now decides
+				delete(d.Failed, r.Service) // the outcome of the new job decides the drain's result
 			}
-			if next.Kind == restart { // it is moved after that
+			if next.Kind == restart { // the service is moved after the restart
 				next.Joined = old.Joined.With(old.Target)
 			}
 			m.begin(s, next)
@@ -80,11 +80,12 @@ func (m *Manager) request(r Request) {
 	}
 }
 
-// accept returns the job for a request. One that leads to none has been answered; nil.
+// accept returns the job for a request. If the request needs no job or is refused, accept answers it and
+// returns nil.
 func (m *Manager) accept(r Request, s *service) *job {
 	j, result := m.plan(r, s)
 	if j != nil && m.Locked && j.starts() {
-		j, result = nil, cluster.TryAgain // before anything is stopped
+		j, result = nil, cluster.TryAgain // refuse before anything is stopped
 	}
 	if j != nil && m.storageHangs(s) {
 		m.refuse(&r, cluster.TryAgain, s.Owner, m.whyPinned(s).String())
@@ -105,8 +106,8 @@ func (m *Manager) accept(r Request, s *service) *job {
 	return j
 }
 
-// objection says in words what stands against a request, where its result
-// alone does not; empty: nothing more is to be said.
+// objection explains why a request was refused. It returns "" if there is nothing to add to the result
+// code.
 func (m *Manager) objection(r Request, s *service, result cluster.Result) string {
 	node := r.Target
 	if node == 0 && r.Verb == cluster.Enable && !r.ByDomain {
@@ -146,7 +147,7 @@ func (m *Manager) objection(r Request, s *service, result cluster.Result) string
 	return ""
 }
 
-// ownerFor is the owner that an answer names that needed no work.
+// ownerFor returns the owner to report in the reply to a request that needed no job.
 func (m *Manager) ownerFor(r Request, s *service, result cluster.Result) cluster.NodeID {
 	if result == cluster.Success && s.State == cluster.Recovering {
 		return r.From
@@ -154,7 +155,7 @@ func (m *Manager) ownerFor(r Request, s *service, result cluster.Result) cluster
 	return s.Owner
 }
 
-// plan returns the job for a request, or the answer when there is none.
+// plan returns the job for a request, or nil and the result code if there is no job to run.
 func (m *Manager) plan(r Request, s *service) (*job, cluster.Result) {
 	switch r.Verb {
 	case cluster.Stop, cluster.Disable:
@@ -215,8 +216,8 @@ func (m *Manager) lock(r Request) {
 	}
 }
 
-// resettle does what a freeze or the lock has held back: the first start in this quorum, and
-// the moves of a drain.
+// resettle resumes the work that a freeze, the lock or maintenance mode has held back: the first start in
+// this quorum, a start that waits for room, and the moves of a drain.
 func (m *Manager) resettle(s *service) {
 	if s.Changed == 0 || len(s.AwaitsRoom) > 0 {
 		m.considerLater(s)
@@ -225,7 +226,7 @@ func (m *Manager) resettle(s *service) {
 	m.evacuate(s)
 }
 
-// freeze forbids, or allows again, that anything is done to a service.
+// freeze freezes or unfreezes a service. The manager does not act on a frozen service.
 func (m *Manager) freeze(s *service, frozen bool) cluster.Result {
 	switch s.State {
 	case cluster.Stopped, cluster.Started, cluster.Disabled:
@@ -237,9 +238,8 @@ func (m *Manager) freeze(s *service, frozen bool) cluster.Result {
 	return cluster.Success
 }
 
-// planEnable is clusvcadm -e: the service starts on the node that was asked for,
-// or else where the request was made; with an exclusive service in its way, on
-// another one.
+// planEnable plans clusvcadm -e. The service starts on the requested node, or by default on the node that
+// made the request. If an exclusive service conflicts with it there, it starts on another node.
 func (m *Manager) planEnable(r Request, s *service) (*job, cluster.Result) {
 	origin := r.From
 	if r.Target != 0 && r.Target != r.From {
@@ -251,7 +251,8 @@ func (m *Manager) planEnable(r Request, s *service) (*job, cluster.Result) {
 		}
 		origin = r.Target
 	}
-	elsewhere := r.Target == 0 && (m.node(origin).Drained || m.passedOver(s, origin)) // any other node will do
+	// Without an explicit target, any other node is acceptable.
+	elsewhere := r.Target == 0 && (m.node(origin).Drained || m.passedOver(s, origin))
 	v := m.fit(s, origin, m.eligible())
 	conflict := elsewhere || v.Rival != ""
 	switch {
@@ -280,13 +281,13 @@ func (m *Manager) planEnable(r Request, s *service) (*job, cluster.Result) {
 	return nil, cluster.AlreadyRunning
 }
 
-// found reports whether a machine runs on another node than one that is to enable
-// it. The original looked for that first, whatever the domain.
+// found reports whether s is a VM that is already started on a node other than by, the node that would
+// enable it. RHCS checked for that first, regardless of the failover domain.
 func found(s *service, by cluster.NodeID) bool {
 	return s.conf.VM != nil && s.State == cluster.Started && s.Owner != by
 }
 
-// planByDomain is clusvcadm -e -F: the failover domain chooses the node.
+// planByDomain plans clusvcadm -e -F, where the failover domain determines the node.
 func (m *Manager) planByDomain(r Request, s *service) (*job, cluster.Result) {
 	switch {
 	case s.Frozen:
@@ -301,8 +302,8 @@ func (m *Manager) planByDomain(r Request, s *service) (*job, cluster.Result) {
 	return &job{Kind: enableByDomain}, 0
 }
 
-// planRelocate is clusvcadm -r: the service is stopped, and started on the node
-// that was asked for, or on any other one.
+// planRelocate plans clusvcadm -r. The service is stopped, and then started on the requested node or on any
+// other node.
 func (m *Manager) planRelocate(r Request, s *service) (*job, cluster.Result) {
 	target := r.Target
 	if !m.eligible().Has(target) {
@@ -326,7 +327,7 @@ func (m *Manager) planRelocate(r Request, s *service) (*job, cluster.Result) {
 	return &job{Kind: relocate, Origin: cmp.Or(s.Owner, r.From), Target: target}, 0
 }
 
-// planRestart is clusvcadm -R: the service is stopped and started where it is.
+// planRestart plans clusvcadm -R. The service is stopped and started on the same node.
 func (m *Manager) planRestart(r Request, s *service) (*job, cluster.Result) {
 	switch {
 	case s.Frozen:
@@ -341,8 +342,8 @@ func (m *Manager) planRestart(r Request, s *service) (*job, cluster.Result) {
 	return &job{Kind: restart, Origin: cmp.Or(s.Owner, r.From)}, 0
 }
 
-// planMigrate is clusvcadm -M: a VM moves while it runs. Nothing is begun when
-// the target may not run it.
+// planMigrate plans clusvcadm -M, which moves a running VM. It returns no job if the target may not run the
+// VM.
 func (m *Manager) planMigrate(r Request, s *service) (*job, cluster.Result) {
 	online := m.eligible()
 	switch {
@@ -354,7 +355,9 @@ func (m *Manager) planMigrate(r Request, s *service) (*job, cluster.Result) {
 		return nil, cluster.DependencyRule
 	case s.Owner == r.Target && s.State == cluster.Started:
 		return nil, cluster.Success
-	case s.State != cluster.Started: // without an owner the original asked the target, which is not it either
+	case s.State != cluster.Started:
+		// For a service without an owner, RHCS forwarded the request to the target, which was not the owner
+		// either.
 		return nil, cluster.TryAgain
 	case s.Frozen:
 		return nil, cluster.FrozenService
@@ -362,8 +365,8 @@ func (m *Manager) planMigrate(r Request, s *service) (*job, cluster.Result) {
 	return &job{Kind: migrate, Origin: s.Owner, Target: r.Target}, 0
 }
 
-// planStop is clusvcadm -s and -d: the service is stopped wherever it may run.
-// One whose stop failed is stopped where that was.
+// planStop plans clusvcadm -s and -d. The service is stopped wherever it may be running. After a failed
+// stop, it is stopped again on the same node.
 func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 	k := stop
 	if r.Verb == cluster.Disable {
@@ -382,8 +385,8 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 	case k == stop && (s.State == cluster.Failed || s.State == cluster.Recoverable):
 		return nil, cluster.Failure
 	case on == 0 && s.LastOwner != 0 && s.MayRun.Has(s.LastOwner):
-		on = s.LastOwner // a failed service is stopped where it is
-	case on == 0 && len(s.MayRun) > 0 && s.State != cluster.Disabled: // where no node has looked yet
+		on = s.LastOwner // a failed service is stopped on its last owner
+	case on == 0 && len(s.MayRun) > 0 && s.State != cluster.Disabled: // these nodes have not been searched yet
 		if blocked := m.blockers(s, 0); len(blocked) > 0 && s.State != cluster.Failed {
 			return nil, m.whyBlocked(blocked)
 		}
@@ -393,7 +396,7 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 	}
 	if !m.answersFor(s, on) {
 		if s.State == cluster.Failed && k == disable {
-			m.transition(s, cluster.Disabled) // its node is fenced or will be; MayRun remembers
+			m.transition(s, cluster.Disabled) // the node is or will be fenced, and stays in MayRun until then
 			return nil, cluster.Warning
 		}
 		return nil, m.whyBlocked(cluster.NodeIDs{on})
@@ -401,7 +404,7 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 	return &job{Kind: k, Origin: on, Relocating: s.State == cluster.Failed}, 0
 }
 
-// whyBlocked is what a request is told that has to wait for these nodes.
+// whyBlocked returns the result code for a request that these nodes block.
 func (m *Manager) whyBlocked(ids cluster.NodeIDs) cluster.Result {
 	if slices.ContainsFunc(ids, m.MustBeFenced) {
 		return cluster.FencePending

@@ -9,9 +9,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A node has no room for a service if it lacks the memory, or if it has another member of a
-// strict anti-affinity group. Unlike the other placement rules, that changes whenever some
-// service stops or moves, so the service waits and is reconsidered then.
+// A node has no room for a service if it lacks the memory, or if it runs another member of a strict
+// anti-affinity group. Unlike the other placement rules, room can change whenever any service stops or
+// moves. A service without room therefore waits, and is reconsidered at those times.
 
 // constrains reports whether cluster.conf uses memory placement or anti-affinity.
 func (m *Manager) constrains() bool { return m.byMemory() || len(m.groups) > 0 }
@@ -19,7 +19,7 @@ func (m *Manager) constrains() bool { return m.byMemory() || len(m.groups) > 0 }
 // constrained reports whether memory placement or anti-affinity applies to a service.
 func (m *Manager) constrained(s *service) bool { return m.byMemory() || s.group != nil }
 
-// noRoom returns why a node has no room for a service; empty if it has.
+// noRoom returns why a node has no room for a service, or "" if it has room.
 func (m *Manager) noRoom(s *service, id cluster.NodeID) reason.Code {
 	switch {
 	case !m.constrained(s) || s.keepsPlace(id):
@@ -56,8 +56,8 @@ func (m *Manager) shortfall(s *service, id cluster.NodeID) reason.Reason {
 	return reason.New(whyShortfall, s.Demand.Memory, m.nodeName(id), max(0, m.freeFor(s, id)))
 }
 
-// stuck returns why no other node has room for a service. It is empty if another node accepts
-// the service, or if neither room nor a hung probe is the obstacle.
+// stuck returns why no other node has room for a service. It returns the zero Reason if another node
+// accepts the service, or if the obstacle is neither lack of room nor a hung probe.
 func (m *Manager) stuck(s *service) reason.Reason {
 	others := m.eligible().Without(s.Owner)
 	if len(placement.Shortlist(m.toPlace(s), facts{loads{m}, s}, others)) > 0 {
@@ -73,7 +73,7 @@ func (m *Manager) stuck(s *service) reason.Reason {
 	return reason.Reason{}
 }
 
-// awaitRoom lets a stopped service wait for the nodes that are full, if there are any.
+// awaitRoom makes a stopped service wait for room on the nodes that are full, if there are any.
 func (m *Manager) awaitRoom(s *service, online cluster.NodeIDs) {
 	waited := len(s.AwaitsRoom) > 0
 	if s.AwaitsRoom = m.fullNodes(s, online); len(s.AwaitsRoom) == 0 || waited || s.Job != nil && s.Job.Retry {
@@ -88,7 +88,8 @@ func (m *Manager) awaitRoom(s *service, online cluster.NodeIDs) {
 	}
 }
 
-// outOfNodes ends a job for which no node is left. The service waits for the untried nodes that are full.
+// outOfNodes fails a job that has no node left to try. The service then waits for room on the untried nodes
+// that are full.
 func (m *Manager) outOfNodes(s *service) {
 	m.awaitRoom(s, filter(m.eligible(), func(id cluster.NodeID) bool { return !s.Job.Tried.Has(id) }))
 	if len(s.AwaitsRoom) > 0 {

@@ -13,7 +13,8 @@ type StoreFailed struct{ Node cluster.NodeID }
 func (StoreFailed) kind() string     { return "store failed" }
 func (e StoreFailed) String() string { return fmt.Sprintf("store failed on %d", e.Node) }
 
-// CountsAsComplete reports whether a node must send StoreFailed after a failed write.
+// CountsAsComplete reports whether the roster may treat a node's stored state as complete. Such a node must
+// send StoreFailed after a failed write.
 func (m *Manager) CountsAsComplete(id cluster.NodeID) bool {
 	return m.Tracker.CountsAsComplete(m.quorumView(), id)
 }

@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// startOn starts the service on id, once every ready node has looked for it
+// startOn starts the service on id, after every node that can be queried has searched for it
 // (rgmanager, "Virtual machines seen by rgmanager": Found elsewhere).
 func (m *Manager) startOn(s *service, id cluster.NodeID) {
 	j := s.Job
@@ -25,15 +25,15 @@ func (m *Manager) startOn(s *service, id cluster.NodeID) {
 	m.acquire(s)
 }
 
-// locate asks nodes whether they run a service; located acts on their answers. A
-// node that cannot be asked may run it.
+// locate asks nodes whether they run a service, and Manager.located acts on their answers. A node that
+// cannot be queried is not ruled out.
 func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	j := s.Job
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.NodeID) bool { return m.awaitsLibvirt(s, id) })
 	j.Phase, j.Awaiting, j.RunningOn, j.Unknown = p, ids, nil, nil
 	for _, id := range []cluster.NodeID{j.Node, j.Target} {
 		if n := m.node(id); p == settling && n.takesPart() && !m.answersFor(s, id) {
-			j.Unknown = j.Unknown.With(id) // it would not hear the question
+			j.Unknown = j.Unknown.With(id) // the node would not receive the query
 		}
 	}
 	op := m.opOf(s)
@@ -45,8 +45,8 @@ func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	}
 }
 
-// answerLost continues without the answer of a node whose cmand is gone. What it has said
-// already does not count any more.
+// answerLost continues a search without the answer of a node whose cmand has left. If that node has already
+// reported the service as running, the report is discarded.
 func (m *Manager) answerLost(s *service, id cluster.NodeID) {
 	j := s.Job
 	if j != nil && j.RunningOn.Has(id) {
@@ -63,7 +63,7 @@ func (m *Manager) answerLost(s *service, id cluster.NodeID) {
 	}
 }
 
-// located acts on what the nodes that were asked have said.
+// located continues a job once all queried nodes have answered.
 func (m *Manager) located(s *service) {
 	j := s.Job
 	if j.Phase == settling {
@@ -88,14 +88,14 @@ func (m *Manager) located(s *service) {
 		m.duplicateFound(s)
 	case disables && len(j.RunningOn) == 0:
 		m.transition(s, cluster.Disabled)
-		if len(s.MayRun) > 0 { // if it runs there, it is adopted
+		if len(s.MayRun) > 0 { // if the service turns out to be running, it is adopted
 			m.reinitialize(s)
 			m.setWant(s, wantDisabled)
 		}
 		m.finish(s, cluster.Success)
 	case len(blockers) > 0:
 		m.giveUp(s, m.whyBlocked(blockers))
-	case len(s.MayRun.Without(j.Node)) > 0: // a ready node that could not tell
+	case len(s.MayRun.Without(j.Node)) > 0: // a ready node could not determine whether it runs the service
 		id := s.MayRun.Without(j.Node)[0]
 		m.note(j.Node, "err", "cannot determine whether %s is running on %s; not starting it", s.name, m.nodeName(id))
 		j.addReason(reason.New(whyUnknownOn, m.nodeName(id)))
@@ -106,7 +106,7 @@ func (m *Manager) located(s *service) {
 		m.giveUp(s, cluster.NoService)
 	case m.startNodeLost(s):
 		m.transition(s, cluster.Recovering)
-		j.Phase = "" // holds no slot
+		j.Phase = "" // release the slot
 		m.freeSlot()
 		m.startFailed(s)
 	case disables:
@@ -157,24 +157,25 @@ func (m *Manager) startNodeLost(s *service) bool {
 	return !online.Has(id) || m.fit(s, id, online).Rival != ""
 }
 
-// askAgain has a node that could not tell asked again after a pause.
+// askAgain schedules another search on a node that could not determine the state of a service.
 func (m *Manager) askAgain(id cluster.NodeID) {
 	if m.node(id).State == ready && !m.timerRuns(doubtTimer, id) {
 		m.startTimer(15*time.Second, doubtTimer, id)
 	}
 }
 
-// lookAgain considers the services that a node could not tell of, and no other: one that an
-// administrator has stopped stays so until a node comes or goes.
+// lookAgain reconsiders only the services that may be running on a node. It skips the others, because a
+// service that an administrator has stopped must stay stopped until a node joins or leaves.
 func (m *Manager) lookAgain(id cluster.NodeID) {
 	m.considerThose(func(s *service) bool { return s.MayRun.Has(id) })
 }
 
-// find adds a question to those that the same event has led to.
+// find adds a query to the node's Find action. All queries from one event share one action per node.
 func (m *Manager) find(id cluster.NodeID, q Sought, quiet bool) {
 	if i, ok := m.finds[id]; ok {
 		a := m.actions[i].(Find)
-		q.Op.Incarnation = m.node(id).Incarnation // there may be thousands: only this one is not stamped yet
+		// Stamp only the new query. The earlier ones are already stamped, and there may be thousands.
+		q.Op.Incarnation = m.node(id).Incarnation
 		a.Services, a.Quiet = append(a.Services, q), a.Quiet && quiet
 		m.actions[i] = a
 		return
@@ -186,7 +187,7 @@ func (m *Manager) find(id cluster.NodeID, q Sought, quiet bool) {
 	m.do(Find{On: id, Services: []Sought{q}, Quiet: quiet})
 }
 
-// found takes a node's answers.
+// found handles a node's answers to a Find.
 func (m *Manager) found(ev Found) {
 	m.measured(ev.Node, ev.Measurement)
 	asked := map[Op]Sighting{}
@@ -194,7 +195,7 @@ func (m *Manager) found(ev Found) {
 		asked[s.Op] = s
 	}
 	services := m.ranked
-	if !m.constrains() { // that is the order of the agenda
+	if !m.constrains() { // without memory placement or anti-affinity, agenda order is enough
 		services = slices.Clone(m.awake())
 	}
 	for _, s := range services {

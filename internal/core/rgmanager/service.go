@@ -14,26 +14,26 @@ type service struct {
 	observed
 	activity
 
-	// Definition is libvirt's XML, for the node that starts it next.
+	// Definition is the VM's libvirt XML, kept for the node that starts the VM next.
 	Definition string
-	// DefinedOn is the node whose libvirt has it; 0: not known.
+	// DefinedOn is the node whose libvirt has that definition, or 0 if it is not known.
 	DefinedOn cluster.NodeID
-	// Demand is zero if the size is unknown, or if the service contains no VM.
+	// Demand is the size of the service. It is zero if the size is unknown or the service contains no VM.
 	Demand demand `json:",omitzero"`
-	// booked are the nodes on which Manager.ledger counts the service.
+	// booked lists the nodes on which Manager.ledger counts the service.
 	booked cluster.NodeIDs
-	// mayBeQueued spares a search of Manager.Queued while it is false.
+	// mayBeQueued is false only if the service is not in Manager.Queued, which saves a search.
 	mayBeQueued bool
 }
 
 // configured is derived from cluster.conf by Manager.index, and is not part of a snapshot.
 type configured struct {
 	name    string
-	index   int // in Manager.order
+	index   int // position in Manager.order
 	conf    *conf.Service
 	domain  *placement.Domain
-	group   *group // nil: no anti-affinity
-	retried bool   // see Manager.markRetried
+	group   *group // the anti-affinity group, or nil
+	retried bool   // failed starts are retried; see Manager.markRetried
 	removed bool   // deleted from cluster.conf, but not yet known to be stopped
 }
 
@@ -41,27 +41,27 @@ type configured struct {
 type wanted struct {
 	Want   want `json:",omitempty"`
 	Frozen bool `json:",omitempty"`
-	// FrozenUntil is the node whose return ends the freeze; 0: only a request ends it.
+	// FrozenUntil is the node whose return ends the freeze. 0 means that only a request ends it.
 	FrozenUntil cluster.NodeID `json:",omitempty"`
-	// UnmanagedOn is the node where the disabled service was started manually; 0: none.
+	// UnmanagedOn is the node where the disabled service was started manually, or 0.
 	UnmanagedOn cluster.NodeID `json:",omitempty"`
 }
 
-// observed is what operations and probes have established.
+// observed holds the facts that operations and probes have established.
 type observed struct {
 	// State is changed only by Manager.transition.
 	State cluster.State
-	// Changed is the time of the last start, stop or failure; 0: none in this quorum.
+	// Changed is the time of the last start, stop or failure, or 0 if there was none in this quorum.
 	Changed          Time
 	Owner, LastOwner cluster.NodeID
-	// Partial: a non-critical resource is stopped.
+	// Partial is set while a non-critical resource is stopped.
 	Partial bool `json:",omitempty"`
-	// FailedResources names those resources. It is only used while Partial is set.
+	// FailedResources names the stopped resources. It is only used while Partial is set.
 	FailedResources string `json:",omitempty"`
 	// Impairment is only used while the service is started.
 	Impairment impairment `json:",omitzero"`
-	// StoppedBy is stop or recovery if clusvcadm -s or a recovery left the service off, and
-	// disable if the stop of clusvcadm -d has failed.
+	// StoppedBy records why the service is not running. It is stop after clusvcadm -s, recovery if a
+	// recovery left the service stopped, and disable if the stop of clusvcadm -d failed.
 	StoppedBy kind `json:",omitempty"`
 
 	// MayRun holds every node that may be running the service. The service starts on a node
@@ -69,32 +69,32 @@ type observed struct {
 	MayRun cluster.NodeIDs
 	// PendingMigration keeps its target in MayRun until the source reports the result.
 	PendingMigration *pendingMigration `json:",omitempty"`
-	// DuplicateOn are the nodes that were seen running the service at the same time.
+	// DuplicateOn lists the nodes that were seen running the service at the same time.
 	DuplicateOn cluster.NodeIDs `json:",omitempty"`
 
 	// Restarts and Failure cover the time since the last start that was not a recovery.
 	Restarts int
 	Failure  *cluster.ResourceFailure `json:",omitempty"`
-	// History has the times of restarts in place, by node, for max_restarts.
+	// History holds the times of local restarts, by node, for max_restarts.
 	History map[cluster.NodeID][]Time `json:",omitempty"`
 }
 
-// activity is the work in progress. It ends with the quorum.
+// activity is the work in progress. It is dropped on quorum loss.
 type activity struct {
 	Job *job `json:",omitempty"`
 	// SlotWait is the slot that the service waits for, with or without a job.
 	SlotWait *slotWait `json:",omitempty"`
-	// AwaitsRoom are the full nodes for which the stopped service waits.
+	// AwaitsRoom lists the full nodes on which the stopped service is waiting for room.
 	AwaitsRoom cluster.NodeIDs `json:",omitempty"`
-	// Queue has the requests that wait for the end of Job, in order.
+	// Queue holds the requests that wait for Job to finish, oldest first.
 	Queue []Request `json:",omitempty"`
 	// LastOp is the latest operation. A report that names an older one is ignored.
 	LastOp Op
-	// Home is the drained or shut down node to which the service will return; 0: none.
+	// Home is the drained or shut-down node to which the service will return, or 0.
 	Home cluster.NodeID `json:",omitempty"`
 	// Vacated is the node whose shutdown has already tried to migrate the service.
 	Vacated cluster.NodeID `json:",omitempty"`
-	// Backoff counts recent failures, and FaultTimer counts fault_timeout.
+	// Backoff counts recent failures. FaultTimer is the timer for fault_timeout.
 	Backoff    backoff `json:",omitzero"`
 	FaultTimer Op      `json:",omitzero"`
 }
@@ -114,13 +114,13 @@ func (s *service) setFlags(f cluster.Flags) {
 	s.Frozen, s.Partial = f&cluster.Frozen != 0, f&cluster.Partial != 0
 }
 
-// newService returns the record of a service of which nothing is known.
+// newService returns the record of a service whose state is unknown.
 func newService() *service { return &service{observed: observed{State: cluster.Uninitialized}} }
 
 // migratory reports whether a service can be moved while it runs.
 func (s *service) migratory() bool { return s.conf.VM != nil && !s.conf.Children }
 
-// moveKind is the job by which a running service gets to another node.
+// moveKind returns the kind of job that moves the running service to another node.
 func (s *service) moveKind() kind {
 	if s.migratory() {
 		return migrate

@@ -8,9 +8,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// DLM may release the locks of a failed node only when that node cannot use them. A node
-// therefore reports Storage.DLM, and sees its report applied, before it starts dlm_controld.
-// Only a later report of its own, or confirmed fencing, clears the flag.
+// DLM may release the locks of a failed node only when that node cannot use them. A node therefore reports
+// Storage.DLM, and waits until the report is applied, before it starts dlm_controld. Only a later report
+// from that node, or confirmed fencing, clears the flag.
 
 var (
 	whyStorageNotReady    = reason.Define("storage-not-ready", "storage not ready")
@@ -20,13 +20,13 @@ var (
 
 // sharedStorage is what is known about a node's DLM, shared volume groups and GFS2 mounts.
 type sharedStorage struct {
-	// Report is the latest one. It remains when the node is lost.
+	// Report is the node's latest report. It is kept when the node is lost.
 	Report cluster.Storage `json:",omitzero"`
-	// FailbackDue: the node has joined, and its storage has not been ready since.
+	// FailbackDue is set if the node has joined and its storage has not been ready since.
 	FailbackDue bool `json:",omitempty"`
-	// Unverified: the node was exempted from startup fencing, so it may hold locks.
+	// Unverified is set if the node was exempted from startup fencing, so it may hold locks.
 	Unverified bool `json:",omitempty"`
-	// Evicted: the node is being removed from the membership at DLM's request.
+	// Evicted is set while the node is being removed from the membership at DLM's request.
 	Evicted bool `json:",omitempty"`
 }
 
@@ -43,13 +43,13 @@ func (e StorageChanged) String() string {
 	return fmt.Sprintf("storage of %d: %s %q, lockspaces %v", e.Node, e.Storage.State, e.Storage.Reason, e.Storage.Lockspaces)
 }
 
-// DLMFenceRequested says that DLM on From waits for the fencing of Node. The Reply only confirms
-// receipt. From then on, Manager.LockHolder tells when DLM may continue.
+// DLMFenceRequested reports that DLM on From is waiting for Node to be fenced. The Reply only confirms
+// receipt. After that, Manager.LockHolder reports when DLM may continue.
 type DLMFenceRequested struct {
 	ID         string
 	From, Node cluster.NodeID
 	At         Time
-	// Evict is an incarnation of Node that is to be fenced even if it is a member; 0: none.
+	// Evict is an incarnation of Node that must be fenced even if it is a member, or 0.
 	Evict uint64 `json:",omitempty"`
 }
 
@@ -111,8 +111,8 @@ func (m *Manager) showStorage(member *cluster.Member) {
 // Storage returns a node's latest report.
 func (m *Manager) Storage(id cluster.NodeID) cluster.Storage { return m.node(id).Shared.Report }
 
-// StorageWait returns why a node may not join DLM lockspaces now; empty if it may. A node that
-// has not been fenced yet could be using the same lockspaces in another partition.
+// StorageWait returns why a node may not join DLM lockspaces yet, or "" if it may. A node that has not been
+// fenced yet could be using the same lockspaces in another partition.
 func (m *Manager) StorageWait(id cluster.NodeID) string {
 	missing := m.nodesWhere(func(n *node) bool { return !n.takesPart() && !n.down() })
 	switch n := m.node(id); {
@@ -138,13 +138,13 @@ type LockHolder int
 
 // The values of LockHolder.
 const (
-	HolderPending  LockHolder = iota // fencing, quorum or the node's report is awaited
+	HolderPending  LockHolder = iota // waiting for fencing, quorum or the node's report
 	HolderReleased                   // fenced, or known to hold no locks
-	HolderUnfenced                   // gone, and fenced only if DLM requests it
+	HolderUnfenced                   // has left, and is fenced only if DLM requests it
 	HolderMember                     // a member that runs DLM
 )
 
-// LockHolder tells whether DLM may release the locks of a node.
+// LockHolder classifies a node, so that DLM can decide whether to release its locks.
 func (m *Manager) LockHolder(id cluster.NodeID) LockHolder {
 	switch n := m.node(id); {
 	case !m.Quorate || !m.lists(id), !n.down() && !n.answers():

@@ -7,9 +7,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Expects reports whether what node id sees of a service agrees with this state. If
-// not, the node sends Sighted; it also does so at every look at a service that runs
-// twice. While something is being done with a service, all that is seen agrees.
+// Expects reports whether a node's observation of a service agrees with the manager's state. If it does
+// not, the node sends Sighted. For a service that is active on multiple nodes, each of those nodes sends
+// Sighted on every check. While a service has a job, every observation counts as expected.
 func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 	s := m.Services[name]
 	switch {
@@ -23,13 +23,12 @@ func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 	case s.State == cluster.Started || s.State == cluster.Stopped:
 		return s.Owner == id
 	case len(s.MayRun) > 1 && all(s.MayRun, func(id cluster.NodeID) bool { return m.node(id).answers() }):
-		return false // it may run twice, and they can tell
+		return false // the service may be active on multiple nodes, and all of them can be queried
 	}
 	return s.MayRun.Has(id)
 }
 
-// sighted looks for a service everywhere that was seen where it is not
-// expected.
+// sighted starts a cluster-wide search for a service after an unexpected observation.
 func (m *Manager) sighted(ev Sighted) {
 	s := m.Services[ev.Service]
 	if s == nil || m.Expects(ev.Node, ev.Service, ev.Running) {
@@ -44,11 +43,12 @@ func (m *Manager) sighted(ev Sighted) {
 	m.begin(s, &job{Kind: look, Origin: ev.Node, Why: reason.New(whySeenOn, m.nodeName(ev.Node))})
 }
 
-// looked ends a look: a VM that was moved with virsh is adopted, one
-// that runs twice raises the alarm.
+// looked finishes a search job (kind look). A VM that was moved with virsh is adopted. A service that is
+// active on multiple nodes raises an alarm.
 func (m *Manager) looked(s *service) {
 	j := s.Job
-	if s.conf.VM == nil && len(j.RunningOn) > 0 { // what has some of its resources cannot tell either
+	if s.conf.VM == nil && len(j.RunningOn) > 0 {
+		// A node that has only some of the service's resources also reports an unknown state.
 		j.RunningOn = union(j.RunningOn, m.nodesAmong(j.Unknown, (*node).answers))
 	}
 	if len(j.RunningOn) > 1 {
@@ -84,8 +84,8 @@ func (m *Manager) looked(s *service) {
 	m.finish(s, cluster.Success)
 }
 
-// duplicateFound raises the alarm: the service runs on several nodes. It is left as
-// it is, and neither started nor migrated until it is seen on one node alone.
+// duplicateFound raises the alarm for a service that is active on multiple nodes. The instances keep
+// running, and the service is neither started nor migrated until it is seen on only one node.
 func (m *Manager) duplicateFound(s *service) {
 	if s.Job.AlreadyReported = slices.Equal(s.DuplicateOn, s.Job.RunningOn); !s.Job.AlreadyReported {
 		s.DuplicateOn = s.Job.RunningOn
@@ -93,13 +93,13 @@ func (m *Manager) duplicateFound(s *service) {
 	}
 	s.Job.addReason(reason.New(whyDuplicateOn, m.names(s.DuplicateOn)))
 	if s.State != cluster.Started && s.State != cluster.Failed && s.State != cluster.Disabled {
-		m.transition(s, cluster.Started) // it does run
+		m.transition(s, cluster.Started) // the service is in fact running
 		s.Owner = s.DuplicateOn[0]
 	}
 	m.finish(s, cluster.Failure)
 }
 
-// duplicateCleared ends the alarm.
+// duplicateCleared clears the alarm that duplicateFound raised.
 func (m *Manager) duplicateCleared(s *service) {
 	if len(s.DuplicateOn) > 0 {
 		s.DuplicateOn = nil

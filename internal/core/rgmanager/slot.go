@@ -8,33 +8,33 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// slot is a place for an operation on a node. A node has as many of each kind
-// as conf.Limits says; what finds none waits in Manager.Queued.
+// slot is a kind of operation whose concurrency is limited per node. conf.Limits sets how many slots of
+// each kind a node has. A service that finds no free slot waits in Manager.Queued.
 type slot int
 
 const (
-	// startSlot is taken from the search for a service until it has started, or what
-	// is left of a failed start has been stopped.
+	// startSlot is held from the search for a service until the service has started, or until a failed
+	// start has been cleaned up.
 	startSlot slot = iota
 	stopSlot
-	// moveSlot is taken at both ends of a migration.
+	// moveSlot is held on both the source and the target of a migration.
 	moveSlot
-	// slots is how many kinds there are.
+	// slots is the number of slot kinds.
 	slots
 )
 
-// slotUse counts the slots of each node that are in use, in halves.
+// slotUse counts the slots in use on each node, in units of half a slot.
 type slotUse map[cluster.NodeID]*[slots]int
 
 const (
 	halfSlot  = 1
 	wholeSlot = 2
 
-	// smallVM is the memory up to which a migration mostly waits for QEMU to start and to end.
+	// smallVM is the memory size up to which migration time is dominated by QEMU's startup and exit.
 	smallVM cluster.MiB = 1024
 )
 
-// add counts more halves in use.
+// add marks a number of half slots as used.
 func (t slotUse) add(k slot, id cluster.NodeID, halves int) {
 	if t[id] == nil {
 		t[id] = new([slots]int)
@@ -42,11 +42,11 @@ func (t slotUse) add(k slot, id cluster.NodeID, halves int) {
 	t[id][k] += halves
 }
 
-// hasSlot reports whether a node has a slot left. A node that is gone always has
-// one, so that what waits for it continues, and learns that it is gone.
+// hasSlot reports whether a node has a free slot. A node that has left always has one, so that the jobs
+// waiting for it continue and detect that it has left.
 func (m *Manager) hasSlot(k slot, id cluster.NodeID) bool {
 	if n := m.node(id); n.takesPart() && !n.answers() {
-		return false // it would not hear of it, or not know what became of it
+		return false // the node could miss the action, or be unable to report its result
 	}
 	if m.slotUse == nil {
 		m.slotUse = slotUse{}
@@ -59,13 +59,13 @@ func (m *Manager) hasSlot(k slot, id cluster.NodeID) bool {
 	return use == nil || use[k]/wholeSlot < limit
 }
 
-// freeSlot notes that a slot, or room on a node, may be free again.
+// freeSlot records that a slot, or room on a node, may have become free. It invalidates the cached counts.
 func (m *Manager) freeSlot() { m.slotUse, m.placed, m.ledger, m.slotFreed = nil, nil, nil, true }
 
 // acquire counts the slots that the job of a service holds.
 func (m *Manager) acquire(s *service) {
 	if m.slotUse == nil {
-		return // counted when it is asked for
+		return // hasSlot recounts on demand
 	}
 	if s.Job == nil {
 		return
@@ -83,9 +83,9 @@ func (m *Manager) acquire(s *service) {
 	}
 }
 
-// moveShare is how much of a slot the migration of a VM takes. The default limit leaves large VMs
-// enough bandwidth to converge, which small ones do not need. A free half admits a VM of any
-// size, so small VMs overtake none.
+// moveShare returns how many half slots the migration of a VM uses. The default limit leaves large VMs
+// enough bandwidth to converge, which small VMs do not need. One free half slot admits a VM of any size, so
+// small VMs cannot overtake large ones in the queue.
 func (m *Manager) moveShare(s *service) int {
 	small := s.Demand.Memory > 0 && s.Demand.Memory <= smallVM
 	if small && !m.conf.Limits.MigrationsSet {
@@ -94,7 +94,7 @@ func (m *Manager) moveShare(s *service) int {
 	return wholeSlot
 }
 
-// resume does what a service waited for, if that still makes sense.
+// resume continues the work for which a service was queued, if that work still applies.
 func (m *Manager) resume(s *service) {
 	j := s.Job
 	switch {
@@ -102,7 +102,7 @@ func (m *Manager) resume(s *service) {
 		m.consider(s, m.eligible())
 	case j.Phase != queued:
 	case j.Then == stopping && m.Locked && j.starts():
-		m.transition(s, cluster.Started) // it has not been stopped yet
+		m.transition(s, cluster.Started) // the service has not been stopped yet
 		j.addReason(reason.New(whyLocked))
 		m.finish(s, cluster.TryAgain)
 	case j.Then == stopping:
@@ -120,7 +120,7 @@ func (m *Manager) resume(s *service) {
 	}
 }
 
-// all reports whether f holds for the whole list.
+// all reports whether every element of list satisfies f.
 func all[T any](list []T, f func(T) bool) bool {
 	return !slices.ContainsFunc(list, func(v T) bool { return !f(v) })
 }

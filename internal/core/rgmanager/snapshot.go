@@ -12,11 +12,11 @@ import (
 )
 
 type snapshot struct {
-	Version int // of the protocol
+	Version int // the protocol version
 	State   state
 }
 
-// Snapshot returns the whole state, for a newcomer.
+// Snapshot returns the encoded replicated state, for a joining node.
 func (m *Manager) Snapshot() ([]byte, error) {
 	return json.Marshal(snapshot{m.protocol, m.state})
 }
@@ -38,7 +38,7 @@ func Restore(data []byte) (*Manager, error) {
 	return m, nil
 }
 
-// Hash is the same on replicas that agree.
+// Hash returns a digest of the state. Replicas with the same state return the same digest.
 func (m *Manager) Hash() (string, error) {
 	data, err := m.Snapshot()
 	if err != nil {
@@ -47,8 +47,8 @@ func (m *Manager) Hash() (string, error) {
 	return HashOf(data), nil
 }
 
-// Resume returns the actions that a node has missed while it had no manager: it
-// carries them out after it has loaded a Snapshot.
+// Resume returns the actions that a node missed while it had no manager. The node performs them after it
+// has loaded a Snapshot.
 func (m *Manager) Resume(local cluster.NodeID) []Action {
 	m.actions, m.finds = nil, nil
 	for _, op := range slices.Sorted(maps.Keys(m.Timers)) {
@@ -91,7 +91,7 @@ func (m *Manager) Resume(local cluster.NodeID) []Action {
 	return m.actions
 }
 
-// HashOf is what Hash returns of a manager with that Snapshot.
+// HashOf returns the digest of a Snapshot. It equals the Hash of the manager that produced the snapshot.
 func HashOf(snapshot []byte) string {
 	sum := sha256.Sum256(snapshot)
 	return hex.EncodeToString(sum[:])

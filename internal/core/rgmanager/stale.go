@@ -10,9 +10,9 @@ import (
 // With two_node or a quorum device, two quorums need not share a node. This file applies the
 // verdicts of package epoch, which keep a quorum from forming on older state.
 
-// DiskEpoch reports the stamp on the quorum disk. Without quorum, a View must follow it.
+// DiskEpoch reports the stamp on the quorum disk. If there is no quorum, a View must follow this event.
 type DiskEpoch struct {
-	Ring   cluster.RingID // in which it was read
+	Ring   cluster.RingID // the membership in which the stamp was read
 	Epoch  uint64
 	Missed uint64 `json:",omitempty"`
 }
@@ -20,21 +20,22 @@ type DiskEpoch struct {
 func (DiskEpoch) kind() string     { return "disk epoch" }
 func (e DiskEpoch) String() string { return fmt.Sprintf("epoch %d on the quorum disk", e.Epoch) }
 
-// AwaitsDiskEpoch reports whether a quorum can form only after a DiskEpoch, or has yet to
-// find its own stamp on the disk.
+// AwaitsDiskEpoch reports whether the quorum disk must be read. That is the case if a quorum can form only
+// after a DiskEpoch, or if the quorum has not yet found its own stamp on the disk.
 func (m *Manager) AwaitsDiskEpoch() bool { return m.Tracker.AwaitsDisk(m.quorumView()) }
 
 // StampsDisk reports whether the quorum disk must record the changes that a node misses.
 func (m *Manager) StampsDisk() bool { return m.quorumView().StampsDisk() }
 
-// StampDurable reports whether the absent nodes would learn that they have missed the changes so far.
-// No change is acknowledged before that.
+// StampDurable reports whether absent nodes are certain to learn that they have missed the changes so far.
+// No change is acknowledged until then.
 func (m *Manager) StampDurable() bool { return m.Tracker.Durable(m.epochView()) }
 
-// Outdated reports whether the members wait for newer state, and so have no use for the device's vote.
+// Outdated reports whether the members are waiting for newer state, and so do not need the quorum device's
+// vote.
 func (m *Manager) Outdated() bool { return m.Tracker.Outdated(m.quorumView()) }
 
-// resetStaleCheck drops the evidence that a new view outdates.
+// resetStaleCheck drops the evidence that a new view makes obsolete.
 func (m *Manager) resetStaleCheck(ev View) {
 	var members cluster.NodeIDs
 	for _, member := range ev.Members {
@@ -75,7 +76,8 @@ func (m *Manager) warnStale(text string) {
 	m.record(cluster.Entry{What: "quorum", Result: cluster.Warning, Reason: text})
 }
 
-// staleProblem says why the members wait, and what to do. It is empty if they do not wait.
+// staleProblem explains why the members are waiting for absent nodes, and what the administrator can do. It
+// returns "" if they are not waiting.
 func (m *Manager) staleProblem() string {
 	if len(m.Stale.Awaited) == 0 {
 		return ""

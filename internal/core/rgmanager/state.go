@@ -8,49 +8,49 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// state is all that replicas must agree on, and what a Snapshot carries.
+// state is the replicated state: everything that replicas must agree on. A Snapshot contains it.
 type state struct {
-	// Config is the text of cluster.conf in force.
+	// Config is the text of the active cluster.conf.
 	Config string
-	// Ring is that of the latest view.
+	// Ring identifies the corosync membership of the latest view.
 	Ring cluster.RingID
-	// Quorate: the members may decide. It is less than the ring's quorum, see
-	// lacksOwnQuorum.
+	// Quorate is set if the members may make decisions. It is stricter than corosync's quorum; see
+	// lacksOwnQuorum and mayBeStale.
 	Quorate bool
-	// ExpectedByHand is how many votes are expected by cman_tool expected -e; 0: as many
-	// as cluster.conf says.
+	// ExpectedByHand is the expected votes set with cman_tool expected -e. 0 means that cluster.conf
+	// determines them.
 	ExpectedByHand int `json:"Forced,omitempty"`
-	// Formed: there is a quorum, or was. Before, there is nothing to tell.
+	// Formed is set once the cluster has had quorum. Until then, there is no service state to report.
 	Formed bool
 	// Tracker holds the epochs and the roster.
 	epoch.Tracker
-	// Locked: nothing is started (clusvcadm -l).
+	// Locked is set by clusvcadm -l. No service is started while it is set.
 	Locked bool
-	// Stopping: the nodes that stay would have no quorum, see clusterstop.go.
+	// Stopping is set if the nodes that remain after a planned stop would lack quorum. See clusterstop.go.
 	Stopping bool `json:",omitempty"`
 	// Maintenance is the state of maintenance mode, and Switch the pending request to change it.
 	Maintenance Maintenance        `json:",omitzero"`
 	Switch      *maintenanceSwitch `json:",omitempty"`
-	// Revision is that of the Intent.
+	// Revision is the current revision of the Intent.
 	Revision Revision `json:",omitzero"`
 
-	// Nodes has those of cluster.conf, and those that were removed from it while
-	// they took part. It is read through Manager.node.
+	// Nodes holds the nodes in cluster.conf, and those that were removed from it while they were members.
+	// Read it through Manager.node.
 	Nodes map[cluster.NodeID]*node
-	// Services are the records, by full name as in Config.
+	// Services holds the service records, by full name.
 	Services map[string]*service
-	// Timers are those that count, by Op.N.
+	// Timers holds the running timers, by Op.N.
 	Timers map[uint64]*timer
-	// Queued names the services that wait for a slot, in their order.
+	// Queued names the services that wait for a slot, in dispatch order.
 	Queued []string `json:",omitempty"`
-	// Removed are services that are not in Config any more, and may still run.
+	// Removed lists the services that were deleted from Config and may still be running.
 	Removed []conf.Service `json:",omitempty"`
 	// Orphans are unmanaged services that may still run, by full name.
 	Orphans map[string]orphan `json:",omitempty"`
-	// RemovedCutOff has the nodes that Config lost while they may have been cut off from
-	// their storage. One that is added again is still cut off, unless its host was booted.
+	// RemovedCutOff holds the nodes that were deleted from Config while they may have been fabric-fenced. A
+	// node that is added again still counts as fenced, unless its host has rebooted.
 	RemovedCutOff map[cluster.NodeID]storage `json:",omitempty"`
-	// Reboots are the fence methods after which a node may have to be switched on.
+	// Reboots lists the fence method runs after which a node may need to be powered on.
 	Reboots []*reboot `json:",omitempty"`
 	// VMRecords has the newest version of each VM record, by service name.
 	VMRecords map[string]vmRecord `json:",omitempty"`
@@ -58,78 +58,79 @@ type state struct {
 	RecordKeys map[cluster.NodeID]recordKey `json:",omitempty"`
 	// Rebalance is the clusvcadm --rebalance in progress.
 	Rebalance *rebalance `json:",omitempty"`
-	// Update is the new cluster.conf that is being distributed; nil: none is.
+	// Update is the configuration update in progress, or nil.
 	Update *update `json:",omitempty"`
 
-	// LastOp is the latest number that was given: an Op.N, or an incarnation.
+	// LastOp is the most recently allocated number. Op.N values and incarnations share this sequence.
 	LastOp uint64
 	// Shared is the cluster time.
 	clock.Shared
 }
 
-// node is what is known of one clusternode.
+// node is the replicated state of one <clusternode>.
 type node struct {
-	// State is changed by Manager.move alone.
+	// State is changed only by Manager.move.
 	State Lifecycle
-	// Online: it is in the ring, whether or not its cmand takes part.
+	// Online is set if the node is in the corosync membership, whether or not its cmand has joined.
 	Online bool
-	// Departed: its cmand has left gracefully, and its corosync is about to end.
+	// Departed is set if the node's cmand has left gracefully and its corosync is about to exit.
 	Departed bool `json:",omitempty"`
-	// Lingers: its cmand has left gracefully, and its corosync keeps voting (View.CorosyncStays).
+	// Lingers is set if the node's cmand has left gracefully and its corosync keeps voting
+	// (View.CorosyncStays).
 	Lingers bool `json:",omitempty"`
-	// DeviceLost: the quorum device does not vote for it.
+	// DeviceLost is set if the quorum device does not vote for the node.
 	DeviceLost bool `json:",omitempty"`
-	// SaidOff: it is down because it was said to be off, by a fence device, an
-	// administrator or clean_start.
+	// SaidOff is set if the node is down because a fence device, an administrator or clean_start declared
+	// it to be off.
 	SaidOff bool `json:",omitempty"`
-	// Incarnation is that of the latest cmand that took part; 0: none has.
+	// Incarnation identifies the node's latest cmand process that joined. It is 0 if none has joined.
 	Incarnation uint64
-	// Probe is the operation of the latest Probe sent to it.
+	// Probe is the operation of the latest Probe sent to the node.
 	Probe Op
-	// Probed: it has said what it runs since there is a quorum. Only used while
-	// leaving and released; every ready node has.
+	// Probed is set if the node has reported its services to the current quorum. It is only used in the
+	// states leaving and released, because every ready node has reported.
 	Probed bool `json:",omitempty"`
-	// VMsUnknown: it has reported only the services that contain no VM. Only used while it answers.
+	// VMsUnknown is set if the node has reported only the services that contain no VM. It is only used
+	// while node.answers is true.
 	VMsUnknown bool `json:",omitempty"`
-	// Policy is what becomes of its services because its host is shut down, one of
-	// conf's ShutdownPolicy; empty: they are stopped. Until is when their migration
-	// must have ended. Only used while leaving, released or condemned.
+	// Policy is the conf.Config.ShutdownPolicy that applies to the node's services while its host shuts
+	// down. If it is empty, the services are stopped. Until is the deadline for migrating them. Both are
+	// only used while the node is leaving, released or condemned.
 	Policy string `json:",omitempty"`
 	Until  Time   `json:",omitempty"`
-	// Victim says how far its fencing is. Only used while it is a victim.
+	// Victim is the progress of the node's fencing. It is only used while the node must be fenced.
 	Victim victim `json:",omitzero"`
-	// ByHand is the latest fence_node, until it is confirmed or refuted.
+	// ByHand is the latest fence_node result for the node, kept until it is confirmed or refuted.
 	ByHand *byHand `json:",omitempty"`
 
-	// Drained: an administrator wants nothing to run here.
+	// Drained is set if an administrator wants no services to run on the node.
 	Drained bool `json:",omitempty"`
 	// Stored is the revision of the Intent that this incarnation has written to disk.
 	Stored Revision `json:",omitzero"`
-	// Drain is the request to drain it, or to end that, which awaits its answer.
+	// Drain is the drain or undrain request for the node that has not been answered yet.
 	Drain *drain `json:",omitempty"`
 
 	storage
-	// Shared is the state of its DLM, shared volume groups and GFS2 mounts.
+	// Shared is the state of the node's DLM, shared volume groups and GFS2 mounts.
 	Shared sharedStorage `json:",omitzero"`
-	// Unfence is the operation of the Unfence that is under way; zero: none is.
+	// Unfence is the operation of the Unfence in progress, or zero.
 	Unfence Op
-	// Problem is why it is given nothing, for clustat.
+	// Problem is the reason why the node gets no services, for clustat.
 	Problem reason.Reason `json:",omitzero"`
-	// Watchdog is how many milliseconds after its last feeding the armed watchdog
-	// resets the host; 0: it has none.
+	// Watchdog is the timeout of the node's armed watchdog in milliseconds. 0 means that it has none.
 	Watchdog int64 `json:",omitempty"`
-	// Health is the latest report of its cmand.
+	// Health is the latest health report from the node's cmand.
 	Health health `json:",omitzero"`
-	// FenceCheck is nil until a member has queried its fence devices.
+	// FenceCheck is nil until a member has queried the node's fence devices.
 	FenceCheck *fenceCheck `json:",omitempty"`
-	// Failed: failback_delay has not passed since it last failed.
+	// Failed is set from a failure of the node until its failback_delay has expired.
 	Failed bool `json:",omitempty"`
-	// Condemned is set while fault_fencing empties and evicts it. Only used while ready.
+	// Condemned is set while fault_fencing evacuates and evicts the node. It is only used in state ready.
 	Condemned *condemnation `json:",omitempty"`
-	// Spared is why fault_fencing has last left it alone.
+	// Spared is the latest reason why fault_fencing did not fence the node.
 	Spared string `json:",omitempty"`
 	// Size is zero until the node has reported it.
 	Size HostSize `json:",omitzero"`
-	// Clock is what is known of its clock; nil: no stamp of it has come.
+	// Clock is what is known about the node's clock. It is nil until a timestamp from the node has arrived.
 	Clock *clock.Node `json:",omitempty"`
 }

@@ -8,7 +8,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Status is what clustat shows on node local. The caller may keep it.
+// Status returns the status that clustat shows on node local. The caller may keep the result.
 func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 	st := cluster.Status{
 		Cluster: cluster.Info{Name: m.conf.Name, ID: m.conf.ClusterID, Generation: m.Ring.Seq,
@@ -76,14 +76,14 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 // Names returns the full names of all services, sorted.
 func (m *Manager) Names() []string { return slices.Sorted(maps.Keys(m.Services)) }
 
-// Record is what the daemon needs to know of a service to watch it.
+// Record is the part of a service's state that the daemon needs to monitor the service.
 type Record struct {
 	Owner   cluster.NodeID
-	Started bool // and nothing is being done with it
-	Op      Op   // its newest operation
+	Started bool // the service is started and has no job
+	Op      Op   // the service's latest operation
 }
 
-// Record returns a service's record; false when there is no such service.
+// Record returns a service's record. It returns false if there is no such service.
 func (m *Manager) Record(name string) (Record, bool) {
 	s := m.Services[name]
 	if s == nil {
@@ -92,13 +92,12 @@ func (m *Manager) Record(name string) (Record, bool) {
 	return Record{Owner: s.Owner, Started: s.State == cluster.Started && s.Job == nil, Op: s.LastOp}, true
 }
 
-// Incarnation numbers the lives of a node's cmand; it is that of the latest one
-// that is known, also when it takes no part any more; 0: it never did. What is
-// said of a node's death holds for that life.
+// Incarnation returns the number of the latest cmand process that joined from a node, even if it has since
+// left. It returns 0 if none has joined. A report that a node is off applies to one incarnation only.
 func (m *Manager) Incarnation(id cluster.NodeID) uint64 { return m.node(id).Incarnation }
 
-// Member returns a node whose cmand takes part as the latest view told of it;
-// without an Incarnation it takes none.
+// Member returns a member as the latest view described it. If the node is not a member, only the Node field
+// is set.
 func (m *Manager) Member(id cluster.NodeID) Member {
 	if n := m.node(id); n.takesPart() {
 		return Member{Node: id, Incarnation: n.Incarnation, Host: n.Host, Unfenced: n.unfenced(), Watchdog: n.Watchdog}
@@ -106,11 +105,10 @@ func (m *Manager) Member(id cluster.NodeID) Member {
 	return Member{Node: id}
 }
 
-// CutOff reports whether a node was cut off from its storage and has not been
-// booted since.
+// CutOff reports whether a node was fabric-fenced and has not rebooted since.
 func (m *Manager) CutOff(id cluster.NodeID) bool { return m.node(id).cutOff() }
 
-// Released reports whether a node's cmand may end.
+// Released reports whether a node's cmand may exit.
 func (m *Manager) Released(id cluster.NodeID) bool { return m.node(id).State == released }
 
 // ReplyPending reports whether a request is still to be answered.

@@ -7,21 +7,20 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A delay is an action (Wait) whose end comes back as an event (Elapsed), so that
-// all replicas see it at the same place of the order. One member counts the time
-// for all.
+// A delay is a Wait action whose expiry comes back as an Elapsed event, so that all replicas see it at the
+// same position in the event order. One member runs the timer for the whole cluster.
 
 // timer is a running Wait.
 type timer struct {
 	Op Op
-	// On is the member that counts the time. When it is gone another one begins
-	// again, so a timer may last longer than For, and never less.
+	// On is the member that runs the timer. If it leaves, another member restarts the timer, so a timer may
+	// last longer than For but never shorter.
 	On      cluster.NodeID
 	For     time.Duration
 	Purpose purpose
-	// Node is the node that it is about.
+	// Node is the node that the timer concerns.
 	Node cluster.NodeID
-	// Service is set instead for a timer that Manager.supervise keeps.
+	// Service is set instead of Node for a timer that Manager.supervise manages.
 	Service string `json:",omitempty"`
 }
 
@@ -29,37 +28,37 @@ func (w *timer) wait() Wait {
 	return Wait{ID: w.Op, On: w.On, For: w.For, Backoff: backoffKinds[w.Purpose]}
 }
 
-// purpose is what a timer of a node is for.
+// purpose identifies what a timer is for. In the comments below, "the node" is timer.Node.
 type purpose string
 
 const (
-	graceTimer    purpose = "grace"    // its cmand has GraceTime to come back
-	fenceTimer    purpose = "fence"    // the delay before its fencing, or before the next round
-	ringTimer     purpose = "ring"     // it must have left the ring, since an agent has reported success
-	outliveTimer  purpose = "outlive"  // it must have ended its VMs, if it was cut off from its storage only
-	unfenceTimer  purpose = "unfence"  // the pause before it tries again to unfence itself
-	departTimer   purpose = "depart"   // the pause before what may run there is looked for again
-	doubtTimer    purpose = "doubt"    // the pause before it is asked again what it could not tell
-	evacuateTimer purpose = "evacuate" // its VMs must have migrated: its host is shut down
-	byHandTimer   purpose = "byhand"   // it must have left the ring, since fence_node has succeeded; node.ByHand owns it
-	switchTimer   purpose = "switch"   // members must have confirmed maintenance mode; state.Switch owns it
-	settleTimer   purpose = "settle"   // the pause before both ends of a migration are asked again; the job owns it
+	graceTimer    purpose = "grace"    // GraceTime, in which the node's cmand may rejoin
+	fenceTimer    purpose = "fence"    // delay before the node is fenced, or before the next round
+	ringTimer     purpose = "ring"     // deadline to leave the membership after an agent reported success
+	outliveTimer  purpose = "outlive"  // time that a fabric-fenced node needs to kill its VMs
+	unfenceTimer  purpose = "unfence"  // pause before the node retries unfencing
+	departTimer   purpose = "depart"   // pause before another search for services on a leaving node
+	doubtTimer    purpose = "doubt"    // pause before the node is asked again about unknown service states
+	evacuateTimer purpose = "evacuate" // deadline to migrate the VMs off a host that is shutting down
+	byHandTimer   purpose = "byhand"   // like ringTimer, but after fence_node; owned by node.ByHand
+	switchTimer   purpose = "switch"   // deadline to confirm a maintenance mode change; owned by state.Switch
+	settleTimer   purpose = "settle"   // pause between queries after a failed migration; owned by the job
 	failbackTimer purpose = "failback" // failback_delay
-	evictTimer    purpose = "evict"    // it must have left the membership, since fault_fencing has evicted it
+	evictTimer    purpose = "evict"    // deadline to leave the membership after a fault_fencing eviction
 
 	retryTimer   purpose = "retry"   // the pause before a stopped service is started again
 	resumeTimer  purpose = "resume"  // the pause before a paused VM is resumed
-	resumedTimer purpose = "resumed" // resumeTime
-	stableTimer  purpose = "stable"  // stableTime
+	resumedTimer purpose = "resumed" // resumeTime, for which a resumed VM must keep working
+	stableTimer  purpose = "stable"  // stableTime, after which a VM's earlier failures are forgotten
 	faultTimer   purpose = "fault"   // fault_timeout
-	deadTimer    purpose = "dead"    // libvirtd has this long to confirm the end of a QEMU process
+	deadTimer    purpose = "dead"    // deadline for libvirtd to confirm that a QEMU process has exited
 )
 
-// GraceTime is how long a node's cmand may be gone, its ring going on, before
+// GraceTime is how long a node's cmand may be absent, while its corosync is still in the membership, before
 // the node is fenced.
 const GraceTime = 15 * time.Second
 
-// startTimer starts counting time on the lowest member, and returns its name.
+// startTimer starts a timer on the lowest member and returns the timer's ID.
 func (m *Manager) startTimer(d time.Duration, p purpose, id cluster.NodeID) Op {
 	return m.addTimer(&timer{For: d, Purpose: p, Node: id})
 }
@@ -71,8 +70,8 @@ func (m *Manager) addTimer(w *timer) Op {
 	return w.Op
 }
 
-// keepTimer makes *op a timer of a service with that purpose, or none if the purpose is empty.
-// A timer that already has the purpose keeps counting.
+// keepTimer ensures that *op is a running timer of the service with purpose p. An empty p cancels the
+// timer. A timer that already has that purpose is not restarted.
 func (m *Manager) keepTimer(s *service, op *Op, p purpose, d time.Duration) {
 	if *op != (Op{}) {
 		if w := m.Timers[op.N]; w != nil && w.Purpose == p {
@@ -86,13 +85,13 @@ func (m *Manager) keepTimer(s *service, op *Op, p purpose, d time.Duration) {
 	}
 }
 
-// cancelTimers ends the timers that Manager.supervise keeps for a service.
+// cancelTimers cancels the timers that Manager.supervise manages for a service.
 func (m *Manager) cancelTimers(s *service) {
 	m.keepTimer(s, &s.Backoff.Timer, "", 0)
 	m.keepTimer(s, &s.FaultTimer, "", 0)
 }
 
-// timerRuns reports whether there is a wait for a node and a purpose.
+// timerRuns reports whether a timer with purpose p is running for a node.
 func (m *Manager) timerRuns(p purpose, id cluster.NodeID) bool {
 	for _, w := range m.Timers {
 		if w.Purpose == p && w.Node == id {
@@ -102,13 +101,12 @@ func (m *Manager) timerRuns(p purpose, id cluster.NodeID) bool {
 	return false
 }
 
-// stopTimer forgets the waits for a node and a purpose.
+// stopTimer cancels a node's timers with purpose p.
 func (m *Manager) stopTimer(p purpose, id cluster.NodeID) {
 	maps.DeleteFunc(m.Timers, func(_ uint64, w *timer) bool { return w.Purpose == p && w.Node == id })
 }
 
-// elapsed takes the end of a timer. One that was stopped meanwhile is not known
-// any more.
+// elapsed handles the expiry of a timer. It ignores a timer that was cancelled in the meantime.
 func (m *Manager) elapsed(ev Elapsed) {
 	if !m.TimerPending(ev.Wait) {
 		return

@@ -22,9 +22,9 @@ var transitions = map[cluster.State][]cluster.State{
 	cluster.Migrating:     {cluster.Stopping}, // only in a status loaded from RHEL 5
 }
 
-// transition changes the state of a service, and records a start or a disable as its intent.
-// A transition that the table lacks is still made,
-// because a panic would end every cmand at once. Manager.Lifecycle reports it to the tests.
+// transition changes the state of a service, and records a start or a disable as its intent. A transition
+// that is missing from the table is still made, because a panic would crash every cmand at once.
+// Manager.Lifecycle reports such a transition to the tests.
 func (m *Manager) transition(s *service, to cluster.State) {
 	listed := to == s.State || to == cluster.Uninitialized || slices.Contains(transitions[s.State], to)
 	if !listed && m.unlisted == nil {

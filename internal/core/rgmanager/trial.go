@@ -9,19 +9,18 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// maxSteps bounds a trial; what takes more goes round in circles.
+// maxSteps limits the length of a trial. A trial that needs more steps is assumed to be looping.
 const maxSteps = 100_000
 
-// Try says what a request would lead to from now on: its
-// answer, where the service would run then, and each operation on the way. The
-// manager itself does not change. A Start or Migrate fails if the reported problems predict
-// that, or if refuse returns a reason.
+// Try performs a dry run of a request. It returns the result, the node that would then run the service, and
+// the operations that would be performed. The manager itself does not change. A Start or Migrate fails if
+// the reported problems predict a failure, or if refuse returns a reason.
 func (m *Manager) Try(r Request, refuse func(Action) string) (cluster.Result, cluster.NodeID, cluster.DryRun) {
 	return m.TryInTurn(refuse)(r)
 }
 
-// TryInTurn returns a Try for consecutive requests: each one meets the state that the previous
-// one has left.
+// TryInTurn returns a function like Try for consecutive requests. Each request sees the state that the
+// previous one left.
 func (m *Manager) TryInTurn(refuse func(Action) string) func(Request) (cluster.Result, cluster.NodeID, cluster.DryRun) {
 	t, first := &trial{refuse: refuse}, true
 	state, err := m.Snapshot()
@@ -47,17 +46,17 @@ func (m *Manager) TryInTurn(refuse func(Action) string) func(Request) (cluster.R
 	}
 }
 
-// trial is a world in which every operation succeeds unless it is predicted to fail.
+// trial is a simulation in which every operation succeeds unless it is predicted to fail.
 type trial struct {
 	cluster.DryRun
-	m       *Manager // a copy
+	m       *Manager // a copy of the real manager
 	request Request
-	refuse  func(Action) string // nil: only the reported problems count
+	refuse  func(Action) string // if nil, only reported problems cause failures
 	todo    []Action
 	reply   *Reply
 }
 
-// failure returns why an operation is predicted to fail; empty if it succeeds.
+// failure returns why an operation is predicted to fail, or "" if it would succeed.
 func (t *trial) failure(a Action) string {
 	if why := t.m.predict(a); why != "" || t.refuse == nil {
 		return why
@@ -76,7 +75,7 @@ func (t *trial) warnOfDefect(a Start) {
 	}
 }
 
-// step feeds an event to the copy, and notes what it leads to.
+// step applies an event to the copy and collects the resulting actions.
 func (t *trial) step(ev Event) { t.take(t.m.Step(ev)) }
 
 // run completes operations until the request is answered or none is left.
@@ -96,7 +95,8 @@ func (t *trial) take(actions []Action) {
 				t.reply = &a
 			}
 		case Start, Stop, Migrate, Convalesce:
-			t.Steps = append(t.Steps, t.m.Named(a.String())) // of other services too: it has led to them
+			// Operations on other services are listed too, because the request caused them.
+			t.Steps = append(t.Steps, t.m.Named(a.String()))
 			if failure := t.failure(a); failure != "" {
 				t.Steps[len(t.Steps)-1] += " (would fail: " + failure + ")"
 				t.NotReady = true
@@ -115,7 +115,7 @@ func (t *trial) take(actions []Action) {
 	}
 }
 
-// underWay lists what services are being done with already.
+// underWay adds the operations that are already in progress to the trial.
 func (t *trial) underWay() {
 	for _, name := range t.m.Names() {
 		s := t.m.Services[name]
@@ -145,9 +145,9 @@ func (t *trial) underWay() {
 	}
 }
 
-// end completes an operation.
+// end simulates the completion of an operation.
 func (t *trial) end(a Action) {
-	t.m.Now++ // something has passed
+	t.m.Now++ // each operation takes some time
 	now := t.m.Now
 	switch a := a.(type) {
 	case Start:
@@ -178,8 +178,7 @@ func (t *trial) end(a Action) {
 	}
 }
 
-// Named writes the names of nodes for their ids, in the text of an event or
-// an action.
+// Named replaces the node IDs in the text of an event or action with node names.
 func (m *Manager) Named(text string) string {
 	return nodeIDRef.ReplaceAllStringFunc(text, func(ref string) string {
 		word, id, _ := strings.Cut(ref, " ")

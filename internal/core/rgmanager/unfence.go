@@ -8,20 +8,18 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// unfencePause is how long a node waits that could not unfence itself, before
-// it tries again.
+// unfencePause is how long a node waits before it retries a failed unfencing.
 const unfencePause = 10 * time.Second
 
-// contestedPause is how long it waits while the other node of two may cut it off.
+// contestedPause is how long a node postpones unfencing while its peer in a two-node cluster may be
+// fabric-fencing it.
 const contestedPause = 3 * time.Second
 
-// admit has a node that takes part say what it runs, and unfence itself where
-// its <unfence> says how, once after each boot of its host (fencing-quorum,
-// "Unfencing"). It is given nothing before both have ended well. One that was
-// cut off from its storage, and has not been booted since, may not run
-// anything: what its VMs would write after unfencing is old. A node
-// may not know that it was cut off; so a restart of cmand does not unfence it: a boot
-// of its host does, or fence_node -U.
+// admit probes a member and, if it has an <unfence> section, tells it to unfence itself once per boot of
+// its host (fencing-quorum, "Unfencing"). The node gets no services until both have succeeded. A node that
+// was fabric-fenced and has not rebooted since must not run anything, because its VMs would write stale
+// data after unfencing. A node may not know that it was fenced, so a restart of cmand does not unfence it.
+// Only a reboot or fence_node -U does.
 func (m *Manager) admit(id cluster.NodeID) {
 	n := m.node(id)
 	switch {
@@ -37,13 +35,12 @@ func (m *Manager) admit(id cluster.NodeID) {
 	m.probe(id)
 }
 
-// needsUnfencing reports whether a node has something to do before it may use
-// its storage.
+// needsUnfencing reports whether a node must be unfenced before it may use its storage.
 func (m *Manager) needsUnfencing(id cluster.NodeID) bool {
 	return len(unfenceDevices(m.conf.NodeByID(id))) > 0
 }
 
-// unfenceDevices returns the unfence devices of a node, which may be nil.
+// unfenceDevices returns the unfence devices of a node. n may be nil.
 func unfenceDevices(n *conf.Node) []conf.Device {
 	if n == nil {
 		return nil
@@ -51,19 +48,20 @@ func unfenceDevices(n *conf.Node) []conf.Device {
 	return n.Unfence
 }
 
-// keptOut reports whether a node is given nothing though its cmand takes part.
+// keptOut reports whether a member gets no services because it is fabric-fenced or not yet unfenced.
 func (m *Manager) keptOut(id cluster.NodeID) bool {
 	n := m.node(id)
 	return n.cutOff() || !n.unfenced() && m.needsUnfencing(id)
 }
 
-// contested reports whether the other node of a cluster of two may have the quorum as well,
-// and cut this one off: it is away, and not known to be off.
+// contested reports whether a node of a two-node cluster is neither a member nor known to be off. That node
+// may also have quorum, and may fabric-fence the remaining member.
 func (m *Manager) contested() bool {
 	return m.conf.TwoNode && m.anyNode(func(n *node) bool { return !n.takesPart() && !n.down() })
 }
 
-// unfence has a node run the devices of its <unfence>.
+// unfence tells a node to run the devices in its <unfence> section. While Manager.contested is true, it
+// schedules a retry instead.
 func (m *Manager) unfence(id cluster.NodeID) {
 	n := m.node(id)
 	if m.contested() {
@@ -74,15 +72,15 @@ func (m *Manager) unfence(id cluster.NodeID) {
 	m.do(Unfence{Op: n.Unfence, On: id})
 }
 
-// unfenceAgain is called when the pause after a failure is over.
+// unfenceAgain retries unfencing when the unfenceTimer expires.
 func (m *Manager) unfenceAgain(id cluster.NodeID) {
 	if n := m.node(id); n.takesPart() && m.Quorate && m.keptOut(id) && !n.cutOff() {
 		m.unfence(id)
 	}
 }
 
-// unfenced ends an Unfence, or is fence_node -U, an administrator's word that
-// the node may use its storage again.
+// unfenced handles the result of an Unfence or of fence_node -U, with which an administrator allows the
+// node to use its storage again.
 func (m *Manager) unfenced(ev Unfenced) {
 	n := m.node(ev.Node)
 	if !m.lists(ev.Node) || ev.ByHand == "" && (!n.takesPart() || n.Unfence != ev.Op) {
@@ -99,7 +97,7 @@ func (m *Manager) unfenced(ev Unfenced) {
 		m.startTimer(unfencePause, unfenceTimer, ev.Node)
 		return
 	}
-	if ev.ByHand == "" && m.contested() { // the other one may have cut it off since
+	if ev.ByHand == "" && m.contested() { // the peer may have fabric-fenced the node again since
 		m.unfence(ev.Node)
 		return
 	}

@@ -11,35 +11,36 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// update is a new cluster.conf on its way: first every member stores it
-// durably (staging), then all activate it, or all drop it.
+// update is a two-phase commit of a new cluster.conf. First every member stores the file durably (staging).
+// Then either all members activate it, or all discard it.
 type update struct {
-	// ID, From and By are those of the Proposed that it answers.
+	// ID, From and By are copied from the Proposed event that started the update.
 	ID   string
 	From cluster.NodeID
 	By   string
 
 	Began Time
-	// Text is the new file, Version its config_version, and Old the one before.
+	// Text is the new file, Version is its config_version, and Old is the previous config_version.
 	Text    string
 	Version int
 	Old     int
-	// Active: enough members have stored it, and it is in force. It cannot fail any more.
+	// Active is set once enough members have stored the file and it is active. The update cannot fail after
+	// that.
 	Active bool
-	// Op is the operation of the phase; Waiting are the members that have not ended it.
+	// Op is the operation of the current phase. Waiting lists the members that have not completed it.
 	Op      Op
 	Waiting cluster.NodeIDs
-	// Errors are what members have reported in this phase.
+	// Errors holds the errors that members have reported in the current phase.
 	Errors map[cluster.NodeID]reason.Reason
-	// Stored are the members that have stored it. One that joins meanwhile has not, and is
-	// not waited for: it may fail again and again.
+	// Stored lists the members that have stored the file. A node that joins during the update has not
+	// stored it. The update does not wait for that node, because it may fail repeatedly.
 	Stored cluster.NodeIDs `json:",omitempty"`
-	// LowersQuorum: by the new file, fewer votes can run the cluster. See shrinkMark.
+	// LowersQuorum is set if the new file lets fewer votes form a quorum. See epoch.Roster.Shrinks.
 	LowersQuorum bool `json:",omitempty"`
 }
 
-// proposed begins to distribute a configuration that has a higher version.
-// Its text was checked by the node that was asked.
+// proposed starts to distribute a configuration that has a higher version. The node that received the
+// request has already validated the text.
 func (m *Manager) proposed(ev Proposed) {
 	refuse := func(r cluster.Result, problem string) {
 		m.do(Reply{On: ev.From, ID: ev.ID, Result: r, From: m.conf.Version, Problem: problem})
@@ -73,11 +74,10 @@ func (m *Manager) proposed(ev Proposed) {
 	m.updatePhase(func(op Op, id cluster.NodeID) Action { return Stage{Op: op, On: id, Text: ev.Text} })
 }
 
-// rejectReason says why a configuration cannot come into force as things stand; empty:
-// it can. A node that is removed must be known to run nothing, for no member could
-// ask or fence it any more. The members must keep their quorum. Those whose
-// cmand takes part must have one too: then each later quorum has one of them in it,
-// and learns of the new version.
+// rejectReason returns why a configuration cannot be activated in the current state, or "" if it can. A
+// removed node must be known to run nothing, because no member could query or fence it afterwards. The
+// online nodes must keep quorum. The members that store the file must also have quorum on their own, so
+// that every later quorum includes one of them and learns of the new version.
 func (m *Manager) rejectReason(c *conf.Config) string {
 	if m.maintenanceForbids(c) {
 		return "Nodes and services cannot be changed in maintenance mode. Run clusvcadm --maintenance off first."
@@ -112,7 +112,7 @@ func (m *Manager) rejectReason(c *conf.Config) string {
 		up = slices.DeleteFunc(up, func(id cluster.NodeID) bool { return !u.Stored.Has(id) })
 	}
 	if !m.tally(m.conf, online).Enough() {
-		return "" // quorate by other means: the arithmetic says nothing
+		return "" // quorum does not come from the votes, so counting them proves nothing
 	}
 	for _, conf := range []*conf.Config{m.conf, c} {
 		if t := m.tally(conf, up); !t.Enough() && len(up) < len(online) {
@@ -125,8 +125,9 @@ func (m *Manager) rejectReason(c *conf.Config) string {
 	return ""
 }
 
-// splits says which nodes a configuration would remove that could, with one that does not
-// get the new file, form a cluster by the old one, beside another by the new one.
+// splits returns an error message if a configuration removes so many votes that it risks a split brain, or
+// "" otherwise. The removed nodes, together with a node that misses the update, could form a cluster under
+// the old file while the other nodes form one under the new file.
 func (m *Manager) splits(c *conf.Config) string {
 	removed, all := cluster.NodeIDs{}, m.conf.VotesOf(m.nodeIDs())
 	for _, n := range m.conf.Nodes {
@@ -145,7 +146,7 @@ func (m *Manager) splits(c *conf.Config) string {
 	return fmt.Sprintf("Removing %s risks a split brain: with the old cluster.conf, the removed nodes could form a second cluster. Remove one node per update and add nodes separately. If a node has several votes, lower them first.", m.names(removed))
 }
 
-// updatePhase gives every member its part of the next phase.
+// updatePhase starts the next phase of the update by sending an action to every member.
 func (m *Manager) updatePhase(action func(op Op, id cluster.NodeID) Action) {
 	u := m.Update
 	u.Op, u.Waiting = m.nextOp(), m.nodesWhere((*node).takesPart)
@@ -154,7 +155,8 @@ func (m *Manager) updatePhase(action func(op Op, id cluster.NodeID) Action) {
 	}
 }
 
-// updateDone reports whether the operation was part of an update.
+// updateDone handles a member's result for the current phase of an update. It reports whether the operation
+// belonged to the update.
 func (m *Manager) updateDone(ev Done) bool {
 	u := m.Update
 	if u == nil || u.Op != ev.Op {
@@ -171,8 +173,8 @@ func (m *Manager) updateDone(ev Done) bool {
 	return true
 }
 
-// updateMembers takes nodes that are gone out of a running update: they fetch
-// the agreed configuration when they come back.
+// updateMembers removes departed nodes from the update in progress. They fetch the agreed configuration
+// when they rejoin.
 func (m *Manager) updateMembers(joined []cluster.NodeID) {
 	if m.Update == nil {
 		return
@@ -186,23 +188,22 @@ func (m *Manager) updateMembers(joined []cluster.NodeID) {
 			m.Update.Errors[id] = reason.New(whyUpdateMissed)
 		}
 	}
-	for _, id := range joined { // in a new incarnation
+	for _, id := range joined { // a new incarnation has not staged the file
 		m.Update.Stored = m.Update.Stored.Without(id)
 	}
 	m.updateNext()
 }
 
-// unstage has every member drop what it has stored of an update that came to
-// nothing.
+// unstage tells every member to discard the staged file of an aborted update.
 func (m *Manager) unstage() {
 	for _, id := range m.nodesWhere((*node).takesPart) {
 		m.do(Stage{On: id})
 	}
 }
 
-// updateNext begins the next phase of an update when every member has ended the
-// present one, or ends the update. The new file comes into force only when all
-// members that were asked have stored it, and these have a quorum.
+// updateNext starts the next phase of an update, or finishes the update, once every member has completed
+// the current phase. The new file is activated only if all members that were asked have stored it and those
+// members have quorum.
 func (m *Manager) updateNext() {
 	u := m.Update
 	if len(u.Waiting) > 0 {
@@ -215,16 +216,16 @@ func (m *Manager) updateNext() {
 		entry.Reason += fmt.Sprintf(", %s: %s", m.nodeName(id), u.Errors[id])
 	}
 	if !u.Active && len(u.Errors) == 0 {
-		c, _ := parse(u.Text) // it was parsed when it was proposed
+		c, _ := parse(u.Text) // the text parsed successfully when it was proposed
 		reply.Problem = m.rejectReason(c)
-		if reply.Problem != "" { // by now
+		if reply.Problem != "" { // the cluster has changed since the proposal
 			entry.Reason += ": " + reply.Problem
 		}
 	}
 	switch failed := len(u.Errors) > 0 || reply.Problem != ""; {
 	case !u.Active && !failed:
 		u.Active = true
-		m.Tracker.Establish() // a quorum has said that it stored the file
+		m.Tracker.Establish() // a quorum has confirmed that it stored the file
 		m.updatePhase(func(op Op, id cluster.NodeID) Action {
 			return Activate{Op: op, On: id, Text: u.Text, Version: u.Version}
 		})
@@ -232,7 +233,8 @@ func (m *Manager) updateNext() {
 		return
 	case !u.Active:
 		m.unstage()
-		if len(u.Errors) == 0 { // a member that is lost now may have it in force: it was the last to store it
+		if len(u.Errors) == 0 {
+			// A member that was just lost may have activated the file, if it was the last to store it.
 			m.Tracker.Begin(m.quorumView(), 0)
 		}
 		reply.Result = cluster.Failure

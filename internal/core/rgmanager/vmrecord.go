@@ -9,15 +9,16 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// vmRecord is what all nodes know about the record of a VM (package vmrecord). It outlives
-// quorum loss and the removal of the VM from cluster.conf.
+// vmRecord is the replicated metadata of a VM's record (package vmrecord). It survives quorum loss and the
+// removal of the VM from cluster.conf.
 type vmRecord struct {
-	Version cluster.RecordVersion // the newest
-	Stored  cluster.NodeIDs       `json:",omitempty"` // nodes that have it on disk
+	Version cluster.RecordVersion // the newest version
+	Stored  cluster.NodeIDs       `json:",omitempty"` // nodes that have that version on disk
 	// Problem is why the holder cannot record the VM. The record is then known to be stale.
 	Problem string `json:",omitempty"`
 	Branch  branch `json:",omitzero"`
-	// Renumbered is set until a node has stored a generation that came without its content.
+	// Renumbered is set from Manager.renumber until a node has stored the new generation, which is
+	// announced without its content.
 	Renumbered bool `json:",omitempty"`
 }
 
@@ -54,7 +55,8 @@ func (m *Manager) RecordRecipients() [][]byte {
 	return keys
 }
 
-// holder is the node that runs a VM, or where it was last run or edited; 0 if there is none.
+// holder returns the node that runs a VM, or where it was last run or edited. It returns 0 if there is
+// none.
 func (m *Manager) holder(name string) cluster.NodeID {
 	return cmp.Or(m.Services[name].DefinedOn, m.VMRecords[name].Version.Holder)
 }
@@ -70,12 +72,14 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 	if !m.node(id).takesPart() || m.AwaitsInventory(id) || slices.ContainsFunc(s.MayRun, m.AwaitsInventory) {
 		return cluster.RecordRole{}, false
 	}
-	// A start has its record already. What the former holder finds now would be lost again, after it was acknowledged.
+	// A start in progress has already chosen its record. A change from the former holder would be
+	// acknowledged and then lost.
 	if startsElsewhere := s.Job != nil && s.Job.Phase == starting && s.Job.Node != id; startsElsewhere && m.holder(name) == id {
 		return cluster.RecordRole{}, false
 	}
 	version := m.VMRecords[name].Version
-	// The search before a start also collects edits, so nodes that have yet to answer do not count.
+	// The search before a start also collects edits, so nodes that have not answered yet do not prevent an
+	// edit.
 	seenRunning := s.Owner != 0 || s.UnmanagedOn != 0 || s.State == cluster.Failed
 	allReachable := !slices.ContainsFunc(s.MayRun, func(id cluster.NodeID) bool { return !m.node(id).takesPart() })
 	return cluster.RecordRole{
@@ -96,7 +100,7 @@ func (m *Manager) RecordStatus(name string) *cluster.RecordStatus {
 	}
 	status := &cluster.RecordStatus{Generation: r.Version.Generation, Holder: m.holder(name), Problem: r.Problem}
 	for _, id := range m.nodeIDs() {
-		// A node whose cmand is down still votes, and can form the next quorum without this one.
+		// A node whose cmand is down still votes, and can form the next quorum without this record.
 		if !r.Stored.Has(id) && (m.node(id).Online || m.node(id).takesPart()) {
 			status.Behind = append(status.Behind, id)
 		}
@@ -181,7 +185,8 @@ func (m *Manager) recordRestored(ev RecordRestored) {
 	m.do(reply)
 }
 
-// recordsReported notes what a node has stored, and has the records sent that members lack.
+// recordsReported records which versions a node has stored, and orders the records that members lack to be
+// sent.
 func (m *Manager) recordsReported(ev RecordsReported) {
 	if !m.node(ev.Node).takesPart() {
 		return
@@ -218,7 +223,7 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 	}
 }
 
-// recordStored notes one version on a node's disk. The newest version wins.
+// recordStored records that a node has a version on disk. The newest version wins.
 func (m *Manager) recordStored(name string, id cluster.NodeID, version cluster.RecordVersion) {
 	r := m.VMRecords[name]
 	switch version.Compare(r.Version) {
@@ -237,13 +242,13 @@ func (m *Manager) recordStored(name string, id cluster.NodeID, version cluster.R
 	}
 }
 
-// resendRecords has each of the named records that some member lacks sent by a member other than requester.
+// resendRecords tells a member other than requester to send each named record that some member lacks.
 func (m *Manager) resendRecords(names []string, requester cluster.NodeID) {
 	bySender := map[cluster.NodeID][]string{}
 	canSend := func(id cluster.NodeID) bool { return id != requester && m.node(id).takesPart() }
 	for _, name := range names {
 		r := m.VMRecords[name]
-		senders := append(slices.Clone(r.Stored), r.Version.Holder) // the holder has it in memory at least
+		senders := append(slices.Clone(r.Stored), r.Version.Holder) // the holder has the record at least in memory
 		if i := slices.IndexFunc(senders, canSend); i >= 0 && m.RecordNeeded(name) {
 			bySender[senders[i]] = append(bySender[senders[i]], name)
 		}

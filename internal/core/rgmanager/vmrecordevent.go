@@ -26,11 +26,12 @@ type (
 		Edit     bool   // Node is not the holder, and the VM was edited there
 		Partial  bool   // Node's libvirt lacks some of the state, so Node does not become the holder
 		Problem  string // why Node cannot record the VM
-		// OnlyMoved is set if the VM would start alike from the previous generation.
+		// OnlyMoved is set if the VM would start identically from the previous generation.
 		OnlyMoved bool `json:",omitempty"`
 	}
 
-	// RecordRestored asks to make an archived copy the newest generation. Answer: Reply.
+	// RecordRestored asks to make an archived copy the newest generation. The manager responds with a
+	// Reply.
 	RecordRestored struct {
 		ID, By, Copy string
 		Change       RecordChanged
@@ -48,14 +49,15 @@ type (
 )
 
 type (
-	// StoreRecords has a node store records. Answer: RecordsReported.
+	// StoreRecords tells a node to store records. The node responds with RecordsReported.
 	StoreRecords struct {
-		On      cluster.NodeID // 0: every node
+		On      cluster.NodeID // 0 means every node
 		Records []RecordData
-		Resent  bool // they were requested, and are not to be requested again at once
+		Resent  bool // the records were requested, and must not be requested again immediately
 	}
 
-	// SendRecords has a node send records that others lack. Answer: RecordsReported.
+	// SendRecords tells a node to send records that other nodes lack. The node responds with
+	// RecordsReported.
 	SendRecords struct {
 		On       cluster.NodeID
 		Services []string

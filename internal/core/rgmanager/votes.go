@@ -8,18 +8,18 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// online returns the nodes of the ring, whether or not their cmand takes part.
+// online returns the nodes in the corosync membership, whether or not their cmand has joined.
 func (m *Manager) online() cluster.NodeIDs {
 	return m.nodesWhere(func(n *node) bool { return n.Online })
 }
 
-// tally counts the votes of some nodes against the quorum of the current ring.
+// tally counts the votes of some nodes against the quorum of the current corosync membership.
 func (m *Manager) tally(c *conf.Config, nodes cluster.NodeIDs) conf.Tally {
 	return c.Tally(nodes, m.online(), m.ExpectedByHand)
 }
 
-// deviceChangeProblem says why an update cannot add, remove or replace the quorum device now. The
-// device does not vote during the change, and an absent node would keep counting the old votes.
+// deviceChangeProblem returns why an update cannot add, remove or replace the quorum device, or "" if it
+// can. The device does not vote during the change, and an absent node would keep counting the old votes.
 func (m *Manager) deviceChangeProblem(next *conf.Config) string {
 	if next.Device().Identity == m.conf.Device().Identity {
 		return ""
@@ -39,7 +39,8 @@ func (m *Manager) deviceChangeProblem(next *conf.Config) string {
 	return ""
 }
 
-// lowersQuorum reports whether some nodes could have quorum by a new configuration, but not by the present one.
+// lowersQuorum reports whether some nodes could have quorum under the new configuration but not under the
+// current one.
 func (m *Manager) lowersQuorum(next *conf.Config) bool {
 	gainsVotes := func(n conf.Node) bool { return n.Votes > m.conf.VotesOf(cluster.NodeIDs{n.ID}) }
 	needed := func(c *conf.Config) int { return c.Majority() - c.Device().Votes }

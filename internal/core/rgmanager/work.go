@@ -1,12 +1,11 @@
 package rgmanager
 
-// A job that ends may lead to others: of services that depend on it, of the next
-// request, of a move that had to wait. Those are not begun where it ends, for that
-// is often in the middle of another decision. They go to a list that Step empties
-// when that decision is complete. So begin never ends a job, and finish never
-// begins one.
+// A job that finishes can trigger other jobs: for dependent services, for the next queued request, or for a
+// move that had to wait. They are not started immediately, because a job often finishes in the middle of
+// another decision. They are added to a work list, which Step runs once that decision is complete. As a
+// result, Manager.begin never finishes a job, and Manager.finish never begins one.
 
-// later adds to what is left to do in this step.
+// later defers work until the current decision of this step is complete.
 func (m *Manager) later(do func()) { m.work = append(m.work, do) }
 
 // laterWith defers work on a service, unless an update has dropped the service by then.
@@ -18,7 +17,7 @@ func (m *Manager) laterWith(s *service, do func()) {
 	})
 }
 
-// laterFor adds what is left to do with a job, unless that has ended by then.
+// laterFor defers work on a service's current job. The work is skipped if that job has finished by then.
 func (m *Manager) laterFor(s *service, do func(*service)) {
 	j := s.Job
 	m.later(func() {
@@ -28,12 +27,12 @@ func (m *Manager) laterFor(s *service, do func(*service)) {
 	})
 }
 
-// finishStep does what is left to do in a step, in order, and then what may follow from
-// any event, until nothing is left.
+// finishStep runs the deferred work in FIFO order, and then the checks that follow every event. It repeats
+// both until no work is left.
 //
-// No decision leads back to itself. If one did, all nodes would hang at the same
-// event; therefore the list is dropped when it is far longer than it can be, and the
-// next event finds the services as they are then.
+// No decision should trigger itself. If one did, all nodes would hang on the same event. The list is
+// therefore dropped after far more work than a valid step can produce, and the next event continues from
+// the state reached by then.
 func (m *Manager) finishStep() {
 	limit := 1000 + 20*len(m.Services)
 	for {
