@@ -24,7 +24,7 @@ type option struct {
 }
 
 // describe prints one line per entry. If an operand names an entry, it prints only that entry, with all
-// its options (ccs, "Lists and their order").
+// its options (docs/dev/rhcs/ccs.md, "Lists and their order").
 func (c *command) describe(all []described) {
 	asked := len(c.q.operands) > 0
 	for _, d := range all {

@@ -99,7 +99,7 @@ func raise(root *etree.Element) error {
 }
 
 // load reads the configuration from the file given with -f, or else from the host
-// (ccs, "Reading, writing, versions").
+// (docs/dev/rhcs/ccs.md, "Reading, writing, versions").
 func (c *command) load(ctx context.Context) (*etree.Element, error) {
 	text, err := c.text(ctx)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

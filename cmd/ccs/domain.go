@@ -8,7 +8,7 @@ import (
 )
 
 // addDomain adds a failover domain. It always writes restricted, ordered and nofailback, even if they
-// are not requested (ccs, "Failover domains").
+// are not requested (docs/dev/rhcs/ccs.md, "Failover domains").
 func addDomain(q request, root *etree.Element, name string) (string, error) {
 	domains := made(made(root, "rm"), "failoverdomains")
 	if named(domains, "failoverdomain", name) != nil {

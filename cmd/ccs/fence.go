@@ -8,7 +8,7 @@ import (
 	"github.com/beevik/etree"
 )
 
-// addMethod appends a fence method to a node, and makes <fence> the node's last child (ccs, "Fencing").
+// addMethod appends a fence method to a node, and makes <fence> the node's last child (docs/dev/rhcs/ccs.md, "Fencing").
 func addMethod(q request, root *etree.Element, method string) (string, error) {
 	name := q.operands[0]
 	n, err := node(root, name)

@@ -18,7 +18,7 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// host gives access to a node's cluster.conf and its cmand (ccs, "Over the network").
+// host gives access to a node's cluster.conf and its cmand (docs/dev/rhcs/ccs.md, "Over the network").
 type host interface {
 	// lock blocks other editors of the host's cluster.conf until unlock is called.
 	lock(ctx context.Context) (unlock func(), err error)

@@ -6,7 +6,7 @@ import (
 	"github.com/beevik/etree"
 )
 
-// entry prints one line of a list: a label and the element's attributes (ccs, "Lists and their order").
+// entry prints one line of a list: a label and the element's attributes (docs/dev/rhcs/ccs.md, "Lists and their order").
 func (c *command) entry(depth int, called string, e *etree.Element, withName bool) {
 	c.say("%s%s: %s", strings.Repeat("  ", depth), called, attrs(e, withName))
 }

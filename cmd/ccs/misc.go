@@ -5,7 +5,7 @@ import (
 )
 
 // replace returns an edit that replaces all attributes of the single element with the given name, and
-// keeps its children (ccs, "Quorum, misc").
+// keeps its children (docs/dev/rhcs/ccs.md, "Quorum, misc").
 func replace(name string) edit {
 	return func(q request, root *etree.Element, _ string) (string, error) {
 		if len(children(root, name)) > 1 {

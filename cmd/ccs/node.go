@@ -11,7 +11,7 @@ import (
 // isNumber reports whether s is not empty and consists only of digits.
 func isNumber(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// addNode appends a node. Its ID is the value of --nodeid, or else the lowest free ID (ccs, "Nodes").
+// addNode appends a node. Its ID is the value of --nodeid, or else the lowest free ID (docs/dev/rhcs/ccs.md, "Nodes").
 func addNode(q request, root *etree.Element, name string) (string, error) {
 	nodes := made(root, "clusternodes")
 	if named(nodes, "clusternode", name) != nil {

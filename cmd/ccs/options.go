@@ -26,7 +26,7 @@ type action struct {
 }
 
 // actions lists the actions in execution order. The order on the command line does not matter
-// (ccs, "Invocation").
+// (docs/dev/rhcs/ccs.md, "Invocation").
 var actions = []action{
 	{"getconf", false, (*command).getconf},
 	{"setconf", false, (*command).setconf},
@@ -132,7 +132,7 @@ var modifiers = []getopt.Long{
 // letters maps each short option to its long name.
 var letters = map[byte]string{'h': "host", 'f': "file", 'p': "password", 'i': "ignore", 'd': "debug", 'b': "backup", 's': "setconf"}
 
-// read parses the command line (ccs, "Invocation").
+// read parses the command line (docs/dev/rhcs/ccs.md, "Invocation").
 func (c *command) read(args []string) error {
 	longs := modifiers
 	for _, a := range actions {

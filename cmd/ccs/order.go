@@ -9,7 +9,7 @@ import (
 
 // dictionary returns names in the iteration order of a 64-bit Python 2 dict into which they were
 // inserted in the given order. RHCS printed lists in that order, and scripts that parse them depend on
-// it (ccs, "Lists and their order").
+// it (docs/dev/rhcs/ccs.md, "Lists and their order").
 func dictionary(names []string) []string {
 	names = once(names)
 	slots := make([]string, 8)

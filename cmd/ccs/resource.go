@@ -89,7 +89,7 @@ func pythonList(words []string) string {
 }
 
 // addAction adds an <action> to the one element whose name attribute is name
-// (ccs, "Services, resources, machines").
+// (docs/dev/rhcs/ccs.md, "Services, resources, machines").
 func addAction(q request, root *etree.Element, name string) (string, error) {
 	if len(q.operands) == 0 {
 		return "", refuse("You must specify an action name when adding")

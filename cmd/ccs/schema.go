@@ -9,7 +9,7 @@ import (
 	"github.com/beevik/etree"
 )
 
-// rule holds the schema's requirements for an element (ccs, "Validation"). attrs lists attribute names.
+// rule holds the schema's requirements for an element (docs/dev/rhcs/ccs.md, "Validation"). attrs lists attribute names.
 // A name is followed by "!" if it is required, and then by its type: ":1" for an integer of at least 1,
 // ":0" for at least 0, ":n" for any integer, or ":a|b" for a choice of values. children lists element
 // names. A name is followed by "*" if it may repeat, or by "!" if it is required.

@@ -14,7 +14,7 @@ import (
 var step = regexp.MustCompile(`^(.*?)(?:\[(\d+)\])?$`)
 
 // find returns the element at a path below e, such as fs[1]:nfsexport, or nil if there is none
-// (ccs, "Services, resources, machines").
+// (docs/dev/rhcs/ccs.md, "Services, resources, machines").
 func find(e *etree.Element, place string) *etree.Element {
 	for word := range strings.SplitSeq(place, ":") {
 		m := step.FindStringSubmatch(word)

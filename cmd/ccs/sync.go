@@ -36,7 +36,7 @@ func (c *command) report(faults conf.Faults, withErrors bool) {
 }
 
 // sync increments the version and sends the configuration to all nodes that it lists
-// (ccs, "Over the network"). With -f but without -h, it only rewrites the file.
+// (docs/dev/rhcs/ccs.md, "Over the network"). With -f but without -h, it only rewrites the file.
 func (c *command) sync(ctx context.Context, _ string) error {
 	unlock, err := c.lock(ctx)
 	if err != nil {

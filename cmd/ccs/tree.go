@@ -10,7 +10,7 @@ import (
 )
 
 // empty returns the skeleton configuration that --createcluster writes. It also stands in for a file
-// that has no <cluster> (ccs, "Reading, writing, versions").
+// that has no <cluster> (docs/dev/rhcs/ccs.md, "Reading, writing, versions").
 func empty(name string) *etree.Element {
 	const text = "<cluster config_version=\"1\">\n\t<fence_daemon/>\n\t<clusternodes/>\n\t<cman/>\n\t<fencedevices/>\n\t<rm>\n" +
 		"\t\t<failoverdomains/>\n\t\t<resources/>\n\t</rm>\n</cluster>"
@@ -121,7 +121,7 @@ var (
 )
 
 // write serializes an element as Python 2.6's minidom does: it sorts the attributes and keeps existing
-// text nodes (ccs, "Reading, writing, versions").
+// text nodes (docs/dev/rhcs/ccs.md, "Reading, writing, versions").
 func (f form) write(e *etree.Element) string {
 	var b strings.Builder
 	f.node(&b, e, "")

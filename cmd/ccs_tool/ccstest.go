@@ -25,7 +25,7 @@ Options:
 // its own connection, as in RHCS 3.x.
 const testDescriptor = 1
 
-// test implements ccs_test, which old scripts use to query the configuration (ccs_tool, "ccs_test").
+// test implements ccs_test, which old scripts use to query the configuration (docs/dev/rhcs/ccs_tool.md, "ccs_test").
 func (c *command) test(ctx context.Context, argv0 string, args []string) int {
 	switch {
 	case slices.Contains(args, "-h"):

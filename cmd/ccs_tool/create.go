@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// create writes a skeleton cluster.conf (ccs_tool, "create").
+// create writes a skeleton cluster.conf (docs/dev/rhcs/ccs_tool.md, "create").
 func (c *command) create(q options) int {
 	name := q.words[0]
 	if !conf.ValidValue(name) {

@@ -2,7 +2,7 @@ package main
 
 import "fangnetz/internal/model/conf"
 
-// addFence adds a fencedevice (ccs_tool, "addfence, delfence").
+// addFence adds a fencedevice (docs/dev/rhcs/ccs_tool.md, "addfence, delfence").
 func addFence(root conf.Element, q options) error {
 	name, agent := q.words[0], q.words[1]
 	devices, err := section(root, "fencedevices", q.config, "")

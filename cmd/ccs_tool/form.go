@@ -9,7 +9,7 @@ import (
 )
 
 // form holds the behavior that differs between RHCS releases
-// (ccs_tool, "RHEL 5: differences in editing").
+// (docs/dev/rhcs/ccs_tool.md, "RHEL 5: differences in editing").
 type form struct {
 	release cluster.Release
 	usage   string

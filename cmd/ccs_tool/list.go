@@ -12,7 +12,7 @@ import (
 // show prints one part of a configuration, given its root element.
 type show func(w io.Writer, root conf.Element, q options) error
 
-// list prints one part of the file that q names (ccs_tool, "Listing commands").
+// list prints one part of the file that q names (docs/dev/rhcs/ccs_tool.md, "Listing commands").
 func (c *command) list(q options, show show) int {
 	draft, status := c.open(q.config)
 	if draft == nil {

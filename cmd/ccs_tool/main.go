@@ -59,7 +59,7 @@ type command struct {
 	verbose        bool
 }
 
-// act dispatches on the first argument, which must match exactly (ccs_tool, "Command line, 3.x").
+// act dispatches on the first argument, which must match exactly (docs/dev/rhcs/ccs_tool.md, "Command line, 3.x").
 func (c *command) act(ctx context.Context, argv0 string, args []string) int {
 	if len(args) > 0 && args[0] == "-verbose" {
 		if c.verbose, args = true, args[1:]; len(args) == 0 {

@@ -23,7 +23,7 @@ func section(root conf.Element, name, file, in string) (conf.Element, error) {
 	return e, nil
 }
 
-// addNode adds a clusternode, with one fence method for -f (ccs_tool, "addnode,
+// addNode adds a clusternode, with one fence method for -f (docs/dev/rhcs/ccs_tool.md, "addnode,
 // delnode").
 func addNode(root conf.Element, q options) error {
 	name := q.words[0]
@@ -99,7 +99,7 @@ func delNode(root conf.Element, q options) error {
 	return nil
 }
 
-// addNodeIDs assigns an ID to each node that has none (ccs_tool, "addnodeids").
+// addNodeIDs assigns an ID to each node that has none (docs/dev/rhcs/ccs_tool.md, "addnodeids").
 func (c *command) addNodeIDs(q options) int {
 	addr, ok := q.options['m']
 	if ok && !resolves(q.ctx, addr) {

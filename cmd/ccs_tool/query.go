@@ -25,7 +25,7 @@ var (
 	errNoData  = errors.New("No data available") //lint:ignore ST1005 the C library's words
 )
 
-// query prints values from the active configuration (ccs_tool, "query"). Given several paths, it
+// query prints values from the active configuration (docs/dev/rhcs/ccs_tool.md, "query"). Given several paths, it
 // evaluates only the first, once per path, as RHCS did.
 func (c *command) query(ctx context.Context, args []string) int {
 	lite := false

@@ -136,7 +136,7 @@ func (c *command) fail(err error) int {
 type change func(root conf.Element, q options) error
 
 // edit changes the file that q names and saves it. It increments config_version before it applies the
-// change (ccs_tool, "Common rules of the editing commands").
+// change (docs/dev/rhcs/ccs_tool.md, "Common rules of the editing commands").
 func (c *command) edit(q options, change change) int {
 	for _, word := range q.words {
 		if !conf.ValidValue(word) {
@@ -245,7 +245,7 @@ func (c *command) save(draft *conf.Editor, path string) int {
 
 // tell runs an update with the written file, if the emulated release did so. That happens if the file
 // was edited in place without -C, or if -F is given. A failure is printed but does not affect the exit
-// status (ccs_tool, "RHEL 5: differences in editing").
+// status (docs/dev/rhcs/ccs_tool.md, "RHEL 5: differences in editing").
 func (c *command) tell(q options) {
 	if !c.form.distributes || !q.has('F') && (q.has('C') || q.output != q.config) {
 		return

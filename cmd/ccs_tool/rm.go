@@ -9,7 +9,7 @@ import (
 )
 
 // thing describes a kind of element in <rm> that can be deleted by name
-// (ccs_tool, "Services, resources, failover domains").
+// (docs/dev/rhcs/ccs_tool.md, "Services, resources, failover domains").
 type thing struct {
 	word    string // its name in error messages
 	parent  string // its section of <rm>; empty means <rm> itself

@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// update activates file on all nodes and prints the result (ccs_tool, "RHEL 5: update").
+// update activates file on all nodes and prints the result (docs/dev/rhcs/ccs_tool.md, "RHEL 5: update").
 func (c *command) update(ctx context.Context, file string) int { return c.end(c.push(ctx, file)) }
 
 // end prints the result of an update and returns the exit status. An empty problem means success.

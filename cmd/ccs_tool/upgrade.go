@@ -9,7 +9,7 @@ import (
 )
 
 // upgrade always fails, because the CCS archives of RHEL 3 are not supported
-// (ccs_tool, "RHEL 5: upgrade").
+// (docs/dev/rhcs/ccs_tool.md, "RHEL 5: upgrade").
 func (c *command) upgrade(location string) int {
 	fi, err := os.Stat(location)
 	words := "The specified device does not contain a CCS archive."

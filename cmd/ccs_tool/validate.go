@@ -33,7 +33,7 @@ Options:
   -V            Print version information and exit
 `
 
-// Exit statuses of ccs_config_validate (ccs_tool, "ccs_config_validate").
+// Exit statuses of ccs_config_validate (docs/dev/rhcs/ccs_tool.md, "ccs_config_validate").
 const (
 	illFormed = 1
 	invalid   = 3

@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// form holds the behavior that differs between RHCS releases (clustat, "Differences between versions").
+// form holds the behavior that differs between RHCS releases (docs/dev/rhcs/clustat.md, "Differences between versions").
 type form struct {
 	release cluster.Release
 	usage   string // format string; its one argument is the program's name

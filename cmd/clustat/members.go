@@ -28,7 +28,7 @@ type entry struct {
 // node ID, followed by any other nodes that corosync knows. With -f, for users other than root, or if
 // the configuration is unreadable, it uses corosync's list instead. Services are sorted by name.
 // Members' resource manager flags are shown only if at least one service is known
-// (clustat, "Text output: members").
+// (docs/dev/rhcs/clustat.md, "Text output: members").
 func newView(st cluster.Status, opts options) view {
 	var v view
 	if opts.member == nil && st.Manager.Running && st.Manager.ServiceRefusal == cluster.Success {

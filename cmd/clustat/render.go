@@ -26,7 +26,7 @@ type options struct {
 // notFound is the exit status if the named member or service does not exist.
 const notFound = 255
 
-// render prints st and returns the exit status (clustat, "Order of events and exit codes"). Dates use
+// render prints st and returns the exit status (docs/dev/rhcs/clustat.md, "Order of events and exit codes"). Dates use
 // the time zone of now.
 func render(w io.Writer, st cluster.Status, opts options, now time.Time) int {
 	st.Members = withDevice(st)

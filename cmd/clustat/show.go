@@ -25,7 +25,7 @@ func (c *command) ask() (cluster.Status, error) {
 	return wire.New("").Status(ctx)
 }
 
-// noAnswer prints why the request to cmand failed and returns the exit status (clustat, "Messages").
+// noAnswer prints why the request to cmand failed and returns the exit status (docs/dev/rhcs/clustat.md, "Messages").
 func (c *command) noAnswer(err error) int {
 	if errors.Is(err, context.DeadlineExceeded) {
 		fmt.Fprintln(c.stderr, "Timed out waiting for a response from Resource Group Manager")
@@ -36,7 +36,7 @@ func (c *command) noAnswer(err error) int {
 }
 
 // show prints st. If interval is not 0, it then prints a fresh status after every interval. After a
-// signal, it prints once more before it returns (clustat, "Interval mode"). While cmand is unreachable,
+// signal, it prints once more before it returns (docs/dev/rhcs/clustat.md, "Interval mode"). While cmand is unreachable,
 // it shows a cluster without members.
 func (c *command) show(st cluster.Status, opts options, interval time.Duration) int {
 	term, err := openTerminal(c.stdout)

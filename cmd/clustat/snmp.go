@@ -14,7 +14,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// clusterMIB is the root of REDHAT-CLUSTER-MIB (monitoring, "SNMP of RHCS").
+// clusterMIB is the root of REDHAT-CLUSTER-MIB (docs/dev/rhcs/monitoring.md, "SNMP of RHCS").
 const clusterMIB = ".1.3.6.1.4.1.2312.8"
 
 // A status from cmand is cached for walkTime, because an SNMP walk requests each value separately. While

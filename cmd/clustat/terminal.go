@@ -21,7 +21,7 @@ type terminal struct {
 
 // openTerminal returns the properties of w. If w is not a terminal, the width is 80 columns. Otherwise
 // it is the first positive value among $COLUMNS, the window size, terminfo's cols, and 80
-// (clustat, "Terminal width").
+// (docs/dev/rhcs/clustat.md, "Terminal width").
 func openTerminal(w io.Writer) (terminal, error) {
 	f, ok := w.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {

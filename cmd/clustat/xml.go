@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// renderXML prints the output of -x (clustat, "XML output"). Unlike RHCS, it escapes attribute values.
+// renderXML prints the output of -x (docs/dev/rhcs/clustat.md, "XML output"). Unlike RHCS, it escapes attribute values.
 func renderXML(w io.Writer, st cluster.Status, v view, opts options, zone *time.Location) int {
 	fmt.Fprint(w, "<?xml version=\"1.0\"?>\n<clustat version=\"4.1.1\">\n")
 	if opts.member == nil && opts.service == nil {

@@ -15,7 +15,7 @@ import (
 )
 
 // ask resolves the target node, sends the action, waits for it with no timeout, and prints the result
-// (clusvcadm, "Sequence of one run").
+// (docs/dev/rhcs/clusvcadm.md, "Sequence of one run").
 func (c *command) ask(ctx context.Context, q options) int {
 	st, err := c.status(ctx)
 	if err != nil {
@@ -122,7 +122,7 @@ func (c *command) noAnswer(err error) int {
 }
 
 // progress returns the start of the progress line, to which the result is appended later. target is
-// empty if none was given (clusvcadm, "Progress line").
+// empty if none was given (docs/dev/rhcs/clusvcadm.md, "Progress line").
 func progress(q options, target string) string {
 	to := ""
 	if target != "" {

@@ -9,7 +9,7 @@ import (
 // letters holds the short options of RHCS 3.1.8 in getopt(3) syntax.
 const letters = "lSue:M:d:r:n:c:m:FvR:s:Z:U:qh?"
 
-// form holds the behavior that differs between RHCS releases (clusvcadm, "RHEL 5 differences").
+// form holds the behavior that differs between RHCS releases (docs/dev/rhcs/clusvcadm.md, "RHEL 5 differences").
 type form struct {
 	release cluster.Release
 	letters string

@@ -11,7 +11,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// lock sets or clears the flag that prevents services from starting (clusvcadm, "Locking").
+// lock sets or clears the flag that prevents services from starting (docs/dev/rhcs/clusvcadm.md, "Locking").
 func (c *command) lock(ctx context.Context, verb cluster.Verb) int {
 	done, failed := "Resource groups locked", "Lock operation failed"
 	if verb == cluster.Unlock {

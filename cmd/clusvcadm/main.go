@@ -62,7 +62,7 @@ type options struct {
 func (q options) whole() bool { return q.verb.Info().Scope == cluster.NodeScope }
 
 // run processes the options from left to right. Some options take effect and exit immediately
-// (clusvcadm, "Parsing rules and refused combinations"). args[0] is the program's name.
+// (docs/dev/rhcs/clusvcadm.md, "Parsing rules and refused combinations"). args[0] is the program's name.
 func (c *command) run(ctx context.Context, args []string) int {
 	if c.form.rootOnly && !c.root {
 		fmt.Fprintf(c.stderr, "%s must be run as the root user.\n", args[0])
@@ -173,7 +173,7 @@ func (c *command) usage(program string) int {
 }
 
 // fullName adds the prefix "service:" to a name that has no type, and then truncates it to 63 bytes
-// (clusvcadm, "Service names").
+// (docs/dev/rhcs/clusvcadm.md, "Service names").
 func fullName(name string) string {
 	if strings.Contains(name, ":") {
 		return name

@@ -9,7 +9,7 @@ import (
 
 // target returns the member that name refers to. A case-insensitive exact match wins, and keeps the name
 // as it was typed. Otherwise target picks the member with the longest common prefix and prints that
-// choice. It returns false for a tie, no match or the quorum device (clusvcadm, "Member names").
+// choice. It returns false for a tie, no match or the quorum device (docs/dev/rhcs/clusvcadm.md, "Member names").
 func (c *command) target(members []cluster.Member, name string) (cluster.Member, bool) {
 	for _, m := range members {
 		if m.ID != 0 && strings.EqualFold(m.Name, name) {

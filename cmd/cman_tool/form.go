@@ -2,7 +2,7 @@ package main
 
 import "fangnetz/internal/model/cluster"
 
-// operations lists the subcommands of cman_tool (cman, "cman_tool: command line").
+// operations lists the subcommands of cman_tool (docs/dev/rhcs/cman.md, "cman_tool: command line").
 var operations = []string{"join", "leave", "kill", "expected", "votes", "version", "wait", "status", "nodes", "services", "debug"}
 
 // form holds the behavior that differs between RHCS releases.

@@ -14,7 +14,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// join starts cmand, which joins this node to the cluster (cman, "cman_tool join"). With -w it waits
+// join starts cmand, which joins this node to the cluster (docs/dev/rhcs/cman.md, "cman_tool join"). With -w it waits
 // until the node is a member, and with -q until the cluster has quorum.
 func (c *command) join(ctx context.Context, q options) int {
 	if problem := q.joinable(); problem != "" {

@@ -20,7 +20,7 @@ import (
 //
 // With -w, leave waits until cmand has exited. As in RHCS 3.x, -w also waits for the services: a refusal
 // is not printed, and the request is repeated
-// (cman, "leave, kill, expected, votes, wait, version, debug").
+// (docs/dev/rhcs/cman.md, "leave, kill, expected, votes, wait, version, debug").
 func (c *command) leave(ctx context.Context, q options) int {
 	if q.dryRun {
 		return c.previewLeave(ctx)

@@ -65,7 +65,7 @@ func (q options) has(letter byte) bool {
 	return ok
 }
 
-// The maximum number and length of -n arguments (cman, "cman_tool: command line").
+// The maximum number and length of -n arguments (docs/dev/rhcs/cman.md, "cman_tool: command line").
 const (
 	maxNames   = 10
 	maxNameLen = 65
@@ -131,7 +131,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 	return c.act(ctx, q)
 }
 
-// check returns an error message for an invalid option, or "" (cman, "Messages of cman_tool"). names is
+// check returns an error message for an invalid option, or "" (docs/dev/rhcs/cman.md, "Messages of cman_tool"). names is
 // the number of earlier -n options.
 func (f form) check(opt getopt.Option, names int) string {
 	switch letter := opt.Letter; {
@@ -201,7 +201,7 @@ func (c *command) noAnswer() int {
 
 // unasked handles the errors that do not depend on the request: permission is denied, or cmand is not
 // running. For those, it prints a message and returns the exit status and true
-// (cman, "Messages of cman_tool"). Otherwise it returns false.
+// (docs/dev/rhcs/cman.md, "Messages of cman_tool"). Otherwise it returns false.
 func (c *command) unasked(err error) (int, bool) {
 	switch {
 	case errors.Is(err, &wire.Refusal{Code: wire.Denied}):

@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// nodes lists all nodes, or those named with -n, in ID order (cman, "cman_tool nodes").
+// nodes lists all nodes, or those named with -n, in ID order (docs/dev/rhcs/cman.md, "cman_tool nodes").
 func (c *command) nodes(ctx context.Context, q options) int {
 	m, err := c.client.Membership(ctx)
 	if err != nil {
@@ -42,7 +42,7 @@ func (c *command) nodes(ctx context.Context, q options) int {
 }
 
 // renderFenced prints how a node was last fenced, and whether it is waiting to be fenced
-// (cman, "cman_tool nodes"). As in fence_tool, the method is an agent, "external" for fence_node, or
+// (docs/dev/rhcs/cman.md, "cman_tool nodes"). As in fence_tool, the method is an agent, "external" for fence_node, or
 // "override" for an administrator's confirmation.
 func renderFenced(w io.Writer, n cluster.Voter, st cluster.Status, past []cluster.Entry, zone *time.Location) {
 	last := -1

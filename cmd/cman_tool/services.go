@@ -7,7 +7,7 @@ import (
 	"fangnetz/internal/host/dlm"
 )
 
-// services shows the fence domain and the DLM lockspaces (cman, "cman_tool services").
+// services shows the fence domain and the DLM lockspaces (docs/dev/rhcs/cman.md, "cman_tool services").
 func (c *command) services(ctx context.Context) int {
 	st, err := c.client.Status(ctx)
 	if err != nil {

@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// status prints this node's view of the cluster (cman, "cman_tool status").
+// status prints this node's view of the cluster (docs/dev/rhcs/cman.md, "cman_tool status").
 func (c *command) status(ctx context.Context) int {
 	m, err := c.client.Membership(ctx)
 	if err != nil {

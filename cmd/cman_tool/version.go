@@ -21,7 +21,7 @@ func (c *command) showVersion(ctx context.Context) int {
 
 // reload implements version -r. Like ccs_tool update, it activates this node's cluster.conf on all
 // members, but it prints cman_tool's messages
-// (cman, "leave, kill, expected, votes, wait, version, debug"). cmand validates and distributes in one
+// (docs/dev/rhcs/cman.md, "leave, kill, expected, votes, wait, version, debug"). cmand validates and distributes in one
 // step, so -D, -S and -z have no effect.
 func (c *command) reload(ctx context.Context, q options) int {
 	say := func(words string) {

@@ -10,7 +10,7 @@ import (
 )
 
 // expected sets the expected votes of the whole cluster. Without -e it requests 0, which cmand refuses
-// (cman, "Quorum arithmetic").
+// (docs/dev/rhcs/cman.md, "Quorum arithmetic").
 func (c *command) expected(ctx context.Context, q options) int {
 	n, err := 0, error(nil)
 	if q.has('e') {
@@ -54,7 +54,7 @@ func (c *command) votes(ctx context.Context, q options) int {
 }
 
 // kill evicts the named nodes from the cluster, one at a time. A refusal for one node is printed, but
-// does not affect the exit status (cman, "leave, kill, expected, votes, wait, version, debug").
+// does not affect the exit status (docs/dev/rhcs/cman.md, "leave, kill, expected, votes, wait, version, debug").
 func (c *command) kill(ctx context.Context, q options) int {
 	if len(q.names) == 0 {
 		return c.die("No node name specified\n")

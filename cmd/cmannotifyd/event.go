@@ -18,7 +18,7 @@ type event struct {
 }
 
 // The values of CMAN_NOTIFICATION
-// (fencing-quorum, "Start script variables, notifications, small tools").
+// (docs/dev/rhcs/fencing-quorum.md, "Start script variables, notifications, small tools").
 const (
 	stateChange  = "CMAN_REASON_STATECHANGE"
 	configUpdate = "CMAN_REASON_CONFIG_UPDATE"

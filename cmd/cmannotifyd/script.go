@@ -15,7 +15,7 @@ import (
 )
 
 // leftovers lists the suffixes of files that editors and package managers leave next to scripts
-// (fencing-quorum, "Start script variables, notifications, small tools").
+// (docs/dev/rhcs/fencing-quorum.md, "Start script variables, notifications, small tools").
 var leftovers = []string{"~", ",", ".cfsaved", ".rpmsave", ".rpmorig", ".rpmnew", ".swp", ",v", ".dpkg-old", ".dpkg-dist", ".dpkg-new"}
 
 // scripts returns the executable files in dir, sorted bytewise by name. A missing directory has no

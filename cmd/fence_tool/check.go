@@ -28,7 +28,7 @@ fence_check [options]
 `
 
 // check implements fence_check. It queries the status of all fence devices and fences no node
-// (fencing-quorum, "fence_check").
+// (docs/dev/rhcs/fencing-quorum.md, "fence_check").
 func (c *command) check(ctx context.Context, args []string) int {
 	l, status, ok := c.parse(args, checkLetters, "", checkUsage, checkLong...)
 	if !ok {

@@ -18,7 +18,7 @@ group_tool [ls|dump] [options]
   -V                 print the version
 `
 
-// group implements group_tool (cman, "cman_tool services").
+// group implements group_tool (docs/dev/rhcs/cman.md, "cman_tool services").
 func (c *command) group(ctx context.Context, args []string) int {
 	l, status, ok := c.parse(args, groupLetters, "", groupUsage)
 	if !ok {

@@ -13,7 +13,7 @@ import (
 const sayEvery = 10
 
 // join only waits, because cmand joins the fence domain by itself. The options select what to wait for
-// (cman, "fence_tool").
+// (docs/dev/rhcs/cman.md, "fence_tool").
 func (c *command) join(ctx context.Context, l options) int {
 	reached := func() (bool, bool) {
 		_, err := c.client.Status(ctx)

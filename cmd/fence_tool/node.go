@@ -35,7 +35,7 @@ fence_node [options] NODE
 // undefined is the exit status if no device is configured for the action.
 const undefined = 2
 
-// node implements fence_node. Its results go to stderr (cman, "fence_node").
+// node implements fence_node. Its results go to stderr (docs/dev/rhcs/cman.md, "fence_node").
 func (c *command) node(ctx context.Context, args []string) int {
 	letters, usage := nodeLetters, nodeUsage
 	if c.old {

@@ -41,7 +41,7 @@ fence_tool <join|leave|dump> [options]
   -V                 print the version
 `
 
-// tool implements fence_tool (cman, "fence_tool").
+// tool implements fence_tool (docs/dev/rhcs/cman.md, "fence_tool").
 func (c *command) tool(ctx context.Context, args []string) int {
 	letters, numbers, usage := toolLetters, "tqmw", toolUsage
 	if c.old {

@@ -23,7 +23,7 @@ type domainNode struct {
 }
 
 // domains prints the failover domains. It stops at the first domain that has no name or a duplicate name
-// (rgmanager, "Failover domains and choice of node").
+// (docs/dev/rhcs/rgmanager.md, "Failover domains and choice of node").
 func (c *command) domains(cluster, rm conf.Element) {
 	var all []domain
 	if parent, ok := rm.First("failoverdomains"); ok {

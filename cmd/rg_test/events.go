@@ -11,7 +11,7 @@ import (
 )
 
 // The priority levels of an event script without a priority, and of the default script
-// (rgmanager, "Central processing").
+// (docs/dev/rhcs/rgmanager.md, "Central processing").
 const (
 	usualLevel   = 99
 	defaultLevel = 100

@@ -1,6 +1,6 @@
 // Rg_test shows how the resource manager interprets cluster.conf: the agents' metadata, the resources
 // and their trees, the order of operations, and what a new configuration stops and starts. It can also
-// run agents manually (rg_test(8); services, "rg_test").
+// run agents manually (rg_test(8); docs/dev/rhcs/services.md, "rg_test").
 //
 // The requested output, the usage message and errors in resources go to stdout. Progress messages, the
 // causes of failures and XML syntax errors go to stderr.

@@ -67,7 +67,7 @@ func dial(ctx context.Context, path string) (net.Conn, error) {
 	}
 }
 
-// Status returns the status that clustat shows. It times out after 10 seconds (clustat, "Messages").
+// Status returns the status that clustat shows. It times out after 10 seconds (docs/dev/rhcs/clustat.md, "Messages").
 func (c *Client) Status(ctx context.Context) (cluster.Status, error) {
 	return askWithin[cluster.Status](ctx, c, queryTime, "GET", StatusPath, nil)
 }

@@ -58,7 +58,7 @@ type FenceRun struct {
 	Device int    `json:"device"`         // index of the device in the method, from 0
 	Name   string `json:"name"`           // the device's name
 	Agent  string `json:"agent"`          // empty if the agent is unknown
-	Result string `json:"result"`         // as worded by RHCS (cman, "fence_node")
+	Result string `json:"result"`         // as worded by RHCS (docs/dev/rhcs/cman.md, "fence_node")
 	Args   string `json:"args"`           // key=value pairs, each followed by a space; secrets appear as ***
 	Error  string `json:"error"`          // the agent's last output, with secrets removed
 	Exit   int    `json:"exit,omitempty"` // for a status query: the exit status of a failed agent, if known

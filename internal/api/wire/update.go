@@ -24,18 +24,18 @@ type NodeProblem struct {
 }
 
 // UpdateNeedsQuorum is the Problem of an update in a partition without quorum
-// (ccs_tool, "RHEL 5: update").
+// (docs/dev/rhcs/ccs_tool.md, "RHEL 5: update").
 const UpdateNeedsQuorum = "Unable to honor update request. Cluster is not quorate."
 
 // VersionNotGreater returns the Problem of an update whose version is not greater than the active one
-// (ccs_tool, "RHEL 5: update").
+// (docs/dev/rhcs/ccs_tool.md, "RHEL 5: update").
 func VersionNotGreater(current, proposed int) string {
 	return fmt.Sprintf("Proposed updated config file does not have greater version number.\n"+
 		"  Current config_version :: %d\n  Proposed config_version:: %d", current, proposed)
 }
 
 // LostRace returns the Problem of an update that lost to a concurrent update
-// (ccs_tool, "RHEL 5: update").
+// (docs/dev/rhcs/ccs_tool.md, "RHEL 5: update").
 func LostRace(old, proposed, winning int) string {
 	return fmt.Sprintf("Warning:: Simultaneous update requests detected.\n"+
 		"  You have lost the race.\n"+

@@ -9,7 +9,7 @@ import (
 // caller as C library error messages.
 type VoteBackend interface {
 	// SetExpected sets the expected votes to n. The value lasts until all nodes have been stopped
-	// (cman, "Quorum arithmetic").
+	// (docs/dev/rhcs/cman.md, "Quorum arithmetic").
 	SetExpected(ctx context.Context, n int) error
 	// SetVotes sets the votes of a node. An empty name means the local node.
 	SetVotes(ctx context.Context, node string, votes int) error

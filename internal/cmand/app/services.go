@@ -49,7 +49,7 @@ func openServices(p paths, machines *hypervisor.Host, log *slog.Logger) (*resour
 }
 
 // runMachine uses the hypervisor to perform the action of the RHCS vm agent, for a VM inside a service
-// (rgmanager, "Virtual machines: actions").
+// (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions").
 func runMachine(ctx context.Context, h *hypervisor.Host, c resource.Call) error {
 	svc, err := machineOf(c)
 	if err != nil {

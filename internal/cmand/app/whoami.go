@@ -58,7 +58,7 @@ func thisHost(known corosync.Addresses) (self, error) {
 // unresolvedError means that this host may still be found in cluster.conf once name resolution works.
 type unresolvedError struct{ error }
 
-// whoAmI finds this host among the nodes (cman, "Cluster id, multicast address, ports, node ids and names").
+// whoAmI finds this host among the nodes (docs/dev/rhcs/cman.md, "Cluster id, multicast address, ports, node ids and names").
 // It first matches the host name and addresses. It then compares the host's addresses with the resolved node
 // names, which RHCS did not do. Reverse lookups come last, because they are slow if a resolver is
 // unreachable.

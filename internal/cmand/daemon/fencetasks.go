@@ -39,7 +39,7 @@ func (x *Executor) unfence(ctx context.Context, a rgmanager.Unfence, c *conf.Con
 	return ev
 }
 
-// attempts logs each run of an agent (cman, "Fencing semantics": Log texts).
+// attempts logs each run of an agent (docs/dev/rhcs/cman.md, "Fencing semantics": Log texts).
 func (x *Executor) attempts(what string, method int, tried []cluster.Attempt) {
 	for i, a := range tried {
 		log, result := x.Log, "success"

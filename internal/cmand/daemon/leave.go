@@ -15,7 +15,7 @@ import (
 
 // LeaveCluster makes this daemon leave gracefully. That would move or stop the running services, so it is
 // refused while there are any, unless l.Force is set. RHCS did the same
-// (cman, "leave, kill, expected, votes, wait, version, debug").
+// (docs/dev/rhcs/cman.md, "leave, kill, expected, votes, wait, version, debug").
 func (d *Daemon) LeaveCluster(ctx context.Context, l wire.Leaving) error {
 	var running []string
 	votes := 0

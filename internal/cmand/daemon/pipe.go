@@ -24,7 +24,7 @@ type Pipe interface {
 
 // OpenPipe creates a named pipe that only root may write to, and its directory. It replaces a leftover pipe.
 // Any other file at the path is an error, and is left in place. A writer that opens the pipe does not block
-// (fencing-quorum, "fenced: details not in cman.md").
+// (docs/dev/rhcs/fencing-quorum.md, "fenced: details not in cman.md").
 func OpenPipe(path string) (Pipe, error) {
 	if !filepath.IsAbs(path) {
 		return nil, fmt.Errorf("override_path %q is not absolute", path)

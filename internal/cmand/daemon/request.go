@@ -23,7 +23,7 @@ var errSilent = errors.New("the request was not confirmed in time; check for a s
 var errStopping = &wire.Refusal{Code: wire.Internal, Message: "cmand is stopping"}
 
 // lockTime is how long a request to lock or unlock waits for its reply. clusvcadm waits for 5 seconds
-// (clusvcadm, "Locking").
+// (docs/dev/rhcs/clusvcadm.md, "Locking").
 const lockTime = 4 * time.Second
 
 // unsure is the message for a request that was multicast but not answered.

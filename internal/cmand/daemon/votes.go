@@ -105,7 +105,7 @@ var errInvalid = &wire.Refusal{Code: wire.Invalid, Message: wire.SystemError(sys
 
 // SetExpected sets the expected votes on all nodes, and makes the members keep that value across
 // configuration updates. It refuses a value that would leave the cluster without quorum
-// (cman, "Quorum arithmetic"). corosync itself would accept such a value while the cluster is inquorate.
+// (docs/dev/rhcs/cman.md, "Quorum arithmetic"). corosync itself would accept such a value while the cluster is inquorate.
 func (q *voting) SetExpected(ctx context.Context, n int) error {
 	if n < 1 {
 		return errInvalid
@@ -151,7 +151,7 @@ func (q *voting) expect(ctx context.Context, n int, by string) error {
 }
 
 // maxVotes is the maximum number of votes of a node
-// (cman, "leave, kill, expected, votes, wait, version, debug").
+// (docs/dev/rhcs/cman.md, "leave, kill, expected, votes, wait, version, debug").
 const maxVotes = 255
 
 // SetVotes sets the votes of a node, or of this node if name is empty. Like SetExpected, it refuses a value

@@ -10,7 +10,7 @@ import (
 )
 
 // maxChecks is the maximum number of concurrent status checks
-// (rgmanager, "Status checks": status_child_max).
+// (docs/dev/rhcs/rgmanager.md, "Status checks": status_child_max).
 const maxChecks = 5
 
 // Check is the task that checks the health of a service that should run on this node. If Deep is set, it

@@ -4,6 +4,6 @@
 // the nodes for an automatic start, which needs the best score. Move ranks them for a migration
 // or relocation, which accepts any allowed node.
 //
-// The rules are those of RHCS (rgmanager, "Failover domains and choice of node"), extended by node
+// The rules are those of RHCS (docs/dev/rhcs/rgmanager.md, "Failover domains and choice of node"), extended by node
 // health, memory and anti-affinity. The package reads facts about the nodes and performs no actions.
 package placement

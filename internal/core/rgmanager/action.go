@@ -170,7 +170,7 @@ type (
 	}
 
 	// Note writes a line to a node's log. It uses the RHCS wording where RHCS has an equivalent message
-	// (rgmanager, "Log texts").
+	// (docs/dev/rhcs/rgmanager.md, "Log texts").
 	Note struct {
 		On    cluster.NodeID
 		Level string // info, notice, warning, err, crit

@@ -7,8 +7,8 @@
 // timestamps of their senders, and a delay is a Wait action whose expiry returns as an Elapsed event.
 //
 // The rules are those of two RHCS daemons: rgmanager in distributed mode
-// (rgmanager, "Events and what they trigger" to "Failure, recovery policy, restart limits") and fenced
-// (cman, "Fencing semantics"). Where RHCS nodes would race for a service or choose at random, the node
+// (docs/dev/rhcs/rgmanager.md, "Events and what they trigger" to "Failure, recovery policy, restart limits") and fenced
+// (docs/dev/rhcs/cman.md, "Fencing semantics"). Where RHCS nodes would race for a service or choose at random, the node
 // with the fewest services wins. Among equal nodes, a start goes to the lowest node ID, and a move to the
 // highest.
 //

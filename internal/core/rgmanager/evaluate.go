@@ -9,7 +9,7 @@ import (
 )
 
 // evaluate considers starting every service on the eligible nodes, lowest node ID first
-// (rgmanager, "Events and what they trigger"). The service with the lowest priority number gets the first
+// (docs/dev/rhcs/rgmanager.md, "Events and what they trigger"). The service with the lowest priority number gets the first
 // slot.
 func (m *Manager) evaluate() { m.considerThose(func(*service) bool { return true }) }
 

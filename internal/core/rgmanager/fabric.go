@@ -1,6 +1,6 @@
 package rgmanager
 
-// storage is a node's fabric fencing state (fencing-quorum, "Unfencing").
+// storage is a node's fabric fencing state (docs/dev/rhcs/fencing-quorum.md, "Unfencing").
 type storage struct {
 	// Host is the boot ID that the other fields refer to.
 	Host string `json:",omitempty"`

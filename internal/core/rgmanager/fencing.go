@@ -57,7 +57,7 @@ func (m *Manager) graceOver(id cluster.NodeID) {
 }
 
 // scheduleFencing makes a node a victim. Fencing begins after delay, during which the node may still
-// rejoin (cman, "Fencing semantics").
+// rejoin (docs/dev/rhcs/cman.md, "Fencing semantics").
 func (m *Manager) scheduleFencing(id cluster.NodeID, delay time.Duration, why reason.Reason) {
 	n := m.node(id)
 	if n.victim() {
@@ -146,7 +146,7 @@ func (a attempt) shown() cluster.Attempt {
 
 // delayVictims restarts the fencing delay of the victims that no member has tried to fence yet. It is
 // called when one victim rejoins, because others may follow
-// (fencing-quorum, "fenced: details not in cman.md"). The extension is limited, so that a node that
+// (docs/dev/rhcs/fencing-quorum.md, "fenced: details not in cman.md"). The extension is limited, so that a node that
 // rejoins repeatedly cannot postpone fencing forever.
 func (m *Manager) delayVictims() {
 	fail, join := m.conf.FenceDaemon.PostFailDelay, m.conf.FenceDaemon.PostJoinDelay

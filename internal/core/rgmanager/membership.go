@@ -201,7 +201,7 @@ func (m *Manager) trustedOff(id cluster.NodeID) bool {
 
 // form initializes the state for a new quorum. Nothing is known about the services until every configured
 // node has reported what it runs, has been fenced, or is trusted through clean_start
-// (rgmanager, "Daemon life cycle, quorum, fencing").
+// (docs/dev/rhcs/rgmanager.md, "Daemon life cycle, quorum, fencing").
 //
 // unclean is set in a two-node cluster if the members did not shut down cleanly. Such a node does not fence
 // its peer: the peer may have fenced it, and the two would fence each other forever. It waits until the

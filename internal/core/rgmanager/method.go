@@ -12,7 +12,7 @@ import (
 )
 
 // fence starts a fencing round, in which one member tries the victim's methods in cluster.conf order
-// (cman, "Fencing semantics"). The lowest member runs the first round. If all methods fail, the next member
+// (docs/dev/rhcs/cman.md, "Fencing semantics"). The lowest member runs the first round. If all methods fail, the next member
 // runs the next round, because the fence device may be unreachable from only one member.
 func (m *Manager) fence(id cluster.NodeID) {
 	n := m.node(id)
@@ -44,7 +44,7 @@ func (m *Manager) memberAfter(id cluster.NodeID) cluster.NodeID {
 
 // selfFence returns the time after which a lost node is certain to have reset itself. It returns 0 in a
 // two-node cluster, and if the node has reported no armed watchdog; the node may then never reset
-// (fencing-quorum, "Self-fencing and watchdogs").
+// (docs/dev/rhcs/fencing-quorum.md, "Self-fencing and watchdogs").
 func (m *Manager) selfFence(n *node) time.Duration {
 	if n.Watchdog == 0 || m.conf.TwoNode {
 		return 0
@@ -121,7 +121,7 @@ func (m *Manager) fabric(method conf.FenceMethod) bool {
 
 // ineffective returns why a method cannot fence the victim even though its agent would report success. It
 // returns the zero Reason if the method is effective. For example, a node that has not been unfenced has no
-// registered key that the agent could remove (fencing-quorum, "Unfencing").
+// registered key that the agent could remove (docs/dev/rhcs/fencing-quorum.md, "Unfencing").
 func (m *Manager) ineffective(method conf.FenceMethod, victim, by cluster.NodeID) reason.Reason {
 	if m.Maintenance.Disarmed.Has(victim) && (m.fabric(method) || m.selfFencing(method)) {
 		return reason.New(whyDisarmed, m.nodeName(victim))

@@ -3,7 +3,7 @@ package rgmanager
 import "fangnetz/internal/model/cluster"
 
 // partial records whether a service is running without some of its resources
-// (services, "Independent and non-critical subtrees").
+// (docs/dev/rhcs/services.md, "Independent and non-critical subtrees").
 func (m *Manager) partial(ev Partial) {
 	s := m.Services[ev.Service]
 	if s == nil || s.Owner != ev.Node || s.State != cluster.Started || s.LastOp != ev.Op || s.Job != nil {
@@ -22,7 +22,7 @@ func (m *Manager) partial(ev Partial) {
 }
 
 // planConvalesce plans clusvcadm -c, which restarts the non-critical resources that were stopped after a
-// failure (clusvcadm, "What each request does, by service state": Convalesce).
+// failure (docs/dev/rhcs/clusvcadm.md, "What each request does, by service state": Convalesce).
 func (m *Manager) planConvalesce(s *service) (*job, cluster.Result) {
 	switch {
 	case s.Frozen:

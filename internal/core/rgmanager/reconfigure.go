@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// reconfigure activates a new configuration (rgmanager, "Configuration changes while running"). Existing
+// reconfigure activates a new configuration (docs/dev/rhcs/rgmanager.md, "Configuration changes while running"). Existing
 // services are not touched. A new service starts once every node has reported that it does not run it. A
 // removed service is stopped, unless it is frozen; it then keeps running unmanaged.
 func (m *Manager) reconfigure(text string) {

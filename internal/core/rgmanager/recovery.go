@@ -72,7 +72,7 @@ func (m *Manager) fail(s *service, why reason.Reason) {
 }
 
 // recover applies the recovery policy to a service that failed and has been
-// stopped (rgmanager, "Failure, recovery policy, restart limits").
+// stopped (docs/dev/rhcs/rgmanager.md, "Failure, recovery policy, restart limits").
 func (m *Manager) recover(s *service) {
 	j := s.Job
 	policy := strings.ToLower(s.conf.Recovery)

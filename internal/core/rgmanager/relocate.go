@@ -23,7 +23,7 @@ func (m *Manager) startFailed(s *service) {
 }
 
 // tryNextNode chooses the next node for a start or relocation and starts the service there
-// (rgmanager, "Failure, recovery policy, restart limits": Relocation).
+// (docs/dev/rhcs/rgmanager.md, "Failure, recovery policy, restart limits": Relocation).
 func (m *Manager) tryNextNode(s *service) {
 	j := s.Job
 	m.placed, m.ledger = nil, nil // stale, because the service has left a node

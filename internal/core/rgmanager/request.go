@@ -31,7 +31,7 @@ func RequestID(ev Event) string {
 }
 
 // request starts the work for an administrator's request, or refuses it with the result code of RHCS
-// (clusvcadm, "What each request does, by service state").
+// (docs/dev/rhcs/clusvcadm.md, "What each request does, by service state").
 func (m *Manager) request(r Request) {
 	s := m.Services[r.Service]
 	switch {
@@ -190,7 +190,7 @@ func (m *Manager) plan(r Request, s *service) (*job, cluster.Result) {
 	return nil, cluster.InvalidOperation
 }
 
-// lock sets or clears the administrator's lock (clusvcadm, "Locking").
+// lock sets or clears the administrator's lock (docs/dev/rhcs/clusvcadm.md, "Locking").
 func (m *Manager) lock(r Request) {
 	if !m.Quorate {
 		m.refuse(&r, cluster.NoQuorum, 0, "")

@@ -11,7 +11,7 @@ import (
 )
 
 // startOn starts the service on id, after every node that can be queried has searched for it
-// (rgmanager, "Virtual machines seen by rgmanager": Found elsewhere).
+// (docs/dev/rhcs/rgmanager.md, "Virtual machines seen by rgmanager": Found elsewhere).
 func (m *Manager) startOn(s *service, id cluster.NodeID) {
 	j := s.Job
 	j.Node = id

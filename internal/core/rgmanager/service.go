@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// service is the record of one service (rgmanager, "Objects and names"): what cluster.conf
+// service is the record of one service (docs/dev/rhcs/rgmanager.md, "Objects and names"): what cluster.conf
 // says, what the administrator wants, what the nodes report, and the work in progress.
 type service struct {
 	configured

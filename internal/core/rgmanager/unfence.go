@@ -16,7 +16,7 @@ const unfencePause = 10 * time.Second
 const contestedPause = 3 * time.Second
 
 // admit probes a member and, if it has an <unfence> section, tells it to unfence itself once per boot of
-// its host (fencing-quorum, "Unfencing"). The node gets no services until both have succeeded. A node that
+// its host (docs/dev/rhcs/fencing-quorum.md, "Unfencing"). The node gets no services until both have succeeded. A node that
 // was fabric-fenced and has not rebooted since must not run anything, because its VMs would write stale
 // data after unfencing. A node may not know that it was fenced, so a restart of cmand does not unfence it.
 // Only a reboot or fence_node -U does.

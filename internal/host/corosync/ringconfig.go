@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// RingConfig holds the corosync settings from cluster.conf (cluster.conf, "cman, multicast, altmulticast,
+// RingConfig holds the corosync settings from cluster.conf (docs/dev/rhcs/cluster.conf.md, "cman, multicast, altmulticast,
 // uidgid", "totem" and "clusternode").
 type RingConfig struct {
 	Name  string // cluster name

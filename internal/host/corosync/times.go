@@ -9,7 +9,7 @@ import (
 )
 
 // consensus returns how long to wait for agreement on a new membership, or 0 for corosync's default of 1.2
-// times the token timeout. Two nodes need much less (cman, "Cluster id, multicast address, ports, node ids
+// times the token timeout. Two nodes need much less (docs/dev/rhcs/cman.md, "Cluster id, multicast address, ports, node ids
 // and names").
 func (s RingConfig) consensus() time.Duration {
 	if s.Consensus > 0 || len(s.Nodes) != 2 || s.Token == 0 {

@@ -191,7 +191,7 @@ func logTo(file string) string {
 
 const logNowhere = "\tto_stderr: yes\n\tto_syslog: no\n\tto_logfile: no\n"
 
-// multicast returns cman's default multicast address for a cluster id (cman, "Cluster id, multicast
+// multicast returns cman's default multicast address for a cluster id (docs/dev/rhcs/cman.md, "Cluster id, multicast
 // address, ports, node ids and names").
 func multicast(id uint32, six bool) string {
 	if six {

@@ -1,5 +1,5 @@
 // Package fence fences nodes by running fence agents. Like fenced in RHCS, it runs the devices of a
-// method in order, and all of them must succeed (cman, "Fencing semantics").
+// method in order, and all of them must succeed (docs/dev/rhcs/cman.md, "Fencing semantics").
 //
 // The package does not delay, retry or log. Its callers decide which method is tried next, which member
 // runs it, and whether a success is trusted. Agents receive all parameters, including passwords, only on

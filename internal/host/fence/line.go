@@ -29,7 +29,7 @@ func (l line) String() string {
 
 // readLine builds the line for device d. Its attributes are, in order: those of the device,
 // nodename=victim unless the device sets nodename, and those of the fencedevice, including agent. Old
-// parameter names are translated to current ones. Other duplicates are kept (cman, "Fencing semantics").
+// parameter names are translated to current ones. Other duplicates are kept (docs/dev/rhcs/cman.md, "Fencing semantics").
 // After an error, the returned line holds the fields that were known at that point.
 func readLine(cfg *conf.Config, victim string, d conf.Device, meta func(agent string) (*Metadata, error)) (line, error) {
 	l := line{device: d.Name}

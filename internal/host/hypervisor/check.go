@@ -32,7 +32,7 @@ var stopReasons = map[string]string{
 	"daemon":        "libvirtd could not reconnect to the VM after a restart",
 }
 
-// Check returns the health of the VM of svc (rgmanager, "Virtual machines: actions"). The VM counts as
+// Check returns the health of the VM of svc (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions"). The VM counts as
 // running while libvirt reports it as running, idle or paused for any reason, because a QEMU then exists
 // and has the disks open. It counts as not running if it is shut off, unknown to libvirt, crashed (even if
 // its QEMU was preserved), suspended by its guest, or still "in shutdown" after svc.VM.StatusTimeout.

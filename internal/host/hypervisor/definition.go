@@ -88,7 +88,7 @@ func (h *Host) sourceOf(ctx context.Context, svc conf.Service, given string) (so
 }
 
 // readDefinition returns the text of the file from which svc is created, or "" if there is none
-// (rgmanager, "Virtual machines: actions").
+// (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions").
 func readDefinition(svc conf.Service) (string, error) {
 	s, err := findSource(svc)
 	return s.xml, err

@@ -1,5 +1,5 @@
 // Package hypervisor lists, starts, checks, stops and live-migrates VMs through libvirt. It replaces the
-// RHCS vm resource agent (rgmanager, "Virtual machines: attributes", "Virtual machines: actions"). A
+// RHCS vm resource agent (docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes", "Virtual machines: actions"). A
 // migration is tunneled through this process's own SSH connection, so nothing listens on TCP.
 //
 // The package reports state and makes no placement decisions. If libvirtd is down or hangs, the result is

@@ -28,7 +28,7 @@ func target(vm *conf.VM, node string) (ssh.Destination, error) {
 }
 
 // mapped returns the host name for node in a mapping of the form member:target,member2:target2, or node
-// itself if it is not listed (rgmanager, "Virtual machines: attributes").
+// itself if it is not listed (docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes").
 func mapped(mapping, node string) string {
 	for entry := range strings.SplitSeq(mapping, ",") {
 		member, name, ok := strings.Cut(strings.TrimSpace(entry), ":")

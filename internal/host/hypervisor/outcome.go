@@ -30,7 +30,7 @@ func (o Outcome) String() string {
 	return "uncertain"
 }
 
-// MigrateError is the error of a migration (rgmanager, "Virtual machines:
+// MigrateError is the error of a migration (docs/dev/rhcs/rgmanager.md, "Virtual machines:
 // actions").
 type MigrateError struct {
 	VM      string

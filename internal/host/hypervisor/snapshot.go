@@ -17,7 +17,7 @@ import (
 )
 
 // savedStateFile returns the path of the saved memory state of svc: DIR/NAME, where DIR is the snapshot
-// attribute. It returns "" if that attribute is not set (rgmanager, "Virtual machines: attributes").
+// attribute. It returns "" if that attribute is not set (docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes").
 //
 // The file has the suffix .saving while it is written, and .restoring while a VM is restored from it. Even
 // if this process crashes, a partial state is therefore never used, and no state is restored twice. A

@@ -27,7 +27,7 @@ const (
 // Start starts the VM of svc. It returns when libvirt reports the VM as running and its status_program has
 // succeeded. It does nothing if the VM is already running.
 //
-// Start uses the first of these sources that exists (rgmanager, "Virtual machines: actions"): the saved
+// Start uses the first of these sources that exists (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions"): the saved
 // state in the snapshot directory; the xmlfile or a file in a path directory, which is created as a
 // transient domain; the definition argument, which becomes the persistent definition; the persistent
 // definition on this host. A file that exists but cannot be read is an error.

@@ -20,7 +20,7 @@ const stopTimeout = 120 * time.Second // default of the RHCS vm agent
 
 // Stop shuts down the VM of svc and returns when its QEMU has exited. It does nothing if the VM is not
 // running. Unless no_kill is set, the VM is destroyed if it is still running after svc.VM.StopTimeout, or
-// if its guest is not executing and so cannot receive the request (rgmanager, "Virtual machines:
+// if its guest is not executing and so cannot receive the request (docs/dev/rhcs/rgmanager.md, "Virtual machines:
 // actions"). If the snapshot attribute is set, Stop saves the VM's state instead, and falls back to a
 // shutdown if that fails. If libvirtd does not reply, Stop retries within these timeouts.
 //

@@ -8,7 +8,7 @@ import (
 )
 
 // change is a parsed <action> element. It comes either from an agent's metadata, or from cluster.conf,
-// where it overrides an action of a resource (services, "From `<rm>` to resources and trees").
+// where it overrides an action of a resource (docs/dev/rhcs/services.md, "From `<rm>` to resources and trees").
 type change struct {
 	name              string
 	depth             int

@@ -18,7 +18,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// address implements the ip agent (services, "What the agents do"). After a stop it sleeps only if
+// address implements the ip agent (docs/dev/rhcs/services.md, "What the agents do"). After a stop it sleeps only if
 // sleeptime is set.
 func (t *task) address() error {
 	text, bits, hasBits := strings.Cut(t.attr("address"), "/")

@@ -36,7 +36,7 @@ var shipped embed.FS
 func (t *Type) isLater() bool { return t.Path == "" && t.Name == "bind-mount" }
 
 // Shipped returns the types whose metadata is built in, as they were in the given RHCS release
-// (services, "RHEL 5 and 3.0").
+// (docs/dev/rhcs/services.md, "RHEL 5 and 3.0").
 func Shipped(release cluster.Release) (Agents, error) {
 	files, err := shipped.ReadDir("agents")
 	if err != nil {
@@ -127,7 +127,7 @@ type Note struct {
 }
 
 // Installed runs each executable file in folder to get its metadata, in directory order
-// (services, "Finding agents"). Files that print no metadata are skipped. Files named fence_* are never
+// (docs/dev/rhcs/services.md, "Finding agents"). Files that print no metadata are skipped. Files named fence_* are never
 // run: current fence agent packages install programs in Folder, and fence_scsi_check_hardreboot would
 // reset the host.
 func Installed(ctx context.Context, folder string) (Agents, []Note, error) {

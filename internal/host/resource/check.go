@@ -11,7 +11,7 @@ import (
 )
 
 // Verdict is a set of flags that summarizes a round of status checks. Its value is the exit status of
-// rg_test (services, "Status checks").
+// rg_test (docs/dev/rhcs/services.md, "Status checks").
 type Verdict int
 
 const (
@@ -80,7 +80,7 @@ func (r *Runner) Check(ctx context.Context, p *Place) Report {
 }
 
 // judge decides how to handle a failure of p or of one of its descendants: restart the subtree, leave it
-// stopped, or pass the failure to the parent (services, "Independent and non-critical subtrees").
+// stopped, or pass the failure to the parent (docs/dev/rhcs/services.md, "Independent and non-critical subtrees").
 func (r *Runner) judge(p *Place, err error) Report {
 	if !p.Independent {
 		return Report{Err: err}

@@ -3,7 +3,7 @@ package resource
 import ()
 
 // Change describes the effect of a new configuration on a resource or a place
-// (services, "A new configuration").
+// (docs/dev/rhcs/services.md, "A new configuration").
 type Change struct {
 	Stop     bool // in the old tree: must be stopped
 	Start    bool // in the new tree: must be started

@@ -10,7 +10,7 @@ import (
 )
 
 // Check runs the status checks that are due for a group that should be running on this node, and repairs
-// failed independent subtrees (services, "Independent and non-critical subtrees"). If cluster.conf has
+// failed independent subtrees (docs/dev/rhcs/services.md, "Independent and non-critical subtrees"). If cluster.conf has
 // changed, it first applies the changes to the group. An error means that the group's health is unknown.
 func (h *Host) Check(ctx context.Context, text, name string) (cluster.Health, error) {
 	g, free, err := h.take(ctx, name, false)
@@ -118,7 +118,7 @@ func (h *Host) repair(ctx context.Context, name string, found Report) error {
 }
 
 // reconfigure applies a new cluster.conf to a group: it stops the changed resources and starts them again
-// (services, "A new configuration"). While an agent for the group is missing, or one of its elements is
+// (docs/dev/rhcs/services.md, "A new configuration"). While an agent for the group is missing, or one of its elements is
 // invalid, the group keeps running with its old configuration.
 func (h *Host) reconfigure(ctx context.Context, g *hostGroup, next *reading, name string) error {
 	before := cmp.Or(h.runner.Journal.text(name), next.text)

@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Type is a resource type, as described by its agent's metadata (services, "Metadata").
+// Type is a resource type, as described by its agent's metadata (docs/dev/rhcs/services.md, "Metadata").
 type Type struct {
 	Name         string // unique, ignoring case
 	Agent        string // file name of the agent, such as fs.sh

@@ -32,7 +32,7 @@ type volume struct {
 	options       string
 }
 
-// mount implements the file system agents (services, "What the agents do").
+// mount implements the file system agents (docs/dev/rhcs/services.md, "What the agents do").
 func (t *task) mount() error {
 	v, err := t.volume()
 	if err != nil {

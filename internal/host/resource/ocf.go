@@ -19,7 +19,7 @@ import (
 // heartbeatRoot is the directory in which Debian's resource-agents package installs the OCF agents.
 const heartbeatRoot = "/usr/lib/ocf"
 
-// heartbeat describes how an OCF agent implements an RHCS resource type (services, "Debian 12 today"). It
+// heartbeat describes how an OCF agent implements an RHCS resource type (docs/dev/rhcs/services.md, "Debian 12 today"). It
 // is named after the default OCF provider.
 type heartbeat struct {
 	agent    string

@@ -2,7 +2,7 @@ package resource
 
 import "slices"
 
-// Order selects the order in which the children of a place are visited (services, "Order").
+// Order selects the order in which the children of a place are visited (docs/dev/rhcs/services.md, "Order").
 type Order int
 
 const (

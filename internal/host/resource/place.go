@@ -56,7 +56,7 @@ func (r *Resource) can(action string) bool {
 type Place struct {
 	Resource *Resource
 	Parent   *Place   // nil for a group
-	Children []*Place // in the order of the tree (services, "Order")
+	Children []*Place // in the order of the tree (docs/dev/rhcs/services.md, "Order")
 	Change   Change   // set by Compare
 	path     string
 	up       []*Place // Children in the order Up; cached, because every poll needs it
@@ -79,7 +79,7 @@ type Limit struct {
 func (l Limit) given() bool { return l.Times > 0 && l.Within > 0 }
 
 // Attr returns the value of an attribute at this place, following inheritance, and reports whether it has
-// one (services, "Attribute values").
+// one (docs/dev/rhcs/services.md, "Attribute values").
 func (p *Place) Attr(name string) (string, bool) {
 	v := p.Resource.value(name)
 	if v == nil {

@@ -16,7 +16,7 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// Program runs resource agents in the same way as RHCS (services, "Running an agent").
+// Program runs resource agents in the same way as RHCS (docs/dev/rhcs/services.md, "Running an agent").
 type Program struct {
 	// Stdout and Stderr receive the output of agents. If they are nil, the output is captured for the
 	// error.

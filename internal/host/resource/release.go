@@ -26,7 +26,7 @@ var (
 )
 
 // asRHEL5 changes a type to its RHEL 5 form. It returns false if RHEL 5 did not have the type
-// (services, "RHEL 5 and 3.0").
+// (docs/dev/rhcs/services.md, "RHEL 5 and 3.0").
 func (t *Type) asRHEL5() bool {
 	zero := "0"
 	drop := func(names ...string) {
@@ -57,7 +57,7 @@ func (t *Type) asRHEL5() bool {
 }
 
 // asRHEL5VM gives the vm type the attributes and timeouts of RHEL 5, which supported only Xen
-// (rgmanager, "RHEL 5 differences").
+// (docs/dev/rhcs/rgmanager.md, "RHEL 5 differences").
 func (t *Type) asRHEL5VM() {
 	then := map[string]string{"autostart": "1", "hardrecovery": "0", "exclusive": "0", "migrate": "live", "max_restarts": "0", "restart_expire_time": "0"}
 	before := t.Parameters

@@ -47,7 +47,7 @@ func NewRunner(do func(ctx context.Context, c Call) error, j *Journal) *Runner {
 }
 
 // Start starts a place and then its descendants, even if they are already running. It returns at the
-// first failure, and rolls nothing back (services, "State of a node of the tree; start and stop").
+// first failure, and rolls nothing back (docs/dev/rhcs/services.md, "State of a node of the tree; start and stop").
 // Subtrees in the state GivenUp are skipped.
 func (r *Runner) Start(ctx context.Context, p *Place) error { return r.start(ctx, p, false) }
 

@@ -27,7 +27,7 @@ type settledServices struct {
 
 // Settle performs the initial stop of services: it stops each service once after a boot, and again
 // whenever it is added to cluster.conf, in case it was started outside the cluster
-// (services, "The group around the tree"). Running is reliable for a service only after that. The first
+// (docs/dev/rhcs/services.md, "The group around the tree"). Running is reliable for a service only after that. The first
 // call in a daemon also stops services that were removed from cluster.conf.
 func (h *Host) Settle(ctx context.Context, text string) error {
 	h.settling.Lock()

@@ -14,7 +14,7 @@ import (
 const path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 // substitutes holds the built-in agents, keyed by resource type. They are used if the RHCS agent is not
-// installed (services, "What the agents do"). They verify the result of each action themselves.
+// installed (docs/dev/rhcs/services.md, "What the agents do"). They verify the result of each action themselves.
 var substitutes = map[string]func(*task) error{
 	"service":    func(*task) error { return nil },
 	"script":     (*task).script,

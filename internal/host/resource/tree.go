@@ -30,7 +30,7 @@ type Fault struct {
 	Invalid bool // the value cannot work on any node
 }
 
-// Reader reads the elements below <rm> (services, "From `<rm>` to resources and
+// Reader reads the elements below <rm> (docs/dev/rhcs/services.md, "From `<rm>` to resources and
 // trees").
 type Reader struct {
 	Agents  Agents

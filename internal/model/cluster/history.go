@@ -36,7 +36,7 @@ func (e Entry) FencedBy() string {
 // Candidate rates a node as a target for a service.
 type Candidate struct {
 	Node   NodeID `json:"node"`
-	Score  string `json:"score"`            // illegal, good, better, best (rgmanager, "Failover domains and choice of node")
+	Score  string `json:"score"`            // illegal, good, better, best (docs/dev/rhcs/rgmanager.md, "Failover domains and choice of node")
 	Reason string `json:"reason,omitempty"` // why the score is not higher, or why the node is ineligible
 }
 

@@ -22,7 +22,7 @@ func ReleaseOf(compat string) Release {
 }
 
 // Words returns the text that release r printed for result. Older releases knew fewer results and printed
-// "Unknown" for the others (clusvcadm, "Result line and result codes").
+// "Unknown" for the others (docs/dev/rhcs/clusvcadm.md, "Result line and result codes").
 func (r Release) Words(result Result) string {
 	last := Warning
 	switch r {

@@ -1,7 +1,7 @@
 package cluster
 
 // Result is the outcome of a request, as an rgmanager result code. 0 is success, and negative values are
-// refusals and failures (clusvcadm, "Result line and result codes").
+// refusals and failures (docs/dev/rhcs/clusvcadm.md, "Result line and result codes").
 type Result int
 
 const (

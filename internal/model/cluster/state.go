@@ -3,7 +3,7 @@ package cluster
 import "strings"
 
 // State is a service's state, with the numbers that clustat -x prints and
-// clustat -s returns (rgmanager, "States and transitions").
+// clustat -s returns (docs/dev/rhcs/rgmanager.md, "States and transitions").
 type State int
 
 const (

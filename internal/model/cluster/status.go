@@ -35,7 +35,7 @@ type Status struct {
 // Info identifies the cluster.
 type Info struct {
 	Name          string `json:"name"`
-	ID            uint32 `json:"id"`         // cluster ID, derived from the name (cman, "Cluster id")
+	ID            uint32 `json:"id"`         // cluster ID, derived from the name (docs/dev/rhcs/cman.md, "Cluster id")
 	Generation    uint64 `json:"generation"` // sequence number of the current corosync membership
 	ConfigVersion int    `json:"config_version"`
 }

@@ -1,7 +1,7 @@
 package cluster
 
 // Verb is an operation that an administrator requests for a service, a node or the whole cluster. Each
-// verb corresponds to a clusvcadm option (clusvcadm, "Options").
+// verb corresponds to a clusvcadm option (docs/dev/rhcs/clusvcadm.md, "Options").
 type Verb string
 
 const (

@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// maxVotes is the maximum number of votes of a node (cluster.conf, "clusternodes, clusternode, altname").
+// maxVotes is the maximum number of votes of a node (docs/dev/rhcs/cluster.conf.md, "clusternodes, clusternode, altname").
 const maxVotes = 255
 
 // transports are the valid values of <cman transport>. "" means that the attribute is not set.
@@ -16,7 +16,7 @@ var transports = []string{"", "udp", "udpb", "udpu", "rdma"}
 
 // ClusterID derives the cluster ID from the cluster name. If hash is set, it uses the FNV hash of the RHEL
 // 6 packages; otherwise it uses the shift-and-add method of RHEL 5
-// (cman, "Cluster id, multicast address, ports, node ids and names").
+// (docs/dev/rhcs/cman.md, "Cluster id, multicast address, ports, node ids and names").
 func ClusterID(name string, hash bool) uint32 {
 	if hash {
 		h := fnv.New32a()
@@ -74,7 +74,7 @@ func (c *Config) LocalNode(hostname string, addrs []string) *Node {
 }
 
 // Runnable returns an error if no node can start with this configuration. The messages are those that
-// cman_tool join prints (cman, "Start-up checks and their texts"). A file that is pushed to a cluster must
+// cman_tool join prints (docs/dev/rhcs/cman.md, "Start-up checks and their texts"). A file that is pushed to a cluster must
 // also pass this check.
 func (c *Config) Runnable() error {
 	switch {

@@ -14,7 +14,7 @@ type Config struct {
 	Version int    // config_version; each update increases it
 	Alias   string // descriptive name; nothing refers to it
 
-	ClusterID     uint32 // explicit, or derived from the name (cman, "Cluster id")
+	ClusterID     uint32 // explicit, or derived from the name (docs/dev/rhcs/cman.md, "Cluster id")
 	TwoNode       bool   // one vote is a quorum; requires two nodes with one vote each
 	ExpectedVotes int    // 0 means the sum of the nodes' votes
 	Transport     string // udp, udpb, udpu or rdma; empty if not set
@@ -193,7 +193,7 @@ type Service struct {
 // FullName returns the name prefixed with the type, such as vm:web.
 func (s Service) FullName() string { return s.Type + ":" + s.Name }
 
-// VM holds the attributes of the vm resource agent (rgmanager, "Virtual
+// VM holds the attributes of the vm resource agent (docs/dev/rhcs/rgmanager.md, "Virtual
 // machines: attributes").
 type VM struct {
 	XMLFile        string        // libvirt XML file from which the VM is created as a transient domain

@@ -10,7 +10,7 @@
 // node. Warnings are mistakes that both RHCS and Fangnetz accept.
 //
 // Config.Runnable reports, with cman's messages, why no node can start with a file
-// (cman, "Start-up checks and their texts").
+// (docs/dev/rhcs/cman.md, "Start-up checks and their texts").
 //
 // Document.Config always returns a usable Config, even if the file has faults. Of two duplicates the first
 // is used, and a missing number gets its default.

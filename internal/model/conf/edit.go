@@ -12,7 +12,7 @@ import (
 )
 
 // Editor is a cluster.conf that is being edited. It preserves comments, order, unknown elements, entities
-// and the encoding (ccs_tool, "Common rules of the editing commands"). Unlike Parse, Edit accepts a root
+// and the encoding (docs/dev/rhcs/ccs_tool.md, "Common rules of the editing commands"). Unlike Parse, Edit accepts a root
 // element other than <cluster>, and entities that the file's DTD defines, because RHCS could edit such
 // files.
 type Editor struct {

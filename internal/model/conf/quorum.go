@@ -4,7 +4,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Quorum is computed as in votequorum (votequorum(5); cman, "Quorum arithmetic"). The expected votes are
+// Quorum is computed as in votequorum (votequorum(5); docs/dev/rhcs/cman.md, "Quorum arithmetic"). The expected votes are
 // runtime state of the members, not a value in the file. They start at [Config.Expected] and rise with the
 // votes of nodes that join. They never fall when a node leaves or fails. Only cman_tool expected lowers
 // them, or a new configuration, which resets them to its Expected. A joining node adopts the value of a

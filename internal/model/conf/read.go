@@ -10,14 +10,14 @@ import (
 	"github.com/beevik/etree"
 )
 
-// maxName is the longest cluster name, in bytes (cluster.conf, "cluster").
+// maxName is the longest cluster name, in bytes (docs/dev/rhcs/cluster.conf.md, "cluster").
 const maxName = 15
 
 // maxKnetID is the highest node ID that corosync's knet transport accepts.
 const maxKnetID = 65535
 
 // maxFence is the maximum number of methods per node, and of devices per method
-// (cluster.conf, "fence, unfence, fencedevices").
+// (docs/dev/rhcs/cluster.conf.md, "fence, unfence, fencedevices").
 const maxFence = 8
 
 // Config returns the file's settings with the defaults filled in, and its faults sorted by position. The

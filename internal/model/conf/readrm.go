@@ -10,10 +10,10 @@ import (
 )
 
 // maxFullName is the maximum length of a service name, including its type
-// (rgmanager, "Objects and names").
+// (docs/dev/rhcs/rgmanager.md, "Objects and names").
 const maxFullName = 63
 
-// manager reads <rm> (rgmanager, "Configuration of the rm section").
+// manager reads <rm> (docs/dev/rhcs/rgmanager.md, "Configuration of the rm section").
 func (r *reader) manager(rm *etree.Element, c *Config) {
 	if rm == nil {
 		return
@@ -82,7 +82,7 @@ func (r *reader) checkFaultFencing(rm *etree.Element, c *Config) {
 
 // domains reads the failover domains. As in RHCS, a duplicate node ends the list of members, and a
 // duplicate domain ends the list of domains. Domain names are case-insensitive
-// (rgmanager, "Failover domains and choice of node").
+// (docs/dev/rhcs/rgmanager.md, "Failover domains and choice of node").
 func (r *reader) domains(parent *etree.Element, c *Config) {
 	seen := map[string]bool{}
 	for _, e := range all(parent, "failoverdomain") {
@@ -212,7 +212,7 @@ func (r *reader) services(rm *etree.Element, shared map[string]*etree.Element, c
 	}
 }
 
-// attributes returns svc with the attributes of e applied (rgmanager, "Virtual machines: attributes",
+// attributes returns svc with the attributes of e applied (docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes",
 // "Failure, recovery policy, restart limits").
 func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	r.text(e, "domain", &svc.Domain)
@@ -257,7 +257,7 @@ func (r *reader) attributes(e *etree.Element, svc Service) Service {
 }
 
 // exclusive reads the exclusive attribute, which is enabled by "yes" or a positive number
-// (rgmanager, "Exclusive services").
+// (docs/dev/rhcs/rgmanager.md, "Exclusive services").
 func (r *reader) exclusive(e *etree.Element, v string, to *int) {
 	switch v {
 	case "yes":
@@ -271,7 +271,7 @@ func (r *reader) exclusive(e *etree.Element, v string, to *int) {
 }
 
 // inside reads the children of a service. An <action> changes a VM's timeouts and intervals, and every
-// other child is a resource (rgmanager, "The resource tree").
+// other child is a resource (docs/dev/rhcs/rgmanager.md, "The resource tree").
 func (r *reader) inside(e *etree.Element, svc *Service) {
 	for c := range e.ChildElementsSeq() {
 		if c.Tag != "action" {

@@ -49,7 +49,7 @@ const (
 	maxMTU = 65535
 )
 
-// totem reads <totem> (cluster.conf, "totem"). Values that would prevent corosync from starting are
+// totem reads <totem> (docs/dev/rhcs/cluster.conf.md, "totem"). Values that would prevent corosync from starting are
 // ignored with a warning.
 func (r *reader) totem(e *etree.Element, c *Config) {
 	t := &c.Totem

@@ -42,7 +42,7 @@ var unitSeconds = map[byte]int64{'s': 1, 'm': 60, 'h': 3600, 'd': 24 * 3600, 'w'
 
 // Seconds parses a duration as rgmanager does: a sum of numbers with the units s, m, h, d, w
 // and y in either case. A final number without a unit is seconds. Any other character drops
-// the number before it, except that spaces and minus signs are skipped (services, "Metadata").
+// the number before it, except that spaces and minus signs are skipped (docs/dev/rhcs/services.md, "Metadata").
 func Seconds(s string) int {
 	var sum, n int64
 	for _, c := range []byte(s) {

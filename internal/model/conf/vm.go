@@ -10,11 +10,11 @@ import (
 )
 
 // DefaultURI is the libvirt URI that hypervisor_uri="auto" selects for KVM
-// (rgmanager, "Virtual machines: actions").
+// (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions").
 const DefaultURI = "qemu:///system"
 
 // Refusals returns one error for each unsupported or invalid attribute of the VM. Each error names the
-// attribute (rgmanager, "Virtual machines: attributes"). The errors from StartRefusals make a start fail,
+// attribute (docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes"). The errors from StartRefusals make a start fail,
 // and the others make a migration fail.
 func (vm *VM) Refusals() []error {
 	refusals := vm.StartRefusals()

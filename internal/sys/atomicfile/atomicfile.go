@@ -11,10 +11,10 @@ import (
 	"syscall"
 )
 
-// newMode is the mode of a newly created cluster.conf (cluster.conf, "File and general rules").
+// newMode is the mode of a newly created cluster.conf (docs/dev/rhcs/cluster.conf.md, "File and general rules").
 const newMode fs.FileMode = 0o640
 
-// staged is the name suffix of a file that is not active yet (ccs_tool, "RHEL 5: update").
+// staged is the name suffix of a file that is not active yet (docs/dev/rhcs/ccs_tool.md, "RHEL 5: update").
 const staged = "-update"
 
 // Disk performs the file writes. The zero Disk uses the host's file system; tests set the fields to

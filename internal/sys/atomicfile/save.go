@@ -17,7 +17,7 @@ func (k *BackupError) Unwrap() error { return k.Err }
 
 // Save is like WriteFile, for a cluster.conf that an administrator edits. It keeps the previous file as
 // path.old, replacing any earlier backup. The new file always has mode 0640
-// (ccs_tool, "Common rules of the editing commands").
+// (docs/dev/rhcs/ccs_tool.md, "Common rules of the editing commands").
 //
 // RHCS renamed the old file first. Save instead keeps a complete file at path at all times. The error is a
 // *BackupError or wraps the system error.

@@ -12,8 +12,8 @@ import (
 )
 
 // cited matches what comments cite: a chapter of docs/dev/rhcs, and sections of
-// it by their headings, as in (cman, "Quorum arithmetic").
-var cited = regexp.MustCompile(`\((ccs|ccs_tool|clustat|cluster\.conf|clusvcadm|cman|fencing-quorum|monitoring|rgmanager|services), ("[^"]+")`)
+// it by their headings, as in (docs/dev/rhcs/cman.md, "Quorum arithmetic").
+var cited = regexp.MustCompile(`docs/dev/rhcs/([\w.-]+)\.md, ("[^"]+")`)
 
 // TestCitations wants each section of docs/dev/rhcs that a comment cites to
 // be there.
