@@ -83,9 +83,9 @@ type (
 		Service string
 	}
 
-	// Fence runs one fence method against Victim. Method is its zero-based index. SelfFence is how long
-	// after its loss the victim's watchdog has certainly reset it, or 0 if no watchdog can be relied on.
-	// The fencing node answers with Fenced.
+	// Fence runs one fence method against Victim. Method is its zero-based index. SelfFence is the time from
+	// the loss of the victim until its watchdog is certain to have reset it, or 0 if no watchdog can be
+	// relied on. The fencing node answers with Fenced.
 	Fence struct {
 		Op     Op
 		On     cluster.NodeID
@@ -173,11 +173,12 @@ type (
 	// (docs/dev/rhcs/rgmanager.md, "Log texts").
 	Note struct {
 		On    cluster.NodeID
-		Level string // info, notice, warning, err, crit
+		Level string // syslog level: info, notice, warning, err, crit, alert or emerg
 		Text  string
 		// Everywhere marks a cluster-wide message, which the other members log too.
 		Everywhere bool `json:"-"`
-		// ForMonitors marks a line that scenarios omit, so that existing scenario files still match.
+		// ForMonitors marks an RHCS message that is logged for the sake of log monitoring tools. The output
+		// of scenarios omits it, so that existing scenario files still match.
 		ForMonitors bool `json:"-"`
 	}
 )

@@ -19,7 +19,7 @@ type agenda struct {
 	owners []cluster.NodeID
 	// resting counts the resting services by owner.
 	resting map[cluster.NodeID]int
-	// lines caches the waiting lines derived from Manager.Queued. It is nil if they must be rebuilt.
+	// lines caches the result of Manager.lines. It is nil if that must be recomputed.
 	lines []*line
 }
 

@@ -9,8 +9,8 @@ import (
 )
 
 // A VM that should be running but is not is retried indefinitely. Failed starts, crash loops and resumes
-// after I/O errors share one set of delays and one timer per service. The timer is derived from the state
-// after each event, so code that stops a VM does not have to start the timer.
+// after I/O errors share one set of delays and one timer per service. Manager.supervise derives the timer
+// from the state after each event, so code that stops a VM does not have to start the timer.
 
 var whyCrashLoop = reason.Define("crash-loop", "the VM keeps stopping; the next start is in {0}")
 
@@ -35,7 +35,8 @@ type backoff struct {
 	Attempts int `json:",omitempty"`
 	// Crashes counts the recoveries since the VM was last stable.
 	Crashes int `json:",omitempty"`
-	// Reported is set once a failed start is in the log and the history. Failed retries are then omitted.
+	// Reported is set once a failed start is in the log and the history. Failed retries are then not
+	// reported.
 	Reported bool `json:",omitempty"`
 	// Origin is the node on which a delayed recovery began, or 0 if no recovery is delayed. Relocating is
 	// set if that recovery is to start the service on another node.
@@ -94,7 +95,8 @@ func (m *Manager) backoffPurpose(s *service) (purpose, time.Duration) {
 		return resumedTimer, resumeTime
 	case working && s.Backoff.Crashes > 0:
 		return stableTimer, stableTime
-	case working, len(s.AwaitsRoom) > 0 && !s.Backoff.Reported: // Manager.useFreedRoom starts a waiting service
+	case working, len(s.AwaitsRoom) > 0 && !s.Backoff.Reported:
+		// No timer is needed: the service works, or Manager.useFreedRoom will start it once there is room.
 	case m.awaitsRetry(s) && (s.Backoff.Timer != Op{} || len(m.candidates(s, m.eligible())) > 0):
 		return retryTimer, s.Backoff.delay()
 	case m.awaitsResume(s):
@@ -148,7 +150,7 @@ func (m *Manager) backoffElapsed(s *service, expired purpose) {
 	}
 }
 
-// Resuming reports whether a VM has been resumed repeatedly and is not stable yet.
+// Resuming reports whether a VM has been resumed more than once since it last worked for resumeTime.
 func (m *Manager) Resuming(name string) bool { return m.Services[name].Backoff.Attempts > 1 }
 
 // restartNow continues a recovery after the policy has chosen between restarting in place and relocating.
@@ -229,7 +231,7 @@ func Quiet(x fmt.Stringer) bool {
 	case Elapsed:
 		return x.Quiet
 	case Broken:
-		return x.ProgramFailed // a resulting recovery logs its own messages
+		return x.ProgramFailed // if the failure causes a recovery, the recovery logs its own messages
 	case Resume, Impaired:
 		return true
 	}

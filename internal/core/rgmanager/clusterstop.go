@@ -55,7 +55,7 @@ func (n *node) withdraws() bool { return n.leaves() || n.Departed }
 // stays reports whether the node's vote can be relied on.
 func (n *node) stays() bool { return n.takesPart() && !n.leaves() && !n.evicted() || n.Lingers }
 
-// mayStay is like stays, but also accepts a node whose cmand may be starting or restarting.
+// mayStay is like node.stays, but also accepts a node whose cmand may be starting or restarting.
 func (n *node) mayStay() bool {
 	return n.stays() || n.State == lost || n.down() && n.Online && !n.Departed
 }
@@ -64,7 +64,9 @@ func (n *node) mayStay() bool {
 func (m *Manager) quorateAlone(ids cluster.NodeIDs) bool {
 	t := m.conf.Tally(ids, ids, m.ExpectedByHand)
 	hasDevice := slices.ContainsFunc(ids, func(id cluster.NodeID) bool { return !m.node(id).DeviceLost })
-	uncounted := !m.tally(m.conf, m.online()).Enough() // quorum exists only through cman_tool votes
+	// If the tally of all online nodes is too low, any quorum comes from votes set with cman_tool votes,
+	// which the tally does not count.
+	uncounted := !m.tally(m.conf, m.online()).Enough()
 	return len(ids) > 0 && (t.EnoughWithoutDevice() || hasDevice && t.Enough() || uncounted)
 }
 
@@ -99,7 +101,8 @@ func (m *Manager) Empties(id cluster.NodeID) bool {
 }
 
 // mustStop reports whether a planned stop has to remove a service from a node. A leaving node keeps frozen
-// and disabled services running. A stranded node stops them too, because quorum loss would destroy them.
+// and disabled services running. A node that is not leaving but is about to lose quorum stops those services
+// too, because quorum loss would destroy them.
 func (m *Manager) mustStop(s *service, id cluster.NodeID) bool {
 	stranded := m.Empties(id) && !m.node(id).leaves()
 	return s.MayRun.Has(id) && (!unmanaged(s) || stranded && s.State != cluster.Failed)
@@ -163,9 +166,10 @@ func (m *Manager) stopsCluster(id cluster.NodeID) bool {
 	return m.Quorate && !m.Maintenance.On && m.node(id).stays() && len(rest) > 0 && !m.quorateAlone(rest)
 }
 
-// stopsLater reports whether a planned stop must stop other services before this one. Its dependants stop
-// first. So do VMs, which may use the service without declaring a dependency. Only the VMs on the same
-// node count, or all VMs while the cluster is stopping.
+// stopsLater reports whether a planned stop must stop other services before s. The services that depend on s
+// stop first. VMs also stop first, because they may use s without declaring a dependency, unless s or one of
+// its dependencies has a VM. Normally s waits only for the VMs on its own node; while the cluster is
+// stopping, it waits for all VMs.
 func (m *Manager) stopsLater(s *service, id cluster.NodeID) bool {
 	if !m.Empties(id) {
 		return false

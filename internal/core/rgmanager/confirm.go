@@ -10,8 +10,8 @@ import (
 )
 
 // fencingClaimed handles a fence agent's report of success. A fabric-fenced node keeps running, so it is
-// evicted from the membership, and its cmand then kills its VMs. A node whose own watchdog has already
-// killed its VMs may also keep running, and is evicted too.
+// evicted from the membership, and its cmand then kills its VMs. With fence_watchdog, the host may stay up
+// after the watchdog has killed its VMs, so that node is evicted too.
 func (m *Manager) fencingClaimed(id cluster.NodeID) {
 	n := m.node(id)
 	v := &n.Victim
@@ -27,8 +27,8 @@ func (m *Manager) fencingClaimed(id cluster.NodeID) {
 	m.startTimer(m.conf.RingTimeout(), ringTimer, id)
 }
 
-// outlive returns how long a lost node that is only fabric-fenced may keep running its services. The time
-// is longer if the cluster has a <service>. Unlike a VM, that cannot be killed, so a node that fails to
+// outlive returns how long a lost node that is only fabric-fenced may keep running its services. The time is
+// longer if the cluster has a <service>. Unlike a VM, a <service> cannot be killed, so a node that fails to
 // stop it resets itself after inquorate_timeout.
 func (m *Manager) outlive() time.Duration {
 	if slices.ContainsFunc(m.conf.Services, func(c conf.Service) bool { return c.VM == nil }) {
@@ -99,7 +99,8 @@ func (m *Manager) fencingConfirmed(id cluster.NodeID) {
 		why += "; " + describe(v.Tried[i].Attempt)
 	}
 	m.record(cluster.Entry{Began: v.Since, What: "fence", By: v.ByHand, From: v.By, To: id, Reason: why})
-	// The watchdog kills the workloads, and resets the host only if that fails.
+	// A victim of watchdog fencing does not count as powered off: the watchdog kills the workloads, and
+	// resets the host only if that fails.
 	own := v.Watchdog
 	m.confirmDown(id)
 	n.SaidOff = n.SaidOff && !own

@@ -20,7 +20,8 @@ func (m *Manager) unmet(s *service) reason.Reason {
 	return reason.New(whyDependencyStopped, s.conf.Depend)
 }
 
-// dependants starts, or moves back, the services that depend on the named service, if that is started.
+// dependants starts the services that depend on the named service, or moves them back to their home node. It
+// does nothing unless the named service is started.
 func (m *Manager) dependants(name string) {
 	online := m.eligible()
 	for _, s := range m.dependent {
@@ -45,7 +46,7 @@ func (m *Manager) enforceDependencies() {
 		if j := s.Job; j != nil && j.Phase == queued && j.Then == migrating {
 			j.addReason(reason.New(whyDependencyStopped, s.conf.Depend))
 			m.finish(s, cluster.DependencyRule)
-			continue // checked again after the deferred work of this step
+			continue // the service is checked again after the deferred work of this step
 		}
 		if s.Job == nil {
 			m.note(s.Owner, "warning", "Stopping service %s: Dependency missing", s.name)
@@ -55,8 +56,8 @@ func (m *Manager) enforceDependencies() {
 }
 
 // dependencyLost reports whether a service's hard dependency has stopped or failed. A dependency that is
-// still stopping does not count until the stop completes. Neither does one that has not been probed yet,
-// because it may be running.
+// still stopping does not count until the stop completes. A dependency that has not been probed yet does not
+// count either, because it may be running.
 func (m *Manager) dependencyLost(s *service) bool {
 	o := m.Services[s.conf.Depend]
 	if o == nil || m.softDependency(s) {

@@ -105,7 +105,8 @@ func (m *Manager) updateHome(s *service, j *job) {
 	case j.Request != nil && j.From != s.Owner && j.Kind != restart:
 		s.Home = 0 // an administrator has moved or stopped the service
 	case returning && s.Owner != j.Target && (s.Owner == 0 || j.Phase == queued || !m.eligible().Has(j.Target)):
-		s.Home = j.Target // retry later: it is stopped or queued, or the node is ineligible
+		// Move the service back later: it is stopped, its move had not begun, or its home node is ineligible.
+		s.Home = j.Target
 	case j.Tried.Has(s.Home) && m.eligible().Has(s.Home):
 		s.Home = 0 // the service failed to start on its home node
 	case j.Request == nil && j.Drain == 0 && j.Target != 0 && j.Target == s.Owner:
@@ -192,9 +193,9 @@ func (m *Manager) unmanagedGuests(id cluster.NodeID) (warnings []string) {
 	return warnings
 }
 
-// remains lists the outstanding services of a drain or undrain whose moves have all ended, one line each.
-// failed has the services that may still run on the drained node, or whose move has failed. later has the
-// services that will return to the undrained node later, which is not a failure.
+// remains lists the outstanding services of a drain or undrain whose moves have all ended, one line each. The
+// result failed lists the services that may still run on the drained node, or whose move has failed. The
+// result later lists the services that will return to the undrained node later, which is not a failure.
 func (m *Manager) remains(id cluster.NodeID) (failed, later []string) {
 	n := m.node(id)
 	for _, s := range m.order {
@@ -229,7 +230,8 @@ func (m *Manager) remains(id cluster.NodeID) (failed, later []string) {
 func (m *Manager) moving(id cluster.NodeID) bool {
 	drained := m.node(id).Drained
 	for name, s := range m.Services {
-		_, noted := m.node(id).Drain.Failed[name] // recorded as unmoved, but a job may move it after all
+		// A job may still move a service that noteUnmoved has recorded as not moved.
+		_, noted := m.node(id).Drain.Failed[name]
 		if j := s.Job; j != nil && (j.Drain == id || drained && (noted || s.Owner == id || s.MayRun.Has(id) || j.Node == id || j.Target == id || j.Origin == id)) {
 			return true
 		}

@@ -9,11 +9,11 @@ import (
 )
 
 // evaluate considers starting every service on the eligible nodes, lowest node ID first
-// (docs/dev/rhcs/rgmanager.md, "Events and what they trigger"). The service with the lowest priority number gets the first
-// slot.
+// (docs/dev/rhcs/rgmanager.md, "Events and what they trigger"). The service with the lowest priority number
+// is considered first.
 func (m *Manager) evaluate() { m.considerThose(func(*service) bool { return true }) }
 
-// considerThose is like evaluate, but only for the services that which selects.
+// considerThose is like Manager.evaluate, but only for the services that the predicate selects.
 func (m *Manager) considerThose(which func(*service) bool) {
 	online := m.eligible()
 	for _, s := range m.ranked {
@@ -33,8 +33,9 @@ func transitional(st cluster.State) bool {
 	return false
 }
 
-// unaccounted reports whether a service needs a look job: it may be running somewhere, and no start will
-// search for it. blocked is true if no service can start at present.
+// unaccounted reports whether a service needs a search (a job of kind look): the service may be running
+// somewhere, and no start will search for it. The argument blocked is true if no service can start at
+// present.
 func (m *Manager) unaccounted(s *service, blocked bool) bool {
 	if s.State != cluster.Uninitialized {
 		return s.State == cluster.Stopped && s.removed && len(s.MayRun) > 0
@@ -45,9 +46,9 @@ func (m *Manager) unaccounted(s *service, blocked bool) bool {
 	return len(s.MayRun) > 0 && (s.removed || held || unmeasured || m.unwanted(s))
 }
 
-// consider starts a stopped service. If the state of the service is unknown, for example because its job
-// was abandoned when a node went down, it searches for the service instead. A blocked service is
-// considered again when the blocking nodes have answered or are fenced.
+// consider starts a stopped service. If the state of the service is unknown, for example because its job was
+// abandoned when a node went down, it searches for the service instead. If Manager.blockers returns any
+// nodes, consider does nothing; it is called again when those nodes have answered or are fenced.
 func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	if !m.Quorate || s.Job != nil || len(s.DuplicateOn) > 1 || len(m.blockers(s, 0)) > 0 {
 		return
@@ -83,7 +84,7 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 		}
 		return
 	}
-	if slices.Contains(ids, s.Home) { // its home node is available again
+	if slices.Contains(ids, s.Home) { // the service's home node is available again
 		ids = cluster.NodeIDs{s.Home}
 	}
 	chosen := placement.Start(m.toPlace(s), facts{loads{m}, s}, ids, m.conf.Limits.Starts)
@@ -94,7 +95,7 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	m.begin(s, &job{Kind: start, Origin: chosen, Why: m.why(s, chosen, online)})
 }
 
-// considerLater calls consider later in this step, after the requests that were queued behind the
+// considerLater calls Manager.consider later in this step, after the requests that were queued behind the
 // service's job.
 func (m *Manager) considerLater(s *service) {
 	m.laterWith(s, func() { m.consider(s, m.eligible()) })
@@ -136,7 +137,7 @@ func (m *Manager) failback(id cluster.NodeID) {
 // offerNode performs failback for one service.
 func (m *Manager) offerNode(s *service, id cluster.NodeID) {
 	if j := s.Job; j != nil {
-		if j.Drain != id { // otherwise the job is already moving it back
+		if j.Drain != id { // skip a job that is already moving the service back to this node
 			j.Joined = j.Joined.With(id)
 		}
 		return

@@ -44,7 +44,8 @@ type (
 		Members []Member
 		// Left lists the cmand processes that have left since the previous view, and how each one left.
 		Left []cluster.Departure
-		// CorosyncStays is set if corosync keeps running on a node whose cmand has left, as in scenarios.
+		// CorosyncStays is set if corosync keeps running on a node whose cmand has left. Only the scenario
+		// runner sets it.
 		CorosyncStays bool `json:",omitempty"`
 		// Quorate is set if corosync reports quorum. The manager may require more (see lacksOwnQuorum).
 		Quorate bool
@@ -104,7 +105,8 @@ type (
 		Node     cluster.NodeID
 		At       Time
 		Services []Sighting
-		// Measurement is set with memory placement, so that a start uses the latest size.
+		// Measurement is set with memory placement, so that a start uses the latest sizes of the node and its
+		// VMs.
 		Measurement Measurement `json:",omitzero"`
 		Quiet       bool        `json:",omitempty"` // see func Quiet
 	}

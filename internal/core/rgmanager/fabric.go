@@ -6,8 +6,8 @@ type storage struct {
 	Host string `json:",omitempty"`
 	// Access is changed only by storage.apply.
 	Access access `json:",omitempty"`
-	// Registered is set if the node has been unfenced at least once since it booted, so that a fabric
-	// agent has a registration to remove.
+	// Registered is set if the node has been unfenced at least once since it booted, so that a fabric fence
+	// agent has a registration, such as a SCSI reservation key, to remove.
 	Registered bool `json:",omitempty"`
 }
 
@@ -16,11 +16,13 @@ type access string
 
 const (
 	accessNone      access = ""          // the node must first run its <unfence> section, if it has one
-	accessGranted   access = "granted"   // unfenced
-	accessAttempted access = "attempted" // unfenced, but a fabric agent has been started against it
-	accessDoubtful  access = "doubtful"  // the agent may have acted; the node must unfence again, whatever it reports
-	accessFenced    access = "fenced"    // fabric-fenced by this partition
-	accessLost      access = "lost"      // fabric-fenced by another partition
+	accessGranted   access = "granted"   // the node is unfenced
+	accessAttempted access = "attempted" // the node is unfenced, but a fabric agent was started against it
+	// accessDoubtful means that a fabric agent may have blocked the node's access. The node must unfence
+	// again, even if it reports that it is unfenced.
+	accessDoubtful access = "doubtful"
+	accessFenced   access = "fenced" // fabric-fenced by this partition
+	accessLost     access = "lost"   // fabric-fenced by another partition
 )
 
 // accessChange is the transition table for one event. It maps each affected state to its successor.

@@ -5,8 +5,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// With failback_delay, a node that has failed is on probation until it has worked for that long. During
-// probation it accepts services, but no service fails back to it.
+// With failback_delay, a node that has failed is on probation until it has worked for the duration of that
+// delay. During probation it accepts services, but no service fails back to it.
 
 var whyReturnsAfterDelay = reason.Define("returns-after-delay", "will move back when failback_delay has passed")
 

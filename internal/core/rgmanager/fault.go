@@ -76,9 +76,9 @@ func (m *Manager) lostDisks(s *service, id cluster.NodeID) bool {
 	})
 }
 
-// excusesProgram reports whether a fault of the host explains a failed status_program. A restart would
-// then destroy the guest without fixing anything, so the failure only starts the fault timer, as
-// fault_timeout does. excusesProgram also updates Impairment.ProgramFails.
+// excusesProgram reports whether a fault of the host explains a failed status_program. A restart would then
+// destroy the guest without fixing anything, so the failure only starts the fault timer (see
+// Manager.faultPurpose). excusesProgram also updates Impairment.ProgramFails.
 func (m *Manager) excusesProgram(s *service) bool {
 	s.Impairment.ProgramFails = m.ownerFault(s)
 	return s.Impairment.ProgramFails || s.Impairment.pausedByStorage()
@@ -90,7 +90,7 @@ type remedy int
 const (
 	noRemedy remedy = iota
 	restartGuest
-	moveAway         // by live migration, if the VM allows it
+	moveAway         // move the VM to another node, by live migration if the VM allows it
 	restartElsewhere // destroy the VM, then start it on another node
 	fenceOwner
 )
@@ -181,7 +181,7 @@ func (m *Manager) stopRefused(s *service) {
 	m.transition(s, cluster.Started)
 	s.Owner = s.Job.Node
 	if s.Job.Kind == recovery && s.Backoff.Crashes > 0 {
-		s.Backoff.Crashes-- // the next attempt counts the same crash
+		s.Backoff.Crashes-- // avoid counting this crash twice, because the next attempt counts it again
 	}
 	m.finish(s, cluster.TryAgain)
 }

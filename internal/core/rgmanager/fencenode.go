@@ -14,15 +14,18 @@ type byHand struct {
 	Fabric bool `json:",omitempty"`
 }
 
-// fenceNode handles a successful run of fence_node. The success counts if the node is already a victim, or
-// if it leaves the corosync membership within the time that a dead node would take (RingTimeout).
+// fenceNode handles a successful run of fence_node. The success counts if the node is already waiting to be
+// fenced, or if it leaves the corosync membership within the time that corosync needs to detect a dead node
+// (RingTimeout).
 func (m *Manager) fenceNode(id cluster.NodeID, h ByHand) {
 	if !m.Quorate { // the other nodes cannot receive the report
 		m.do(Reply{On: h.From, ID: h.ID, Result: cluster.NoQuorum})
 		return
 	}
 	n, methods := m.node(id), m.methods(id)
-	if h.Incarnation != n.Incarnation { // the membership was stalled, or the agent was slow
+	if h.Incarnation != n.Incarnation {
+		// The victim rejoined before this report arrived, because the membership was stalled or the agent was
+		// slow.
 		m.do(Reply{On: h.From, ID: h.ID, Result: cluster.Failure, Problem: m.nodeName(id) + " has rejoined the cluster in the meantime"})
 		return
 	}
@@ -77,7 +80,7 @@ func (m *Manager) fencedByHand(id cluster.NodeID) {
 	}
 	m.move(id, fenceClaimed)
 	v.Method, v.Fabric, v.ByHand = n.ByHand.Method, n.ByHand.Fabric, n.ByHand.By
-	if !m.node(v.By).takesPart() { // otherwise keep the member that last tried to fence
+	if !m.node(v.By).takesPart() { // keep the member that last tried to fence the victim, unless it has left
 		v.By = m.lowestMember()
 	}
 	m.fencingClaimed(id)

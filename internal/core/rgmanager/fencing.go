@@ -18,7 +18,7 @@ func (m *Manager) nodeLost(id cluster.NodeID, delay time.Duration) {
 	case n.down():
 		m.note(0, "info", "State change: %s DOWN", m.nodeName(id))
 		for _, s := range m.order {
-			if !unmanaged(s) { // an unmanaged service may keep running without cmand
+			if !unmanaged(s) { // a frozen, failed or disabled service may keep running without cmand
 				m.clearOwner(s, id, knownDown)
 			}
 			if j := s.Job; j != nil && j.Node == id && (j.Phase == stopping || j.Phase == cleaning) {
@@ -110,7 +110,7 @@ type victim struct {
 	// Since is when the fencing was scheduled, and Why is the reason.
 	Since Time
 	Why   reason.Reason
-	// Op is the operation of the running Fence. It is only used in the state fencing.
+	// Op is the operation of the running Fence. It is only used while the node's State is fencing.
 	Op Op
 	// By is the member that runs the fence agents, or that ran them last.
 	By cluster.NodeID
@@ -144,10 +144,10 @@ func (a attempt) shown() cluster.Attempt {
 	return a.Attempt
 }
 
-// delayVictims restarts the fencing delay of the victims that no member has tried to fence yet. It is
-// called when one victim rejoins, because others may follow
-// (docs/dev/rhcs/fencing-quorum.md, "fenced: details not in cman.md"). The extension is limited, so that a node that
-// rejoins repeatedly cannot postpone fencing forever.
+// delayVictims restarts the fencing delay of the victims that no member has tried to fence yet. It is called
+// when one victim rejoins, because the other victims may rejoin soon too
+// (docs/dev/rhcs/fencing-quorum.md, "fenced: details not in cman.md"). The extension is limited, so that a
+// node that rejoins repeatedly cannot postpone fencing forever.
 func (m *Manager) delayVictims() {
 	fail, join := m.conf.FenceDaemon.PostFailDelay, m.conf.FenceDaemon.PostJoinDelay
 	for _, id := range m.nodeIDs() {
@@ -215,7 +215,8 @@ func (m *Manager) mayRunOn(id cluster.NodeID) []string {
 
 // confirmDown marks a node as down once it is known to be off or fenced, and recovers its services.
 func (m *Manager) confirmDown(id cluster.NodeID) {
-	if m.node(id).State == lost { // acknowledged before its fencing was scheduled
+	if m.node(id).State == lost {
+		// An administrator confirmed that the node is off before its fencing was scheduled.
 		m.abandonNode(id)
 	}
 	m.move(id, down)
@@ -231,7 +232,9 @@ func (m *Manager) confirmDown(id cluster.NodeID) {
 	}
 	m.evaluate()
 	for _, s := range m.order {
-		if s.migratory() { // its migration from a drained node to this node may have been interrupted
+		if s.migratory() {
+			// The loss of this node may have interrupted the VM's migration from a drained node, so try
+			// again.
 			m.evacuate(s)
 		}
 	}

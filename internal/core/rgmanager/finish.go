@@ -21,7 +21,8 @@ func (m *Manager) finish(s *service, r cluster.Result) {
 	m.laterWith(s, func() { m.finished(s, j) })
 }
 
-// closeJob reports the result of a job to its requester, the history and its drain, and frees its slot.
+// closeJob reports the result of a job to the requester, to the history and to the drain that caused the job,
+// if any. It also frees the job's slot.
 func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	j := s.Job
 	q := j.Request
@@ -50,7 +51,9 @@ func (m *Manager) finished(s *service, j *job) {
 		s.Job.Joined = union(s.Job.Joined, j.Joined)
 	}
 	fresh := slices.DeleteFunc(slices.Clone(j.Joined), j.Tried.Has)
-	if j.Request == nil || j.Kind == restart { // otherwise an administrator chose the node
+	if j.Request == nil || j.Kind == restart {
+		// An administrator did not choose the service's node, so the service may move to a node that has
+		// joined during the job.
 		if target, ok := m.bestTarget(s, fresh, m.eligible()); ok {
 			m.moveTo(s, target)
 		}

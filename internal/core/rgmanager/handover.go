@@ -25,7 +25,7 @@ func (m *Manager) handover(c *conf.Config) string {
 			}
 		}
 	}
-	orphan := map[string]string{} // resource name to orphan name
+	orphan := map[string]string{} // maps a resource name to the orphan that reserves it
 	for _, name := range slices.Sorted(maps.Keys(m.Orphans)) {
 		for _, resource := range m.Orphans[name].Resources {
 			orphan[resource] = name

@@ -20,7 +20,9 @@ func (m *Manager) stamped(a Action) Action {
 // from an incarnation that has ended.
 func (m *Manager) current(ev Event) (Event, bool) {
 	a, ok := ev.(answer)
-	if !ok || a.op() == (Op{}) { // not an answer, or the result of an administrator's command
+	if !ok || a.op() == (Op{}) {
+		// The event is not an answer, or it reports an administrator's command. Neither carries an
+		// incarnation.
 		return ev, true
 	}
 	is := a.op().Incarnation

@@ -51,8 +51,8 @@ func (m *Manager) TimerPending(id Op) bool {
 	return w != nil && w.Op == id
 }
 
-// BestTarget returns the node to which a service would be moved, excluding the nodes in without. It
-// returns false if no node may run the service.
+// BestTarget returns the node to which a service would be moved, excluding the nodes in the argument without.
+// It returns false if no node may run the service.
 func (m *Manager) BestTarget(name string, without cluster.NodeIDs) (cluster.NodeID, bool) {
 	s := m.Services[name]
 	if s == nil {
@@ -63,8 +63,9 @@ func (m *Manager) BestTarget(name string, without cluster.NodeIDs) (cluster.Node
 	return m.bestTarget(s, candidates, online)
 }
 
-// StartCandidates returns the nodes that would start a stopped service automatically, sorted. Services
-// that are about to start do not count as running, as if all nodes decided at the same moment.
+// StartCandidates returns the nodes that would start a stopped service automatically, sorted. For the
+// exclusive rule, services that are about to start do not count as running, as if all nodes decided at the
+// same moment.
 func (m *Manager) StartCandidates(name string) cluster.NodeIDs {
 	s := m.Services[name]
 	if s == nil {
@@ -108,7 +109,7 @@ func (m *Manager) LoadState(st cluster.Status) {
 		case s.Owner != 0:
 			s.suspect(s.Owner)
 		case s.State == cluster.Failed && m.node(s.LastOwner).takesPart():
-			s.suspect(s.LastOwner) // its stop failed on that node
+			s.suspect(s.LastOwner) // the service's stop failed on that node
 		}
 	}
 }

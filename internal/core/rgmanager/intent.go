@@ -40,8 +40,8 @@ const (
 // Revision is the version of an Intent.
 type Revision struct {
 	Epoch uint64 // epoch of the quorum that made the change
-	// Serial increases with every change and follows the wall clock. The wall clock orders the changes in
-	// a two-node cluster, which has no epochs.
+	// Serial increases with every change and follows the wall clock. The wall clock orders the changes in a
+	// cluster without epochs, that is, with two_node and without stale_state="wait".
 	Serial Time
 }
 
@@ -76,7 +76,7 @@ func (m *Manager) Intent() Intent {
 func (s *service) intent() serviceIntent {
 	i := serviceIntent{Want: s.Want, Frozen: s.Frozen && s.FrozenUntil == 0, UnmanagedOn: s.UnmanagedOn}
 	if i.Want == wantEnabled && s.conf.Autostart {
-		i.Want = wantDefault // so that automatic starts cause no disk writes
+		i.Want = wantDefault // store the default instead, so that automatic starts cause no disk writes
 	}
 	return i
 }
@@ -132,13 +132,14 @@ func (m *Manager) inferWant(s *service) {
 	}
 }
 
-// unwanted reports whether a service that runs nowhere is disabled rather than stopped.
+// unwanted reports whether a service is meant to stay off: it was disabled, or it has no autostart and was
+// never enabled. While it runs nowhere, its state is disabled rather than stopped.
 func (m *Manager) unwanted(s *service) bool {
 	return s.Want == wantDisabled || s.Want == wantDefault && !s.conf.Autostart
 }
 
-// startedManually reports whether a disabled service was started outside the cluster before the
-// quorum formed. Such a service is not adopted.
+// startedManually reports whether a disabled service was started outside the cluster before the quorum
+// formed. The manager does not take over such a service as started (see Manager.adopt).
 func (s *service) startedManually() bool { return s.Want == wantDisabled && s.UnmanagedOn != 0 }
 
 func (m *Manager) intentStored(ev IntentStored) {

@@ -26,15 +26,15 @@ const (
 	look           kind = "look"             // search for a service whose location is unknown or unexpected
 )
 
-// phase identifies the result that a job is waiting for. A start goes through finding and then starting. A
-// relocation goes through stopping before those. A migration goes through migrating, and then through
-// settling if its outcome is uncertain.
+// phase identifies the result that a job is waiting for. A start goes through the phases finding and
+// starting. A relocation begins with the phase stopping, and then continues like a start. A migration has the
+// phase migrating, followed by the phase settling if its outcome is uncertain.
 type phase string
 
 const (
 	queued    phase = "queued"    // waits for a slot, then enters the phase job.Then
 	finding   phase = "finding"   // waits for the nodes to report whether they run the service
-	settling  phase = "settling"  // like finding, for the source and target of a migration
+	settling  phase = "settling"  // like finding, but asks only the two nodes of a failed migration
 	starting  phase = "starting"  // waits for Start
 	cleaning  phase = "cleaning"  // waits for the Stop that follows a failed Start
 	stopping  phase = "stopping"  // waits for Stop
@@ -56,8 +56,8 @@ type job struct {
 	// Tried lists the nodes on which the job has failed.
 	Tried cluster.NodeIDs
 	// Relocating is set if the service cannot start on Origin, so that other nodes are tried in turn. In a
-	// disable job, it means that the service becomes disabled even if the stop fails, as when a failed
-	// service is disabled.
+	// job of kind disable, the field instead means that the service becomes disabled even if the stop fails,
+	// as when a failed service is disabled.
 	Relocating bool
 	// LastResort is set if no other node could start the service, and Origin is tried once more.
 	LastResort bool
@@ -88,17 +88,17 @@ type job struct {
 	Node cluster.NodeID
 
 	// Awaiting lists the queried nodes that have not answered yet. RunningOn lists those that run the
-	// service, and Unknown those that could not determine that. All three are only used while finding and
-	// settling.
+	// service, and Unknown those that could not determine that. All three are only used in the phases finding
+	// and settling.
 	Awaiting, RunningOn, Unknown cluster.NodeIDs
-	// Rounds counts how often the source and target of a migration were queried. It is only used while
+	// Rounds counts how often the source and target of a migration were queried. It is only used in the phase
 	// settling.
 	Rounds int
-	// Suspect is set if Node may have been running the service before the Start, because the search could
-	// not rule that out. It is only used while starting.
+	// Suspect is set if Node may have been running the service before the Start, because the search could not
+	// rule that out. It is only used in the phase starting.
 	Suspect bool `json:",omitempty"`
-	// AlreadyReported is set if the service was already reported as active on the same set of multiple
-	// nodes. It is only used in a look job.
+	// AlreadyReported is set if the service was already reported as active on the same set of multiple nodes.
+	// It is only used in a job of kind look.
 	AlreadyReported bool `json:",omitempty"`
 }
 
@@ -210,7 +210,7 @@ func (m *Manager) startNow(s *service) {
 	s.Owner, s.Changed = j.Node, m.Now
 	j.Suspect = s.MayRun.Has(j.Node)
 	s.suspect(j.Node)
-	j.Phase = starting // reuses the slot that the search acquired
+	j.Phase = starting // the start reuses the slot that the search acquired
 	m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Definition: s.Definition, Record: m.startRecord(s.name), Quiet: j.Retry})
 }
 

@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// leaving begins a node's graceful shutdown. The node's services are stopped or migrated, so that other
-// nodes can run them, and the node is then released.
+// leaving begins a node's graceful shutdown. The node's services are stopped or migrated, so that other nodes
+// can run them, and the node's cmand is then allowed to exit.
 func (m *Manager) leaving(ev Leaving) {
 	if !m.node(ev.Node).takesPart() {
 		return
@@ -173,7 +173,9 @@ func (m *Manager) departAgain(id cluster.NodeID) {
 		return
 	}
 	for _, s := range m.unresolved(id) {
-		if m.Maintenance.On && s.Owner == 0 { // adopting the service could wait for a node that is never fenced
+		if m.Maintenance.On && s.Owner == 0 {
+			// Stop the service without a search, because the search could wait for a node that is never
+			// fenced in maintenance mode.
 			m.begin(s, &job{Kind: leave, Origin: id})
 			continue
 		}
@@ -191,8 +193,8 @@ func (m *Manager) unresolved(id cluster.NodeID) []*service {
 }
 
 // unmanaged reports whether the cluster leaves a service untouched wherever it may be running, even when
-// cmand leaves. That is the case if the service is frozen, if its stop failed, or if it is disabled, so
-// that only an administrator can have started it.
+// cmand leaves. That is the case if the service is frozen, if its stop failed, or if it is disabled. A
+// disabled service runs only if an administrator has started it manually.
 func unmanaged(s *service) bool {
 	return s.Frozen || s.Job == nil && (s.State == cluster.Failed || s.State == cluster.Disabled)
 }

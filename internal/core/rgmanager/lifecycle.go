@@ -45,8 +45,8 @@ const (
 	awaitAck Lifecycle = "await ack"
 )
 
-// lifecycleMoves lists the states that may follow each state. A node that is not a member goes to down
-// only when it is known to be off: its fencing was confirmed, an administrator acknowledged it, or
+// lifecycleMoves lists the states that may follow each state. A node that is not a member enters the state
+// down only when it is known to be off: its fencing was confirmed, an administrator acknowledged it, or
 // clean_start exempts it from fencing.
 var lifecycleMoves = map[Lifecycle][]Lifecycle{
 	down:         {dormant, fencePending},

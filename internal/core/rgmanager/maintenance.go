@@ -17,11 +17,12 @@ import (
 //	A node disarms itself only after all members of a quorum have stored it in Disarmed,
 //	and it stays in that set until it has confirmed that it is armed, or is down.
 //
-// Every later quorum therefore knows which nodes may not stop by themselves. It starts
-// nothing while the set is not empty, and accepts only power fencing for those nodes.
+// A disarmed node is one that does not stop its services when it is isolated. Every later quorum knows from
+// Disarmed which nodes those may be. The quorum starts no service while the set is not empty, and accepts
+// only power fencing for those nodes.
 //
-// A node confirms by answering a probe: its daemon applies WatchdogMode before it sends
-// any further event.
+// A node confirms its mode by answering a probe: its daemon applies WatchdogMode before it sends any further
+// event.
 
 // Maintenance is the part of maintenance mode that is stored with the Intent.
 type Maintenance struct {
@@ -113,7 +114,7 @@ func (m *Manager) switchMaintenance(r Request) {
 		m.leaveMaintenance()
 		return
 	}
-	m.Maintenance.Disarmed = slices.Clone(m.nodeIDs()) // offline nodes can join later
+	m.Maintenance.Disarmed = slices.Clone(m.nodeIDs()) // include offline nodes, which may join later
 	m.intentChanged()
 }
 

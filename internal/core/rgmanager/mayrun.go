@@ -23,8 +23,8 @@ const (
 // suspect records that nodes may run the service.
 func (s *service) suspect(ids ...cluster.NodeID) { s.MayRun = union(s.MayRun, ids) }
 
-// suspectAtFormation records that every node that is not known to be down may run the service.
-// The set is empty rather than nil afterwards, because replicas compare its encoding.
+// suspectAtFormation records, when a quorum forms, that every node that is not known to be down may run the
+// service. MayRun is empty rather than nil afterwards, because replicas compare its encoding.
 func (s *service) suspectAtFormation(notDown cluster.NodeIDs) {
 	s.MayRun = union(append(cluster.NodeIDs{}, notDown...), s.MayRun)
 }

@@ -61,7 +61,7 @@ func (m *Manager) membership(ev View) {
 		m.Tracker.MembersChanged(m.epochView(), left, ev.Latest)
 	}
 	if m.quorumView().ProvesByRoster() && len(joined) > 0 {
-		m.intentChanged() // a node that confirms this revision has stored the new roster
+		m.intentChanged() // a node's confirmation of this revision proves that it has stored the new roster
 	}
 	delay := m.conf.FenceDaemon.PostFailDelay
 	if len(joined) > 0 { // as in fenced, a simultaneous join selects post_join_delay
@@ -131,7 +131,7 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 	if n.SaidOff && !n.cutOff() && n.Host == member.Host && member.Host != "" {
 		m.neverOff(id)
 	}
-	if m.contested() { // the node may have had quorum too, and started services
+	if m.contested() { // the node may have had its own quorum and started services
 		m.mayRunAll(id)
 	}
 	m.move(id, dormant)
@@ -174,9 +174,10 @@ func (m *Manager) lacksOwnQuorum() bool {
 	return true
 }
 
-// KeepsQuorum reports whether rest, a subset of the quorate corosync membership ring, still has quorum. The
-// quorum device is not counted for a proper subset, because it may have voted for the other nodes. If the
-// votes of ring were not enough for quorum either, the votes of rest are not checked.
+// KeepsQuorum reports whether a subset of a quorate corosync membership still has quorum. The argument ring
+// is the whole membership, and the argument rest is the subset. The quorum device is not counted for a proper
+// subset, because it may have voted for the other nodes. If the votes of the whole membership were not enough
+// for quorum either, the votes of the subset are not checked.
 func (m *Manager) KeepsQuorum(ring, rest cluster.NodeIDs) bool {
 	kept, had := m.conf.Tally(rest, ring, m.ExpectedByHand), m.conf.Tally(ring, ring, m.ExpectedByHand)
 	return m.Quorate && (kept.EnoughWithoutDevice() || len(rest) == len(ring) || !had.Enough())
@@ -203,9 +204,9 @@ func (m *Manager) trustedOff(id cluster.NodeID) bool {
 // node has reported what it runs, has been fenced, or is trusted through clean_start
 // (docs/dev/rhcs/rgmanager.md, "Daemon life cycle, quorum, fencing").
 //
-// unclean is set in a two-node cluster if the members did not shut down cleanly. Such a node does not fence
-// its peer: the peer may have fenced it, and the two would fence each other forever. It waits until the
-// peer joins or an administrator acknowledges that the peer is off.
+// The argument unclean is set in a two-node cluster if the members did not shut down cleanly. Such a node
+// does not fence its peer: the peer may have fenced it, and the two would fence each other forever. It waits
+// until the peer joins or an administrator acknowledges that the peer is off.
 func (m *Manager) form(unclean bool) {
 	m.state.Formed = true
 	m.closeBranches()
@@ -238,7 +239,7 @@ func (m *Manager) form(unclean bool) {
 		s.suspectAtFormation(mayRun)
 	}
 	for _, id := range m.nodeIDs() {
-		if m.node(id).State == released { // its cmand has not exited and may have services to stop
+		if m.node(id).State == released { // the node's cmand has not exited and may have services to stop
 			m.move(id, leaving)
 		}
 		if m.node(id).takesPart() {
@@ -247,9 +248,10 @@ func (m *Manager) form(unclean bool) {
 	}
 }
 
-// forgetQuorum aborts all work after quorum is lost. If stop is set, every member immediately stops the
-// services that it may be running. It is not set in maintenance mode, or if a new quorum already exists. A
-// stop in progress on a leaving node may finish normally, because that node waits for nothing else.
+// forgetQuorum aborts all work after quorum is lost. If the argument stop is set, every member immediately
+// stops the services that it may be running. The argument is not set in maintenance mode, or if a new quorum
+// already exists. A stop in progress on a leaving node may finish normally, because that node waits for
+// nothing else.
 func (m *Manager) forgetQuorum(stop bool) {
 	if u := m.Update; u != nil && u.Active { // the update is already active on some nodes
 		for _, id := range u.Waiting {
@@ -283,7 +285,7 @@ func (m *Manager) forgetQuorum(stop bool) {
 				m.do(Stop{Op: m.nextOp(), On: id, Service: s.name, Hard: true})
 			}
 		}
-		if stop && s.FrozenUntil != 0 { // frozen by shutdown_policy, not by an administrator
+		if stop && s.FrozenUntil != 0 { // the service was frozen by shutdown_policy, not by an administrator
 			s.Frozen, s.FrozenUntil = false, 0
 		}
 		m.forgetObserved(s)
@@ -310,8 +312,9 @@ func (m *Manager) quorumLost(id cluster.NodeID) {
 }
 
 // reassignWork moves the timers, power-ons and fencing operations of departed members to remaining members.
-// Timers restart from zero on the lowest member. left lists the nodes whose cmand has left. It includes
-// nodes where a new cmand has already joined, because the new process knows nothing of that work.
+// Timers restart from zero on the member with the lowest node ID. The argument left lists the nodes whose
+// cmand has left. It includes nodes where a new cmand has already joined, because the new process knows
+// nothing of that work.
 func (m *Manager) reassignWork(left cluster.NodeIDs) {
 	by := m.lowestMember()
 	continues := func(id cluster.NodeID) bool {

@@ -12,8 +12,9 @@ import (
 )
 
 // fence starts a fencing round, in which one member tries the victim's methods in cluster.conf order
-// (docs/dev/rhcs/cman.md, "Fencing semantics"). The lowest member runs the first round. If all methods fail, the next member
-// runs the next round, because the fence device may be unreachable from only one member.
+// (docs/dev/rhcs/cman.md, "Fencing semantics"). The member with the lowest node ID runs the first round. If
+// all methods fail, the next member runs the next round, because the fence device may be unreachable from
+// only one member.
 func (m *Manager) fence(id cluster.NodeID) {
 	n := m.node(id)
 	if n.State != fencePending || !m.Quorate {
@@ -25,7 +26,7 @@ func (m *Manager) fence(id cluster.NodeID) {
 	}
 	v := &n.Victim
 	v.By, v.Method, v.Tried = m.memberAfter(v.By), 0, nil
-	if m.CutOff(v.By) { // this member lost the fence race and must not fence the victim
+	if m.CutOff(v.By) { // this member is itself fabric-fenced, so it must not fence the victim
 		m.roundFailed(id)
 		return
 	}
@@ -63,7 +64,8 @@ func (m *Manager) methods(id cluster.NodeID) []conf.FenceMethod {
 // tryMethod runs the victim's next method that can be effective, or fails the round if none is left. For a
 // node without methods it still issues one Fence per round, so that the failure is logged.
 func (m *Manager) tryMethod(id cluster.NodeID) {
-	if m.Maintenance.On { // reached after a fence_node that had no effect
+	if m.Maintenance.On {
+		// In maintenance mode, tryMethod is called only after a fence_node that had no effect.
 		m.roundFailed(id)
 		return
 	}
@@ -71,7 +73,8 @@ func (m *Manager) tryMethod(id cluster.NodeID) {
 	v := &n.Victim
 	for ; v.Method == 0 || v.Method < len(methods); v.Method++ {
 		if v.Method < len(methods) {
-			if n.cutOff() && m.fabric(methods[v.Method]) { // already fabric-fenced, and not rebooted since
+			if n.cutOff() && m.fabric(methods[v.Method]) {
+				// The victim is already fabric-fenced and has not rebooted since.
 				v.Fabric = true
 				m.fencingClaimed(id)
 				return
@@ -177,7 +180,9 @@ func (m *Manager) fenced(ev Fenced) {
 	if ev.CutOff {
 		m.selfCutOff(v.By)
 	}
-	if ev.Manual || ev.CutOff { // later methods are not tried: fence_manual waits for a person
+	if ev.Manual || ev.CutOff {
+		// Skip the later methods: fence_manual waits for an administrator, and a member that is itself
+		// fabric-fenced must not continue.
 		m.roundFailed(ev.Victim)
 		return
 	}

@@ -46,8 +46,9 @@ type pendingMigration struct {
 	From, To cluster.NodeID
 }
 
-// migrationResolved clears the pending migration whose source is from, because that node is down or has no
-// migration in progress. Earlier answers of the target are stale, so it must be asked again.
+// migrationResolved clears the pending migration of a service if its source is the given node. It is called
+// when that node is down or has no migration in progress. Earlier answers of the target are stale, so the
+// target must be asked again.
 func (m *Manager) migrationResolved(s *service, from cluster.NodeID) {
 	if s.PendingMigration == nil || s.PendingMigration.From != from {
 		return
@@ -89,7 +90,7 @@ func (m *Manager) migrateNow(s *service) {
 func (m *Manager) migrated(s *service, ev Done) {
 	j := s.Job
 	s.PendingMigration = nil
-	if m.node(j.Target).down() { // fenced while the VM may have been arriving there
+	if m.node(j.Target).down() { // the target was fenced while the VM may have been arriving there
 		m.ruleOut(s, j.Target, knownDown)
 	}
 	if ev.Error == "" {

@@ -21,9 +21,10 @@ func (m *Manager) done(ev Done) {
 	}
 }
 
-// jobDone handles the result of the operation that a job is waiting for, and starts the job's next phase.
-// An error never leads directly to another start, because it must first be certain that the service is not
-// running. See stopFailed, and the Stop in the cleaning phase.
+// jobDone handles the result of the operation that a job is waiting for, and starts the job's next phase. An
+// error never leads directly to another start, because it must first be certain that the service is not
+// running. A failed start is therefore followed by a Stop (the phase cleaning), and a failed stop leads to
+// Manager.stopFailed.
 func (m *Manager) jobDone(s *service, ev Done) { m.endOperation(s, ev, reason.Literal(ev.Error)) }
 
 // interrupt fails the operation that a job waits for.
@@ -46,7 +47,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 			m.disown(s, j.Node, cluster.Recoverable)
 			if j.Phase = cleaning; ev.Unstarted {
 				// Skip the cleanup: that Stop could go unanswered too, which would mark the service failed.
-				if !j.Suspect { // otherwise the service may still be running there
+				if !j.Suspect { // with Suspect set, the service may have run there before the Start
 					m.ruleOut(s, j.Node, stoppedThere)
 				}
 				m.tryNext(s)
@@ -108,7 +109,9 @@ func (m *Manager) stopFailed(s *service, why string) {
 		m.setUnmanagedOn(s, j.Node)
 		m.note(j.Node, "alert", "Marking %s as 'disabled', but some resources may still be allocated!", s.name)
 	case j.Kind == stop || j.Kind == disable || j.Kind == enableByDomain,
-		j.Phase == cleaning && (j.Node != j.Origin || j.LastResort): // not the first attempt on the origin
+		j.Phase == cleaning && (j.Node != j.Origin || j.LastResort):
+		// The last condition matches the cleanup of a start that was not the job's first attempt on its
+		// origin.
 		result = cluster.Failure
 	}
 	if j.Phase == cleaning || j.Kind == relocate {
@@ -187,13 +190,13 @@ func (m *Manager) adopt(s *service, id cluster.NodeID) {
 	}
 }
 
-// resumeJob continues a job whose operation was interrupted when the node's cmand died. runs says whether
-// the service is running on that node.
+// resumeJob continues a job whose operation was interrupted when the node's cmand died. The argument runs
+// says whether the service is running on that node.
 func (m *Manager) resumeJob(s *service, runs bool) {
 	j := s.Job
 	switch j.Phase {
 	case starting:
-		if runs && s.conf.VM == nil { // possibly only some of its resources are running
+		if runs && s.conf.VM == nil { // the service may be only partly started
 			switch {
 			case m.Locked: // the remaining resources must not be started
 				m.interrupt(s, reason.New(whyRestartedAnd, reason.New(whyLocked)))

@@ -51,7 +51,7 @@ func (m *Manager) startable(s *service) bool {
 }
 
 // rival returns the name of the first service that conflicts with s on a node because one of the two is
-// exclusive, or "" if there is none. taken reports whether a service occupies a node.
+// exclusive, or "" if there is none. The function taken reports whether a service occupies a node.
 func (m *Manager) rival(s *service, id cluster.NodeID, taken func(*service, cluster.NodeID) bool) string {
 	rivals := m.exclusive
 	if s.conf.Exclusive > 0 {
@@ -94,8 +94,8 @@ func (s *service) headedFor(id cluster.NodeID) bool {
 	return false
 }
 
-// noneFree reports whether placement.LeastLoaded would make a service wait rather than start it on one of
-// the nodes that are in both ids and willing. It returns false if there is no such node.
+// noneFree reports whether placement.LeastLoaded would make a service wait rather than start it. It considers
+// only the nodes that are in both lists, and returns false if there is no such node.
 func (m *Manager) noneFree(ids, willing cluster.NodeIDs) bool {
 	left := filter(ids, willing.Has)
 	return len(left) > 0 && placement.LeastLoaded(loads{m}, left, m.conf.Limits.Starts) == 0
@@ -109,7 +109,8 @@ func (m *Manager) serviceCount(id cluster.NodeID) int {
 		if m.agenda != nil {
 			maps.Copy(m.placed, m.agenda.resting)
 		}
-		var low [64]int // this runs for most events, and a map is much slower for the usual IDs
+		// Count low node IDs in an array, because this code runs for most events and a map is much slower.
+		var low [64]int
 		for _, s := range m.awake() {
 			if at := s.location(); int(at) < len(low) {
 				low[at]++

@@ -23,8 +23,8 @@ func (m *Manager) vmsOptional(n *node) bool {
 	return plainService && (!n.answers() || n.VMsUnknown)
 }
 
-// awaitsLibvirt reports whether s contains a VM and the node has so far reported only its services without
-// VMs.
+// awaitsLibvirt reports whether s contains a VM and the node has so far reported only the services that
+// contain no VM.
 func (m *Manager) awaitsLibvirt(s *service, id cluster.NodeID) bool {
 	n := m.Nodes[id]
 	return n != nil && n.VMsUnknown && s.hasGuest()
@@ -118,7 +118,8 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 	case runs && s.State == cluster.Disabled && m.paused() && s.MayRun.Has(id):
 		// The decision is deferred until maintenance mode ends.
 	case runs && s.State == cluster.Disabled && s.Job == nil:
-		if s.MayRun.Has(id) && !s.Frozen && s.UnmanagedOn != id { // disabled while the node was offline
+		if s.MayRun.Has(id) && !s.Frozen && s.UnmanagedOn != id {
+			// The service was disabled while the node was offline.
 			m.begin(s, &job{Kind: disable, Origin: id, Why: reason.New(whyDisabledButRunning, m.nodeName(id))})
 			return
 		}
@@ -135,13 +136,13 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 	case s.Owner == id && s.State == cluster.Started && s.Job == nil && !s.Frozen:
 		m.fail(s, reason.New(whyNotRunningOn, m.nodeName(id)))
 	case s.Owner == id && s.State == cluster.Started && s.Job != nil && s.Job.Phase == queued && !s.Frozen:
-		m.finish(s, cluster.Failure) // there is nothing left to move
+		m.finish(s, cluster.Failure) // the service is not running, so the queued job has nothing to move
 		m.later(func() {
 			if s.Job == nil && s.State == cluster.Started { // no queued request took over
 				m.fail(s, reason.New(whyNotRunningOn, m.nodeName(id)))
 			}
 		})
-	default: // includes a service that was starting or stopping when the node's cmand died
+	default: // this case includes a service that was starting or stopping when the node's cmand died
 		m.clearOwner(s, id, probedThere)
 	}
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // Protection simulates the failure of each node in a copy of the manager, and reports the started services
-// that would not recover. Operations in progress are completed first. deviceProblem says why the quorum
-// device is unreliable; it is the only input that is not replicated.
+// that would not recover. Operations in progress are completed first. The argument deviceProblem says why the
+// quorum device is unreliable; it is the only input that is not replicated.
 func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
 	report := cluster.Protection{Risks: []cluster.Risk{}}
 	t, err := m.forecast()
@@ -115,7 +115,7 @@ func (t *trial) retryUnplaced() {
 	}
 }
 
-// quorumRisk returns why the other nodes would have no quorum without this one.
+// quorumRisk returns why the other nodes would have no quorum if node id failed, or "" if they would keep it.
 func (m *Manager) quorumRisk(id cluster.NodeID, deviceProblem string) string {
 	ring := m.nodesWhere(func(n *node) bool { return n.Online })
 	rest := ring.Without(id)
@@ -131,7 +131,7 @@ func (m *Manager) quorumRisk(id cluster.NodeID, deviceProblem string) string {
 	return ""
 }
 
-// fencingRisk returns why a node cannot be fenced automatically.
+// fencingRisk returns why a node cannot be fenced automatically, or "" if no problem is known.
 func (m *Manager) fencingRisk(id cluster.NodeID) string {
 	cause := m.nodeName(id) + " has no fence device"
 	for _, method := range m.methods(id) {
@@ -179,8 +179,8 @@ func (m *Manager) whyLost(s *service) (cluster.RiskKind, string) {
 	return kind, strings.Join(causes, "; ")
 }
 
-// forecast returns a trial on a copy of the manager, without a request. A rebalance in progress does not
-// continue in the copy.
+// forecast returns a simulation (see type trial) on a copy of the manager, without a request. A rebalance in
+// progress does not continue in the copy.
 func (m *Manager) forecast() (*trial, error) {
 	copied, err := m.clone()
 	if err == nil {

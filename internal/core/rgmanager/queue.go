@@ -38,8 +38,8 @@ func (m *Manager) unqueue(name string) {
 	}
 }
 
-// line groups the entries of Manager.Queued that wait for the same condition. If one of them must keep
-// waiting, so must all.
+// line groups the entries of Manager.Queued that wait for the same condition. If one entry of a line must
+// keep waiting, all of its entries must.
 type line struct{ waiters []waiter }
 
 type waiter struct {
@@ -47,7 +47,8 @@ type waiter struct {
 	name  string
 }
 
-// lines groups the queue into lines. Entries that have stopped waiting form a line too.
+// lines groups Manager.Queued by the condition that each entry waits for. Entries that have stopped waiting
+// form one line of their own.
 func (m *Manager) lines() []*line {
 	if m.agenda != nil && m.agenda.lines != nil {
 		return m.agenda.lines
@@ -106,8 +107,8 @@ func (m *Manager) dispatchQueue() {
 	}
 }
 
-// takeWaiter finds the first waiter at position from or later that can leave the queue, and removes it from
-// its line.
+// takeWaiter finds the first waiter that can leave the queue, and removes it from its line. The search begins
+// at the queue position in the argument from.
 func (m *Manager) takeWaiter(lines []*line, from int, willing cluster.NodeIDs) (waiter, bool) {
 	type head struct {
 		waiter
@@ -139,5 +140,7 @@ func (m *Manager) mayResume(s *service, willing cluster.NodeIDs) bool {
 	if w.Slot == moveSlot && !all(w.On, free) || !slices.ContainsFunc(w.On, free) {
 		return false
 	}
-	return s.Job != nil || !m.noneFree(w.On, willing) // otherwise the service would only be queued again
+	// A service without a job is resumed only if placement would choose a node, because it would otherwise be
+	// queued again.
+	return s.Job != nil || !m.noneFree(w.On, willing)
 }

@@ -99,7 +99,7 @@ func (m *Manager) showReadiness(shown *cluster.Service, s *service, online clust
 
 // stopsWithNode reports whether the failure of a node stops a service through its dependencies.
 func (m *Manager) stopsWithNode(s *service, id cluster.NodeID) bool {
-	for range m.dependent { // the bound guards against dependency cycles
+	for range m.dependent { // limit the iterations, because dependencies may form a cycle
 		needed := m.Services[s.conf.Depend]
 		if needed == nil || s.Frozen || m.softDependency(s) {
 			return false

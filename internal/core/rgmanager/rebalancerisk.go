@@ -53,12 +53,12 @@ func (m *Manager) safeImprovement() (next improvement, skipped []string) {
 func (m *Manager) risksAfter(move improvement) []cluster.Risk {
 	t, err := m.forecast()
 	if err != nil {
-		return nil // not expected: the state has been encoded before
+		return nil // this should not happen, because the state has been encoded before
 	}
 	if move.service != nil {
 		t.m.adopt(t.m.Services[move.service.name], move.target)
 	}
-	report, _ := t.m.Protection("") // can fail only in forecast, as above
+	report, _ := t.m.Protection("") // Protection fails only if Manager.forecast does, as above
 	return report.Risks
 }
 

@@ -9,9 +9,10 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// reconfigure activates a new configuration (docs/dev/rhcs/rgmanager.md, "Configuration changes while running"). Existing
-// services are not touched. A new service starts once every node has reported that it does not run it. A
-// removed service is stopped, unless it is frozen; it then keeps running unmanaged.
+// reconfigure activates a new configuration
+// (docs/dev/rhcs/rgmanager.md, "Configuration changes while running"). Existing services are not touched. A
+// new service starts once every node has reported that it does not run it. A removed service is stopped. If
+// it is frozen, it keeps running unmanaged instead.
 func (m *Manager) reconfigure(text string) {
 	old, removed := m.conf, m.removedServices()
 	if err := m.load(text); err != nil {
@@ -96,8 +97,8 @@ func (m *Manager) dropNode(id cluster.NodeID) {
 	delete(m.Nodes, id)
 }
 
-// lose handles a service that was removed from cluster.conf by marking it for stopRemoved. A frozen service
-// keeps running as an orphan, and no other service may use its resources.
+// lose handles a service that was removed from cluster.conf by marking it for Manager.stopRemoved. A frozen
+// service keeps running as an orphan, and no other service may use its resources.
 func (m *Manager) lose(s *service) {
 	if !s.Frozen {
 		m.note(s.Owner, "notice", "%s was removed from the config", s.name)
@@ -120,7 +121,7 @@ func (m *Manager) drop(s *service) {
 	m.makeOrphan(s, orphan{})
 }
 
-// list replaces the services of the active configuration. It modifies a copy, because others may still be
+// list replaces the services of the active configuration. It modifies a copy, because other code may still be
 // reading the previous configuration.
 func (m *Manager) list(services []conf.Service) {
 	c := *m.conf

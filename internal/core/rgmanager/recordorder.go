@@ -15,11 +15,12 @@ import (
 // branch describes the changes that the current quorum has made to a record. It is zero if there are none.
 type branch struct {
 	Base cluster.RecordVersion // the version before the quorum's first change
-	Term uint64                // the term of the quorum's first generation
+	Term uint64                // the term of the first generation that the quorum created
 }
 
-// quorumTerm returns the lowest term that the current quorum may give a generation. The upper 32 bits are
-// the epoch. If quorums have no epochs, the lower 32 bits are the time in seconds, as in a Revision.
+// quorumTerm returns the lowest term that the current quorum may give a generation. A term is the most
+// significant part of a record's version. Its upper 32 bits are the epoch. If quorums have no epochs, the
+// lower 32 bits are the time in seconds, as in a Revision.
 func (m *Manager) quorumTerm() uint64 {
 	term := m.Latest() << 32
 	if !epoch.Numbered(m.conf) {
@@ -28,17 +29,17 @@ func (m *Manager) quorumTerm() uint64 {
 	return term
 }
 
-// isWork reports whether a change shows that this quorum is using the VM. Any other change only reflects
-// what a node found in libvirt, and other nodes may have newer state.
+// isWork reports whether a change shows that this quorum is using the VM. A change that does not show this
+// only reflects what a node found in libvirt, and other nodes may have newer state.
 func (m *Manager) isWork(ev RecordChanged) bool {
 	onlyHere := len(m.Services[ev.Service].MayRun.Without(ev.Node)) == 0
 	compared := !slices.ContainsFunc(m.nodeIDs(), m.AwaitsInventory)
 	return compared && (ev.Running || onlyHere && !m.VMRecords[ev.Service].Version.IsZero())
 }
 
-// unreportedVoters returns the online nodes whose records a VM must wait for before it starts. Only the
-// inventories of a quorum are sure to include the newest record, and a node can vote without having sent
-// its inventory.
+// unreportedVoters returns the online nodes whose records a VM must wait for before it starts. Each joining
+// node sends an inventory, which lists its stored records. The newest record is certain to be known only once
+// nodes that form a quorum have sent theirs, and a node can vote before it has done so.
 func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
 	if s.conf.VM == nil || s.Owner != 0 || len(m.RecordKeys) == 0 {
 		return nil
@@ -95,8 +96,9 @@ func (m *Manager) warnDiverged(name, losers string, lost, kept cluster.RecordVer
 	m.record(cluster.Entry{Service: name, What: "record", Result: cluster.Warning, Reason: text})
 }
 
-// inventoryReported handles the records of a joining node. A holder that lacks its own latest generation
-// has been rolled back to older state, so its libvirt definition stops being authoritative.
+// inventoryReported handles the records of a joining node. The holder of a record is the node where the VM
+// last ran or was edited. A holder that lacks the latest generation, which it created itself, has been rolled
+// back to older state, so its libvirt definition stops being authoritative.
 func (m *Manager) inventoryReported(ev RecordsReported) {
 	before := mapValues(m.VMRecords, func(r vmRecord) cluster.RecordVersion { return r.Version })
 	for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {

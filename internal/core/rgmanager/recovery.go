@@ -26,7 +26,8 @@ func (m *Manager) broken(ev Broken) {
 		if j.Phase != queued {
 			return
 		}
-		m.finish(s, cluster.Failure) // the job was waiting for a slot, and has nothing left to move
+		// The job was still waiting for a slot, and the service that it would move has failed.
+		m.finish(s, cluster.Failure)
 		m.later(func() { m.broken(ev) })
 		return
 	}
@@ -53,7 +54,7 @@ func (m *Manager) failed(s *service, on cluster.NodeID, f *cluster.ResourceFailu
 }
 
 // shownFailure returns the latest failure of a service, with its time converted for display. It returns nil
-// if there was no failure at or after since.
+// if there was no failure at or after the time in the argument since.
 func (m *Manager) shownFailure(s *service, since Time) *cluster.ResourceFailure {
 	if s == nil || s.Failure == nil || s.Failure.At < since {
 		return nil

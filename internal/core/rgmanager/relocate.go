@@ -26,14 +26,16 @@ func (m *Manager) startFailed(s *service) {
 // (docs/dev/rhcs/rgmanager.md, "Failure, recovery policy, restart limits": Relocation).
 func (m *Manager) tryNextNode(s *service) {
 	j := s.Job
-	m.placed, m.ledger = nil, nil // stale, because the service has left a node
+	m.placed, m.ledger = nil, nil // these caches are stale, because the service has left a node
 	online := m.eligible()
 	requested := m.fit(s, j.Target, online)
 	if j.Target != 0 && (requested.Rival != "" || requested.Rule == placement.NotReady) {
 		// The target has become unsuitable since it was chosen.
 		j.Tried = j.Tried.With(j.Target)
 	}
-	own := j.Kind == relocate && j.Request == nil // a failback: the service was healthy on its origin
+	// In an automatic move, such as a failback, the service was healthy on its origin, so the origin remains
+	// a candidate.
+	own := j.Kind == relocate && j.Request == nil
 	others := slices.DeleteFunc(slices.Clone(online), func(id cluster.NodeID) bool {
 		return j.Tried.Has(id) || id == j.Origin && j.Kind != enableByDomain && !own
 	})
@@ -57,7 +59,7 @@ func (m *Manager) tryNextNode(s *service) {
 
 // alone reports whether no other node is left to try, in which case the service stays stopped. It returns
 // false if an untried node is ready but not eligible, such as a drained node, or if the service ran on an
-// origin that is drained. Both cases lead to lastResort.
+// origin that is drained. Both cases lead to Manager.lastResort.
 func (m *Manager) alone(j *job, others cluster.NodeIDs) bool {
 	if len(others) > 0 {
 		return false

@@ -4,9 +4,9 @@ import "fangnetz/internal/model/cluster"
 
 func isOldReplica(p *cluster.Problem) bool { return p.Need.Kind == cluster.NeedReplica }
 
-// lacksData returns why a relocation would stop a VM although no target has its current data. Each target
-// may have an outdated DRBD replica, or has a local file in place of a shared disk. It returns "" if a
-// target has the data.
+// lacksData returns an error message if a relocation would stop a VM although no possible target has the VM's
+// current data. A target lacks the data if its DRBD replica may be outdated, or if it has a local file in
+// place of a shared disk. lacksData returns "" if any target has the data.
 func (m *Manager) lacksData(s *service, j *job) string {
 	targets := m.eligible().Without(s.Owner)
 	if j.Target != 0 {

@@ -85,7 +85,7 @@ func (m *Manager) request(r Request) {
 func (m *Manager) accept(r Request, s *service) *job {
 	j, result := m.plan(r, s)
 	if j != nil && m.Locked && j.starts() {
-		j, result = nil, cluster.TryAgain // refuse before anything is stopped
+		j, result = nil, cluster.TryAgain // refuse the request before the service is stopped
 	}
 	if j != nil && m.storageHangs(s) {
 		m.refuse(&r, cluster.TryAgain, s.Owner, m.whyPinned(s).String())
@@ -281,8 +281,8 @@ func (m *Manager) planEnable(r Request, s *service) (*job, cluster.Result) {
 	return nil, cluster.AlreadyRunning
 }
 
-// found reports whether s is a VM that is already started on a node other than by, the node that would
-// enable it. RHCS checked for that first, regardless of the failover domain.
+// found reports whether s is a VM that is already started on a node other than the one that would enable it
+// (the argument by). RHCS checked for that first, regardless of the failover domain.
 func found(s *service, by cluster.NodeID) bool {
 	return s.conf.VM != nil && s.State == cluster.Started && s.Owner != by
 }

@@ -40,7 +40,8 @@ func (m *Manager) fullNodes(s *service, online cluster.NodeIDs) cluster.NodeIDs 
 	return filter(online, func(id cluster.NodeID) bool { return m.fit(s, id, online).Full })
 }
 
-// whyFull explains the lack of room on the full node with the most free memory.
+// whyFull explains why a service fits on none of the given nodes. If any of them lack memory, it describes
+// the one with the most free memory. Otherwise it names the service's anti-affinity group.
 func (m *Manager) whyFull(s *service, full cluster.NodeIDs) reason.Reason {
 	small := filter(full, func(id cluster.NodeID) bool { return m.noRoom(s, id) == placement.NoMemory })
 	switch {
@@ -93,13 +94,15 @@ func (m *Manager) awaitRoom(s *service, online cluster.NodeIDs) {
 func (m *Manager) outOfNodes(s *service) {
 	m.awaitRoom(s, filter(m.eligible(), func(id cluster.NodeID) bool { return !s.Job.Tried.Has(id) }))
 	if len(s.AwaitsRoom) > 0 {
-		m.transition(s, cluster.Recovering) // an enable request stays in effect
+		// This transition marks the service as enabled, so that an enable request stays in effect.
+		m.transition(s, cluster.Recovering)
 	}
 	m.giveUp(s, cluster.Failure)
 }
 
-// useFreedRoom starts the waiting services that fit now, in priority order. Nodes that a service
-// did not wait for count as tried, so that a VM that fails to start is not retried forever.
+// useFreedRoom starts the waiting services for which room has become free, in priority order. Nodes that are
+// not in the service's AwaitsRoom are added to job.Tried, so that a VM that fails to start is not retried
+// forever.
 func (m *Manager) useFreedRoom() {
 	if !m.slotFreed || !m.constrains() {
 		return

@@ -19,7 +19,8 @@ func (m *Manager) CountsAsComplete(id cluster.NodeID) bool {
 	return m.Tracker.CountsAsComplete(m.quorumView(), id)
 }
 
-// quorumView is epochView without the nodes. It serves the queries that run after every event.
+// quorumView is like Manager.epochView, but omits the per-node facts. That makes it cheap enough for the
+// queries that run after every event.
 func (m *Manager) quorumView() epoch.View {
 	return epoch.View{Conf: m.conf, Ring: m.Ring, Quorate: m.Quorate, Manual: m.ExpectedByHand != 0,
 		Updating: m.Update != nil, Shrinks: m.Update != nil && m.Update.LowersQuorum}

@@ -121,7 +121,7 @@ func (m *Manager) located(s *service) {
 	case !m.awaitsRemoval(s).IsZero():
 		j.addReason(m.awaitsRemoval(s))
 		m.giveUp(s, cluster.TryAgain)
-	case m.noRoom(s, j.Node) != "": // a size has changed during the search
+	case m.noRoom(s, j.Node) != "": // the size of a VM or node changed during the search
 		j.Phase, j.Relocating, j.LastResort = "", true, false
 		m.freeSlot()
 		m.tryNextNode(s)
@@ -195,7 +195,9 @@ func (m *Manager) found(ev Found) {
 		asked[s.Op] = s
 	}
 	services := m.ranked
-	if !m.constrains() { // without memory placement or anti-affinity, agenda order is enough
+	if !m.constrains() {
+		// Without memory placement or anti-affinity, priority order does not matter here, so only the
+		// services that are not idle are scanned.
 		services = slices.Clone(m.awake())
 	}
 	for _, s := range services {

@@ -26,7 +26,8 @@ type service struct {
 	mayBeQueued bool
 }
 
-// configured is derived from cluster.conf by Manager.index, and is not part of a snapshot.
+// configured holds the fields of a service that are derived from cluster.conf by Manager.index. They are not
+// part of a snapshot.
 type configured struct {
 	name    string
 	index   int // position in Manager.order
@@ -37,7 +38,8 @@ type configured struct {
 	removed bool   // deleted from cluster.conf, but not yet known to be stopped
 }
 
-// wanted is set by the administrator, or by a policy on the administrator's behalf.
+// wanted holds the settings of a service that an administrator makes, or that a policy makes on the
+// administrator's behalf.
 type wanted struct {
 	Want   want `json:",omitempty"`
 	Frozen bool `json:",omitempty"`
@@ -60,8 +62,8 @@ type observed struct {
 	FailedResources string `json:",omitempty"`
 	// Impairment is only used while the service is started.
 	Impairment impairment `json:",omitzero"`
-	// StoppedBy records why the service is not running. It is stop after clusvcadm -s, recovery if a
-	// recovery left the service stopped, and disable if the stop of clusvcadm -d failed.
+	// StoppedBy records why the service is not running. It holds a job kind: "stop" after clusvcadm -s,
+	// "recover" if a recovery left the service stopped, and "disable" if the stop of clusvcadm -d failed.
 	StoppedBy kind `json:",omitempty"`
 
 	// MayRun holds every node that may be running the service. The service starts on a node
@@ -79,12 +81,12 @@ type observed struct {
 	History map[cluster.NodeID][]Time `json:",omitempty"`
 }
 
-// activity is the work in progress. It is dropped on quorum loss.
+// activity holds the work in progress on a service. It is dropped on quorum loss.
 type activity struct {
 	Job *job `json:",omitempty"`
 	// SlotWait is the slot that the service waits for, with or without a job.
 	SlotWait *slotWait `json:",omitempty"`
-	// AwaitsRoom lists the full nodes on which the stopped service is waiting for room.
+	// AwaitsRoom lists the nodes on which the stopped service is waiting for room (see room.go).
 	AwaitsRoom cluster.NodeIDs `json:",omitempty"`
 	// Queue holds the requests that wait for Job to finish, oldest first.
 	Queue []Request `json:",omitempty"`

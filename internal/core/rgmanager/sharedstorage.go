@@ -8,9 +8,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// DLM may release the locks of a failed node only when that node cannot use them. A node therefore reports
-// Storage.DLM, and waits until the report is applied, before it starts dlm_controld. Only a later report
-// from that node, or confirmed fencing, clears the flag.
+// DLM may release the locks of a failed node only when that node cannot use them. Before a node starts
+// dlm_controld, it therefore sends a report with the flag Storage.DLM set, and waits until the report is
+// applied. Only a later report from that node, or confirmed fencing, clears the flag.
 
 var (
 	whyStorageNotReady    = reason.Define("storage-not-ready", "storage not ready")
@@ -22,7 +22,8 @@ var (
 type sharedStorage struct {
 	// Report is the node's latest report. It is kept when the node is lost.
 	Report cluster.Storage `json:",omitzero"`
-	// FailbackDue is set if the node has joined and its storage has not been ready since.
+	// FailbackDue is set if the node has joined and its storage has not been ready since. Failback to the
+	// node is postponed until the storage is ready.
 	FailbackDue bool `json:",omitempty"`
 	// Unverified is set if the node was exempted from startup fencing, so it may hold locks.
 	Unverified bool `json:",omitempty"`
@@ -73,8 +74,8 @@ func (m *Manager) recordStorage(id cluster.NodeID, report cluster.Storage) bool 
 	return changed
 }
 
-// storageStateChanged starts the services that were waiting. Storage that is restarted on a
-// running node causes no failback.
+// storageStateChanged starts the services that were waiting for a node's shared storage. Services fail back
+// only when the storage first becomes ready after the node has joined, and not when it is restarted later.
 func (m *Manager) storageStateChanged(id cluster.NodeID) {
 	switch n := m.node(id); {
 	case !m.Quorate || !n.answers():
@@ -138,10 +139,10 @@ type LockHolder int
 
 // The values of LockHolder.
 const (
-	HolderPending  LockHolder = iota // waiting for fencing, quorum or the node's report
-	HolderReleased                   // fenced, or known to hold no locks
-	HolderUnfenced                   // has left, and is fenced only if DLM requests it
-	HolderMember                     // a member that runs DLM
+	HolderPending  LockHolder = iota // DLM must wait for fencing, quorum or the node's report
+	HolderReleased                   // the node is fenced, or is known to hold no locks
+	HolderUnfenced                   // the node has left, and is fenced only if DLM requests it
+	HolderMember                     // the node is a member that runs DLM
 )
 
 // LockHolder classifies a node, so that DLM can decide whether to release its locks.

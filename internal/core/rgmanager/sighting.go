@@ -19,7 +19,7 @@ func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 		return false
 	case !running:
 		movedAway := s.State == cluster.Started && s.Owner != id && s.MayRun.Has(id) && s.PendingMigration == nil
-		return !movedAway // an owner sends Broken instead
+		return !movedAway // the owner of a service that has stopped sends Broken, not Sighted
 	case s.State == cluster.Started || s.State == cluster.Stopped:
 		return s.Owner == id
 	case len(s.MayRun) > 1 && all(s.MayRun, func(id cluster.NodeID) bool { return m.node(id).answers() }):
@@ -43,12 +43,13 @@ func (m *Manager) sighted(ev Sighted) {
 	m.begin(s, &job{Kind: look, Origin: ev.Node, Why: reason.New(whySeenOn, m.nodeName(ev.Node))})
 }
 
-// looked finishes a search job (kind look). A VM that was moved with virsh is adopted. A service that is
-// active on multiple nodes raises an alarm.
+// looked finishes a search job (kind look). A VM that was moved with virsh is adopted: the node that runs it
+// becomes its owner. A service that is active on multiple nodes raises an alarm.
 func (m *Manager) looked(s *service) {
 	j := s.Job
 	if s.conf.VM == nil && len(j.RunningOn) > 0 {
-		// A node that has only some of the service's resources also reports an unknown state.
+		// A node that runs only some of the service's resources reports an unknown state, so count each such
+		// answer as a running instance.
 		j.RunningOn = union(j.RunningOn, m.nodesAmong(j.Unknown, (*node).answers))
 	}
 	if len(j.RunningOn) > 1 {

@@ -42,8 +42,8 @@ func (t slotUse) add(k slot, id cluster.NodeID, halves int) {
 	t[id][k] += halves
 }
 
-// hasSlot reports whether a node has a free slot. A node that has left always has one, so that the jobs
-// waiting for it continue and detect that it has left.
+// hasSlot reports whether a node has a free slot. A node that has left always has one, so that the jobs that
+// wait for the node continue and detect its departure.
 func (m *Manager) hasSlot(k slot, id cluster.NodeID) bool {
 	if n := m.node(id); n.takesPart() && !n.answers() {
 		return false // the node could miss the action, or be unable to report its result
@@ -83,9 +83,10 @@ func (m *Manager) acquire(s *service) {
 	}
 }
 
-// moveShare returns how many half slots the migration of a VM uses. The default limit leaves large VMs
-// enough bandwidth to converge, which small VMs do not need. One free half slot admits a VM of any size, so
-// small VMs cannot overtake large ones in the queue.
+// moveShare returns how many half slots the migration of a VM uses. The default limit leaves large VMs enough
+// bandwidth for their migration to converge. Small VMs need less, so they use half a slot unless cluster.conf
+// sets the limit. One free half slot admits a VM of any size, so small VMs cannot overtake large ones in the
+// queue.
 func (m *Manager) moveShare(s *service) int {
 	small := s.Demand.Memory > 0 && s.Demand.Memory <= smallVM
 	if small && !m.conf.Limits.MigrationsSet {

@@ -10,7 +10,8 @@ import (
 // With two_node or a quorum device, two quorums need not share a node. This file applies the
 // verdicts of package epoch, which keep a quorum from forming on older state.
 
-// DiskEpoch reports the stamp on the quorum disk. If there is no quorum, a View must follow this event.
+// DiskEpoch reports the epochs that are stored on the quorum disk (the "stamp", see cluster.Stamp). If there
+// is no quorum, a View must follow this event.
 type DiskEpoch struct {
 	Ring   cluster.RingID // the membership in which the stamp was read
 	Epoch  uint64
@@ -44,8 +45,8 @@ func (m *Manager) resetStaleCheck(ev View) {
 	m.Tracker.ViewChanges(m.quorumView(), ev.Ring, ev.Quorate, members)
 }
 
-// possibleRivals returns the unfenced nodes that would have a quorum too if a faulty device
-// voted for both sides. They could be starting any service.
+// possibleRivals returns the lost nodes that are still to be fenced, if they could form a second quorum with
+// a faulty quorum device that votes for both partitions. Those nodes could be starting any service.
 func (m *Manager) possibleRivals() cluster.NodeIDs {
 	if m.conf.Device().Votes == 0 {
 		return nil
@@ -56,7 +57,7 @@ func (m *Manager) possibleRivals() cluster.NodeIDs {
 	return nil
 }
 
-// mayBeStale reports whether the members must wait for absent nodes instead of forming a quorum.
+// mayBeStale reports whether the members must wait for absent nodes instead of forming a quorum. The argument
 // latest is the highest epoch that a member has stored.
 func (m *Manager) mayBeStale(latest uint64) bool {
 	verdict := m.Tracker.Prove(m.epochView(), latest)

@@ -15,7 +15,7 @@ type state struct {
 	// Ring identifies the corosync membership of the latest view.
 	Ring cluster.RingID
 	// Quorate is set if the members may make decisions. It is stricter than corosync's quorum; see
-	// lacksOwnQuorum and mayBeStale.
+	// Manager.lacksOwnQuorum and Manager.mayBeStale.
 	Quorate bool
 	// ExpectedByHand is the expected votes set with cman_tool expected -e. 0 means that cluster.conf
 	// determines them.

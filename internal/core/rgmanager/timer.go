@@ -58,7 +58,7 @@ const (
 // the node is fenced.
 const GraceTime = 15 * time.Second
 
-// startTimer starts a timer on the lowest member and returns the timer's ID.
+// startTimer starts a timer on the member with the lowest node ID and returns the timer's ID.
 func (m *Manager) startTimer(d time.Duration, p purpose, id cluster.NodeID) Op {
 	return m.addTimer(&timer{For: d, Purpose: p, Node: id})
 }

@@ -19,12 +19,12 @@ var transitions = map[cluster.State][]cluster.State{
 	cluster.Recovering:    {cluster.Starting, cluster.Started, cluster.Stopped, cluster.Disabled, cluster.Stopping},
 	cluster.Failed:        {cluster.Stopping, cluster.Disabled, cluster.Stopped},
 	cluster.Disabled:      {cluster.Starting, cluster.Started, cluster.Stopping, cluster.Recovering},
-	cluster.Migrating:     {cluster.Stopping}, // only in a status loaded from RHEL 5
+	cluster.Migrating:     {cluster.Stopping}, // this state occurs only in a status loaded from RHEL 5
 }
 
-// transition changes the state of a service, and records a start or a disable as its intent. A transition
-// that is missing from the table is still made, because a panic would crash every cmand at once.
-// Manager.Lifecycle reports such a transition to the tests.
+// transition changes the state of a service, and updates service.Want when the service is started or
+// disabled. A transition that is missing from the table is still made, because a panic would crash every
+// cmand at once. Manager.Lifecycle reports such a transition to the tests.
 func (m *Manager) transition(s *service, to cluster.State) {
 	listed := to == s.State || to == cluster.Uninitialized || slices.Contains(transitions[s.State], to)
 	if !listed && m.unlisted == nil {

@@ -112,7 +112,7 @@ func (m *Manager) rejectReason(c *conf.Config) string {
 		up = slices.DeleteFunc(up, func(id cluster.NodeID) bool { return !u.Stored.Has(id) })
 	}
 	if !m.tally(m.conf, online).Enough() {
-		return "" // quorum does not come from the votes, so counting them proves nothing
+		return "" // the current quorum does not rest on the configured votes, so counting them proves nothing
 	}
 	for _, conf := range []*conf.Config{m.conf, c} {
 		if t := m.tally(conf, up); !t.Enough() && len(up) < len(online) {
@@ -234,7 +234,8 @@ func (m *Manager) updateNext() {
 	case !u.Active:
 		m.unstage()
 		if len(u.Errors) == 0 {
-			// A member that was just lost may have activated the file, if it was the last to store it.
+			// Begin a new epoch, so that the old file wins over the aborted one. A member that was just lost
+			// may have activated the aborted file, if it was the last to store it.
 			m.Tracker.Begin(m.quorumView(), 0)
 		}
 		reply.Result = cluster.Failure

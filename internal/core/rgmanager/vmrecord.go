@@ -14,7 +14,8 @@ import (
 type vmRecord struct {
 	Version cluster.RecordVersion // the newest version
 	Stored  cluster.NodeIDs       `json:",omitempty"` // nodes that have that version on disk
-	// Problem is why the holder cannot record the VM. The record is then known to be stale.
+	// Problem is why the holder (see Manager.holder) cannot record the VM. The record is then known to be
+	// stale.
 	Problem string `json:",omitempty"`
 	Branch  branch `json:",omitzero"`
 	// Renumbered is set from Manager.renumber until a node has stored the new generation, which is
@@ -61,9 +62,9 @@ func (m *Manager) holder(name string) cluster.NodeID {
 	return cmp.Or(m.Services[name].DefinedOn, m.VMRecords[name].Version.Holder)
 }
 
-// RecordRole returns what a node may do with the record of a VM. It reports false while the
-// record cannot change: without quorum, while a node that may run the VM has not reported
-// its records, and for the holder while the VM starts elsewhere.
+// RecordRole returns what a node may do with the record of a VM. It returns false while the record cannot
+// change. That is the case without quorum, and until this node and every member that may run the VM have
+// reported their records. For the record's holder, it is also the case while the VM starts on another node.
 func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole, bool) {
 	s := m.Services[name]
 	if s == nil || !m.Quorate {
@@ -185,8 +186,8 @@ func (m *Manager) recordRestored(ev RecordRestored) {
 	m.do(reply)
 }
 
-// recordsReported records which versions a node has stored, and orders the records that members lack to be
-// sent.
+// recordsReported records which versions a node has stored, and tells members to send the records that other
+// members lack.
 func (m *Manager) recordsReported(ev RecordsReported) {
 	if !m.node(ev.Node).takesPart() {
 		return

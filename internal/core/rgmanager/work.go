@@ -8,7 +8,7 @@ package rgmanager
 // later defers work until the current decision of this step is complete.
 func (m *Manager) later(do func()) { m.work = append(m.work, do) }
 
-// laterWith defers work on a service, unless an update has dropped the service by then.
+// laterWith defers work on a service, unless a configuration update has dropped the service by then.
 func (m *Manager) laterWith(s *service, do func()) {
 	m.later(func() {
 		if m.Services[s.name] == s {
