@@ -8,24 +8,27 @@ import (
 // Epochs is what each node stores about the quorums that it was in. An epoch numbers a quorum, like
 // a term in Raft. Where a roster is kept, each change of the roster begins an epoch too.
 type Epochs struct {
-	// Epoch is the latest established epoch: a majority has stored it. The node with the higher
-	// one has the newer state.
+	// Epoch is the latest established epoch: a majority has stored it. Of two nodes, the one with the higher
+	// Epoch has the newer state.
 	Epoch uint64
-	// Promised is the latest epoch that has begun, or 0 if that is Epoch. It proves nothing about
-	// the state, because the other members may have been lost before they stored it.
+	// Promised is the latest epoch that has begun, but may not be established yet. 0 means the same as Epoch.
+	// Promised does not prove that the state is newer, because the other members may have been lost before
+	// they stored that epoch.
 	Promised uint64 `json:",omitempty"`
 	// Roster is kept only if conf.Config.WaitsIfStale is true.
 	Roster Roster `json:",omitzero"`
-	// QuorateIn is the latest ring in which the members had quorum. It is kept with the Roster.
+	// QuorateIn is the latest corosync membership in which the members had quorum. It is maintained only if a
+	// Roster is kept.
 	QuorateIn cluster.RingID `json:",omitzero"`
-	// Missed is as in cluster.Stamp. It is kept only with a quorum disk.
+	// Missed is the latest epoch that began with a change that some node did not have (see cluster.Stamp). It
+	// is maintained only with a quorum disk.
 	Missed uint64 `json:",omitempty"`
 }
 
 // Latest returns the highest epoch that has begun. It is 0 if there has been no numbered quorum.
 func (e Epochs) Latest() uint64 { return max(e.Epoch, e.Promised) }
 
-// Stamp returns what the quorum disk must hold.
+// Stamp returns the stamp that must be written to the quorum disk.
 func (e Epochs) Stamp() cluster.Stamp { return cluster.Stamp{Epoch: e.Latest(), Missed: e.Missed} }
 
 // Numbered reports whether the quorums of a cluster get epochs. With two_node they do not by
@@ -35,20 +38,24 @@ func Numbered(c *conf.Config) bool { return !c.TwoNode || c.WaitsIfStale() }
 // Tracker is the replicated state of this package. The order of its fields is part of the protocol.
 type Tracker struct {
 	Epochs
-	// DiskStamped is the Missed that this quorum has read back from the quorum disk.
+	// DiskStamped is the epoch (cluster.Stamp.Needed) that this quorum has read back from the quorum disk.
+	// The stamp is known to be written once DiskStamped has reached Missed.
 	DiskStamped uint64 `json:",omitempty"`
-	// Stale is used only without quorum.
+	// Stale is the progress of the check whether the members' state is out of date. It is used only without
+	// quorum.
 	Stale Check `json:",omitzero"`
 }
 
-// Begin begins an epoch after latest, which is the highest epoch that a member has stored.
+// Begin starts a new epoch, if the cluster numbers its quorums. The argument latest is the highest epoch that
+// a member has stored. The new epoch is higher than that.
 func (t *Tracker) Begin(v View, latest uint64) {
 	if Numbered(v.Conf) {
 		t.Promised = max(t.Latest(), latest) + 1
 	}
 }
 
-// Form is Begin for a new quorum. It ends the proof.
+// Form starts the first epoch of a new quorum, like Begin. The epoch is higher than the one read from the
+// quorum disk. Form then resets Tracker.Stale and Tracker.DiskStamped.
 func (t *Tracker) Form(v View, latest uint64) {
 	t.Begin(v, max(latest, t.Stale.DiskEpoch))
 	t.Stale, t.DiskStamped = Check{}, 0
@@ -57,8 +64,8 @@ func (t *Tracker) Form(v View, latest uint64) {
 // Establish records that enough members have stored the latest epoch.
 func (t *Tracker) Establish() { t.Epoch = t.Latest() }
 
-// MembersChanged begins an epoch after nodes have joined or left a quorum, if a roster is kept.
-// What a departed node had not confirmed counts as a change that it has missed.
+// MembersChanged begins an epoch after nodes have joined or left a quorum, if a roster is kept. If a departed
+// node had not confirmed that it stored a change, the node counts as having missed that change.
 func (t *Tracker) MembersChanged(v View, left cluster.NodeIDs, latest uint64) {
 	if !v.keepsRoster() {
 		return
@@ -72,7 +79,8 @@ func (t *Tracker) MembersChanged(v View, left cluster.NodeIDs, latest uint64) {
 	}
 }
 
-// StateChanged must follow every change of the durable state.
+// StateChanged records that the absent nodes, if any, have missed a change. It must be called after every
+// change of the durable state.
 func (t *Tracker) StateChanged(v View) {
 	if len(v.absent()) > 0 {
 		t.changeMissed(v)
@@ -92,7 +100,9 @@ func (t *Tracker) StoreFailed(v View, id cluster.NodeID) {
 	}
 }
 
-// changeMissed begins an epoch that a node must have reached to count as current.
+// changeMissed records that some node has missed a change. It begins a new epoch and stores it in Missed, so
+// that a node with an older epoch counts as out of date. It does nothing without a quorum disk, or if the
+// stamp already requires the latest epoch.
 func (t *Tracker) changeMissed(v View) {
 	if v.StampsDisk() && t.Stamp().Needed() < t.Latest() {
 		t.Promised = t.Latest() + 1
@@ -100,7 +110,7 @@ func (t *Tracker) changeMissed(v View) {
 	}
 }
 
-// AfterEvent brings the roster up to date. It must follow every event.
+// AfterEvent brings the roster up to date. It must be called after every event.
 func (t *Tracker) AfterEvent(v View) {
 	if !v.Quorate {
 		return

@@ -2,10 +2,11 @@ package epoch
 
 import "fangnetz/internal/model/cluster"
 
-// The rules in this file decide who is on the roster, and with which holding.
+// The rules in this file decide which nodes are on the roster, and how much of the durable state each one has
+// (its Holding).
 
-// setRoster begins an epoch if the roster has changed. failed is a node that could not store a
-// change, or 0.
+// setRoster recomputes the roster, and begins an epoch if the roster has changed. The argument failed is a
+// node that could not store a change, or 0.
 func (t *Tracker) setRoster(v View, failed cluster.NodeID) {
 	var next Roster
 	if v.keepsRoster() {
@@ -17,8 +18,8 @@ func (t *Tracker) setRoster(v View, failed cluster.NodeID) {
 	}
 }
 
-// entries lists the members. A lost node stays on the roster until it is known to be down, because
-// it may have had quorum too.
+// entries returns the entries of the next roster, which include all members. A lost node stays on the roster
+// until it is known to be down, because it may have quorum in another partition.
 func (t *Tracker) entries(v View, failed cluster.NodeID) []Entry {
 	list := make([]Entry, 0, len(v.Nodes))
 	keepsLeaver := t.leftBeforeJoinStored(v)
@@ -53,20 +54,23 @@ func (t *Tracker) hasAllRecords(v View, n Node) bool {
 	return n.Member && !v.any(unreported) && !v.Missing(n.ID).Obtainable
 }
 
-// joinStored reports whether no node can still start alone on a roster that lacks the new members.
-// Each join begins a revision of the intent, which a node confirms only after it has stored the roster.
+// joinStored reports whether the existing nodes have stored the roster that includes the newly joined
+// members. Until then, one of them could restart alone, believing that no other node has the state. Each join
+// begins a revision of the intent, which a node confirms only after it has stored the roster. With a quorum
+// disk, the result is always true.
 func (t *Tracker) joinStored(v View) bool {
 	unconfirmed := func(n Node) bool { return t.Roster.Of(n.ID) == Complete && n.Online && !n.HasIntent }
 	return !v.ProvesByRoster() || !v.any(unconfirmed)
 }
 
-// leftBeforeJoinStored reports whether only new members remain, of which a departed node may not know.
+// leftBeforeJoinStored reports whether only newly joined members remain, and a node that has left may not
+// have stored the roster that lists them.
 func (t *Tracker) leftBeforeJoinStored(v View) bool {
 	return !t.joinStored(v) && !v.any(func(n Node) bool { return n.Member && t.Roster.synced(n.ID) })
 }
 
-// LostSyncedNodes reports whether all remaining nodes have joined too recently to have the state.
-// Their quorum must then be proven again.
+// LostSyncedNodes reports whether every node that had received the state has gone offline. The remaining
+// nodes joined too recently to have the state, so they must pass Prove again to keep their quorum.
 func (t *Tracker) LostSyncedNodes(v View) bool {
 	return v.any(func(n Node) bool { return t.Roster.synced(n.ID) }) && !v.any(t.staysSynced)
 }

@@ -6,14 +6,14 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Check is the progress of members that must prove that their state is current.
+// Check holds the progress of the check whether the members' state is current, which precedes a new quorum.
 type Check struct {
 	Awaited cluster.NodeIDs `json:",omitempty"` // absent nodes that may have newer state
 	// DiskRead is set when DiskEpoch and DiskMissed hold the stamp of the quorum disk.
 	DiskRead   bool   `json:",omitempty"`
 	DiskEpoch  uint64 `json:",omitempty"`
 	DiskMissed uint64 `json:",omitempty"`
-	Overridden bool   `json:",omitempty"` // by cman_tool expected
+	Overridden bool   `json:",omitempty"` // cman_tool expected has overridden the check
 }
 
 // Verdict says whether members that have enough votes may form a quorum.
@@ -21,14 +21,14 @@ type Verdict int
 
 // The verdicts.
 const (
-	Current  Verdict = iota // yes: they cannot have missed a change
-	Unproven                // yes, because cluster.conf or an administrator accepts the risk
-	ReadDisk                // not before the stamp of the quorum disk has been read
-	Wait                    // not before an absent node returns
+	Current  Verdict = iota // they may, because they cannot have missed a change
+	Unproven                // they may, because cluster.conf or an administrator accepts the risk
+	ReadDisk                // they must wait until the stamp on the quorum disk has been read
+	Wait                    // they must wait until an absent node returns
 )
 
-// Prove decides whether the members may form a quorum, and records for whom they wait. latest is
-// the highest epoch that a member has stored.
+// Prove decides whether the members may form a quorum, and records the nodes that they must wait for in
+// Stale.Awaited. The argument latest is the highest epoch that a member has stored.
 func (t *Tracker) Prove(v View, latest uint64) Verdict {
 	absent := v.absent()
 	couldRunAlone := v.Conf.CouldFormQuorum(absent) || t.Roster.Shrinks && slices.ContainsFunc(absent, t.Roster.Has)
@@ -48,7 +48,8 @@ func (t *Tracker) Prove(v View, latest uint64) Verdict {
 
 // provenCurrent reports whether the roster and the stamp show that the members have missed no change.
 func (t *Tracker) provenCurrent(v View, latest uint64) bool {
-	// In an unchanged ring, only a node of that ring can have continued without the members.
+	// If the corosync membership is the same as in the last quorum, only a node in that membership can have
+	// continued without the members.
 	sameRing := t.QuorateIn == v.Ring && !v.any(func(n Node) bool { return n.Online && !n.Member })
 	hasState := func(n Node) bool {
 		stillRunsVMs := sameRing && t.Roster.Of(n.ID) == Lagging
@@ -72,11 +73,12 @@ func (t *Tracker) BehindDisk() bool {
 // Override lets the next Prove accept the members' state, after cman_tool expected.
 func (t *Tracker) Override(v View) { t.Stale.Overridden = !v.Quorate && v.keepsRoster() }
 
-// Outdated reports whether the members wait for newer state, and so have no use for the device's vote.
+// Outdated reports whether the members are waiting for an absent node that may have newer state. They cannot
+// form a quorum, so they do not need the vote of the quorum device.
 func (t *Tracker) Outdated(v View) bool { return len(t.Stale.Awaited) > 0 && !t.awaitsProof(v) }
 
-// ViewChanges drops the evidence that the next view outdates. v is the view before the change.
-// ring, quorate and members describe the next one.
+// ViewChanges clears the parts of Tracker.Stale that a membership change makes obsolete. v is the view before
+// the change. The arguments ring, quorate and members describe the view after it.
 func (t *Tracker) ViewChanges(v View, ring cluster.RingID, quorate bool, members cluster.NodeIDs) {
 	returned := slices.ContainsFunc(members, t.Stale.Awaited.Has)
 	gaveUpVote := v.Conf.Arbiter != nil && t.Outdated(v) && !quorate

@@ -15,9 +15,9 @@ type Holding int
 // The holdings, from the least to the most.
 const (
 	Unlisted Holding = iota // the node is not on the roster
-	Joining                 // it has not received the state yet
-	Lagging                 // it has received the state, but has some of it only in memory
-	Complete                // it has stored all of the state
+	Joining                 // the node has not received the state yet
+	Lagging                 // the node has received the state, but has some of it only in memory
+	Complete                // the node has stored all of the state
 )
 
 // Entry is a node on a roster.
@@ -30,8 +30,8 @@ type Entry struct {
 // have not been fenced. Copies share Entries, so a roster is replaced and never modified.
 type Roster struct {
 	Entries []Entry // in the order of the node IDs
-	// Shrinks is set during an update that lowers the quorum. A node that misses the activation
-	// cannot tell from its cluster.conf which nodes can run without it.
+	// Shrinks is set during a cluster.conf update that lowers the votes needed for quorum. A node that misses
+	// the activation of the new file cannot tell from its old file which nodes can form a quorum without it.
 	Shrinks bool
 }
 
@@ -64,13 +64,14 @@ func (r Roster) Equal(o Roster) bool {
 	return r.Shrinks == o.Shrinks && slices.Equal(r.Entries, o.Entries)
 }
 
-// The encoding, such as "1* 2+ 3 -", is stored in claim.json and is part of the protocol. Each node
-// ID is followed by the mark of its holding. Release 0.3 wrote neither "+" nor "-".
+// A roster is encoded as text, such as "1* 2+ 3 -". The text is stored in claim.json and is part of the
+// protocol. Each node ID is followed by the mark of its Holding, and a final "-" means that Shrinks is set.
+// Release 0.3 wrote neither "+" nor "-".
 var marks = [...]string{Joining: "", Lagging: "+", Complete: "*"}
 
 const shrinkMark = " -"
 
-// String returns the encoding.
+// String returns the text encoding of the roster.
 func (r Roster) String() string {
 	words := make([]string, len(r.Entries))
 	for i, e := range r.Entries {

@@ -14,23 +14,26 @@ func (t *Tracker) stampPending(v View) bool {
 	return v.StampsDisk() && t.DiskStamped < t.Stamp().Needed()
 }
 
-// DiskRead takes the stamp that a member has read from the quorum disk in a ring.
+// DiskRead handles the stamp that a member has read from the quorum disk. The argument ring identifies the
+// corosync membership at the time of the read. A stamp from another membership is ignored.
 func (t *Tracker) DiskRead(v View, ring cluster.RingID, stamp cluster.Stamp) {
 	switch {
 	case !t.AwaitsDisk(v) || ring != v.Ring:
 	case !v.Quorate:
 		t.Stale.DiskRead, t.Stale.DiskEpoch, t.Stale.DiskMissed = true, stamp.Epoch, stamp.Missed
-	case stamp.Epoch > t.Latest(): // from an earlier cluster, or from before the nodes were restored
+	case stamp.Epoch > t.Latest():
+		// The stamp was written by an earlier cluster, or before the nodes were restored to older state.
 		t.Promised, t.Missed = stamp.Epoch+1, stamp.Epoch+1
-	case stamp.Epoch == 0: // the disk is not in use
+	case stamp.Epoch == 0: // the quorum disk is not in use
 		t.DiskStamped = t.Stamp().Needed()
 	default:
 		t.DiskStamped = stamp.Needed()
 	}
 }
 
-// Durable reports whether the absent nodes would learn that they have missed the changes so far.
-// No change may be acknowledged before that.
+// Durable reports whether the changes so far are safe from the absent nodes: either those nodes cannot form a
+// quorum, or they would detect that they have missed the changes. No change may be acknowledged until Durable
+// returns true.
 func (t *Tracker) Durable(v View) bool {
 	unnoticed := t.stampPending(v) || t.leftBeforeJoinStored(v)
 	return !unnoticed || !v.Conf.CouldFormQuorum(v.absent())

@@ -14,33 +14,34 @@ type View struct {
 	// Nodes lists all nodes in the order of their IDs. Nodes and Missing are only needed if
 	// Conf.DisjointQuorums is true.
 	Nodes []Node
-	// Missing reads all VM records, so it is called on demand.
+	// Missing returns which VM records a node has not stored. It is a function so that the scan of all
+	// records runs only when needed.
 	Missing func(cluster.NodeID) Missing
 
 	Quorate  bool
 	Manual   bool // cman_tool expected has set the expected votes
 	Updating bool // a configuration update is in progress
-	Shrinks  bool // that update lowers the quorum
+	Shrinks  bool // the update lowers the votes needed for quorum
 }
 
 // Node holds the facts about one node.
 type Node struct {
 	ID         cluster.NodeID
-	Online     bool // its corosync is in the membership
-	Member     bool // its cmand has joined
-	Down       bool // it was fenced, or has left cleanly
-	HasIntent  bool // it has stored the latest revision of the intent
-	Unreported bool // it is a member that has not yet reported its VM records
+	Online     bool // the node's corosync is in the membership
+	Member     bool // the node's cmand has joined
+	Down       bool // the node was fenced, or has left cleanly
+	HasIntent  bool // the node has stored the latest revision of the intent
+	Unreported bool // the node is a member that has not yet reported its VM records
 }
 
 // Missing describes the VM records that a node has not stored.
 type Missing struct {
 	Any        bool
-	Obtainable bool // another node has stored one of them
-	InTransit  bool // one of them comes from a member, and so will arrive
+	Obtainable bool // another node has stored one of the missing records
+	InTransit  bool // one of the missing records originates from a member, and so will arrive
 }
 
-// node returns the facts about a node. An unknown node is down.
+// node returns the facts about a node. An unknown node is reported as down.
 func (v View) node(id cluster.NodeID) Node {
 	if i := slices.IndexFunc(v.Nodes, func(n Node) bool { return n.ID == id }); i >= 0 {
 		return v.Nodes[i]
@@ -71,7 +72,8 @@ func (v View) hasStoredAll(n Node) bool {
 
 func (v View) keepsRoster() bool { return v.Conf.WaitsIfStale() }
 
-// ProvesByRoster reports whether the roster is the only evidence, because there is no quorum disk.
+// ProvesByRoster reports whether the roster is the only evidence of whether the members' state is current,
+// because there is no quorum disk.
 func (v View) ProvesByRoster() bool { return v.keepsRoster() && v.Conf.QuorumDisk == nil }
 
 // StampsDisk reports whether the quorum disk must record the changes that a node misses.
