@@ -28,15 +28,17 @@ type Domain struct {
 	nodes []domainNode
 }
 
-// domainNode is a node that a domain names. As in RHCS, a name that differs in case counts
-// as an available member when other nodes are scored, but does not make the node a member.
+// domainNode is a node that a failover domain lists. The field member is false if the listed name differs in
+// case from the node's name. As in RHCS, such a node counts as an available domain member when other nodes
+// are scored, but is itself scored as outside the domain.
 type domainNode struct {
 	id       cluster.NodeID
 	priority int
 	member   bool
 }
 
-// ResolveDomain looks up a failover domain by name. An unknown domain allows all nodes.
+// ResolveDomain looks up a failover domain by name. For an unknown name, it returns a Domain that allows all
+// nodes.
 func ResolveDomain(c *conf.Config, name string) *Domain {
 	i := slices.IndexFunc(c.Domains, func(d conf.FailoverDomain) bool { return strings.EqualFold(d.Name, name) })
 	if name == "" || i < 0 {

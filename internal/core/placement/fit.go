@@ -20,31 +20,31 @@ var (
 	AntiAffinity  = reason.Define("anti-affinity", "anti-affinity group {0} has {1} there")
 )
 
-// Fitness ranks a node for a VM by its worst problem. Lower is better.
+// Fitness rates a node for a VM by the node's worst health problem. Lower is better.
 type Fitness int
 
 // The degrees of fitness.
 const (
 	Healthy  Fitness = iota
 	Unshared         // the VM would start on a disk that only this node has
-	Lacking          // an object is missing, but a libvirt hook may supply it
+	Lacking          // something that the VM needs is missing, but a libvirt hook may supply it
 	Failing          // storage, an uplink or the system disk has failed
-	Hanging          // a probe does not return, which forbids the node
+	Hanging          // a health probe hangs, so the VM may not be placed on the node
 )
 
 // Service describes the service that is placed.
 type Service struct {
 	Domain      *Domain
-	Owner       cluster.NodeID // 0 if no node runs it
-	Grouped     bool           // it belongs to an anti-affinity group
-	Constrained bool           // anti-affinity or memory placement applies to it
+	Owner       cluster.NodeID // the node that runs the service, or 0
+	Grouped     bool           // the service belongs to an anti-affinity group
+	Constrained bool           // anti-affinity or memory placement applies to the service
 }
 
 // Node holds the facts about one node for one service.
 type Node struct {
 	ID            cluster.NodeID
-	Unavailable   reason.Code // why it accepts no service at all, if so
-	Rival         string      // a service there that excludes this one, if any
+	Unavailable   reason.Code // why the node accepts no services; empty if it accepts them
+	Rival         string      // a service on the node that conflicts through exclusive=, if any
 	AwaitsLibvirt bool        // the service has a VM, and libvirtd has not reported yet
 	Fitness       Fitness
 	NoRoom        reason.Code // NoMemory or AntiAffinity, if the service does not fit
@@ -55,15 +55,16 @@ type Verdict struct {
 	Node  cluster.NodeID
 	Score Score
 	Rival string      // as in Node
-	Full  bool        // only a lack of room rejects the node
+	Full  bool        // the node is rejected only because of Node.NoRoom
 	Rule  reason.Code // the first rule that rejects the node or lowers its score, if any
 }
 
 // Allowed reports whether the service may run on the node.
 func (v Verdict) Allowed() bool { return v.Score != Illegal && v.Rival == "" }
 
-// Fit applies all filters to one node: node state, exclusive services, failover domain, hung
-// probes and room. online are the nodes that the caller chooses from.
+// Fit applies all filters to one node: node state, exclusive services, failover domain, hung health probes,
+// and room (free memory and strict anti-affinity). The argument online lists the nodes that the caller
+// chooses from.
 func Fit(s Service, n Node, online cluster.NodeIDs) Verdict {
 	v := Verdict{Node: n.ID, Rival: n.Rival}
 	if online.Has(n.ID) {

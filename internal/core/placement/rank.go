@@ -7,16 +7,17 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Facts answers questions about the nodes for one service. Most answers read all services, so
+// Facts answers questions about the nodes for one service. Most answers require a scan of all services, so
 // they are computed on demand.
 type Facts interface {
 	Loads
 	Node(cluster.NodeID) Node
-	// Fitness returns that field of Node, at less cost.
+	// Fitness returns Node.Fitness without computing the other fields of Node.
 	Fitness(cluster.NodeID) Fitness
 	// Peers counts the other members of the service's anti-affinity group on a node.
 	Peers(cluster.NodeID) int
-	// Memory says how full the service would leave a node. It is 0 without memory placement.
+	// Memory returns the memory utilization that a node would have with the service added. It returns 0
+	// without memory placement.
 	Memory(cluster.NodeID) int64
 }
 
@@ -28,12 +29,14 @@ type Loads interface {
 	CanStart(cluster.NodeID) bool
 }
 
-// compareSuitability orders two nodes: the fitter first, then the one with fewer peers.
+// compareSuitability orders two nodes: the one with the better Fitness first, then the one with fewer members
+// of the service's anti-affinity group.
 func compareSuitability(f Facts, a, b cluster.NodeID) int {
 	return cmp.Or(cmp.Compare(f.Fitness(a), f.Fitness(b)), cmp.Compare(f.Peers(a), f.Peers(b)))
 }
 
-// compareLoad orders two nodes: the one with more free memory first, then the one with fewer services.
+// compareLoad orders two nodes: the one with the lower memory utilization first, then the one with fewer
+// services.
 func compareLoad(f Facts, a, b cluster.NodeID) int {
 	if order := cmp.Compare(f.Memory(a), f.Memory(b)); order != 0 {
 		return order
@@ -41,8 +44,8 @@ func compareLoad(f Facts, a, b cluster.NodeID) int {
 	return cmp.Compare(f.Services(a), f.Services(b))
 }
 
-// Shortlist returns the fittest of the nodes that accept a service, and of those the ones with
-// the fewest members of its anti-affinity group.
+// Shortlist returns the most suitable of the nodes that accept a service. It keeps the nodes with the best
+// Fitness, and among those the nodes with the fewest members of the service's anti-affinity group.
 func Shortlist(s Service, f Facts, online cluster.NodeIDs) cluster.NodeIDs {
 	allowed := slices.DeleteFunc(slices.Clone(online), func(id cluster.NodeID) bool { return !Fit(s, f.Node(id), online).Allowed() })
 	if len(allowed) == 0 {
@@ -52,8 +55,9 @@ func Shortlist(s Service, f Facts, online cluster.NodeIDs) cluster.NodeIDs {
 	return slices.DeleteFunc(allowed, func(id cluster.NodeID) bool { return compareSuitability(f, id, first) != 0 })
 }
 
-// Rate returns Fit for a service that is about to be placed. The failover domain chooses among
-// the shortlist, so its second node is the best while the first is full or unfit.
+// Rate returns a function that rates a node, like Fit, for a service that is about to be placed. The failover
+// domain is applied to the nodes of Shortlist only. The domain's second choice therefore gets the score Best
+// while its first choice is full or unhealthy.
 func Rate(s Service, f Facts, online cluster.NodeIDs) func(cluster.NodeID) Verdict {
 	indifferent := !s.Constrained || !s.Grouped && len(s.Domain.nodes) == 0
 	if indifferent && !slices.ContainsFunc(online, func(id cluster.NodeID) bool { return f.Fitness(id) != Healthy }) {
@@ -76,8 +80,9 @@ func Rate(s Service, f Facts, online cluster.NodeIDs) func(cluster.NodeID) Verdi
 	}
 }
 
-// Move chooses the target of a move among candidates, or returns 0 if none is allowed. It ranks
-// them by fitness, peers, score and load. Of equal nodes it takes the last, where RHCS shuffled.
+// Move chooses the target of a move among candidates, or returns 0 if none is allowed. It ranks them by
+// fitness, number of anti-affinity peers, score and load, in that order. Among equal nodes it takes the last
+// one; RHCS chose at random.
 func Move(s Service, f Facts, candidates, online cluster.NodeIDs) cluster.NodeID {
 	var target Verdict
 	rate := Rate(s, f, online)
@@ -92,9 +97,10 @@ func Move(s Service, f Facts, candidates, online cluster.NodeIDs) cluster.NodeID
 	return target.Node
 }
 
-// Start chooses where to start a service among equally suitable nodes, or returns 0 if it must
-// wait for a slot. A constrained service never waits: it claims its room at once, so that no later
-// service can take it. maxStarts is the limit of concurrent starts on a node.
+// Start chooses where to start a service among equally suitable nodes, or returns 0 if the service must wait
+// for running starts to finish. A service with Service.Constrained set always gets a node at once, so that no
+// later service can take its memory or its place in an anti-affinity group. maxStarts is the limit of
+// concurrent starts on a node.
 func Start(s Service, f Facts, ids cluster.NodeIDs, maxStarts int) cluster.NodeID {
 	if !s.Constrained {
 		return LeastLoaded(f, ids, maxStarts)
@@ -102,9 +108,9 @@ func Start(s Service, f Facts, ids cluster.NodeIDs, maxStarts int) cluster.NodeI
 	return slices.MinFunc(ids, func(a, b cluster.NodeID) int { return compareLoad(f, a, b) })
 }
 
-// LeastLoaded returns the first node with the fewest services among those that can start one, or 0.
-// It also returns 0 if that node has so many more services than a busy one that waiting gives
-// the better balance.
+// LeastLoaded returns the first node with the fewest services among those that are below their limit of
+// concurrent starts, or 0 if there is none. It also returns 0 if that node has at least maxStarts more
+// services than a node that is at its limit. Waiting for the latter node then gives a better balance.
 func LeastLoaded(l Loads, ids cluster.NodeIDs, maxStarts int) cluster.NodeID {
 	var chosen, least cluster.NodeID
 	for _, id := range ids {
