@@ -1,8 +1,8 @@
 // Package clock derives one cluster time from the timestamps of ordered messages.
 //
-// Cluster time begins with the first timestamp and never goes back. It advances by the time that
-// has passed on a sender's clock. A clock that jumps further than the longest pause between two
-// messages advances nothing, and is calibrated against cluster time again.
+// Cluster time begins with the first timestamp and never goes back. It advances by the time that has passed
+// on a sender's clock. A clock that jumps further than the longest pause between two messages does not
+// advance cluster time, and is calibrated against cluster time again.
 //
 // Administrators see the time of the median clock, which is cluster time plus a shift.
 package clock
@@ -11,12 +11,13 @@ package clock
 type Time = int64
 
 const (
-	// maxAdvance is the most that one timestamp can advance cluster time. It is about the
+	// maxAdvance is the most that one timestamp can advance cluster time, in milliseconds. It is about the
 	// longest pause between messages in a working cluster.
 	maxAdvance = 30_000
-	// stampGap is the longest regular interval between two timestamps of a node.
+	// stampGap is the longest interval between two timestamps of a node that counts as regular, in
+	// milliseconds.
 	stampGap = 5000
-	// maxDrift is the reciprocal of the highest rate at which a clock is assumed to fall behind.
+	// maxDrift limits how fast a clock is assumed to fall behind: by at most 1 ms in every maxDrift ms.
 	maxDrift = 200
 )
 
@@ -37,12 +38,13 @@ type Node struct {
 	Last Time // the offset at the latest timestamp
 	// Told is the skew that was last logged, or 0 if the clock counts as synchronized.
 	Told Time `json:",omitempty"`
-	// Stamp is the latest timestamp, or 0 if the next one must count as current.
+	// Stamp is the node's latest timestamp. 0 means that the next timestamp is taken at face value, and is
+	// not treated as that of a delayed message.
 	Stamp Time `json:",omitempty"`
 }
 
-// NewNode calibrates the clock of a node that has sent its first timestamp. others are the known
-// clocks, in the order of the node IDs.
+// NewNode calibrates the clock of a node that has sent its first timestamp. The argument others lists the
+// known clocks, in the order of the node IDs.
 func (s *Shared) NewNode(at Time, others []*Node) *Node {
 	if s.Now == 0 {
 		s.Now = at
@@ -50,18 +52,22 @@ func (s *Shared) NewNode(at Time, others []*Node) *Node {
 	return &Node{Base: commonBase(at-s.Now, others)}
 }
 
-// Observe advances cluster time by a timestamp, and updates the sender's offset and the shift.
-// all are the known clocks in the order of the node IDs, and members are those of the members.
+// Observe advances cluster time by a timestamp, and updates the sender's offset and the shift. The argument
+// all lists every known clock in the order of the node IDs. The argument members lists the clocks of the
+// cluster members.
 //
-// Messages that corosync held back during a membership change arrive with old timestamps. Unlike
-// those of a clock that was set back, they continue the node's regular sequence.
+// Messages that corosync held back during a membership change arrive with old timestamps. Such timestamps
+// still follow each other at regular intervals, which distinguishes them from those of a clock that was set
+// back.
 func (s *Shared) Observe(sender *Node, at Time, all, members []*Node) {
 	interval := at - sender.Stamp
 	regular := sender.Stamp != 0 && interval >= 0 && interval <= stampGap
 	if passed := at - sender.Base - s.Now; passed > 0 && passed <= maxAdvance {
 		s.Now += passed
-		// An irregular clock may have been set forward, which puts the others behind. A forgotten
-		// timestamp alone is no sign of that, or the nodes would forget each other's forever.
+		// After an irregular interval, the sender's clock may have been set forward, which leaves the other
+		// clocks behind cluster time. Clear every Node.Stamp, so that all offsets are measured again. Do not
+		// do so merely because the sender's own Stamp was cleared, or the nodes would keep clearing each
+		// other's Stamp forever.
 		onlyForgotten := sender.Stamp == 0 && passed <= stampGap
 		if !regular && !onlyForgotten {
 			for _, n := range all {
@@ -80,8 +86,8 @@ func (s *Shared) Observe(sender *Node, at Time, all, members []*Node) {
 	s.setShift(s.median(members))
 }
 
-// commonBase returns the base for a clock with that offset. Clocks that agree share one
-// base, so that the phase of their heartbeats does not appear as an offset.
+// commonBase returns the Node.Base for a clock with the given offset. Clocks that agree share one base, so
+// that nodes that send their heartbeats at different moments do not appear to have different clocks.
 func commonBase(offset Time, all []*Node) Time {
 	for _, n := range all {
 		if distance(offset, n.Base) <= stampGap {

@@ -6,16 +6,18 @@ import "slices"
 type pastShift struct{ Until, Shift Time }
 
 const (
-	// shiftTolerance is the largest change of the median clock that leaves Shared.Shift as it
-	// is. It absorbs network latency.
+	// shiftTolerance is the largest change of the median clock that leaves Shared.Shift unchanged, in
+	// milliseconds. The tolerance absorbs network latency.
 	shiftTolerance = 1000
 	// maxPastShifts limits Shared.PastShifts. Synchronized clocks add no entries.
 	maxPastShifts = 256
-	// A skew is logged when it has changed by more than skewed, or has fallen to synchronized.
+	// A clock's skew is logged when it has changed by more than the threshold skewed, or when it has fallen
+	// to the threshold synchronized. Both are in milliseconds.
 	skewed, synchronized = 5000, 4000
 )
 
-// median returns the offset of the median clock. Of two middle clocks, the slower one counts.
+// median returns the offset of the median clock. With an even number of clocks, it uses the earlier of the
+// two middle ones.
 func (s *Shared) median(members []*Node) Time {
 	if len(members) == 0 {
 		return s.Shift
@@ -28,13 +30,14 @@ func (s *Shared) median(members []*Node) Time {
 	return offsets[(len(offsets)-1)/2]
 }
 
-// setShift changes how later times are shown. Earlier times keep their value.
+// setShift updates Shared.Shift, unless the change is within shiftTolerance. The old value is kept in
+// PastShifts, so that Shown still returns the same result for earlier times.
 func (s *Shared) setShift(shift Time) {
 	if distance(shift, s.Shift) <= shiftTolerance {
 		return
 	}
 	past := append(slices.Clone(s.PastShifts), pastShift{s.Now, s.Shift})
-	if len(past) > maxPastShifts { // merge the two neighbours that differ least
+	if len(past) > maxPastShifts { // merge the two adjacent entries whose shifts differ least
 		least := 0
 		for i := range len(past) - 1 {
 			if distance(past[i].Shift, past[i+1].Shift) < distance(past[least].Shift, past[least+1].Shift) {
@@ -44,10 +47,10 @@ func (s *Shared) setShift(shift Time) {
 		past = slices.Delete(past, least, least+1)
 	}
 	s.PastShifts, s.Shift = past, shift
-	s.Now++ // later records belong to the new shift
+	s.Now++ // times recorded from here on must use the new shift
 }
 
-// Shown converts a cluster time to what the median clock showed at that time. 0 stays 0.
+// Shown converts a cluster time to what the median clock showed at that time. It returns 0 if t is 0.
 func (s *Shared) Shown(t Time) Time {
 	if t == 0 {
 		return 0
@@ -63,8 +66,8 @@ func (s *Shared) Shown(t Time) Time {
 // Skew returns how far a clock is ahead of the median clock of the members.
 func (s *Shared) Skew(n *Node, members []*Node) Time { return n.Last - s.median(members) }
 
-// NewSkew reports each change in the skew of a clock once, for the log. A skew of 0 means that
-// the clock is synchronized again.
+// NewSkew returns the skew of a clock and true if the skew has changed enough to be logged. It reports each
+// change only once. A skew of 0 with changed set means that the clock is synchronized again.
 func (s *Shared) NewSkew(n *Node) (skew Time, changed bool) {
 	skew = n.Last - s.Shift
 	recovered := n.Told != 0 && distance(skew, 0) <= synchronized
