@@ -50,7 +50,8 @@ func New(c Code, args ...any) Reason {
 	return r
 }
 
-// Combine joins two reasons with a code. If one of them is empty, it returns the other.
+// Combine returns a reason with code c and the arguments a and b. If a or b is empty, it returns the other
+// one.
 func Combine(c Code, a, b Reason) Reason {
 	switch {
 	case a.IsZero():
@@ -79,7 +80,7 @@ func (r Reason) String() string {
 	}
 }
 
-// coded is a Reason with the default JSON encoding.
+// coded is a Reason without its methods, so that it gets the default JSON encoding.
 type coded Reason
 
 // MarshalJSON encodes literal text as a JSON string, and any other reason as an object.

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// The codes whose structure Summary knows.
+// These are the codes that Summary treats specially.
 var (
 	And             = Define("and", "{0}; {1}")
 	OperationFailed = Define("operation-failed", "{0} on {1} failed: {2}")
@@ -49,7 +49,8 @@ func (r Reason) Parts() []Reason {
 	return []Reason{r}
 }
 
-// isFailure reports whether the arguments are an operation, a node and an error.
+// isFailure reports whether r is an OperationFailed with its three arguments: an operation, a node and an
+// error.
 func (r Reason) isFailure() bool { return r.Code == OperationFailed && len(r.Args) == 3 }
 
 func sameFailure(a, b Reason) bool {
