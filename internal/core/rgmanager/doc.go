@@ -19,7 +19,8 @@
 //
 // A second rule ensures that an acknowledged cluster.conf is never lost (Manager.rejectReason,
 // Manager.lacksOwnQuorum). The members that store an update must have quorum, and so must the members that
-// form a cluster. Any two quorums share a node, so one of the forming members has the file. The highest
-// version wins, but only among the nodes that were in the latest established quorum (epoch.Epochs). A node
-// outside that quorum may hold a higher version from an update that was later aborted.
+// form a cluster. Any two majorities share a node, so one of the forming members has the file. (Package epoch
+// handles two_node and quorum devices, where two quorums need not share a node.) The highest version wins,
+// but only among the nodes that were in the latest established quorum (epoch.Epochs). A node outside that
+// quorum may hold a higher version from an update that was later aborted.
 package rgmanager
