@@ -72,7 +72,8 @@ func (c *Core) answerSync(q syncQuestion) {
 		} else if err := failed[q.Service]; err != nil {
 			a.Problem = c.Conf().Secrets.Redact(err.Error())
 		}
-		data, _ := json.Marshal(struct{ Rehearsed syncAnswer }{a}) // every answer has this key; strings always encode
+		// Package daemon expects every answer under the JSON key Rehearsed. Encoding strings cannot fail.
+		data, _ := json.Marshal(struct{ Rehearsed syncAnswer }{a})
 		c.sendAside(data)
 	})
 }

@@ -38,8 +38,8 @@ type checks struct {
 	due      []string // services that wait for a check, the most overdue first
 	running  map[string]*Task
 	last     map[string]time.Time // when the latest check began
-	graceEnd map[string]time.Time // see rebootGrace
-	stopped  map[string]bool      // see confirmStops
+	graceEnd map[string]time.Time // when the grace period of a destroyed VM ends; see rebootGrace
+	stopped  map[string]bool      // VMs that libvirt has reported as stopped; see confirmStops
 	deep     map[string]time.Time // when the latest deep check (depth 10) began
 	said     map[string]string    // the problem that was logged last; empty if the service is healthy
 }
@@ -48,8 +48,8 @@ func newChecks() checks {
 	return checks{stopped: map[string]bool{}, graceEnd: map[string]time.Time{}, running: map[string]*Task{}, last: map[string]time.Time{}, deep: map[string]time.Time{}, said: map[string]string{}}
 }
 
-// check returns the next check of a service. due is false if no check is due, if the service should not run
-// on this node, or if it is frozen.
+// check returns the next check of a service. The second result is false if no check is due, if the service
+// should not run on this node, or if it is frozen.
 func (c *Core) check(name string) (a Check, due bool) {
 	if c.paused() {
 		return a, false
@@ -62,7 +62,8 @@ func (c *Core) check(name string) (a Check, due bool) {
 		return a, false
 	}
 	svc := m.Conf().Service(name)
-	if svc.VM == nil { // its resources have their own intervals
+	// A <service> is due at every poll, because each of its resources has its own check interval.
+	if svc.VM == nil {
 		return Check{On: c.local, Service: name}, c.checks.running[name] == nil
 	}
 	past := func(last time.Time, interval time.Duration) bool { return !c.now.Before(last.Add(interval)) }
@@ -151,7 +152,8 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 		return
 	case text == said:
 		return
-	case text == "" && c.replica.Manager().Resuming(a.Service): // it may pause again at once
+	case text == "" && c.replica.Manager().Resuming(a.Service):
+		// Do not log the recovery yet, because the VM was resumed repeatedly and may pause again at once.
 		return
 	case text == "":
 		c.log(LevelInfo, "running again", "service", a.Service, "was", said)

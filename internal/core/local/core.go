@@ -20,10 +20,10 @@ type Core struct {
 	now     time.Time // time of the current call
 	effects []Effect  // effects that the current call will return
 	born    time.Time // when this daemon started
-	ended   bool      // Exit was emitted, and no effect may follow
+	ended   bool      // whether Exit was emitted; no effect may follow it
 
 	persisting int      // number of unfinished Persists
-	deferred   []Effect // effects that wait for them; see defers
+	deferred   []Effect // effects that wait for the unfinished Persists; see Core.defers
 
 	intent intentStore
 
@@ -34,7 +34,7 @@ type Core struct {
 	pending map[string]*pendingRequest // unanswered requests, by ID
 
 	leaving  bool      // this node was asked to leave gracefully
-	host     bool      // it leaves because the host is shutting down
+	host     bool      // this node leaves because the host is shutting down
 	leaveBy  time.Time // deadline for leaving; zero if there is none
 	left     int       // remaining services and stop steps when leaveBy was set
 	released bool      // the manager has confirmed the departure
@@ -42,11 +42,11 @@ type Core struct {
 
 	deviceLostAt time.Time // when the quorum device stopped voting; zero if it votes or does not exist
 
-	stoppingStorage bool // this node is released, and waits for its shared storage to stop
+	stoppingStorage bool // the manager has released this node, which waits for its shared storage to stop
 
 	heartbeatAt, checkAt, auditAt time.Time
 	probeAt                       time.Time // when to repeat a failed probe; zero if none is pending
-	viewChangeAt                  time.Time // when the view change viewChangeKey times out; zero if there is none
+	viewChangeAt                  time.Time // when the view change identified by viewChangeKey times out; zero if there is none
 	viewChangeKey                 string
 	rewriteAt                     time.Time // when to retry writing cluster.conf; zero if the file is current
 	lookAt                        time.Time // without quorum, when to check for services that still run; zero if not planned
@@ -64,7 +64,7 @@ type Core struct {
 	work    map[string][]*Task     // task queues, by Task.key; the first task of each is running
 	fencing map[rgmanager.Op]*Task // running Fence and PowerOn tasks
 	probing *Task                  // the latest probe, running or waiting
-	looking map[string]*Task       // running Looks, by VM name; "" is the Look at all services
+	looking map[string]*Task       // running Look tasks, by VM name; the key "" is the task that checks all services
 	checks  checks
 	records vmRecords
 	codec   *replica.Codec

@@ -14,7 +14,7 @@ type (
 	// Send multicasts Data.
 	Send struct {
 		Data  []byte
-		event bool // Data is an event, or must not overtake one; see Core.defers
+		event bool // whether Data is an event, or must not overtake one; see Core.defers
 	}
 	// Applied reports an event that the manager has applied.
 	Applied struct{ Event rgmanager.Event }
@@ -26,7 +26,7 @@ type (
 	// Cancel asks the caller to abort a Task. The caller must still report its end to Core.Ended.
 	Cancel struct {
 		Task *Task
-		Why  error // the cause, for the task's result; nil if nobody reads it
+		Why  error // the cause, which appears in the task's result; nil if that result is not used
 	}
 	// Progress reports the progress of a migration.
 	Progress struct{ Migration cluster.Migration }

@@ -28,7 +28,8 @@ func (c *Core) syncHealth() {
 	}
 }
 
-// healthResend is the time after which a report counts as discarded by a view change.
+// healthResend is the time after which an undelivered health report is sent again, because a view change may
+// have discarded it.
 const healthResend = time.Second
 
 // reportFault multicasts a change in the fault of a VM that runs on this node.

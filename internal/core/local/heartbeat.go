@@ -8,9 +8,10 @@ import (
 
 // nextHeartbeat returns a time at most one interval from now.
 //
-// After any message, corosync passes the token around 30 times before it rests (seqno_unchanged_const).
-// Members that beat at different times would keep it busy, at a cost that is quadratic in their number.
-// They therefore beat at multiples of the interval on the wall clock. A wrong clock only costs that saving.
+// After any message, corosync passes the token around 30 times before it becomes idle
+// (seqno_unchanged_const). Members that send heartbeats at different times would keep corosync busy, at a
+// cost that is quadratic in their number. With Self.AlignHeartbeats, members therefore send them at multiples
+// of the interval on the wall clock. A wrong clock only makes corosync busier.
 func (c *Core) nextHeartbeat() time.Time {
 	wait := replica.HeartbeatInterval
 	if c.self.AlignHeartbeats {

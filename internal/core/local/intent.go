@@ -16,7 +16,8 @@ type SavedIntent struct {
 	Format  int
 	Cluster string // the cluster's name
 	Host    string // the boot ID when the file was written
-	// Restored is set by ccs --restorecluster. The intent then applies as if the host had not booted since.
+	// Restored is set by ccs --restorecluster. The intent is then treated as if it had been written during
+	// the current boot.
 	Restored bool `json:",omitempty"`
 	rgmanager.Intent
 }
@@ -41,9 +42,9 @@ func (StoreIntent) String() string { return "store intent" }
 
 // intentStore is the Core's progress in storing the intent.
 type intentStore struct {
-	latest  rgmanager.IntentStored // what the latest write reports if it succeeds
+	latest  rgmanager.IntentStored // the event to multicast if the latest write succeeds
 	writing bool
-	retryAt time.Time // zero unless the latest write failed
+	retryAt time.Time // when to retry; zero unless the latest write failed
 	held    []heldReply
 }
 
@@ -69,7 +70,9 @@ func changesIntent(ev rgmanager.Event) bool {
 func (c *Core) answer(request rgmanager.Event, r rgmanager.Reply) {
 	m := c.replica.Manager()
 	_, isUpdate := request.(rgmanager.Proposed)
-	mustBeStored := changesIntent(request) || isUpdate && m.Conf().WaitsIfStale() // otherwise a majority has staged it
+	// A configuration update needs this wait only if WaitsIfStale is true. In other clusters, a majority has
+	// already staged the new file on disk.
+	mustBeStored := changesIntent(request) || isUpdate && m.Conf().WaitsIfStale()
 	if r.Result != cluster.Success || !mustBeStored || m.Durable(m.Revision) {
 		c.emit(r)
 		return
@@ -77,7 +80,8 @@ func (c *Core) answer(request rgmanager.Event, r rgmanager.Reply) {
 	c.intent.held = append(c.intent.held, heldReply{r, m, m.Revision, c.now.Add(intentTimeout)})
 }
 
-// releaseReplies sends the held replies that are durable, and a warning for those that will not be.
+// releaseReplies sends the held replies whose changes are durable. If the quorum has changed or the wait has
+// timed out, it sends the reply as a warning.
 func (c *Core) releaseReplies() {
 	m := c.replica.Manager()
 	c.intent.held = slices.DeleteFunc(c.intent.held, func(h heldReply) bool {

@@ -9,9 +9,10 @@ import (
 
 // isolation tracks a corosync that delivers nothing, and so cannot report the loss of quorum.
 type isolation struct {
-	// notBefore gives a cmand that was itself paused the time to read its pending messages.
+	// notBefore is the earliest possible deadline for stopping the <service>s. It gives a cmand that was
+	// itself paused the time to read its pending messages.
 	notBefore time.Time
-	// stopping is set from the deadline until this node receives its own message again.
+	// stopping is true from that deadline until this node receives one of its own messages again.
 	stopping bool
 }
 
@@ -49,7 +50,9 @@ func (c *Core) stopIfIsolated() {
 		c.log(LevelError, "corosync delivers no messages; stopping the service, because other nodes may recover it",
 			"service", name, "for", c.now.Sub(c.replica.LastHeard(c.local)).Round(time.Second))
 		stop := rgmanager.Stop{On: c.local, Service: name, Hard: true}
-		if c.persisting > 0 { // execute would drop a deferred start, whose result the manager still awaits
+		// Queue the stop directly. Core.execute would drop a start that waits for the Persist, although the
+		// manager still awaits the result of that start.
+		if c.persisting > 0 {
 			c.queue(c.task(stop, name))
 		} else {
 			c.execute(stop)

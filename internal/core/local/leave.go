@@ -11,8 +11,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Leave starts a graceful departure: this node's services are stopped, so that other nodes start them. host
-// is true if the host is shutting down. The configured shutdown policy then decides what happens to them.
+// Leave starts a graceful departure: this node's services are stopped, so that other nodes start them. The
+// argument host is true if the host is shutting down. The configured shutdown policy then decides what
+// happens to the services.
 func (c *Core) Leave(now time.Time, host bool) []Effect {
 	c.begin(now)
 	c.leaving, c.host = true, host
@@ -21,7 +22,9 @@ func (c *Core) Leave(now time.Time, host bool) []Effect {
 		return c.end()
 	}
 	c.log(LevelInfo, "Shutting down")
-	if c.replica.Manager() == nil { // the others may already count this node; loaded will inform them
+	if c.replica.Manager() == nil {
+		// The other members may already count this node as a member. Core.loaded announces the departure once
+		// there is a manager.
 		c.patience()
 		return c.end()
 	}
@@ -38,8 +41,8 @@ var ErrLeft = errors.New("left the cluster")
 var ErrOverdue = errors.New("shutdown timed out with operations still pending")
 
 const (
-	// leaveTime is how long a leaving daemon waits if nothing remains to be stopped. Otherwise it is added
-	// to the stop timeout.
+	// leaveTime is how long a leaving daemon waits if nothing remains to be stopped. If services remain,
+	// leaveTime is added to their stop timeout.
 	leaveTime = 10 * time.Second
 	// stopTime is the stop timeout of a VM that has none configured.
 	stopTime = 2 * time.Minute
@@ -48,9 +51,9 @@ const (
 	agentsTime = 6 * time.Minute
 )
 
-// patience sets the deadline of a leaving daemon from the longest stop timeout of the remaining services.
-// The deadline restarts whenever a planned stop makes progress on any node, because this node may have to
-// wait for dependent services or keep its vote.
+// patience sets the deadline of a leaving daemon from the longest stop timeout of the remaining services. The
+// deadline restarts whenever a planned stop makes progress on any node, because this node may have to wait
+// for dependent services or stay a member so that the other nodes keep quorum.
 func (c *Core) patience() {
 	if !c.leaving || c.ended || c.overdue || c.stoppingStorage && c.storageReport().DLM {
 		return
@@ -83,7 +86,7 @@ func (c *Core) patience() {
 }
 
 // leaveTimedOut stops a leaving daemon whose deadline has passed. A daemon that only waits for other nodes
-// still leaves gracefully, so that their fault does not get it fenced.
+// still leaves gracefully, so that it is not fenced for a problem on another node.
 func (c *Core) leaveTimedOut() {
 	switch m := c.replica.Manager(); {
 	case m == nil: // this node has started nothing
@@ -131,7 +134,9 @@ func (c *Core) depart() {
 	if c.replica.Alone() {
 		return // without this node's snapshot, the others would lose the state
 	}
-	if m := c.replica.Manager(); m == nil || !m.Quorate || m.Released(c.local) || c.overdue && m.OnlyVotes(c.local) { // otherwise a new quorum must stop its services gracefully
+	// If a quorum has formed that has not released this node, the node stays until that quorum has stopped
+	// its services gracefully.
+	if m := c.replica.Manager(); m == nil || !m.Quorate || m.Released(c.local) || c.overdue && m.OnlyVotes(c.local) {
 		if !c.awaitStorageStop() {
 			c.finish(ErrLeft)
 		}

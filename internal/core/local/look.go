@@ -18,8 +18,8 @@ const (
 	lookPause = 2 * time.Second
 )
 
-// Look is the task that finds out what runs on this node. It checks the VM named Machine, or all services if
-// Machine is empty.
+// Look is the task that finds out what runs on this node. It checks the VM that the field Machine names, or
+// all services if that field is empty.
 type Look struct {
 	On      cluster.NodeID
 	Machine string
@@ -63,7 +63,8 @@ func (c *Core) Changed(now time.Time, ev cluster.VMEvent) []Effect {
 	delete(c.checks.stopped, name)
 	if !ev.VM.Running {
 		c.checks.stopped[name] = true
-		delete(c.looking, ev.VM.Name) // its result may predate the stop
+		// Discard a running Look of this VM, because its result may predate the stop.
+		delete(c.looking, ev.VM.Name)
 	}
 	if record.Started && record.Owner == c.local && !ev.VM.Running || !m.Expects(c.local, name, ev.VM.Running) {
 		c.look(ev.VM.Name)
@@ -74,9 +75,9 @@ func (c *Core) Changed(now time.Time, ev cluster.VMEvent) []Effect {
 	return c.end()
 }
 
-// confirmStops checks the VMs that libvirt has reported as stopped while the cluster still shows
-// them as started here. The first report is discarded if another operation is in progress, such
-// as the search that the target of a manual migration starts.
+// confirmStops checks the VMs that libvirt has reported as stopped while the cluster still shows them as
+// started here. The first report is discarded if another operation is in progress, such as the search for the
+// VM that begins when a manual migration arrives on another node.
 func (c *Core) confirmStops() {
 	m := c.replica.Manager()
 	if m == nil || c.paused() {
@@ -137,13 +138,16 @@ func (c *Core) looked(t *Task, seen Looked) {
 		if svc.VM == nil {
 			machine = cluster.VM{Running: slices.Contains(seen.Services, name)}
 		}
-		if machine.Running && t.Action.(Look).Machine != "" { // a check of all VMs can predate the stop
+		// Only a Look at this one VM overrides a reported stop, because a Look at all VMs may predate the
+		// stop.
+		if machine.Running && t.Action.(Look).Machine != "" {
 			delete(c.checks.stopped, name)
 		}
 		lost := !c.lostAt.IsZero() && (c.hadQuorum || c.now.Sub(c.lostAt) > lostTime)
 		isolated := c.isolation.stopping && svc.VM == nil
-		if machine.Running && (lost || isolated || m.CutOff(c.local)) { // an earlier stop may have failed
-			if len(c.work[name]) == 0 { // otherwise a stop is already queued
+		if machine.Running && (lost || isolated || m.CutOff(c.local)) {
+			// This node must not run the service, and an earlier stop may have failed, so stop it again.
+			if len(c.work[name]) == 0 { // if the service has a task, a stop is already queued
 				c.execute(rgmanager.Stop{On: c.local, Service: name, Hard: true})
 			}
 			continue
@@ -161,7 +165,8 @@ func (c *Core) looked(t *Task, seen Looked) {
 				reason = machine.State + ", " + machine.Reason
 			}
 			c.broken(name, before.Op, cluster.Health{Detail: reason})
-		case machine.Incoming(): // it does not run here yet
+		case machine.Incoming():
+			// The VM is migrating to this node and does not run here yet.
 		case !m.Expects(c.local, name, machine.Running):
 			c.multicast(rgmanager.Sighted{Node: c.local, At: c.stamp(), Service: name, Running: machine.Running})
 		}

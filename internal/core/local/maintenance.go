@@ -12,11 +12,13 @@ import (
 // is isolated or its daemon fails.
 func (c *Core) Disarmed() bool { return c.self.Disarmed }
 
-// paused reports whether status checks are suspended. A check can restart resources.
+// paused reports whether status checks are suspended. Maintenance mode suspends them, because a check can
+// restart resources.
 func (c *Core) paused() bool { return c.Disarmed() || c.replica.Manager().Maintenance.Active() }
 
-// followMaintenance arms or disarms this node. Persist holds back all later events, so the
-// next probe result confirms the change to the other members.
+// followMaintenance arms or disarms this node's watchdog when maintenance mode changes. The Persist task
+// holds back all later events, so this node's next probe result proves to the other members that the change
+// has been made.
 func (c *Core) followMaintenance() {
 	m := c.replica.Manager()
 	if m == nil {
@@ -32,8 +34,8 @@ func (c *Core) followMaintenance() {
 	c.persist(Persist{On: c.local, Watchdog: mode})
 }
 
-// MaintenanceRefusal returns why maintenance mode would not protect the cluster, or "" if it would. It
-// changes no replicated decision, so it also applies during a rolling upgrade.
+// MaintenanceRefusal returns why maintenance mode would not protect the cluster, or "" if it would. The check
+// is local and changes no replicated decision, so it is safe to apply while members run different releases.
 func (c *Core) MaintenanceRefusal() string {
 	m := c.replica.Manager()
 	if m == nil || !m.Quorate || m.Maintenance.On {

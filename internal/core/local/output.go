@@ -23,7 +23,8 @@ func (c *Core) applyOutput(out replica.Output) {
 	if out.Reset {
 		c.reset()
 	}
-	if out.Config != "" || out.Epochs.Latest() != 0 { // store them before acting in the new quorum
+	// Store the configuration and the epochs before acting in the new quorum.
+	if out.Config != "" || out.Epochs.Latest() != 0 {
 		c.persist(Persist{On: c.local, Config: out.Config, Epochs: out.Epochs, Version: c.Conf().Version, Cluster: c.Conf().Name, Members: c.replica.Members(),
 			QuorumDisk: c.Conf().QuorumDisk != nil})
 	}
@@ -67,7 +68,9 @@ func (c *Core) applyOutput(out replica.Output) {
 			c.viewChangeAt = c.now.Add(replica.ViewChangeTimeout)
 		}
 	}
-	if slices.ContainsFunc(out.Events, c.probed) { // the previous cmand may have left a start incomplete
+	// Check the <service>s after this node's probe, because the previous cmand may have left a start
+	// incomplete.
+	if slices.ContainsFunc(out.Events, c.probed) {
 		c.followServices()
 	}
 	if out.Loaded || out.Reset || len(out.Events) > 0 {
@@ -117,7 +120,8 @@ func (c *Core) reset() {
 	for key, tasks := range c.work {
 		c.work[key] = slices.DeleteFunc(tasks, func(t *Task) bool {
 			switch t.Action.(type) {
-			case Persist, rgmanager.Activate: // these store a configuration or quorum that was active
+			case Persist, rgmanager.Activate:
+				// Keep these tasks, because they store a configuration or quorum that was already active.
 				return false
 			}
 			return t != tasks[0]

@@ -11,8 +11,9 @@ func (c *Core) watchAbsence() {
 	}
 }
 
-// beginPowerOn runs the second half of a reboot. It refuses after an absence, because the manager's
-// knowledge is then outdated: an administrator may have switched the victim off since.
+// beginPowerOn powers a victim on again, as the second half of a fence reboot. It refuses if this node was
+// out of contact since the fencing, because the manager's knowledge is then outdated: an administrator may
+// have switched the victim off since.
 func (c *Core) beginPowerOn(a rgmanager.PowerOn) {
 	if c.absentSinceFence {
 		c.multicast(rgmanager.PoweredOn{Op: a.Op, Error: "the node that was to switch it on had lost contact with the cluster"})
@@ -24,7 +25,7 @@ func (c *Core) beginPowerOn(a rgmanager.PowerOn) {
 
 // endPowerOn processes the result of a PowerOn task.
 func (c *Core) endPowerOn(t *Task, a rgmanager.PowerOn, ev rgmanager.Event) {
-	if c.fencing[a.Op] != t { // it was cancelled by the manager
+	if c.fencing[a.Op] != t { // the manager has canceled the task
 		return
 	}
 	delete(c.fencing, a.Op)

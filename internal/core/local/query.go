@@ -51,12 +51,13 @@ func (c *Core) Applied() uint64 { return c.replica.Applied() }
 // timeouts returns the safety timeouts of the active configuration.
 func (c *Core) timeouts() timing.Timeouts { return timing.Derive(c.Conf().Timing()) }
 
-// SetAge sets st.Age to the time since this node last received one of its own messages. If that is longer
-// than a membership change takes, services may have moved, so it marks the status with TryAgain.
+// SetAge sets st.Age to the time since this node last received one of its own messages. If that time is
+// longer than a membership change takes, services may have moved, so SetAge marks the status with TryAgain.
 func (c *Core) SetAge(st *cluster.Status, now time.Time) {
 	heard := c.replica.LastHeard(c.local)
 	if heard.IsZero() {
-		return // before the first view there is no manager either
+		// No view has been delivered yet, so there is no replicated status that could be outdated.
+		return
 	}
 	st.Age = now.Sub(heard).Milliseconds()
 	if !c.hears(now) && st.Manager.ServiceRefusal == cluster.Success {

@@ -19,14 +19,15 @@ func (c *Core) watchQuorum(v cluster.View) {
 	}
 }
 
-// Expect multicasts that the user named by has changed corosync's expected votes.
+// Expect multicasts that a user has changed corosync's expected votes. The argument by names the user.
 func (c *Core) Expect(now time.Time, votes int, by string) []Effect {
 	c.begin(now)
 	c.multicast(rgmanager.Expected{From: c.local, At: c.stamp(), By: by, Votes: votes})
 	return c.end()
 }
 
-// deviceLossDelay hides the pause in which a quorum device decides on a new membership.
+// deviceLossDelay is how long a quorum device must not vote before it is reported as lost. A device normally
+// stops voting briefly while it decides on a new membership.
 const deviceLossDelay = 5 * time.Second
 
 // SetDevice records the status of the quorum device. device is nil if there is none.

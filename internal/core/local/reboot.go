@@ -25,8 +25,8 @@ func (c *Core) noteDestroyed(service string, vm cluster.VM) {
 }
 
 // awaitReboot reports whether a VM is in its grace period, and if so schedules a status check for the end of
-// it. state is the libvirt state that a status check found. The check can precede libvirt's event, and a
-// transient domain is then merely undefined.
+// that period. The argument state is the libvirt state that a status check found. The check can precede
+// libvirt's event, and then finds a destroyed transient VM only as "undefined".
 func (c *Core) awaitReboot(service, state string) bool {
 	end, known := c.checks.graceEnd[service]
 	if mayBeDestroyed := state == "undefined" || strings.HasPrefix(state, "shut off, destroyed"); mayBeDestroyed && !known {

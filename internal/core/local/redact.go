@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// hidden returns ev with the secrets masked that a program may have quoted in its output.
+// hidden returns a copy of ev in which secrets are masked. A program may have quoted them in its output.
 func hidden(ev rgmanager.Event, secrets *conf.Secrets) rgmanager.Event {
 	switch e := ev.(type) {
 	case rgmanager.Done:

@@ -12,8 +12,8 @@ import (
 // Self describes this node and this run of cmand when the daemon starts.
 type Self struct {
 	Node     cluster.NodeID
-	Boot     string                        // differs each time cmand starts
-	Host     string                        // differs each time the host is booted
+	Boot     string                        // ID that changes each time cmand starts
+	Host     string                        // ID that changes each time the host boots
 	Unfenced bool                          // the node has been unfenced since the host booted
 	Intent   SavedIntent                   // as read from disk
 	Disarmed bool                          // maintenance mode has disarmed the watchdog since the host booted

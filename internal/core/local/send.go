@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Multicast sends an event to the managers of all members. The event must be complete: Core adds no
-// node or time. Its secrets are redacted. If it cannot be sent, the only effect is a Log.
+// Multicast sends an event to the managers of all members. The event must be complete: Core adds no node or
+// time. Its secrets are redacted. If it cannot be sent, the only effect is a log message.
 func (c *Core) Multicast(now time.Time, ev rgmanager.Event) []Effect {
 	c.begin(now)
 	c.multicast(ev)

@@ -22,7 +22,9 @@ func (c *Core) Stalled(now time.Time) time.Duration {
 	stalled := now.Sub(heard) - t.Stale
 	switch {
 	case c.lostAt.IsZero():
-	case c.hadQuorum: // the other nodes have been waiting since before the loss
+	case c.hadQuorum:
+		// Count from the loss of quorum without an allowance, because the other nodes have been waiting since
+		// before that loss.
 		stalled = max(stalled, now.Sub(c.lostAt))
 	default:
 		stalled = max(stalled, now.Sub(c.lostAt)-t.Membership)
@@ -58,10 +60,10 @@ func newPeers(c *conf.Config, local cluster.NodeID, inRing, heard cluster.NodeID
 // reach each other. A node that reaches only some of them makes them restart the protocol forever.
 func (p peers) inTheWay() bool { return len(p.unheard) > 0 && len(p.outside) > 0 }
 
-// patience returns how long a node that is in the way stalls before it withdraws. Two nodes that cannot
-// reach each other must not both withdraw. A node therefore waits one step for each other node in its
-// membership, and the one with the lower ID waits one more to break a tie. A step is the time that the
-// others need to form a membership after one node has left.
+// patience returns how long a node that blocks the others (see inTheWay) stays stalled before it stops its
+// corosync. Two nodes that cannot reach each other must not both stop. A node therefore waits one step for
+// each other node in its membership, and the one with the lower ID waits one more to break a tie. A step is
+// the time that the others need to form a membership after one node has left.
 func (p peers) patience(c *conf.Config, local cluster.NodeID) time.Duration {
 	steps := p.inside - 1
 	if steps > 0 && len(p.unheard) > 0 && local < p.unheard[0] {
@@ -69,7 +71,8 @@ func (p peers) patience(c *conf.Config, local cluster.NodeID) time.Duration {
 	}
 	t := timing.Derive(c.Timing())
 	wait := time.Duration(steps) * t.Membership
-	if p.majority { // the excluded node withdraws first
+	// A node in the majority waits longer, so that the node outside the majority stops its corosync first.
+	if p.majority {
 		wait += t.LinkRecovery
 	}
 	return wait
@@ -78,9 +81,10 @@ func (p peers) patience(c *conf.Config, local cluster.NodeID) time.Duration {
 // LeaveRing is the effect that stops this node's corosync, so that the other nodes can form a membership.
 type LeaveRing struct{}
 
-// Peers processes a probe of the cluster network: inRing lists the other nodes in this node's corosync
-// membership, and heard the reachable ones. Call it every second while the node is stalled, and once
-// afterwards. It logs the unreachable nodes, and emits LeaveRing if this node is in the way of the others.
+// Peers processes a probe of the cluster network: the argument inRing lists the other nodes in this node's
+// corosync membership, and the argument heard lists the reachable nodes. Call it every second while the node
+// is stalled, and once afterwards. It logs the unreachable nodes, and emits LeaveRing if this node keeps the
+// others from forming a membership.
 func (c *Core) Peers(now time.Time, inRing, heard cluster.NodeIDs) []Effect {
 	c.begin(now)
 	stalled := c.Stalled(now)
@@ -109,7 +113,7 @@ func (c *Core) Peers(now time.Time, inRing, heard cluster.NodeIDs) []Effect {
 // stall is the state of a node that cannot form a working membership.
 type stall struct {
 	said   string // the latest logged description of the peers
-	sights int    // number of consecutive probes with that result
+	sights int    // number of consecutive probes that gave this description
 	left   bool
 }
 

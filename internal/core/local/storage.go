@@ -7,8 +7,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// storageShutdownTimeout is how long a host that is shutting down waits for its storage to
-// stop. It then exits with its locks held, and the other nodes fence it.
+// storageShutdownTimeout is how long a host that is shutting down waits for its storage to stop. cmand then
+// exits with the DLM locks still held, and the other nodes fence this node.
 const storageShutdownTimeout = 2 * time.Minute
 
 // storageReport returns the state of this node's shared storage, for the other members.
@@ -16,7 +16,8 @@ func (c *Core) storageReport() cluster.Storage {
 	switch report := c.self.Storage; {
 	case report == nil:
 		return cluster.Storage{}
-	case report.State == "" && c.Conf().DLM.Wanted: // the supervisor has not seen the update yet
+	case report.State == "" && c.Conf().DLM.Wanted:
+		// The configuration requires DLM, but the storage supervisor has not seen that configuration yet.
 		return cluster.Storage{State: cluster.StorageStarting, Reason: "starting DLM"}
 	default:
 		return *report
@@ -36,14 +37,15 @@ func (c *Core) SetStorage(now time.Time, report cluster.Storage) []Effect {
 // syncStorage sends the report if the replicated state has a different one.
 func (c *Core) syncStorage() {
 	m, report := c.replica.Manager(), c.storageReport()
-	report.Reason = c.Conf().Secrets.Redact(report.Reason) // before the comparison, or it would be sent forever
+	// Redact before comparing; otherwise the report never matches the replicated copy and is resent forever.
+	report.Reason = c.Conf().Secrets.Redact(report.Reason)
 	if m != nil && m.Member(c.local).Incarnation != 0 && !m.Storage(c.local).Equal(report) {
 		c.multicast(rgmanager.StorageChanged{Node: c.local, At: c.stamp(), Storage: report})
 	}
 }
 
-// awaitStorageStop reports whether a node that has stopped its services must remain a member,
-// because it still runs DLM. Only a host shutdown limits that wait.
+// awaitStorageStop reports whether a node that has stopped its services must remain a member, because it
+// still runs DLM. The wait for DLM to stop has a deadline only if the host is shutting down.
 func (c *Core) awaitStorageStop() bool {
 	if !c.storageReport().DLM {
 		return false
@@ -57,9 +59,12 @@ func (c *Core) awaitStorageStop() bool {
 	return true
 }
 
-// LimitStorageStop records that the host is shutting down, which limits the wait for the storage to stop.
+// LimitStorageStop records that the host is shutting down, so that a leaving node waits at most
+// storageShutdownTimeout for its storage to stop.
 func (c *Core) LimitStorageStop() {
-	c.host = c.host || c.leaving // it may still be keeping its vote for the others
+	// Record the shutdown even if the storage stop has not begun: a leaving node may first remain a member so
+	// that the other nodes keep quorum.
+	c.host = c.host || c.leaving
 	if c.stoppingStorage {
 		c.awaitStorageStop()
 	}

@@ -39,11 +39,11 @@ type Task struct {
 	// useless.
 	recordLost bool
 
-	key   string // its queue in Core.work: a service, configKey or unfenceKey; empty for none
+	key   string // the task's queue in Core.work: a service, configKey or unfenceKey; empty for none
 	begun bool
 	// replaced is set on a Stop that a hard Stop supersedes. The hard Stop reports the result for both.
 	replaced bool
-	aborted  bool // see Core.abortMigrations
+	aborted  bool // whether Core.abortMigrations has canceled this task
 	records  map[string]rgmanager.Record
 	// unverified is set on a Fence whose victim may still be sending packets.
 	unverified bool
@@ -55,7 +55,8 @@ func (c *Core) execute(a rgmanager.Action) {
 	case rgmanager.Note, rgmanager.History:
 		c.emit(a)
 	case rgmanager.Reply:
-		if p, ok := c.pending[a.ID]; ok { // otherwise it is already answered, or belongs to an earlier cmand
+		// A request that is not pending was already answered, or belongs to an earlier cmand.
+		if p, ok := c.pending[a.ID]; ok {
 			delete(c.pending, a.ID)
 			c.answer(p.event, a)
 		}
@@ -97,7 +98,8 @@ func (c *Core) execute(a rgmanager.Action) {
 	case rgmanager.StopFencing:
 		if t := c.fencing[a.Op]; t != nil {
 			delete(c.fencing, a.Op)
-			if !c.withdraw(t) { // no agent may act now
+			// No fence agent may act from here on, so cancel the task unless it had not started yet.
+			if !c.withdraw(t) {
 				c.emit(Cancel{Task: t})
 			}
 		}
@@ -176,7 +178,9 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 			c.probeAt = c.now.Add(probePause)
 		default:
 			c.probing = nil
-			c.healthSentAt = time.Time{} // the report must precede the first placement
+			// Send the health report before the probe result, so that the manager has it when it first places
+			// services.
+			c.healthSentAt = time.Time{}
 			c.syncHealth()
 		}
 	case rgmanager.Fence:
@@ -185,7 +189,9 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 			return
 		case c.fencing[a.Op] == t:
 			delete(c.fencing, a.Op)
-		case !a.Fabric: // it was canceled; the manager still needs to know when a fabric agent has exited
+		case !a.Fabric:
+			// The operation was canceled, so drop its result. Fabric fencing is exempt, because the manager
+			// needs to know when its agent has exited.
 			return
 		}
 		if ev == nil { // without a result, the aborted operation would count as running forever
@@ -206,7 +212,7 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 		}
 	case rgmanager.Stage:
 		if a.Text == "" {
-			ev = nil // no update waits for it
+			ev = nil // the task only removed the staged file, and no update waits for its result
 		}
 	case rgmanager.Activate:
 		if d, ok := ev.(rgmanager.Done); ok && d.Error != "" && a.Text == c.replica.Config() {
@@ -214,7 +220,7 @@ func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 			c.rewriteAt = c.now.Add(rewritePause)
 		}
 		if a.Op == (rgmanager.Op{}) {
-			ev = nil // Core was rewriting the file, and no update waits for it
+			ev = nil // the task only retried a failed write, and no update waits for its result
 		}
 	}
 	if ev != nil {

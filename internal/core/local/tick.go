@@ -69,8 +69,10 @@ func (c *Core) Tick(now time.Time) []Effect {
 		c.leaveTimedOut()
 	}
 	if due(&c.heartbeatAt) {
-		if !c.hears(now) { // another member fences the victims by now; a late agent could hit a readmitted node
-			c.cancelFencing() // Ended reports the operations as failed
+		if !c.hears(now) {
+			// This node is out of contact, so another member has taken over the fencing. Cancel the local
+			// agents, because a late one could fence a node that has rejoined.
+			c.cancelFencing() // Core.Ended reports the operations as failed
 		}
 		c.heartbeat()
 		c.syncIntent()

@@ -32,8 +32,9 @@ type Listened struct {
 	Err             error
 }
 
-// beginFence runs a fence method. It listens for the victim meanwhile, because a dead node may
-// boot again before a slow agent returns. A fabric-fenced node may keep sending.
+// beginFence runs a fence method. It checks for packets from the victim while the agent runs, because a dead
+// node may boot again before a slow agent returns. Fabric fencing is not verified this way, because its
+// victim keeps running.
 func (c *Core) beginFence(a rgmanager.Fence) {
 	t := c.task(a, "")
 	t.unverified = !a.Fabric
@@ -55,7 +56,8 @@ func (c *Core) holdForVerification(t *Task, a rgmanager.Fence, ev rgmanager.Even
 	return true
 }
 
-// listened handles the result of a Listen. An error from corosync never counts as silence.
+// listened handles the result of a Listen. An error from corosync never counts as proof that the victim has
+// stopped sending.
 func (c *Core) listened(a Listen, l Listened) {
 	t := c.fencing[a.Op]
 	if t == nil {

@@ -12,7 +12,7 @@ import (
 // still process the result as usual.
 //
 // The results of a Stop and of a Find are delayed until this node has multicast its changes. Every start
-// follows a Find on all nodes, so it uses the final state of the previous run.
+// follows a Find on all nodes, so the VM starts with the final state of its previous run.
 func (c *Core) endRecordTask(t *Task, ev rgmanager.Event) bool {
 	switch a := t.Action.(type) {
 	case RefreshRecord:
@@ -43,7 +43,9 @@ func (c *Core) endRecordTask(t *Task, ev rgmanager.Event) bool {
 		if c.replica.Manager() != nil && t.isVM(a.Service) {
 			c.touch(a.Service)
 		}
-		if done, ok := ev.(rgmanager.Done); ok && done.Error != "" && !a.Record.Version.IsZero() { // the stored file may be damaged
+		if done, ok := ev.(rgmanager.Done); ok && done.Error != "" && !a.Record.Version.IsZero() {
+			// The start may have failed because the stored record is damaged, so verify it and request it
+			// again if needed.
 			c.storeRecords(rgmanager.StoreRecords{On: c.local, Records: []rgmanager.RecordData{{Service: a.Service, Version: a.Record.Version}}})
 		}
 	}
@@ -84,7 +86,8 @@ func (c *Core) answerAfterRefresh(t *Task, a rgmanager.Find, found rgmanager.Fou
 	})
 }
 
-// conclusive reports whether a refresh has recorded all that can be recorded.
+// conclusive reports whether a refresh that returned err has recorded as much of the VM's state as is
+// possible.
 func conclusive(err error) bool {
 	return err == nil || errors.Is(err, vmrecord.ErrUnrecordable) || errors.Is(err, vmrecord.ErrIncomplete)
 }
@@ -105,7 +108,9 @@ func (c *Core) refreshed(t *Task, a RefreshRecord, result Refreshed) {
 			reported = status.Problem
 		}
 		problem := failure
-		if errors.Is(result.Err, vmrecord.ErrIncomplete) { // a problem would forbid the failover
+		// An incomplete record is not reported as a problem, because that would prevent the VM from failing
+		// over.
+		if errors.Is(result.Err, vmrecord.ErrIncomplete) {
 			problem = ""
 		}
 		if change.Hash != "" || a.Role.Holder && conclusive(result.Err) && problem != reported {

@@ -31,7 +31,9 @@ type Refreshed struct {
 // NeedsRecord returns the VM record that should have arrived before the task is executed. The caller waits
 // for it for a limited time. The version is zero if the task needs none.
 func (t *Task) NeedsRecord() (service string, version cluster.RecordVersion) {
-	if t.recordLost { // the wait would hold a start slot, and delay other VMs
+	// Do not wait for a lost record, because the wait would occupy one of the concurrent starts and delay
+	// other VMs.
+	if t.recordLost {
 		return "", cluster.RecordVersion{}
 	}
 	switch a := t.Action.(type) {
@@ -43,8 +45,9 @@ func (t *Task) NeedsRecord() (service string, version cluster.RecordVersion) {
 	return "", cluster.RecordVersion{}
 }
 
-// A refresh counts against these limits until its change has been delivered, which keeps the
-// channel free for heartbeats. The higher limit applies if an operation waits for the refresh.
+// These constants limit the number of concurrent refreshes. A refresh counts against them until its change
+// has been delivered, which keeps the corosync channel free for heartbeats. The higher limit applies if an
+// operation waits for the refresh.
 const (
 	maxRefreshes        = 2
 	maxAwaitedRefreshes = 8
@@ -53,8 +56,8 @@ const (
 // vmRecords is the Core's state for the replication of VM records (package vmrecord).
 type vmRecords struct {
 	stored    map[string]cluster.RecordVersion // versions on this node's disk, by service
-	reporting bool                             // the inventory was sent and is not delivered yet
-	storing   int                              // StoreRecords tasks in progress
+	reporting bool                             // this node's list of stored records was sent and is not delivered yet
+	storing   int                              // number of StoreRecords tasks in progress
 	watched   map[string]*watchedVM            // VMs of which this node's libvirt may have state
 	reports   reportQueue
 	waiters   []*refreshWaiter
@@ -67,13 +70,13 @@ type watchedVM struct {
 	repeat   bool               // the last refresh could not compare libvirt with the record
 	revision uint64             // cluster.VM.Revision at the last status check
 	task     *Task              // the refresh in progress
-	proposed bool               // its change was sent and is not delivered yet
+	proposed bool               // the change that a refresh found was sent and is not delivered yet
 	failure  string             // error of the last refresh; empty after a success
 }
 
-// refreshWaiter delays something until the current state of some VMs has been multicast.
+// refreshWaiter delays a callback until the current state of some VMs has been multicast.
 type refreshWaiter struct {
-	pending map[string]*Task // by service; nil until a refresh begins
+	pending map[string]*Task // awaited refreshes, by service; a value is nil until its refresh begins
 	failed  map[string]error
 	then    func(failed map[string]error)
 }
@@ -89,7 +92,8 @@ func (c *Core) touch(name string) *watchedVM {
 	return vm
 }
 
-// followRecords reacts to applied events. loaded is true after a snapshot, which hides events.
+// followRecords reacts to applied events. The argument loaded is true if the manager is new, as after a
+// snapshot, so that this node may have missed events.
 func (c *Core) followRecords(events []rgmanager.Event, loaded bool) {
 	m := c.replica.Manager()
 	for _, ev := range events {
@@ -142,7 +146,9 @@ func (c *Core) refreshRecords() {
 			vm.dirty = true
 		}
 		switch {
-		case vm.task != nil && vm.failure != "": // a VM that hangs must not hold up the others
+		case vm.task != nil && vm.failure != "":
+			// The retry of a failed refresh does not count against the limits, so that a hung VM does not
+			// delay the others.
 		case vm.task != nil, vm.proposed:
 			running++
 		case !ok && c.Conf().Service(name) == nil:
@@ -178,7 +184,8 @@ func (c *Core) recordRole(name string) (cluster.RecordRole, bool) {
 	return role, ok
 }
 
-// roleChanged ignores further generations from the same holder.
+// roleChanged reports whether this node's role for a VM record has changed. A newer generation from the same
+// holder in the same term does not count as a change.
 func roleChanged(before, now cluster.RecordRole) bool {
 	if before.Version.Term == now.Version.Term && before.Version.Holder == now.Version.Holder {
 		before.Version = now.Version
@@ -222,7 +229,8 @@ func (c *Core) releaseWaiters(name string, task *Task, err error) {
 	}
 }
 
-// afterRefresh calls the function then, once the current state of the named VMs has been multicast.
+// afterRefresh calls the callback in its second argument once the current state of the named VMs has been
+// multicast.
 func (c *Core) afterRefresh(names []string, then func(failed map[string]error)) {
 	w := &refreshWaiter{pending: map[string]*Task{}, failed: map[string]error{}, then: then}
 	for _, name := range names {

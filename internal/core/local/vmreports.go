@@ -11,8 +11,9 @@ import (
 // sendBatch is the maximum number of records in one message. The executor also limits their total size.
 const sendBatch = 100
 
-// reportQueue keeps at most one RecordsReported of this node undelivered, and merges the others.
-// Heartbeats share the channel: behind the records of a thousand VMs they would arrive too late.
+// reportQueue allows this node at most one undelivered RecordsReported event, and merges later reports into
+// the next one. Heartbeats use the same corosync channel, and would arrive too late if they queued behind the
+// records of a thousand VMs.
 type reportQueue struct {
 	next      rgmanager.RecordsReported
 	inFlight  bool
@@ -50,7 +51,8 @@ func (c *Core) reportRecords(ev rgmanager.Event) {
 	for name, version := range report.Stored {
 		if version.Compare(c.records.stored[name]) > 0 {
 			if c.records.stored[name].Holder == c.local && version.Holder != c.local {
-				c.touch(name) // this node's state is now a leftover
+				// Another node has become the holder, so the VM's state in this node's libvirt is outdated.
+				c.touch(name)
 			}
 			c.records.stored[name] = version
 		}
