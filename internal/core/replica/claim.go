@@ -13,7 +13,7 @@ type Claim struct {
 	Live     bool           // the member is in a running cluster, and had quorum until this view
 	Epoch    uint64         // epoch of its latest established quorum
 	Version  int            // config_version that was active in that quorum, or that of its cluster.conf
-	InForce  bool           // Version was active in that quorum, and is not a local edit
+	InForce  bool           // the field Version was active in that quorum, and is not a local edit
 	Promised uint64         // epoch of the latest quorum that it joined, established or not
 	CutOff   bool           // the member knows that it is fabric-fenced
 	Stateful bool           // the member has replicated state, not only a cluster.conf
@@ -21,8 +21,8 @@ type Claim struct {
 	Node     cluster.NodeID // breaks ties: the lowest ID wins
 }
 
-// Compare returns a negative number if c is less than d, and a positive one if it is greater. It compares
-// the fields in the order of their declaration.
+// Compare returns a negative number if c is less than d, and a positive one if c is greater. It compares the
+// fields in the order of their declaration.
 func (c Claim) Compare(d Claim) int {
 	return cmp.Or(
 		compareBool(c.Live, d.Live),

@@ -15,7 +15,8 @@ const (
 	heartbeatTimeout = 15 * time.Second
 )
 
-// Silent is a member that must be evicted, because it has sent no heartbeat for the duration For.
+// Silent is a member that must be evicted, because it has sent no heartbeat. The field For holds for how
+// long.
 type Silent struct {
 	Node        cluster.NodeID
 	For         time.Duration

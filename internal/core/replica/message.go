@@ -106,22 +106,22 @@ type hello struct {
 	rgmanager.Member
 	LastOp  uint64 // the greatest rgmanager.Op.N that the sender has seen
 	Oldest  int    `json:"State"`      // oldest protocol version that the sender supports
-	Newest  int    `json:",omitempty"` // newest such version; 0 from a release that supports only Oldest
+	Newest  int    `json:",omitempty"` // newest version that the sender supports; 0 from a release that supports only Oldest
 	Votes   int    `json:",omitempty"` // the sender's votes
 	Blank   bool   // the sender's manager is missing, outdated or has not formed a cluster
 	Config  string // the sender's cluster.conf; set only if Blank
 	Version int    // the active config_version, or that of Config
 	epoch.Epochs
 	Expected int    // expected votes set by cman_tool expected; 0 means as in cluster.conf
-	Chain    []byte // Replica.digest
+	Chain    []byte // the sender's Replica.digest
 	Applied  uint64 // number of events that the sender's manager has applied
 	Quorate  bool   // the sender had quorum until this view
-	Unclean  bool   `json:"Wary"`       // its host went down before cmand had left the cluster
+	Unclean  bool   `json:"Wary"`       // the sender's host went down before cmand had left the cluster
 	CutOff   bool   `json:",omitempty"` // the sender knows that it is fabric-fenced
 	InForce  bool   `json:",omitempty"` // Version was active in the sender's latest quorum
 
-	Intent rgmanager.Intent `json:",omitzero"`  // Self.Intent; omitted by members of a running cluster
-	Warm   bool             `json:",omitempty"` // Self.Warm
+	Intent rgmanager.Intent `json:",omitzero"`  // the sender's Self.Intent; omitted by members of a running cluster
+	Warm   bool             `json:",omitempty"` // the sender's Self.Warm
 }
 
 func (h hello) versions() Versions { return Versions{h.Oldest, max(h.Oldest, h.Newest)} }
@@ -131,8 +131,8 @@ func (h hello) claim(id cluster.NodeID) Claim {
 	return Claim{Live: !h.Blank && h.Quorate, Epoch: h.Epoch, Version: h.Version, InForce: h.InForce, Promised: h.Promised, CutOff: h.CutOff, Stateful: !h.Blank, Applied: h.Applied, Node: id}
 }
 
-// restarted returns the sender without an incarnation. The manager then gives it a new one, and ignores the
-// operations that it had begun.
+// restarted returns the sender as a Member with incarnation 0. The manager then gives that member a new
+// incarnation, and ignores the operations that it had begun.
 func (h hello) restarted(id cluster.NodeID) rgmanager.Member {
 	h.Node, h.Incarnation = id, 0
 	return h.Member
@@ -141,8 +141,8 @@ func (h hello) restarted(id cluster.NodeID) rgmanager.Member {
 // snapshot is the message that carries the manager's state to recovering members.
 type snapshot struct {
 	Key      string                    // identifies the view change or resync that it answers
-	State    []byte                    // rgmanager.Manager.Snapshot
-	Awaiting map[cluster.NodeID]string // Replica.recovering
+	State    []byte                    // the result of rgmanager.Manager.Snapshot
+	Awaiting map[cluster.NodeID]string // the sender's Replica.recovering
 	Behind   cluster.NodeIDs           // the keys of Awaiting, exchanged with releases that lack that field
 	Chain    []byte
 	Applied  uint64

@@ -35,7 +35,7 @@ type Replica struct {
 
 	status  Status
 	view    cluster.View
-	manager *rgmanager.Manager          // nil until there is one; up to date only in status Normal
+	manager *rgmanager.Manager          // nil before a cluster forms or a snapshot loads; up to date only in status Normal
 	spoken  map[cluster.NodeID]Versions // protocol versions of each member that passed the latest view change
 	latest  uint64                      // the greatest epoch that any of those members had promised or established
 	applied uint64                      // number of events that the manager has applied
@@ -54,7 +54,7 @@ type Replica struct {
 	//
 	// In status Recovering it holds all messages since the point at which the snapshot was taken. While the
 	// snapshot is being decoded it also holds views. All are replayed afterwards, because the other members
-	// treat this one as up to date from the delivery of the snapshot on.
+	// treat this node as up to date as soon as the snapshot has been delivered.
 	backlog []cluster.Delivery
 
 	recovering map[cluster.NodeID]string // key of the snapshot that each member awaits; equal on all current replicas
@@ -71,7 +71,7 @@ type Replica struct {
 // Self is the information about this node that its replica sends to the other members.
 type Self struct {
 	rgmanager.Member
-	Boot     string           // differs each time cmand starts
+	Boot     string           // ID that changes each time cmand starts
 	Intent   rgmanager.Intent // the latest intent that this node has stored
 	Warm     bool             // Intent was stored since the host booted
 	Unclean  bool             // this host went down before cmand had left the cluster
@@ -89,11 +89,11 @@ type Output struct {
 	Fatal    error              // this node cannot remain a member; ignore the fields below
 	Reset    bool               // the manager was discarded; abandon the operations that it began
 	Config   string             // if not empty, a cluster.conf to store durably before acting on the fields below
-	Epochs   epoch.Epochs       // if not zero, epochs to store likewise: a quorum has formed or is established
+	Epochs   epoch.Epochs       // if not zero, the epochs of a new or newly established quorum; store them durably like Config
 	InForce  bool               // a different configuration has become active
 	Send     []Message          // messages to multicast
 	Encoded  []byte             // if not nil, an encoded snapshot to multicast
-	Jobs     []Job              // jobs to run; pass their results to Finished
+	Jobs     []Job              // jobs to run; pass their results to Replica.Finished
 	Events   []rgmanager.Event  // events that the manager has applied, for the log
 	Actions  []rgmanager.Action // actions to carry out, including those for other nodes
 	Refused  []rgmanager.Event  // this node's events that were dropped because an older release has joined (ErrNotYet)
@@ -167,8 +167,8 @@ func (r *Replica) output() Output {
 // remember asks the caller to store e if it is newer than this node's stored epochs. A promised epoch never
 // decreases.
 func (r *Replica) remember(e epoch.Epochs) {
-	// A node whose disk has begun to fail is not asked to write to it. The older epoch that stays on that
-	// disk proves nothing.
+	// If this node has just failed to store state (Complete became Lagging), do not write to its failing
+	// disk. The older epoch that remains on that disk is not accepted as proof that this node is up to date.
 	storeFailed := r.epochs.Roster.Of(r.local) == epoch.Complete && e.Roster.Of(r.local) == epoch.Lagging
 	if storeFailed && e.QuorateIn == r.epochs.QuorateIn && e.Roster.HasComplete() {
 		return
@@ -235,7 +235,9 @@ func (r *Replica) receive(m cluster.Message) {
 		}
 	case r.status == Normal:
 		r.apply(m.From, msg)
-	case msg.Event != nil: // other messages concern the previous view, and are dropped
+	case msg.Event != nil:
+		// Only events are kept during a view change. Other messages concern the previous view, and are
+		// dropped.
 		r.backlog = append(r.backlog, cluster.Delivery{Message: &m})
 	}
 }
@@ -276,7 +278,8 @@ func (r *Replica) step(ev rgmanager.Event) {
 	r.out.Actions = append(r.out.Actions, r.manager.Step(ev)...)
 	_, expected := ev.(rgmanager.Expected)
 	_, diskRead := ev.(rgmanager.DiskEpoch)
-	if expected || diskRead && !r.manager.StampsDisk() { // a quorum may form now
+	// These events can complete a quorum, so apply the current view again.
+	if expected || diskRead && !r.manager.StampsDisk() {
 		r.membership(rgmanager.View{}, nil)
 	}
 }
@@ -286,13 +289,13 @@ func (r *Replica) synced() cluster.NodeIDs {
 	return slices.DeleteFunc(slices.Clone(r.view.Members), func(id cluster.NodeID) bool { return r.recovering[id] != "" })
 }
 
-// Alone reports whether other members await a snapshot that only this one can send.
+// Alone reports whether other members await a snapshot that only this node can send.
 func (r *Replica) Alone() bool {
 	return r.status == Normal && len(r.recovering) > 0 && len(r.synced()) == 1
 }
 
-// membership applies the current view to the manager. ev describes how the view came about. restarted holds
-// the members that get a new incarnation, so that the operations they had begun are ignored.
+// membership applies the current view to the manager. ev describes how the view came about. The map restarted
+// holds the members that get a new incarnation, so that the operations they had begun are ignored.
 func (r *Replica) membership(ev rgmanager.View, restarted map[cluster.NodeID]rgmanager.Member) {
 	r.step(r.members(ev, restarted))
 }
@@ -303,7 +306,8 @@ func (r *Replica) members(ev rgmanager.View, restarted map[cluster.NodeID]rgmana
 	for _, id := range r.view.Members {
 		if member, ok := restarted[id]; ok {
 			ev.Members = append(ev.Members, member)
-		} else if member := r.manager.Member(id); member.Incarnation != 0 { // 0 if it missed the view change or was evicted
+		} else if member := r.manager.Member(id); member.Incarnation != 0 {
+			// Members without an incarnation are skipped: they missed the view change or were evicted.
 			ev.Members = append(ev.Members, member)
 		}
 	}

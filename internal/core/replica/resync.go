@@ -39,8 +39,8 @@ func (r *Replica) await(key string) {
 	r.status, r.awaited, r.backlog = Recovering, key, nil
 }
 
-// recover adds a message to the backlog. If it is the awaited snapshot, recover starts a job that decodes
-// it.
+// recover adds a message to the backlog. If the message is the awaited snapshot, it also starts a job that
+// decodes the snapshot.
 func (r *Replica) recover(d cluster.Delivery) {
 	r.backlog = append(r.backlog, d)
 	if key, ok := snapshotKey(d.Message.Data); ok && key == r.awaited {

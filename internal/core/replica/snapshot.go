@@ -13,7 +13,7 @@ import (
 
 // Job is work on a copy of the manager's state that would take too long on the event loop.
 type Job struct {
-	Name string                 // snapshot, restore or hash
+	Name string                 // "snapshot", "restore" or "hash"
 	Do   func() rgmanager.Event // returns the argument for Replica.Finished, which is never multicast
 }
 
@@ -45,7 +45,8 @@ func (r *Replica) begin(name string, do func() rgmanager.Event) {
 	r.out.Jobs = append(r.out.Jobs, Job{Name: name, Do: do})
 }
 
-// snapshot copies the manager's state and starts a job that encodes the message. Finished sends it.
+// snapshot copies the manager's state and starts a job that encodes the message. Replica.Finished sends the
+// encoded message.
 func (r *Replica) snapshot(key string) {
 	state, err := r.manager.Snapshot()
 	if err != nil {
@@ -70,7 +71,8 @@ func (r *Replica) Finished(ev rgmanager.Event) Output {
 	switch end := ev.(type) {
 	case encoded:
 		switch {
-		case !slices.Contains(r.making, end.key): // no member waits for it any more
+		case !slices.Contains(r.making, end.key):
+			// No member waits for this snapshot any more.
 		case end.err != nil:
 			r.out.Fatal = end.err
 		default:

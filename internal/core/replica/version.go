@@ -45,10 +45,11 @@ func (v Versions) Has(version int) bool { return v.Oldest <= version && version 
 // Meets reports whether the ranges overlap, so that both releases can share a cluster.
 func (v Versions) Meets(w Versions) bool { return v.Oldest <= w.Newest && w.Oldest <= v.Newest }
 
-// Later is an event that the oldest supported protocol version does not know, or that has such a field.
+// Later is implemented by an event that is unknown to the oldest supported protocol version, or that has a
+// field which is unknown to that version.
 type Later interface {
 	rgmanager.Event
-	Since() int // the protocol version that introduced it
+	Since() int // the protocol version that introduced the event or the field
 }
 
 // since returns the protocol version that ev requires, or 0 if all versions support it.
@@ -112,8 +113,8 @@ var upgradePaths = map[int]string{
 	10: "from release 0.3 goes through 0.4: upgrade all nodes to 0.4 first",
 }
 
-// upgradeAdvice returns the remedy for releases that cannot share a cluster. older is the newest version
-// that the older release supports.
+// upgradeAdvice returns the remedy for releases that cannot share a cluster. The argument older is the newest
+// protocol version that the older release supports.
 func upgradeAdvice(older int) string {
 	if path, known := upgradePaths[older]; known {
 		return "a rolling upgrade " + path + ", or upgrade all nodes at the same time"
@@ -130,7 +131,8 @@ func (v *viewChange) oldestRelease() int {
 	return oldest
 }
 
-// warnExcluded logs why members were left out. An older release cannot know the remedy itself.
+// warnExcluded logs why members were left out. The warning includes the upgrade advice, which a node with an
+// older release cannot give itself.
 func (r *Replica) warnExcluded(v *viewChange, party compatibleSet) {
 	for _, id := range slices.Sorted(maps.Keys(v.hellos)) {
 		if spoken := v.hellos[id].versions(); !party.members.Has(id) {

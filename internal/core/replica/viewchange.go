@@ -38,7 +38,9 @@ func (r *Replica) enter(v cluster.View) {
 	joined := len(v.Joined) > 0 ||
 		slices.ContainsFunc(v.Members, func(id cluster.NodeID) bool { return !before.Members.Has(id) })
 	if !joined && len(v.Left) == 0 && v.Ring == before.Ring && slices.Equal(v.Online, before.Online) && v.Quorate == before.Quorate {
-		return // nothing has changed, and other nodes may not receive this view
+		// Ignore a view that changes nothing. Other nodes may not receive it, so it must not enter the
+		// digest.
+		return
 	}
 	r.extendDigest(0, fmt.Appendln(nil, v.Ring, v.Online, v.Members, v.Quorate))
 	r.view = v
@@ -54,7 +56,8 @@ func (r *Replica) enter(v cluster.View) {
 	r.status, r.change, r.making = ViewChange, next, nil
 	h := r.hello()
 	if h.Blank {
-		r.backlog = nil // some members have not received these messages of earlier views
+		// Drop the messages of earlier views, because some members have not received them.
+		r.backlog = nil
 	}
 	next.backlog = len(r.backlog)
 	r.send(Message{Hello: h})
@@ -116,9 +119,9 @@ func (r *Replica) claimed(from cluster.NodeID, h hello) {
 }
 
 // awaitsNodes reports whether a forming cluster should wait for a node that could change the outcome. An
-// online node whose cmand has not joined yet may have a newer cluster.conf, which was acknowledged before
-// all cmands died. Such a node can join until the view change times out. The cluster also waits while
-// mustWait holds.
+// online node whose cmand has not joined yet may have a newer cluster.conf, which was acknowledged before all
+// cmands died. Such a node can join until the view change times out. The cluster also waits while
+// viewChange.mustWait returns true.
 func (r *Replica) awaitsNodes() bool {
 	for _, h := range r.change.hellos {
 		if !h.Blank {
@@ -182,7 +185,8 @@ func (r *Replica) endViewChange() {
 		r.out.Fatal = fmt.Errorf("the other members continued without this node: it did not answer in time")
 		return
 	case first.Blank:
-		r.backlog = r.backlog[change.backlog:] // nodes without a manager have not kept messages of earlier views
+		// Drop the messages of earlier views, because nodes without a manager have not kept them.
+		r.backlog = r.backlog[change.backlog:]
 		if !r.form(first) {
 			return
 		}
@@ -222,7 +226,7 @@ func (v *viewChange) newestIntent() (newest rgmanager.Intent, coldStart bool) {
 	return newest, coldStart
 }
 
-// greatest returns the maximum of number over all hellos.
+// greatest returns the greatest value that the function number returns for any hello.
 func (v *viewChange) greatest(number func(hello) uint64) uint64 {
 	var most uint64
 	for _, h := range v.hellos {
@@ -231,9 +235,9 @@ func (v *viewChange) greatest(number func(hello) uint64) uint64 {
 	return most
 }
 
-// compareTo marks the members whose state differs from the coordinator's as waiting for its snapshot.
-// restarted holds the members that get a new incarnation. unclean is true if a cluster is forming, and all
-// its hosts went down before cmand had left.
+// compareTo marks the members whose state differs from the coordinator's as waiting for its snapshot. The
+// first result holds the members that get a new incarnation. The second is true if a cluster is forming, and
+// all its hosts went down before cmand had left.
 func (r *Replica) compareTo(coordinator cluster.NodeID, change *viewChange) (restarted map[cluster.NodeID]rgmanager.Member, unclean bool) {
 	first := change.hellos[coordinator]
 	r.recovering = map[cluster.NodeID]string{}
