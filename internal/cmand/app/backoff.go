@@ -38,8 +38,8 @@ func (b backoff) count() (n int, since time.Time) {
 	return max(n, 1), info.ModTime()
 }
 
-// unchangedSince reports whether a failure is recorded and file has not changed since then. The log asks the
-// administrator to replace the file after such a failure.
+// unchangedSince reports whether a failure is recorded and file has not changed since then. After such a
+// failure, the log asks the administrator to replace that file (cluster.conf).
 func (b backoff) unchangedSince(file string) bool {
 	n, since := b.count()
 	var now unix.Stat_t
@@ -68,8 +68,9 @@ func (b backoff) joined(err error, log *slog.Logger) {
 	}
 }
 
-// wait blocks until the next join attempt is due. The delay starts at first and doubles with each failure. An
-// offset by node ID keeps two nodes that cannot reach each other from trying at the same time.
+// wait blocks until the next join attempt is due. The argument first is the delay after one failure; the
+// delay doubles with each failure. An offset by node ID keeps two nodes that cannot reach each other from
+// trying at the same time.
 func (b backoff) wait(ctx context.Context, local cluster.NodeID, first time.Duration, log *slog.Logger) error {
 	n, since := b.count()
 	if n == 0 {
@@ -105,8 +106,8 @@ type ring struct {
 	backoff backoff
 }
 
-// Leave records a failure and stops corosync, which also stops the daemon. A corosync without a token cannot
-// exit cleanly, so having to kill it is not an error.
+// Leave records a failure and stops corosync, which also stops the daemon. corosync cannot exit cleanly while
+// no Totem token circulates, so having to kill it is not an error.
 func (r ring) Leave(ctx context.Context) error {
 	noted := r.backoff.note()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timing.CorosyncExit)

@@ -114,17 +114,17 @@ func ignoreSignals() {
 const (
 	// endTime is the timeout for the cleanup after the event loop has exited or startup was aborted.
 	endTime = 18 * time.Second
-	// destroyTime replaces endTime when the daemon exits without a signal, because it then destroys the VMs
-	// first.
+	// destroyTime replaces endTime when the daemon exits without a signal, because the daemon then destroys
+	// the VMs first.
 	destroyTime = 2 * time.Minute
 	// hungTime is how long the event loop may be unresponsive after a shutdown request.
 	hungTime = 20 * time.Second
 )
 
 // serve runs the daemon until it exits or a signal stops it. The first signal makes it leave the cluster
-// cleanly. A second signal stops it immediately and leaves its VMs running. So does the first signal during a
-// systemd restart, because the next cmand takes over the VMs. If the shutdown hangs, serve logs that and
-// returns as it would after a second signal.
+// cleanly. A second signal stops it immediately and leaves its VMs running. During a systemd restart, the
+// first signal already has that effect, because the next cmand takes over the VMs. If the shutdown hangs,
+// serve logs that and returns as it would after a second signal.
 func serve(p paths, logs *rhcsLog) error {
 	log := logs.logger()
 	signals := make(chan os.Signal, 2)
@@ -182,7 +182,7 @@ func serve(p paths, logs *rhcsLog) error {
 type ending struct {
 	paths
 	log     *slog.Logger
-	running context.Context // canceled by kill
+	running context.Context // canceled by the function in the field kill
 	giveUp  func()          // aborts startup
 	kill    func()          // stops the daemon immediately and leaves the VMs running
 
@@ -215,8 +215,8 @@ func (e *ending) signalled(s os.Signal) {
 	}
 }
 
-// ask queries systemd for the reason of the shutdown and sends it to e.purposes. A restart becomes a stop if
-// the next cmand could not start.
+// ask queries systemd for the reason of the shutdown and sends it to e.purposes. It turns a restart into a
+// stop if the next cmand would fail to start.
 func (e *ending) ask(n *node) {
 	why, err := askPurpose(e.running)
 	if err != nil {

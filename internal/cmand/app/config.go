@@ -10,7 +10,7 @@ import (
 )
 
 // configuration returns the text that this node starts with: cluster.conf, or the last active configuration
-// if inForce is set or the file is a pending edit.
+// if inForce is set or the file holds an edit that has not been activated.
 //
 // Callers set inForce if the cluster kept running without this cmand: corosync still runs on this host, or
 // this node left so that the other nodes could form a membership. The file may then contain a partial edit,

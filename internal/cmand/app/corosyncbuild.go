@@ -19,7 +19,8 @@ func checkCorosyncBuild(ctx context.Context, runDir string, c *conf.Config) erro
 	defer cancel()
 	cmd, out := exec.Command("corosync", "-v"), proc.Head(4<<10)
 	cmd.Stdout = out
-	_ = proc.Run(ctx, cmd) // ignore a failure: the start of corosync reports it
+	// A failure is ignored here, because the attempt to start corosync reports it.
+	_ = proc.Run(ctx, cmd)
 	if why := c.UnsupportedBy(out.String()); why != "" {
 		return configError{errors.New(why)}
 	}

@@ -31,7 +31,7 @@ type visit struct {
 	progress *progress
 
 	nodes    []string          // the nodes that were examined
-	findings []cluster.Finding // not yet merged across nodes
+	findings []cluster.Finding // findings of all nodes; duplicates are not merged yet
 }
 
 // devicesTime is the total timeout for querying all fence devices from all nodes.
@@ -105,7 +105,8 @@ func (v *visit) look(ctx context.Context) error {
 	return nil
 }
 
-// beside runs the fence device check do in the background. The returned function waits for its findings.
+// beside runs the argument do, a check of the fence devices, in the background. The returned function waits
+// for its findings.
 func (v *visit) beside(do func(other *visit)) func() []cluster.Finding {
 	other := &visit{paths: v.paths, client: v.client, local: v.local}
 	done := make(chan struct{})
@@ -134,7 +135,8 @@ func (v *visit) all(ctx context.Context, st cluster.Status) error {
 		return err
 	}
 	defer v.progress.step("the failure of each node")()
-	if now, err := v.client.Status(ctx); err == nil { // refresh: the checks have updated the status
+	// Read the status again, because the checks have updated it.
+	if now, err := v.client.Status(ctx); err == nil {
 		st = now
 	}
 	v.take(a.Nodes, st)
@@ -176,7 +178,8 @@ func (v *visit) rehearse(ctx context.Context) {
 		}
 	}
 	for _, n := range a.Silent {
-		if n.Problem != wire.NotMember { // already reported as an error
+		// visit.all reports a node that is not a member as an error.
+		if n.Problem != wire.NotMember {
 			v.say(cluster.FoundWarning, n.Node, "fence devices", "fence_check --all -v", "cannot query the fence devices: "+n.Problem)
 		}
 	}
@@ -188,12 +191,13 @@ func (v *visit) devices(ctx context.Context) {
 	defer cancel()
 	c, me, err := whoIsHere(ctx, v.paths)
 	if err != nil {
-		return // look reports this error
+		return // visit.look reports this error
 	}
 	agents := &fence.Fencer{}
 	for _, n := range c.Nodes {
 		for method := range n.Fence {
-			states, _ := agents.Status(ctx, c, n.ID, method) // cannot fail: the method exists
+			// Status fails only for an unknown method, and this method exists.
+			states, _ := agents.Status(ctx, c, n.ID, method)
 			for _, s := range states {
 				if s.Error != "" {
 					v.mute(me.Name, n.Name, s.Device, s.Agent, c.Secrets.Redact(s.Error))
@@ -209,7 +213,9 @@ func (v *visit) mute(from, node, device, agent, problem string) {
 	if name := filepath.Base(agent); name == "fence_manual" || name == "fence_watchdog" {
 		return
 	}
-	if strings.Contains(problem, "ERROR:") { // Python agents repeat the error with a timestamp, which would prevent merging
+	// Python agents repeat the error with a timestamp. Strip that, or the findings of different nodes would
+	// differ and could not be merged.
+	if strings.Contains(problem, "ERROR:") {
 		problem = cluster.FenceCause(problem)
 	}
 	v.say(cluster.FoundError, from, "fence devices", "fence_node -vv -S "+node,

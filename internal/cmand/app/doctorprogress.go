@@ -31,7 +31,7 @@ func progressOn(w io.Writer) *progress {
 	return &progress{out: w, began: time.Now()}
 }
 
-// step shows a step until done is called. The line is erased after the last step.
+// step shows the named step until the returned function is called. The line is erased after the last step.
 func (p *progress) step(name string) (done func()) {
 	if p == nil {
 		return func() {}

@@ -29,7 +29,8 @@ func ringConfig(p paths, c *conf.Config, me *conf.Node) corosync.RingConfig {
 		s.Device.Net = corosync.NetDevice{Host: a.Host, Port: a.Port, Algorithm: a.Algorithm, TieBreaker: a.TieBreaker, TLS: a.TLS}
 	}
 	for _, a := range c.Totem.Extra {
-		if n, err := strconv.Atoi(a.Value); err == nil { // always true: package conf has validated the value
+		// The conversion always succeeds, because package conf has validated the value.
+		if n, err := strconv.Atoi(a.Value); err == nil {
 			s.Totem = append(s.Totem, corosync.Option{Key: a.Key, Value: n})
 		}
 	}

@@ -45,7 +45,9 @@ func whoIsHere(ctx context.Context, p paths) (*conf.Config, *conf.Node, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	me := c.LocalNode(s.hostname, nil) // match by host name first, so that an unresolvable name becomes a finding
+	// Match by host name first. A node name that does not resolve then becomes a finding and does not abort
+	// the doctor.
+	me := c.LocalNode(s.hostname, nil)
 	if me == nil {
 		me, err = s.whoAmI(ctx, c)
 	}

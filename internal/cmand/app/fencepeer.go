@@ -19,8 +19,9 @@ const (
 	// I/O stays suspended and a promotion fails.
 	exitPeerFenced exitCode = 7
 
-	// linkPatience is how long the replication link to a member may be down before that member is fenced. The
-	// node with the higher ID waits three times as long, so that the two do not fence each other.
+	// linkPatience is how long the replication link to a member may be down before that member is fenced. A
+	// DRBD primary with a higher node ID than its peer waits three times as long, so that the two nodes do
+	// not fence each other.
 	linkPatience = 30 * time.Second
 	linkInterval = 5 * time.Second
 )
@@ -29,7 +30,8 @@ const (
 // only if the peer remains a member.
 func fencePeer(ctx context.Context, client *wire.Client) error {
 	resource := os.Getenv("DRBD_RESOURCE")
-	host := cmp.Or(os.Getenv("DRBD_NODE_ID_"+os.Getenv("DRBD_PEER_NODE_ID")), os.Getenv("DRBD_PEERS")) // variables of DRBD 9 and DRBD 8.4
+	// DRBD 9 names the peer in DRBD_NODE_ID_<id>, and DRBD 8.4 in DRBD_PEERS.
+	host := cmp.Or(os.Getenv("DRBD_NODE_ID_"+os.Getenv("DRBD_PEER_NODE_ID")), os.Getenv("DRBD_PEERS"))
 	if resource == "" {
 		return usageError{errors.New("DRBD_RESOURCE is not set; only DRBD runs this command")}
 	}

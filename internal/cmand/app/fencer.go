@@ -38,7 +38,9 @@ func (f fencer) Unfence(ctx context.Context, c *conf.Config, node cluster.NodeID
 	}
 	tried, err := f.Fencer.Unfence(ctx, c, node)
 	if err == nil && node == f.local {
-		err = atomicfile.WriteFile(f.mark, []byte(f.boot), 0o644) // keeps a restart of cmand from unfencing a fabric-fenced node
+		// Record the unfencing for this boot. Otherwise a restart of cmand would unfence this node again,
+		// even if it has been fabric-fenced since.
+		err = atomicfile.WriteFile(f.mark, []byte(f.boot), 0o644)
 	}
 	return tried, err
 }

@@ -44,8 +44,8 @@ func inUse(p paths, c *conf.Config) string {
 }
 
 // startRing starts corosync and joins the cluster. It tries a pending key first, which succeeds if all other
-// nodes are stopped or use that key too. If they use a different key, which must be the old one, this node
-// falls back to the old key and the new key stays pending.
+// nodes are stopped or use the same key. If the other nodes use a different key, which must be the old one,
+// this node falls back to the old key and the new key stays pending.
 func startRing(ctx context.Context, p paths, c *conf.Config, o corosync.Options, log *slog.Logger) (*corosync.Corosync, error) {
 	file := keyFile(p, c)
 	waits := exists(pendingKey(file))
@@ -67,7 +67,9 @@ func startRing(ctx context.Context, p paths, c *conf.Config, o corosync.Options,
 		return nil, fmt.Errorf("%w, and too few nodes share this node's key; retrying. %s must be identical on all nodes", err, file)
 	}
 	err = fmt.Errorf("%w: copy %s from there to this node, mode %04o, and start cmand again", err, file, keyMode)
-	if waits { // allow a retry: the other nodes may be trying the new key and then fall back to the old one
+	if waits {
+		// Do not return a configError, so that systemd retries the start. The other nodes may be trying the
+		// new key, and then fall back to the old one.
 		return nil, err
 	}
 	return nil, configError{err}
@@ -103,7 +105,8 @@ func (k *ringKey) follow(file string) {
 func (k *ringKey) File() string { return *k.file.Load() }
 
 func (k *ringKey) Store(key []byte) error {
-	if err := k.Drop(); err != nil { // an existing pending file may have the wrong mode
+	// Remove any earlier pending key first, because its file may have the wrong mode.
+	if err := k.Drop(); err != nil {
 		return err
 	}
 	return atomicfile.WriteFile(pendingKey(k.File()), key, keyMode)
@@ -143,7 +146,8 @@ func (k *ringKey) Keep() (bool, error) {
 	if used, err := k.ring.Key(); err != nil || !bytes.Equal(used, key) {
 		return false, err
 	}
-	if err := os.Chmod(file, keyMode); err != nil && !errors.Is(err, fs.ErrNotExist) { // WriteFile preserves the mode of an existing file
+	// Set the mode first, because WriteFile preserves the mode of an existing file.
+	if err := os.Chmod(file, keyMode); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return false, err
 	}
 	if err := atomicfile.WriteFile(file, key, keyMode); err != nil {

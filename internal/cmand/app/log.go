@@ -41,7 +41,7 @@ type line struct {
 // sink queues log lines without blocking the caller. Its own goroutine writes them, without a timeout. Lines
 // that arrive while the queue is full are dropped, and a later line reports their number.
 type sink struct {
-	put       func(line) error              // writes a line; called only by run; may block forever
+	put       func(line) error              // writes a line, and may block forever; only sink.run calls it
 	format    func(func(line)) slog.Handler // returns a handler that passes each record, as a line, to the callback
 	isJournal bool
 
@@ -50,7 +50,7 @@ type sink struct {
 	lost  int // number of dropped lines that have not been reported yet
 	ended bool
 
-	more chan struct{} // wakes run when queue or ended changes
+	more chan struct{} // wakes sink.run when the field queue or ended changes
 	done chan struct{} // closed when the sink has been flushed and the queue is empty
 }
 
@@ -145,7 +145,7 @@ func (s *sink) offer(l line) {
 	}
 }
 
-// flush closes the sink and waits at most limit for the queued lines to be written.
+// flush closes the sink and waits, up to the given time limit, for the queued lines to be written.
 func (s *sink) flush(limit time.Duration) {
 	s.mu.Lock()
 	s.ended = true

@@ -9,8 +9,8 @@ import (
 )
 
 // disarmedFile returns the path of a file that exists while maintenance mode has disarmed this node's
-// watchdog. A restarted cmand needs this state before it has quorum. A reboot removes the file, but also
-// stops the services that it protects.
+// watchdog. A restarted cmand needs this state before it has quorum. A reboot removes the file. That is
+// harmless, because a reboot also stops this node's services.
 func disarmedFile(p paths) string { return filepath.Join(p.runDir, "maintenance") }
 
 func isDisarmed(file string) bool {
@@ -45,7 +45,8 @@ func (g *watchdogProcess) send(ctx context.Context, next *watchdog.Config) (watc
 	}
 	c := g.config
 	if isDisarmed(g.disarmedFile) {
-		// A watchdog process from the previous release ignores Suspended, but obeys empty lists.
+		// A watchdog process from the previous release ignores Suspended. Clearing VMs and Services leaves it
+		// nothing to kill.
 		c.Suspended, c.VMs, c.Services = true, nil, ""
 	}
 	return g.Configure(ctx, c)

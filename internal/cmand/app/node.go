@@ -46,7 +46,7 @@ func hostBoot() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	init, err := os.ReadFile("/proc/1/stat") // proc(5)
+	init, err := os.ReadFile("/proc/1/stat") // see proc(5) for the format
 	if err != nil {
 		return "", err
 	}
@@ -59,8 +59,8 @@ func hostBoot() (string, error) {
 	return strings.TrimSpace(string(id)) + "-" + fields[starttime-3], nil
 }
 
-// exists reports whether a file exists. It also returns true if Stat fails for another reason, so that the
-// code that reads the file reports the error.
+// exists reports whether a file exists. It returns true if Stat fails for any reason other than a missing
+// file, so that the code that reads the file reports the error.
 func exists(file string) bool {
 	_, err := os.Stat(file)
 	return !errors.Is(err, os.ErrNotExist)
@@ -114,11 +114,14 @@ func (n *node) run(ctx context.Context) error {
 	stop()
 	n.host.Close()
 	if ctx.Err() != nil {
-		return nil // second signal: corosync and the watchdog keep running, and the other nodes fence this one unless its cmand returns
+		// cmand was stopped immediately, as by a second signal. corosync and the watchdog process keep
+		// running, and the other nodes fence this node unless cmand is restarted.
+		return nil
 	}
 	left := errors.Is(err, local.ErrLeft)
 	if errors.Is(err, local.ErrOverdue) && !n.watchdog.idle() {
-		return fmt.Errorf("%w: the other nodes fence this node unless cmand is restarted", err) // same outcome as after a second signal
+		// As after a second signal, corosync and the watchdog process keep running.
+		return fmt.Errorf("%w: the other nodes fence this node unless cmand is restarted", err)
 	}
 	n.leaveGuard(left)
 	n.log.Info("Disconnecting from CMAN")

@@ -21,9 +21,9 @@ const (
 	priorityInterval = 10 * time.Second
 )
 
-// keepPriority keeps cmand at corosync's nice value on a host where corosync could use every CPU. Agents and
-// services must not inherit that value, so the kernel resets it on fork. It does so for new threads too,
-// which is why the call is repeated.
+// keepPriority keeps cmand at corosync's nice value unless corosync runs with real-time scheduling, so that a
+// busy corosync cannot starve cmand. Agents and services must not inherit that value, so the kernel resets it
+// on fork. The kernel also resets it for new threads, so keepPriority sets it again periodically.
 func keepPriority(ctx context.Context, log *slog.Logger) {
 	if corosync.RealTime() {
 		return

@@ -30,7 +30,8 @@ func (b *beginning) quorumDisk() *qdiskd.Supervisor {
 		StateDir: b.stateDir, Local: b.me.ID, Boot: b.boot, Release: version, Log: b.log}
 }
 
-// requireQuorumDisk implements stop_cman. It does not keep cmand from restarting on a member.
+// requireQuorumDisk implements <quorumd stop_cman>: it returns an error if that option is set and the quorum
+// disk is unusable. It skips the check while corosync runs, so that cmand can be restarted on a member.
 func (b *beginning) requireQuorumDisk() error {
 	q := b.conf.QuorumDisk
 	if q == nil || !q.StopCman || corosync.Running(b.runDir) {
@@ -54,8 +55,8 @@ func quorumDiskObjections(active, next *conf.QuorumDisk) []string {
 	return nil
 }
 
-// qdiskdCommand is the quorum disk process, which only cmand starts. Its options serve the init
-// script and the systemd unit.
+// qdiskdCommand is the quorum disk process, which only cmand starts. The init script and the systemd unit use
+// the options --pid and --wait to follow that process.
 func qdiskdCommand(p *paths, stdout, stderr io.Writer) *cli.Command {
 	return &cli.Command{
 		Name: "qdiskd", Hidden: true, HideHelpCommand: true,
@@ -74,7 +75,8 @@ func qdiskdCommand(p *paths, stdout, stderr io.Writer) *cli.Command {
 				return errors.New("qdiskd is not running; cmand starts it if cluster.conf has <quorumd>")
 			}
 			fmt.Fprintln(stdout, pid)
-			_ = os.WriteFile("/proc/self/comm", []byte("qdiskd-status"), 0) // keeps pgrep cmand from matching this process
+			// Rename this process, so that `pgrep cmand` does not match it.
+			_ = os.WriteFile("/proc/self/comm", []byte("qdiskd-status"), 0)
 			for c.Bool("wait") && awaitPID(daemon) != 0 {
 				time.Sleep(time.Second)
 			}

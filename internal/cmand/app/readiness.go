@@ -47,8 +47,8 @@ func hostTargets(p paths) []readiness.Target {
 	return readiness.HostTargets(filepath.Dir(p.config), p.stateDir, p.runDir)
 }
 
-// probeChild returns a child process for work that may hang on a disk or a device. It has a
-// name of its own, so that pidof cmand finds only the daemon.
+// probeChild returns a child process for work that may hang on a disk or a device. The child has its own
+// process name, so that `pidof cmand` finds only the daemon.
 func probeChild(p paths, name string, log *slog.Logger) *health.Child {
 	return health.NewChild(func() *exec.Cmd {
 		cmd := exec.Command("/proc/self/exe", "--config", p.config, "--run-dir", p.runDir, "--state-dir", p.stateDir, "probe")

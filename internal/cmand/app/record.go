@@ -23,7 +23,7 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// recordCommand is `cmand record`. Only restore needs a running daemon.
+// recordCommand is `cmand record`. Only its subcommand restore needs a running daemon.
 func recordCommand(p *paths, stdout io.Writer) *cli.Command {
 	files := func() vmrecord.Files { return vmrecord.InStateDir(p.stateDir, atomicfile.Disk{}) }
 	list := recordSubcommand("list", "VM", "list this node's copies of a VM's record", func(_ *cli.Context, service string) error {
@@ -108,8 +108,8 @@ func recordContent(r vmrecord.Record) string {
 	return strings.Join(parts, " ")
 }
 
-// storedRecord reads this node's record of a VM without the daemon. A definition that was stored
-// under protocol 9 is newer than the record.
+// storedRecord reads this node's record of a VM without the daemon. If a definition file from protocol
+// version 9 (release 0.2) exists, it is newer than the record and replaces the record's definition.
 func storedRecord(p paths, svc conf.Service) (vmrecord.Copy, error) {
 	stored, err := vmrecord.Read(vmrecord.InStateDir(p.stateDir, atomicfile.Disk{}), svc.FullName(), vmrecord.Current)
 	if legacy, _ := os.ReadFile(filepath.Join(p.stateDir, "definitions", filepath.Base(svc.Name)+".xml")); len(legacy) > 0 {
@@ -137,7 +137,8 @@ func nextStart(p paths, svc conf.Service) (text string, differences []string, er
 	if err != nil || record.File.Other {
 		return text, nil, err
 	}
-	unresolved := func(path string) string { return path } // following links could hang on storage that has not been probed
+	// Do not resolve symbolic links, because that could hang on storage that has not been probed.
+	unresolved := func(path string) string { return path }
 	differences, err = record.Apply(domain, unresolved)
 	return domain.String(), differences, err
 }

@@ -19,7 +19,8 @@ func relayCommand(stdout io.Writer) *cli.Command {
 			if c.NArg() != 1 {
 				return usageError{errors.New("usage: cmand relay SOCKET")}
 			}
-			os.WriteFile("/proc/self/comm", []byte("cmand-relay"), 0) // distinguishes it from the daemon in ps
+			// Rename this process, so that ps distinguishes it from the daemon.
+			os.WriteFile("/proc/self/comm", []byte("cmand-relay"), 0)
 			return ssh.ServeRelay(c.Args().First(), os.Stdin, stdout)
 		},
 	}

@@ -55,7 +55,8 @@ func reload(ctx context.Context, p paths, stdout io.Writer) error {
 	if len(answer.Faults) > 0 || answer.Problem != "" {
 		return errors.New(strings.TrimSpace(strings.Join(append(problems, answer.Problem), "\n")))
 	}
-	for _, problem := range problems { // not fatal: the affected nodes catch up later
+	// These problems are not fatal, because the affected nodes catch up later.
+	for _, problem := range problems {
 		fmt.Fprintln(stdout, problem)
 	}
 	fmt.Fprintf(stdout, "Updated from version %d to %d\n", answer.From, answer.To)

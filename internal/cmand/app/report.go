@@ -92,7 +92,8 @@ func collectReport(ctx context.Context, p paths, localOnly bool, progress io.Wri
 	if err != nil {
 		add("other nodes", nil, err)
 	}
-	add(local, collectHere(ctx, p), nil) // before the peers, because a node runs only one fence device check at a time
+	// Collect from this node before the peers, because a node runs only one fence device check at a time.
+	add(local, collectHere(ctx, p), nil)
 	var wg sync.WaitGroup
 	for _, peer := range peers {
 		wg.Go(func() {
@@ -104,13 +105,14 @@ func collectReport(ctx context.Context, p paths, localOnly bool, progress io.Wri
 	return all
 }
 
-// reportNodes returns the names of this node and of the other nodes. After an error, local is still usable.
+// reportNodes returns the names of this node and of the other nodes. The result local is valid even if err is
+// not nil.
 func reportNodes(ctx context.Context, p paths) (local string, peers []string, err error) {
 	if status, err := wire.New(p.socket).Status(ctx); err == nil && len(status.Members) > 0 {
 		for _, n := range status.Members {
 			if n.ID == status.Local {
 				local = n.Name
-			} else if n.ID != 0 { // 0 is the quorum device
+			} else if n.ID != 0 { // node ID 0 is the quorum device
 				peers = append(peers, n.Name)
 			}
 		}

@@ -36,7 +36,8 @@ func openServices(p paths, machines *hypervisor.Host, log *slog.Logger) (*resour
 		}
 		return agents.Run(ctx, c)
 	}, journal)
-	var said atomic.Value // last warning about hung agents; avoids repeating it on each of the frequent calls
+	// The last warning about hung agents is kept, so that the frequent calls of h.Agents do not repeat it.
+	var said atomic.Value
 	h.Agents = func(ctx context.Context) (resource.Agents, error) {
 		known, hung, err := resource.Known(ctx, resource.Folder)
 		if text := strings.Join(hung, "; "); err == nil && said.Swap(text) != text && text != "" {
@@ -67,7 +68,9 @@ func runMachine(ctx context.Context, h *hypervisor.Host, c resource.Call) error 
 		if c.Hard {
 			return h.Destroy(ctx, svc.Name)
 		}
-		if c.First { // fail fast, so that a host without libvirtd does not wait for it at each boot
+		if c.First {
+			// This is the initial stop. Fail at once if libvirt does not answer, so that a host without
+			// libvirtd does not wait for it at each boot.
 			if _, _, err := h.VM(ctx, svc.Name); err != nil {
 				return err
 			}
@@ -100,7 +103,8 @@ func machineOf(c resource.Call) (conf.Service, error) {
 	if err != nil {
 		return conf.Service{}, err
 	}
-	config, _ := read.Config() // ignore the faults: this document has no nodes
+	// The faults are ignored, because a document without nodes always has some.
+	config, _ := read.Config()
 	svc := config.Service("vm:" + strings.TrimPrefix(c.Resource, "vm:"))
 	if svc == nil {
 		return conf.Service{}, fmt.Errorf("%s has no name", c.Resource)

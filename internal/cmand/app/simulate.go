@@ -80,8 +80,8 @@ func (s *simulation) askSizes(c *cli.Context) (err error) {
 	return err
 }
 
-// run executes all commands. named means that --config was given. If it was not and the default file is
-// missing, the script must begin with a configuration.
+// run executes all commands. The argument named is true if --config was given. If it is false and the default
+// file is missing, the script must begin with a configuration.
 func (s *simulation) run(named bool) error {
 	name := s.script
 	if name != "" {
@@ -118,7 +118,8 @@ func (s *simulation) run(named bool) error {
 	if f, ok := s.in.(*os.File); ok && name == "" && term.IsTerminal(int(f.Fd())) {
 		prompt = "simulate> "
 	}
-	if prompt == "" { // Windows editors write UTF-16 or a byte order mark
+	if prompt == "" {
+		// Accept scripts from Windows editors, which write UTF-16 or a byte order mark.
 		s.in = transform.NewReader(s.in, unicode.BOMOverride(transform.Nop))
 	}
 	lines := bufio.NewScanner(s.in)

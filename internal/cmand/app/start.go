@@ -64,7 +64,8 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	}
 	n := &node{listener: listener, runDir: b.runDir, qdisk: b.quorumDisk(), log: b.log}
 	b.log.Info("Resource Group Manager Starting", "node", b.me.Name, "nodeid", b.me.ID, "version", version)
-	if n.watchdog, err = openWatchdog(ctx, p, b.conf, b.log); err != nil { // must precede the join, after which this node can lose quorum
+	// Start the watchdog before joining, because this node can lose quorum as soon as it has joined.
+	if n.watchdog, err = openWatchdog(ctx, p, b.conf, b.log); err != nil {
 		listener.Close()
 		return nil, err
 	}
@@ -125,7 +126,8 @@ func (b *beginning) read(ctx context.Context) (err error) {
 // prepare creates cmand's directories, and warns about secrets that are not protected.
 func (b *beginning) prepare() error {
 	for _, dir := range []string{b.runDir, b.stateDir} {
-		if err := os.MkdirAll(dir, 0o755); err != nil { // fatal: cmand needs them for its sockets and claim.json
+		// A failure is fatal, because cmand needs these directories for its sockets and claim.json.
+		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
 	}
@@ -133,21 +135,24 @@ func (b *beginning) prepare() error {
 	if exposure := b.conf.Exposure(exists(key), exists(pendingKey(key))); exposure != "" {
 		b.log.Warn(exposure)
 	}
-	go func() { // in the background: a hung disk or home directory must not delay the start
+	// These checks run in the background, because a hung disk or home directory must not delay the start.
+	go func() {
 		mend(b.paths, b.log)
 		home, _ := os.UserHomeDir() // without a home directory there are no SSH keys to check
 		for _, exposed := range b.conf.Exposed(b.config, home) {
 			b.log.Warn(exposed)
 		}
 	}()
-	if err := atomicfile.Discard(b.config); err != nil { // left by an uncommitted update; the next one replaces it
+	// Remove the staged cluster.conf that an uncommitted update may have left. A failure is harmless, because
+	// the next update replaces the file.
+	if err := atomicfile.Discard(b.config); err != nil {
 		b.log.Warn("cannot remove the staged file of an incomplete update", "err", err)
 	}
 	return nil
 }
 
 // join starts corosync and joins the cluster. A single-node cluster needs no corosync. A hung corosync is
-// killed if idle reports that nothing runs on this node.
+// killed if the function idle reports that nothing runs on this node.
 func (b *beginning) join(ctx context.Context, idle func() bool) (channel, error) {
 	if len(b.conf.Nodes) == 1 {
 		return corosync.NewSingleNode(b.me.ID), nil
@@ -170,13 +175,14 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	if ring, ok := n.channel.(*corosync.Corosync); ok {
 		key = newRingKey(ring, keyFile(p, b.conf))
 	}
-	running := func(c *conf.Config) corosync.RingConfig { // settings for the corosync that is already running
+	// The function running returns the settings for a corosync that is already running.
+	running := func(c *conf.Config) corosync.RingConfig {
 		set := ringConfig(p, c, me)
 		set.KeyFile = key.source(p, c)
 		return set
 	}
 	mark := filepath.Join(p.stateDir, fence.UnfencedFile)
-	unfenced, _ := os.ReadFile(mark) // a missing file means not unfenced
+	unfenced, _ := os.ReadFile(mark) // a missing file means that this node has not been unfenced
 	devices := &fence.Fencer{StateDir: p.stateDir, Local: me.ID}
 	if err := devices.UpgradeKeys(b.conf); err != nil {
 		b.log.Warn("cannot save the fence_scsi key scheme", "err", err)
@@ -205,7 +211,8 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 			key.follow(keyFile(p, c))
 			set := running(c)
 			set.ExpectedByHand = expected
-			return errors.Join(devices.UpgradeKeys(c), b.expected.write(expected), n.watchdog.configure(ctx, c), n.channel.Reload(ctx, set), n.configureDevice(c)) // the device needs the reloaded corosync
+			// The quorum device is configured last, because it needs the reloaded corosync.
+			return errors.Join(devices.UpgradeKeys(c), b.expected.write(expected), n.watchdog.configure(ctx, c), n.channel.Reload(ctx, set), n.configureDevice(c))
 		},
 	}
 	o.Storage, o.Self.Storage = b.storage, &b.storageReport

@@ -52,8 +52,8 @@ func (n *node) watchForShutdown(ctx context.Context) {
 	}
 }
 
-// awaitUnitJob waits for a systemd job from queueUnitJob to finish. That job repeats the previous request,
-// and would otherwise undo the next one.
+// awaitUnitJob waits for a systemd job from queueUnitJob to finish. That job repeats the previous request, so
+// it would undo a new request that ran before it.
 func awaitUnitJob(ctx context.Context, service storage.Service) {
 	name := string(service) + ".service"
 	if cgroup, _ := os.ReadFile("/proc/self/cgroup"); !exists("/run/systemd/system") || strings.Contains(string(cgroup), "/"+name) {
@@ -78,5 +78,6 @@ func queueUnitJob(service storage.Service, running bool, jobMode string) {
 	if running {
 		verb = "start"
 	}
-	_, _ = systemctl(ctx, verb, "--no-block", "--job-mode="+jobMode, string(service)+".service") // the storage does not depend on the unit
+	// A failure is ignored, because the unit only displays the state of the storage.
+	_, _ = systemctl(ctx, verb, "--no-block", "--job-mode="+jobMode, string(service)+".service")
 }

@@ -30,7 +30,8 @@ const (
 	exitNotConfigured exitCode = 6
 )
 
-// storageCommand is `cmand storage`, which implements service clvmd, service gfs2 and DLM's fence program.
+// storageCommand is `cmand storage`, which implements the commands `service clvmd` and `service gfs2`, and
+// the fence programs of DLM and DRBD.
 func storageCommand(p *paths, stdout io.Writer) *cli.Command {
 	usage := usageError{errors.New("usage: cmand storage start|stop|status clvmd|gfs2")}
 	onUsageError := func(_ *cli.Context, err error, _ bool) error { return usageError{err} }
@@ -57,7 +58,9 @@ func storageCommand(p *paths, stdout io.Writer) *cli.Command {
 			action("stop-unit", "", storageScript.stopUnit),
 			{Name: "fence", Hidden: true, Action: func(c *cli.Context) error { return fenceForDLM(c.Context, wire.New(p.socket), c.App.Reader) }},
 			{Name: "fence-peer", Hidden: true, Action: func(c *cli.Context) error { return fencePeer(c.Context, wire.New(p.socket)) }},
-			{Name: "lvmlockd-unmanaged", Hidden: true, Action: func(*cli.Context) error { // ExecCondition of LVM's units
+			{Name: "lvmlockd-unmanaged", Hidden: true, Action: func(*cli.Context) error {
+				// This is the ExecCondition of LVM's systemd units. It fails if cmand manages lvmlockd, so
+				// that systemd skips them.
 				if h := storage.Local(); h.LVMLocking() == storage.LockingDLM && h.System.Installed("dlm_controld") && exists(p.config) {
 					return exitFailed
 				}
@@ -67,13 +70,15 @@ func storageCommand(p *paths, stdout io.Writer) *cli.Command {
 	}
 }
 
-// fenceForDLM reads a request of dlm_controld. Exit status 0 releases the failed node's locks.
+// fenceForDLM reads a fence request from dlm_controld and waits until cmand has confirmed the fencing. Exit
+// status 0 releases the failed node's locks.
 func fenceForDLM(ctx context.Context, client *wire.Client, request io.Reader) error {
 	for lines := bufio.NewScanner(request); lines.Scan(); {
 		value, ok := strings.CutPrefix(lines.Text(), "node=")
 		if id, err := strconv.ParseUint(value, 10, 32); ok && err == nil {
 			if err = client.FenceForDLM(ctx, wire.DLMFenceRequest{Node: cluster.NodeID(id)}); err != nil {
-				time.Sleep(time.Second) // dlm_controld retries without a pause
+				// Delay the failure, because dlm_controld retries without a pause.
+				time.Sleep(time.Second)
 			}
 			return err
 		}
@@ -159,7 +164,9 @@ func (s storageScript) stopUnit(ctx context.Context) error {
 		return nil // cmand stops the storage itself, after the cluster services
 	}
 	err := s.stop(ctx)
-	if err != nil { // systemctl stop ignores the result of ExecStop, but fails if its job is replaced
+	if err != nil {
+		// Make `systemctl stop` fail by replacing its job with a start job. An error is not enough, because
+		// systemctl ignores the result of ExecStop.
 		queueUnitJob(s.service, true, "replace")
 	}
 	return err

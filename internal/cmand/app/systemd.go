@@ -56,8 +56,8 @@ func extendStart(ctx context.Context) {
 }
 
 // report notifies systemd that cmand is ready. It then sends the node's status and a keep-alive for as long
-// as the event loop responds. Without the keep-alives, systemd kills and restarts cmand (WatchdogSec). They
-// continue after the event loop has exited, because the shutdown has its own timeouts.
+// as the event loop responds. Without the keep-alives, systemd kills and restarts cmand (WatchdogSec). The
+// keep-alives continue after the event loop has exited, because the shutdown has its own timeouts.
 func report(ctx context.Context, ask func(context.Context) (cluster.Status, error)) {
 	notify(sd.SdNotifyReady)
 	every := statusEvery
@@ -139,7 +139,9 @@ func askPurpose(ctx context.Context) (purpose, error) {
 	if strings.TrimSpace(state) == "stopping" {
 		return toShutDown, nil
 	}
-	if state == "" && err != nil { // a nonzero exit status alone only means that the system is not fully healthy
+	// Only an error without output is a failure: systemctl also exits with a nonzero status if the system is
+	// merely degraded.
+	if state == "" && err != nil {
 		return toStop, err
 	}
 	jobs, err := systemctl(ctx, "list-jobs", "--no-legend")
@@ -168,8 +170,8 @@ var stateOfRelease = stateWord + replica.Spoken().String()
 const stateWord = "state "
 
 // mayFollow returns an error if the next cmand could not take over from this one, because it could not start
-// or its release is incompatible with the other nodes. common holds the protocol versions that all nodes
-// support.
+// or its release is incompatible with the other nodes. The argument common holds the protocol versions that
+// all nodes support.
 func mayFollow(ctx context.Context, p paths, common replica.Versions, log *slog.Logger) error {
 	text, err := configuration(p, true, log)
 	if err != nil {

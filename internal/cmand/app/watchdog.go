@@ -37,13 +37,13 @@ type watchdogProcess struct {
 	log      *slog.Logger
 
 	disarmedFile string
-	sending      sync.Mutex // guards config and orders the requests
+	sending      sync.Mutex // guards the field config, and orders the requests
 	config       watchdog.Config
 
 	mu       sync.Mutex
 	machines []string       // the VMs that were last sent to the process
 	armed    watchdog.Armed // the last response of the process
-	said     bool           // the settings have been logged
+	said     bool           // whether the watchdog settings have been logged
 }
 
 func watchdogSocket(p paths) string { return filepath.Join(p.runDir, "watchdog.sock") }
@@ -61,13 +61,15 @@ func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger
 		}
 		return nil, old.Disarm(ctx)
 	}
-	o.Path, o.Args = "/proc/self/exe", []string{"cmand", "watchdog", o.Socket} // runs this release, even if the file was replaced
+	// /proc/self/exe runs this release, even if an upgrade has replaced the program file.
+	o.Path, o.Args = "/proc/self/exe", []string{"cmand", "watchdog", o.Socket}
 	client, err := watchdog.Dial(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	g := &watchdogProcess{Client: client, Processes: &watchdog.Processes{}, device: p.watchdog, services: servicesDir(p), disarmedFile: disarmedFile(p), log: log}
-	if err = g.configure(ctx, c); err == nil && !g.armed.Services { // replace the process of an earlier release, which handles only VMs
+	if err = g.configure(ctx, c); err == nil && !g.armed.Services {
+		// The running watchdog process is from an earlier release and handles only VMs, so replace it.
 		if err = g.Disarm(ctx); err != nil {
 			return nil, err
 		}
@@ -162,7 +164,7 @@ func (g *watchdogProcess) leave(ctx context.Context, inOrder bool) {
 }
 
 // watchdogCommand is the watchdog process, which only cmand starts. It sets its own process name, so that
-// pidof cmand finds only the daemon.
+// `pidof cmand` finds only the daemon.
 func watchdogCommand(stderr io.Writer) *cli.Command {
 	return &cli.Command{
 		Name: "watchdog", Hidden: true, HideHelpCommand: true,

@@ -19,15 +19,15 @@ import (
 
 // Timeouts and the retry interval of name resolution.
 const (
-	forwardTime = 2 * time.Second // for all node names together, which /etc/hosts should list
-	reverseTime = time.Second     // for the reverse lookups, which run concurrently
+	forwardTime = 2 * time.Second // timeout for resolving all node names, which /etc/hosts should list
+	reverseTime = time.Second     // timeout for the reverse lookups, which run concurrently
 	nameAgain   = 10 * time.Second
 )
 
 // self holds the name and addresses by which this host is found in cluster.conf.
 type self struct {
 	hostname string
-	addrs    []netip.Addr // excludes loopback and link-local addresses
+	addrs    []netip.Addr // this host's addresses, except loopback and link-local ones
 	known    corosync.Addresses
 	forward  func(ctx context.Context, name string) ([]netip.Addr, error)
 	reverse  func(ctx context.Context, addr string) ([]string, error)
@@ -58,10 +58,10 @@ func thisHost(known corosync.Addresses) (self, error) {
 // unresolvedError means that this host may still be found in cluster.conf once name resolution works.
 type unresolvedError struct{ error }
 
-// whoAmI finds this host among the nodes (docs/dev/rhcs/cman.md, "Cluster id, multicast address, ports, node ids and names").
-// It first matches the host name and addresses. It then compares the host's addresses with the resolved node
-// names, which RHCS did not do. Reverse lookups come last, because they are slow if a resolver is
-// unreachable.
+// whoAmI finds this host among the nodes
+// (docs/dev/rhcs/cman.md, "Cluster id, multicast address, ports, node ids and names"). It first matches the
+// host name and addresses. It then compares the host's addresses with the resolved node names, which RHCS did
+// not do. Reverse lookups come last, because they are slow if a resolver is unreachable.
 //
 // For a name that does not resolve, whoAmI uses the last known address. It returns an unresolvedError if a
 // name without any address is, or might be, this host's.
@@ -129,8 +129,9 @@ func (s self) whoAmI(ctx context.Context, c *conf.Config) (*conf.Node, error) {
 	return me, nil
 }
 
-// gather calls ask concurrently for each element of about and returns the answers. It returns early once
-// enough accepts an answer; enough may be nil. Queries that exceed the timeout are abandoned.
+// gather calls the function ask concurrently for each element of the slice about, and returns the answers. It
+// returns early once the optional function enough returns true for an answer. Queries that exceed the timeout
+// are abandoned.
 func gather[Q, A any](ctx context.Context, within time.Duration, about []Q, ask func(context.Context, Q) A, enough func(A) bool) (answers []A) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
