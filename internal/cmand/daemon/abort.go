@@ -18,7 +18,7 @@ const abortTime = 5 * time.Second
 type abort struct {
 	question
 	Service string
-	By      string // the user and node that asked for it
+	By      string // the user and node that requested the abort
 }
 
 // AbortMigration asks the source node to abort the migration of a VM. The VM keeps running there, unless it
@@ -51,7 +51,8 @@ func (d *Daemon) AbortMigration(ctx context.Context, service string) error {
 	return nil
 }
 
-// abortHere cancels a migration from this node. It returns why it could not, or "". It runs on the loop.
+// abortHere cancels a migration from this node. It returns the reason if that is not possible, and "" on
+// success. It runs on the event loop.
 func (d *Daemon) abortHere(service, by string) (problem string) {
 	for t, cancel := range d.cancels {
 		if a, ok := t.Action.(rgmanager.Migrate); ok && a.Service == service {

@@ -25,7 +25,8 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 		d.changed()
 	case *local.Task:
 		switch e.Action.(type) {
-		case local.Look, local.Listen, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords: // too frequent to log
+		case local.Look, local.Listen, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords:
+			// These tasks are too frequent to log.
 		default:
 			if !rgmanager.Quiet(e.Action) {
 				d.log.Info("action", "what", e.Action.String())
@@ -37,7 +38,8 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 			cancel(e.Why)
 		}
 	case rgmanager.History:
-		e.Entry.Reason = d.conf().Secrets.Redact(e.Entry.Reason) // a node with an older release may not have masked it
+		// Redact the reason again, because a node with an older release may not have masked its secrets.
+		e.Entry.Reason = d.conf().Secrets.Redact(e.Entry.Reason)
 		d.log.Info("history", "what", strings.TrimPrefix(e.String(), "history: "))
 		if n := d.conf().NodeByID(e.Entry.To); n != nil && e.Entry.Service == "" {
 			e.Entry.NodeName = n.Name
@@ -100,7 +102,8 @@ func (d *Daemon) begin(ctx context.Context, t *local.Task) {
 	})
 }
 
-// perform runs a task. It handles those that write state files itself, and passes the rest to the Executor.
+// perform runs a task. It handles the tasks that write state files itself, and passes all other tasks to the
+// Executor.
 func (d *Daemon) perform(ctx context.Context, t *local.Task) rgmanager.Event {
 	switch a := t.Action.(type) {
 	case rgmanager.Stage:

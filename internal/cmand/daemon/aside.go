@@ -17,12 +17,12 @@ import (
 // aside is a message between daemons that no manager sees. A daemon that joins later does not receive it.
 type aside struct {
 	Removal  *removal          `json:",omitempty"`
-	Rehearse *rehearseQuestion `json:",omitempty"`          // query the status of fence devices
-	Examine  *question         `json:",omitempty"`          // run the checks of cmand doctor
-	Check    *checkQuestion    `json:",omitempty"`          // check VMs now
-	Abort    *abort            `json:",omitempty"`          // abort a migration
-	Sync     *recordSync       `json:",omitempty"`          // multicast the changes to a VM; local.Core answers
-	Observe  *observation      `json:",omitempty"`          // measure the load, or take a screenshot
+	Rehearse *rehearseQuestion `json:",omitempty"`          // asks for the status of fence devices
+	Examine  *question         `json:",omitempty"`          // asks to run the checks of cmand doctor
+	Check    *checkQuestion    `json:",omitempty"`          // asks for a readiness check of VMs
+	Abort    *abort            `json:",omitempty"`          // asks to abort a migration
+	Sync     *recordSync       `json:",omitempty"`          // asks to multicast the changes to a VM; local.Core answers
+	Observe  *observation      `json:",omitempty"`          // asks for the load or for a screenshot
 	Answer   *answer           `json:"Rehearsed,omitempty"` // answers any of the questions above
 	KeyStep  *keyStep          `json:",omitempty"`
 	KeyDone  *keyDone          `json:",omitempty"`
@@ -34,21 +34,22 @@ type aside struct {
 // removal announces that the sender is leaving permanently, so that its votes should no longer be expected.
 type removal struct{ Votes int }
 
-// question is the common part of the asides that ask one member, On, for an answer.
+// question is the common part of the asides that ask one member for an answer. The field On identifies that
+// member.
 type question struct {
 	ID   string
 	On   cluster.NodeID
-	Time time.Duration // how long the member may work on it
+	Time time.Duration // how long the member may work on the question
 }
 
 // answer is a member's reply to a question.
 type answer struct {
 	ID      string
-	Runs    []wire.FenceRun      `json:",omitempty"` // for Rehearse
-	Found   *cluster.Examination `json:",omitempty"` // for Examine
-	Ready   *readiness.Report    `json:",omitempty"` // for Check
-	Usage   *cluster.Usage       `json:",omitempty"` // for Observe
-	Image   []byte               `json:",omitempty"` // for Observe
+	Runs    []wire.FenceRun      `json:",omitempty"` // answers aside.Rehearse
+	Found   *cluster.Examination `json:",omitempty"` // answers aside.Examine
+	Ready   *readiness.Report    `json:",omitempty"` // answers aside.Check
+	Usage   *cluster.Usage       `json:",omitempty"` // answers aside.Observe
+	Image   []byte               `json:",omitempty"` // answers aside.Observe
 	Problem string               `json:",omitempty"` // why the request failed
 }
 
@@ -80,17 +81,18 @@ func (l *link) broadcast(ctx context.Context, what any, message func(data []byte
 	l.send(ctx, data)
 }
 
-// answerTime is how long an asker waits beyond the time limit of its question.
+// answerTime is how long a node waits for an answer beyond the time limit of its question.
 const answerTime = 15 * time.Second
 
 // errLate means that a question was not answered in time.
 var errLate = errors.New("the node did not answer in time")
 
-// heard decodes an aside and dispatches it to the features. It runs on the loop.
+// heard decodes an aside and dispatches it to the component of the daemon that handles it. It runs on the
+// event loop.
 func (d *Daemon) heard(ctx context.Context, a local.Aside) {
 	what := &aside{}
 	if json.Unmarshal(a.Data, what) != nil {
-		return // a later release has sent it
+		return // the message comes from a later release
 	}
 	if r := what.Removal; r != nil {
 		d.voting.leaving[a.From] = &departing{votes: r.Votes, known: d.core.View().Members}
@@ -123,8 +125,8 @@ func (d *Daemon) heard(ctx context.Context, a local.Aside) {
 	d.heardOfKey(ctx, a.From, what)
 }
 
-// viewed passes a new view to the features, and fails the questions to members that have left. It runs on
-// the loop.
+// viewed passes a new view to the components that track votes, key changes and health, and fails the
+// questions to members that have left. It runs on the loop.
 func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
 	for id, q := range d.asked {
 		if !v.Members.Has(q.on) {
@@ -137,8 +139,8 @@ func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
 	d.monitor.YieldFenceDevices()
 }
 
-// askMember sends a question to a member and waits for the answer, for at most limit plus answerTime. put
-// wraps the question in an aside. A failure is returned in answer.Problem.
+// askMember sends a question to a member and waits for the answer, for at most limit plus answerTime. The
+// function put wraps the question in an aside. A failure is returned in answer.Problem.
 func (l *link) askMember(ctx context.Context, on cluster.NodeID, limit time.Duration, put func(*question) aside) answer {
 	a := awaited{on, make(chan answer, 1)}
 	key := ""

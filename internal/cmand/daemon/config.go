@@ -47,7 +47,8 @@ func LastConfig(stateDir string) []byte {
 		return nil
 	}
 	last := entries[len(entries)-1].Version
-	if r, _ := readRecord(Options{StateDir: stateDir, Log: slog.New(slog.DiscardHandler)}); last < r.Version { // New logs a damaged record
+	// The log is discarded here, because the function New already logs a damaged record.
+	if r, _ := readRecord(Options{StateDir: stateDir, Log: slog.New(slog.DiscardHandler)}); last < r.Version {
 		return nil // a later version became active but was not saved here; cluster.conf has it
 	}
 	text, _ := os.ReadFile(configFile(stateDir, fileOf(last))) // nil if the file is missing
@@ -69,7 +70,8 @@ func (h *configHistory) keepConfig(files *sync.WaitGroup) {
 	})
 }
 
-// keepEdit saves an administrator's unactivated edit of cluster.conf before text replaces it.
+// keepEdit saves an administrator's unactivated edit of cluster.conf before the argument text replaces the
+// file.
 func (s *stateFiles) keepEdit(text []byte) {
 	edit := conf.LostEdit(s.o.Config, text)
 	if edit == nil {
@@ -83,8 +85,8 @@ func (s *stateFiles) keepEdit(text []byte) {
 	s.o.Log.Warn("an update from another node replaces an unactivated edit of cluster.conf; the edit was saved", "file", file)
 }
 
-// addConfig completes entry, and writes it and text to the history. It does nothing if text is already the
-// latest, as after a restart.
+// addConfig fills in the remaining fields of entry, and adds the entry and the configuration text to the
+// history. It does nothing if that text is already the latest one, as after a restart.
 func (h *configHistory) addConfig(text string, entry wire.ConfigEntry) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -105,7 +107,8 @@ func (h *configHistory) addConfig(text string, entry wire.ConfigEntry) error {
 		}
 		if old, err := conf.Parse(h.o.Config, before); err == nil {
 			was, _ := old.Config()
-			for _, change := range conf.Diff(old, doc) { // every user may read the changes
+			// Secrets are redacted, because every user may read the list of changes.
+			for _, change := range conf.Diff(old, doc) {
 				entry.Changes = append(entry.Changes, was.Secrets.Redact(c.Secrets.Redact(change.String())))
 			}
 		}
@@ -129,7 +132,9 @@ func (h *configHistory) addConfig(text string, entry wire.ConfigEntry) error {
 		return err
 	}
 	if lost != nil {
-		return nil // keep the texts of the lost list, which may be the only copies
+		// history.json was unreadable. Do not prune the files that it listed, because they may be the only
+		// copies.
+		return nil
 	}
 	return h.pruneConfigs(entries)
 }

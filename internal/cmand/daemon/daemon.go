@@ -77,8 +77,8 @@ type Hypervisor interface {
 // Services runs this node's <service>s (package resource), which it identifies by their full names. The text
 // parameters hold the active cluster.conf. An error never proves that a service is not running.
 type Services interface {
-	// Settle runs the initial stop, once, of resources that may have been started outside the cluster, such
-	// as at boot. It does not touch the services that Running lists.
+	// Settle stops resources that may have been started outside the cluster, such as at boot. This initial
+	// stop runs only once, and skips the services that the method Running lists.
 	Settle(ctx context.Context, text string) error
 	// Running returns the sorted names of the services that may have resources running on this node.
 	Running() []string
@@ -111,10 +111,10 @@ type Watchdog interface {
 // Options holds the paths and drivers of a Daemon.
 type Options struct {
 	Config     string // path of cluster.conf
-	StateDir   string // holds what survives a reboot: claim.json, definitions, config, history
-	RunDir     string // may contain a file of an earlier release; see earlierFiles
+	StateDir   string // directory for persistent state: claim.json, definitions, config, history
+	RunDir     string // runtime directory; may contain a file of an earlier release (see earlierFiles)
 	Disk       atomicfile.Disk
-	Self       local.Self // New fills in Node and the fields that come from disk
+	Self       local.Self // this node; the function New fills in Self.Node and the fields that come from disk
 	Channel    Channel
 	Fencer     Fencer
 	Hypervisor Hypervisor
@@ -125,7 +125,7 @@ type Options struct {
 	// SetDisarmed disarms or arms the watchdog, and records that for Self.Disarmed. It may be nil.
 	SetDisarmed func(disarmed bool) error
 	// Reconfigure is called when a new configuration becomes active on this node, or when an administrator
-	// sets the expected votes. If expected is 0, the votes of c apply.
+	// sets the expected votes. If the argument expected is 0, the votes of c apply.
 	Reconfigure func(ctx context.Context, c *conf.Config, expected int) error
 	// Validate checks a new configuration on this host. If it is nil, only package conf checks it.
 	Validate Validator
@@ -185,24 +185,24 @@ type Daemon struct {
 
 	// The loop owns these fields. Other goroutines reach them through runOnLoop and query.
 
-	cancels       map[*local.Task]context.CancelCauseFunc // of the running tasks
-	reconfiguring series                                  // orders the calls of Options.Reconfigure, apart from disk writes
+	cancels       map[*local.Task]context.CancelCauseFunc // cancel functions of the running tasks
+	reconfiguring series                                  // orders the calls of Options.Reconfigure, independently of disk writes
 	entered       joinTimes
 	lastView      time.Time             // when the membership last changed
 	device        *cluster.QuorumDevice // nil without a quorum device
 	late          lag
 	decisions     int                          // number of deliveries processed
-	deciding      time.Duration                // total time that the core spent on them
-	watchers      map[chan struct{}]bool       // notified when something has changed
-	migrations    map[string]cluster.Migration // in progress, by service
-	shown         *wire.Event                  // what the watchers saw last
-	stale         bool                         // shown is out of date
+	deciding      time.Duration                // total time that the core spent on deliveries
+	watchers      map[chan struct{}]bool       // channels that are signaled when the status may have changed
+	migrations    map[string]cluster.Migration // migrations in progress, by service
+	shown         *wire.Event                  // the latest event that was built for the watchers
+	stale         bool                         // whether the field shown is out of date
 
-	resized    chan struct{} // signaled when sizes may have changed
+	resized    chan struct{} // signaled when the size of a VM or of this node may have changed
 	protection protectionCache
 	history    *history
 
-	files sync.WaitGroup // goroutines that write files or apply a configuration; a disk may hang
+	files sync.WaitGroup // goroutines that write files or apply a configuration, and may hang on a disk
 }
 
 type reply = rgmanager.Reply
@@ -290,7 +290,8 @@ func (d *Daemon) Run(ctx context.Context) error {
 	err := d.loop(inner)
 	close(d.stopped)
 	cancel()
-	if !ends(&d.wg, tasksTime) { // no task may start a VM after the VMs are destroyed
+	// Wait for the tasks first, so that none of them starts a VM after the VMs have been destroyed below.
+	if !ends(&d.wg, tasksTime) {
 		d.log.Error("local operations did not finish before the timeout", "for", tasksTime)
 	}
 	switch {
@@ -313,9 +314,10 @@ func (d *Daemon) Run(ctx context.Context) error {
 const (
 	// tasksTime is how long an exiting daemon waits for running tasks.
 	tasksTime = 10 * time.Second
-	// overdueTime is how long it waits for the hard stop of <service>s after leaving has timed out.
+	// overdueTime is how long an exiting daemon waits for the hard stop of <service>s after leaving has timed
+	// out.
 	overdueTime = 12 * time.Second
-	// filesTime is how long it waits for writes that safety does not depend on.
+	// filesTime is how long an exiting daemon waits for writes that safety does not depend on.
 	filesTime = 2 * time.Second
 )
 

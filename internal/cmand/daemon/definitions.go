@@ -8,8 +8,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// definitions reads the VM definitions that releases 0.1 and 0.2 stored, one file per VM. A file
-// seeds the VM's first record, which replaces it.
+// definitions reads the VM definitions that releases 0.1 and 0.2 stored, one file per VM. The VM's first
+// record is created from that file, and the file is then deleted.
 type definitions struct {
 	dir  string
 	warn func(text string, args ...any)

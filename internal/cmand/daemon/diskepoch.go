@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// EpochStore keeps the cluster's stamp on the quorum disk.
+// EpochStore keeps the cluster's stamp (its latest epoch; see cluster.Stamp) on the quorum disk.
 type EpochStore interface {
 	// Epoch returns the latest stamp that any node has stored.
 	Epoch(ctx context.Context) (cluster.Stamp, error)
@@ -30,14 +30,16 @@ func (x *Executor) readDiskEpoch(ctx context.Context, a local.ReadDiskEpoch) rgm
 	if err == nil {
 		return rgmanager.DiskEpoch{Ring: a.Ring, Epoch: stamp.Epoch, Missed: stamp.Missed}
 	}
-	if !a.Quorate { // otherwise the status of the device shows the problem
+	// With quorum, no warning is needed, because the status of the quorum device shows the problem.
+	if !a.Quorate {
 		x.Warn("cannot read the epoch on the quorum disk; retrying", "err", err)
 	}
 	return nil
 }
 
-// StoreDiskEpoch completes a Persist whose local record is durable. A failure delays only
-// acknowledgements. Nodes that need the disk's vote lose it unless a later heartbeat succeeds.
+// StoreDiskEpoch writes the epoch of a Persist to the quorum disk, after the local quorum record is durable.
+// A failure only delays the acknowledgement of requests. Nodes that need the disk's vote lose that vote
+// unless a later disk heartbeat succeeds.
 func (x *Executor) StoreDiskEpoch(ctx context.Context, a local.Persist) {
 	if !a.QuorumDisk || a.Latest() == 0 || x.EpochStore == nil {
 		return

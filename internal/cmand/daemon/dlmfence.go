@@ -15,7 +15,8 @@ import (
 // DLM cancels its request when the member's dlm_controld rejoins without locks.
 const dlmRejoinTimeout = 30 * time.Second
 
-// FenceForDLM requests the fencing of a node and returns nil on the event that confirms it.
+// FenceForDLM requests the fencing of a node and returns nil once DLM may release that node's locks. If
+// r.Peer is set, it only waits until that DRBD peer is down.
 func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error {
 	if r.Peer != 0 {
 		return d.awaitDown(ctx, r.Peer)
@@ -28,13 +29,14 @@ func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error 
 	if !known || r.Node == d.self {
 		return &wire.Refusal{Code: wire.UnknownNode, Message: fmt.Sprintf("node ID %d is not another node in cluster.conf", r.Node)}
 	}
-	// The request is ordered after the failure that DLM saw, so the state read below is not older.
+	// corosync delivers this request after the node failure that DLM saw. The state that is read below
+	// therefore already reflects that failure.
 	err := d.requestDLMFence(ctx, r.Node, 0)
 	timeout := time.NewTicker(dlmRejoinTimeout)
 	defer timeout.Stop()
 	var member uint64 // the node's incarnation while it is a member
 	var last rgmanager.LockHolder
-	overdue := false // member and last have not changed for dlmRejoinTimeout
+	overdue := false // whether the two variables above have not changed for dlmRejoinTimeout
 	for err == nil {
 		holder, incarnation := d.lockHolder(ctx, r.Node)
 		if incarnation != member || holder != last {
@@ -64,8 +66,9 @@ func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error 
 	return err
 }
 
-// lockHolder classifies a node, and returns its incarnation if it runs DLM or is about to. In that case DLM
-// should cancel its request, because dlm_controld evicts a node that joins while an answer is in transit.
+// lockHolder returns whether a node may hold DLM locks. It also returns the node's incarnation if the node
+// runs DLM or is about to. In that case DLM should cancel its request, because dlm_controld evicts a node
+// that joins while an answer is in transit.
 func (d *Daemon) lockHolder(ctx context.Context, id cluster.NodeID) (holder rgmanager.LockHolder, incarnation uint64) {
 	d.query(ctx, func() {
 		if m := d.core.Manager(); m != nil {

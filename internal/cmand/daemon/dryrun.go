@@ -15,8 +15,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Preview predicts the results of consecutive actions for a client. It refuses the actions for which Act has
-// further checks.
+// Preview predicts the results of consecutive actions for a client. It refuses relocations and actions that
+// do not address a service, because Daemon.Act applies further checks to those.
 func (h *healthChecks) Preview(ctx context.Context, actions []wire.Action) ([]wire.Answer, error) {
 	unsupported := func(a wire.Action) bool {
 		return a.Verb.Info().Scope != cluster.ServiceScope || a.Verb == cluster.Relocate
@@ -28,8 +28,8 @@ func (h *healthChecks) Preview(ctx context.Context, actions []wire.Action) ([]wi
 }
 
 // dryRuns predicts the results of consecutive actions. The members first check the VMs that the actions may
-// move, so that the simulation starts from fresh health reports. It runs on a copy of the manager, because a
-// drain may take thousands of steps.
+// move, so that the simulation starts from fresh health reports. The simulation runs on a copy of the
+// manager, because a drain may take thousands of steps.
 func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wire.Answer, error) {
 	questions := map[cluster.NodeID]health.Question{}
 	for _, a := range actions {
@@ -107,7 +107,9 @@ func movedBy(m *rgmanager.Manager, a wire.Action) (vms []string) {
 	}
 	c := m.Conf()
 	for _, svc := range c.Services {
-		s := &svc // a VM follows the services that it depends on; n limits a dependency cycle
+		// A VM also moves if a service that it depends on moves, so follow its dependencies. The counter n
+		// ends the loop if they form a cycle.
+		s := &svc
 		for n := len(c.Services); n > 0 && s != nil && s.Depend != "" && !concerned(s.FullName()); n-- {
 			s = c.Service(s.Depend)
 		}
@@ -125,14 +127,16 @@ type preview struct {
 	warnings []string
 }
 
-// refuse collects the warnings about an operation, and returns why it would fail, or "".
+// refuse collects the warnings about an operation, and returns why the operation would fail, or "" if no
+// reason is known.
 func (p *preview) refuse(a rgmanager.Action) string {
 	switch a := a.(type) {
 	case rgmanager.Start:
 		p.report(a.Service, a.On, "")
 	case rgmanager.Migrate:
 		source := p.report(a.Service, a.On, p.conf.NodeName(a.To))
-		target := readiness.Report{HostUUID: p.report(a.Service, a.To, "").HostUUID} // the target's problems are already in the replicated state
+		// Only the target's host UUID is needed, because its problems are already in the replicated state.
+		target := readiness.Report{HostUUID: p.report(a.Service, a.To, "").HostUUID}
 		return readiness.MigrationProblem(a.Service, source, target)
 	}
 	return ""

@@ -45,7 +45,8 @@ func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 	for _, id := range members {
 		allVMs[id] = health.Question{}
 	}
-	wg.Go(func() { e.askChecks(ctx, examineTime-checkAnswerTime, allVMs) }) // so that the status agrees with the findings
+	// Refresh the members' health reports concurrently, so that the cluster status agrees with the findings.
+	wg.Go(func() { e.askChecks(ctx, examineTime-checkAnswerTime, allVMs) })
 	for i, n := range c.Nodes {
 		switch {
 		case n.ID == e.self:

@@ -34,7 +34,7 @@ type Executor struct {
 	Warn         func(text string, args ...any)          // logs problems
 	Health       Health                                  // if nil, storage is not probed
 	meter        *meter                                  // if nil, sizes are not measured
-	vmLead       time.Duration                           // see awaitVMs; 0 where tasks take no real time
+	vmLead       time.Duration                           // maximum wait of awaitVMs; 0 in simulations, where tasks take no real time
 }
 
 // findTime limits one query of the hypervisor.
@@ -114,7 +114,8 @@ func done(err error) rgmanager.Done {
 	return rgmanager.Done{}
 }
 
-// ended is like done for an operation on a service. It adds which resource has failed.
+// ended converts the error of an operation on a service to its result. Unlike the function done, it also
+// records which resource has failed.
 func ended(err error, service, operation string) rgmanager.Done {
 	ev := done(err)
 	ev.Failure = cluster.FailureOf(err, service, operation)
@@ -135,13 +136,14 @@ func (x *Executor) machines(ctx context.Context, c *conf.Config) (map[string]clu
 	for _, m := range list {
 		machines[m.Name] = m
 	}
-	if err != nil { // a single VM with a hung disk blocks the whole listing
-		_ = x.askEach(ctx, c.Services, machines) // err already says that some may be missing
+	if err != nil {
+		// Query the VMs individually, because a single VM with a hung disk blocks the whole listing.
+		_ = x.askEach(ctx, c.Services, machines) // err already reports that the map may be incomplete
 	}
 	return machines, err
 }
 
-// askEach queries each VM by name, and adds those for which libvirt answers to machines.
+// askEach queries each VM by name, and adds each VM for which libvirt answers to the map machines.
 func (x *Executor) askEach(ctx context.Context, services []conf.Service, machines map[string]cluster.VM) error {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -167,8 +169,9 @@ func (x *Executor) askEach(ctx context.Context, services []conf.Service, machine
 // connection to libvirtd.
 const fewSought = 4
 
-// soughtMachines is like machines, but avoids a full listing for a small Find. Every start has its own Find,
-// and a listing makes several calls for each VM of the node and waits for those that are starting.
+// soughtMachines is like Executor.machines, but avoids a full listing if the Find asks for only a few
+// services. Every start has its own Find, and a listing makes several calls for each VM of the node and waits
+// for those that are starting.
 func (x *Executor) soughtMachines(ctx context.Context, a rgmanager.Find, c *conf.Config) (map[string]cluster.VM, error) {
 	if len(a.Services) > fewSought {
 		return x.machines(ctx, c)
@@ -199,7 +202,8 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 	if x.Health != nil {
 		x.Health.AwaitFirst(ctx)
 	}
-	if x.Services != nil { // first, because an initial stop may stop libvirtd
+	// Run the initial stop before listing the VMs, because it may stop libvirtd.
+	if x.Services != nil {
 		if err := x.Services.Settle(ctx, t.Text); err != nil {
 			x.Warn("cannot determine which services run on this node; it receives no services until the probe succeeds", "err", err)
 			return nil
@@ -234,7 +238,9 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 	}
 	for name, m := range machines {
 		svc := conf.Service{Type: "vm", Name: name, VM: &conf.VM{}}
-		if m.Running && t.Conf.Service(svc.FullName()) == nil && x.keeper(t.Conf).Definition(&svc) != "" { // a VM that the cluster once managed
+		if m.Running && t.Conf.Service(svc.FullName()) == nil && x.keeper(t.Conf).Definition(&svc) != "" {
+			// The VM is not in cluster.conf, but its stored definition shows that the cluster once managed
+			// it.
 			ev.Running = append(ev.Running, svc.FullName())
 		}
 	}
@@ -331,7 +337,7 @@ func (x *Executor) stop(ctx context.Context, svc *conf.Service, hard bool) error
 	case svc == nil:
 		return errRemoved
 	case svc.VM == nil && x.Services == nil:
-		return nil // never started, see start
+		return nil // Executor.start cannot have started the service
 	case svc.VM == nil:
 		return x.Services.Stop(ctx, svc.FullName(), hard)
 	case hard:
@@ -343,7 +349,8 @@ func (x *Executor) stop(ctx context.Context, svc *conf.Service, hard bool) error
 // vmLead is the longest time for which a node without quorum delays the stop of a <service>.
 const vmLead = 3 * time.Second
 
-// awaitVMs lets the VMs be destroyed before a <service> stops libvirtd or their storage.
+// awaitVMs waits briefly until no managed VM runs on this node. That gives the VMs time to be destroyed
+// before the stop of a <service> takes away libvirtd or their storage.
 func (x *Executor) awaitVMs(ctx context.Context, c *conf.Config) {
 	ctx, cancel := context.WithTimeout(ctx, min(x.vmLead, c.InquorateTimeout/10))
 	defer cancel()

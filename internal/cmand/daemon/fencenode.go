@@ -36,7 +36,7 @@ type FenceRunner interface {
 type fenceCommands struct {
 	*link
 	runner     FenceRunner // if nil, fence_node and fence_check are refused
-	rehearsing atomic.Bool // fence_check is querying the devices from this node
+	rehearsing atomic.Bool // whether fence_check is querying the devices from this node
 }
 
 // errNoRunner refuses a request for which this daemon has no driver.
@@ -55,7 +55,7 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	case f.runner == nil:
 		return wire.FenceAnswer{}, errNoRunner
 	}
-	var incarnation uint64 // the victim's, before the agent runs
+	var incarnation uint64 // the victim's incarnation before the agent runs
 	if !f.query(ctx, func() {
 		if m := f.core.Manager(); m != nil {
 			incarnation = m.Incarnation(node.ID)
@@ -101,7 +101,8 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 
 // survives waits until a node that was reported as fenced goes offline, for at most the time that corosync
 // needs to detect a dead node. The agent's report is not enough, because callers such as DRBD rely on the
-// node being off. there is true if the node is still online. back is true if its cmand has restarted since.
+// node being off. The first result is true if the node is still online. The second is true if its cmand has
+// restarted since the given incarnation.
 func (f *fenceCommands) survives(ctx context.Context, c *conf.Config, id cluster.NodeID, incarnation uint64) (there, back bool) {
 	for end := time.Now().Add(c.RingTimeout() + time.Second); ; {
 		there = false
@@ -122,7 +123,8 @@ func (f *fenceCommands) survives(ctx context.Context, c *conf.Config, id cluster
 const toldTime = 2 * time.Minute
 
 // tellFenced reports to the cluster that an agent has succeeded. The cluster accepts that once the node is
-// offline, and does not fence it again. incarnation is that of the node's cmand before the agent ran.
+// offline, and does not fence it again. The argument incarnation identifies the run of the node's cmand
+// before the agent ran.
 func (f *fenceCommands) tellFenced(ctx context.Context, node conf.Node, by string, method int, incarnation uint64) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, toldTime, errLate)
 	defer cancel()
@@ -155,8 +157,8 @@ func (f *fenceCommands) AckFence(ctx context.Context, name string) error {
 	return f.acknowledge(ctx, name, server.Caller(ctx), "")
 }
 
-// acknowledge multicasts that the local user by confirms that a node is off. how is appended to the user's
-// name in the history.
+// acknowledge multicasts a local user's confirmation that a node is off. The argument by names the user, and
+// the argument how is appended to the user's name in the history.
 func (f *fenceCommands) acknowledge(ctx context.Context, name, by, how string) error {
 	_, node, err := f.node(ctx, name)
 	if err != nil {
@@ -252,7 +254,9 @@ func (r fenceRun) status(ctx context.Context, method int) wire.FenceAnswer {
 		}
 		a.On = a.On || run.Result == "status on"
 	}
-	if wire.Untested(a.Runs) { // success would mean that the node is off
+	// A device that could not be queried must not count as success, which callers would read as "the node is
+	// off".
+	if wire.Untested(a.Runs) {
 		a.Result, a.Problem = wire.FenceFailed, "the fence agent has no status action"
 	}
 	return a

@@ -16,7 +16,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// fenceProblem returns why no method of a node passed a status query, or the empty string.
+// fenceProblem returns why no method of a node passed a status query, or "" if a method passed or the node
+// has none.
 func fenceProblem(c *conf.Config, n conf.Node, runs []wire.FenceRun) (problem string) {
 	for method := range slices.Backward(n.Fence) {
 		i := slices.IndexFunc(runs, func(r wire.FenceRun) bool {

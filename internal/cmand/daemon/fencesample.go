@@ -14,15 +14,16 @@ import (
 const (
 	// sampleSize is the number of members that query the devices of one node in a sample.
 	sampleSize = 2
-	// sampleTime limits a whole sample. cmand doctor waits longer.
+	// sampleTime is the timeout for all queries of a sample. It is shorter than the timeout of cmand doctor.
 	sampleTime = 150 * time.Second
-	// minQueryTime is the minimum time that must remain when a query starts. With less, a healthy device
-	// would fail.
+	// minQueryTime is the minimum time that must remain when a query starts. With less time, the query of a
+	// healthy device could time out.
 	minQueryTime = 20 * time.Second
 )
 
-// samplers returns the members that query a node's devices: those that follow it, by node ID and
-// cyclically. Each member thus has the same share. A node queries itself only if it is the only member.
+// samplers returns the members that query a node's devices: the sampleSize members with the next higher node
+// IDs, wrapping around. That spreads the queries evenly over the members. A node queries itself only if it is
+// the only member.
 func samplers(members cluster.NodeIDs, victim cluster.NodeID) []cluster.NodeID {
 	others := members.Without(victim)
 	if len(others) == 0 {
@@ -32,8 +33,9 @@ func samplers(members cluster.NodeIDs, victim cluster.NodeID) []cluster.NodeID {
 	return slices.Concat(others[next:], others[:next])[:min(sampleSize, len(others))]
 }
 
-// sample queries the devices of each node from its samplers. No device and no member handles two of these
-// queries at once. It returns the runs and the problems, both by querying member.
+// sample queries the devices of each node from the members that the function samplers selects. No device and
+// no member handles two of these queries at once. It returns the runs and the problems, both keyed by the
+// member that ran the query.
 func (f *fenceCommands) sample(ctx context.Context, c *conf.Config, members cluster.NodeIDs) (map[cluster.NodeID][]wire.FenceRun, map[cluster.NodeID]string) {
 	end := time.Now().Add(sampleTime)
 	waiting, cancel := context.WithDeadline(ctx, end.Add(-minQueryTime))

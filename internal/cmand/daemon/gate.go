@@ -9,12 +9,12 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Health is the executor's view of the health monitor. Both methods return only after
-// Core.SetHealth has received what they have found.
+// Health is the executor's view of the health monitor. Both methods pass their findings to Core.SetHealth
+// before they return.
 type Health interface {
 	// Gate probes the storage of a VM, and returns the problem if a probe hangs.
 	Gate(ctx context.Context, service string) *cluster.Problem
-	// AwaitFirst waits briefly for the first results.
+	// AwaitFirst waits briefly for the monitor's first probe results.
 	AwaitFirst(ctx context.Context)
 }
 
@@ -30,7 +30,9 @@ func (x *Executor) gate(ctx context.Context, service string) error {
 	return nil
 }
 
-// guardStop returns an error if a guarded stop must not begin. A VM that is not running needs no storage.
+// guardStop returns an error if a guarded stop (rgmanager.Stop.Guarded) must not begin, because the VM's
+// storage hangs or, for a hard stop, libvirt does not answer. Hung storage does not matter if the VM is not
+// running.
 func (x *Executor) guardStop(ctx context.Context, a rgmanager.Stop, name string) error {
 	hangs := x.gate(ctx, a.Service)
 	if hangs == nil && !a.Hard {

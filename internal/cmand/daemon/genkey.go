@@ -25,37 +25,42 @@ import (
 type Keyring interface {
 	// File returns the path of the key file that persists across restarts.
 	File() string
-	// Store durably writes a pending key next to that file, and replaces any earlier pending key.
+	// Store durably writes a pending key next to the key file, and replaces any earlier pending key.
 	Store(key []byte) error
 	// Drop removes the pending key, if there is one.
 	Drop() error
 	// Stage copies the pending key, which must have this sum, next to corosync's key file.
 	Stage(sum string) error
-	// Load renames the staged key to corosync's key file, unless that has this sum already.
+	// Load renames the staged key to corosync's key file, unless that file already has the given sum.
 	Load(sum string) error
 	// Reload makes corosync reread its key file on all nodes that it can reach.
 	Reload(ctx context.Context) error
-	// Keep moves the pending key to File if corosync already uses it, and reports whether it did.
+	// Keep moves the pending key to the persistent key file if corosync already uses it, and reports whether
+	// it did.
 	Keep() (kept bool, err error)
-	// Sums returns the hexadecimal SHA-256 of the key in File and of the pending key. A sum is empty if that
-	// key does not exist. After an error neither is known.
+	// Sums returns the hexadecimal SHA-256 of the key in the persistent key file and of the pending key. A
+	// sum is empty if that key does not exist. After an error neither is known.
 	Sums() (kept, waiting string, err error)
 }
 
 const (
-	keySize  = 256              // bytes
-	keyRound = 20 * time.Second // for each step on all members
-	keyLook  = 10 * time.Second // between checks of a pending key
-	keyAlone = 5 * time.Minute  // with quorum for this long, a pending key is kept although nodes are offline
+	keySize  = 256              // length of a key in bytes
+	keyRound = 20 * time.Second // timeout for all members to complete one step
+	keyLook  = 10 * time.Second // interval between checks of a pending key
+	// keyAlone is how long this node must have quorum before it makes a pending key permanent while other
+	// nodes are offline.
+	keyAlone = 5 * time.Minute
 )
 
 // The steps of a key change.
 const (
-	keyOffer = "offer" // each member sends a public key that encrypts the new key; the old key may be compromised
+	// In the step keyOffer, each member sends a public key with which the new key is then encrypted.
+	// corosync's own encryption is not enough, because the old key may be compromised.
+	keyOffer = "offer"
 	keyStore = "store"
 	keyDrop  = "drop"
 
-	// The online switch.
+	// The steps that switch a running cluster to the new key; see keyswitch.go.
 	keyStage   = "stage"
 	keyLoad    = "load"
 	keyConfirm = "confirm"
@@ -68,15 +73,15 @@ type (
 	keyStep struct {
 		ID      string // identifies the key change
 		Do      string
-		Members cluster.NodeIDs           `json:",omitempty"` // for offer: the nodes that will receive the key
-		Sealed  map[cluster.NodeID][]byte `json:",omitempty"` // for store: the key, encrypted for each member
-		Sum     string                    `json:",omitempty"` // for drop and the online switch: the KeySum
-		Online  bool                      `json:",omitempty"` // for offer: always true; release 0.4 reads it
+		Members cluster.NodeIDs           `json:",omitempty"` // with keyOffer: the nodes that will receive the key
+		Sealed  map[cluster.NodeID][]byte `json:",omitempty"` // with keyStore: the key, encrypted for each member
+		Sum     string                    `json:",omitempty"` // with keyDrop and the online switch: the KeySum of the new key
+		Online  bool                      `json:",omitempty"` // with keyOffer: always true, because release 0.4 reads this field
 	}
 	// keyDone answers a step.
 	keyDone struct {
 		ID, Do  string
-		Public  []byte `json:",omitempty"` // for offer: the sender's public key
+		Public  []byte `json:",omitempty"` // with keyOffer: the sender's public key
 		Online  bool   `json:",omitempty"` // always true; release 0.4 reads it
 		Problem string `json:",omitempty"` // why the step failed
 	}
@@ -100,8 +105,8 @@ type keyRotation struct {
 	change  *keyChange // the change in progress, or nil
 	pending *newKey    // the key that is being distributed, or nil
 	wait    *keyWait   // the step whose answers this node awaits as the initiator
-	leading bool       // this node is the initiator of a key change
-	known   bool       // this node knows the outcome for its pending key, and need not ask
+	leading bool       // whether this node is the initiator of a key change
+	known   bool       // whether this node knows if all members stored its pending key; if not, it sends keyLeft
 }
 
 // keyWait collects the answers to a step for the initiator. The loop owns it.
@@ -189,12 +194,15 @@ func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAns
 	return a, nil
 }
 
-// lead runs a key change as its initiator. If the key is stored but not activated, postponed says why.
+// lead runs a key change as its initiator. If the key is stored but not activated, the result postponed gives
+// the reason.
 func (r *keyRotation) lead(ctx context.Context, members cluster.NodeIDs) (postponed string, err error) {
 	key := make([]byte, keySize)
-	rand.Read(key) // never fails
+	rand.Read(key) // crypto/rand.Read never fails
 	id := rand.Text()
-	defer r.step(ctx, cluster.NodeIDs{r.self}, keyStep{ID: id, Do: keyEnd}) // waiting for its local delivery orders it before the next offer
+	// Wait until keyEnd has been delivered to this node, so that it is ordered before the keyOffer of the
+	// next change.
+	defer r.step(ctx, cluster.NodeIDs{r.self}, keyStep{ID: id, Do: keyEnd})
 	if err := r.distribute(ctx, id, key, members); err != nil {
 		return "", err
 	}

@@ -16,9 +16,10 @@ import (
 )
 
 const (
-	// checkTime limits the check for a dry run or a migration. clusvcadm waits longer.
+	// checkTime is the timeout of the readiness check for a dry run or a migration. It is shorter than the
+	// timeout of clusvcadm.
 	checkTime = 10 * time.Second
-	// checkAnswerTime is how long an asker waits for the answer beyond the time limit of the check.
+	// checkAnswerTime is how long a node waits for the answer beyond the time limit of the check.
 	checkAnswerTime = 5 * time.Second
 )
 
@@ -72,9 +73,11 @@ func (h *healthChecks) answerCheck(ctx context.Context, q checkQuestion) {
 		}
 		data, err := json.Marshal(aside{Answer: &a})
 		if err != nil {
-			return nil // the question times out
+			return nil // without an answer, the question times out on the node that asked
 		}
-		return h.core.SendAside(time.Now(), data) // must not overtake the submitted health
+		// Send the answer through the core, so that it cannot overtake the health report that CheckNow has
+		// submitted.
+		return h.core.SendAside(time.Now(), data)
 	})
 }
 
@@ -91,13 +94,13 @@ func (h *healthChecks) recheckAfter(ctx context.Context, failed rgmanager.Action
 	}
 }
 
-// CheckMigration returns an error if a node certainly cannot take over a running VM. live is the VM's live
-// definition. The node is asked only if it has reported a problem for the VM, so an ordinary migration is
-// not delayed. If the node does not answer, the migration proceeds.
+// CheckMigration returns an error if a node certainly cannot take over a running VM. The argument live is the
+// XML definition of the running VM. The node is asked only if it has reported a problem for the VM, so an
+// ordinary migration is not delayed. If the node does not answer, the migration proceeds.
 func (h *healthChecks) CheckMigration(ctx context.Context, service, node, live string) error {
 	_, target, err := h.node(ctx, node)
 	if err != nil {
-		return nil // the migration reports it
+		return nil // the migration itself reports the error
 	}
 	var known []cluster.Problem
 	h.query(ctx, func() {

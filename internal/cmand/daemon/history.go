@@ -35,12 +35,12 @@ type history struct {
 	more chan struct{} // signaled when there are entries to write
 
 	mu      sync.Mutex
-	entries []cluster.Entry                  // the oldest first
+	entries []cluster.Entry                  // entries in chronological order
 	unsaved int                              // number of entries at the end that are not in the file yet
 	waiting rgmanager.Time                   // when the oldest unsaved entry was added; 0 if there is none
-	counted map[cluster.Count]*cluster.Count // totals since cmand started; the keys have no Number and Seconds
+	counted map[cluster.Count]*cluster.Count // totals since cmand started; Number and Seconds are zero in the keys
 
-	lines int // number of lines in the file; owned by keep
+	lines int // number of lines in the file; only the goroutine of history.keep uses it
 }
 
 // openHistory reads the history file, and skips truncated or unreadable lines. If a line contains a secret,
@@ -69,12 +69,12 @@ func openHistory(path string, secrets *conf.Secrets, log *slog.Logger) *history 
 	return h
 }
 
-// stale is the age in milliseconds above which add corrects the time of an entry.
+// stale is the age in milliseconds above which history.add corrects the time of an entry.
 const stale = 5000
 
 // add records an entry that has just ended, without waiting for the disk. The manager's time is that of the
-// latest message, and a membership change carries no time. Its entry could thus look hours old, so add
-// corrects that.
+// latest message, and a membership change carries no time. The entry for such a change could thus look hours
+// old, so an outdated time is replaced with the current time.
 func (h *history) add(e cluster.Entry) {
 	if now := h.now(); e.Ended < now-stale {
 		if e.Began == e.Ended {
@@ -183,7 +183,7 @@ func (h *history) save() error {
 	out := json.NewEncoder(&b)
 	out.SetEscapeHTML(false)
 	for _, e := range fresh {
-		out.Encode(e) // cannot fail for plain values and a buffer
+		out.Encode(e) // encoding plain values into a buffer cannot fail
 	}
 	if err := os.MkdirAll(filepath.Dir(h.path), 0o755); err != nil {
 		return err

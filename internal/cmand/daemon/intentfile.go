@@ -16,8 +16,8 @@ import (
 
 func intentFile(o Options) string { return filepath.Join(o.StateDir, "intent.json") }
 
-// readIntent returns the stored intent. It is empty if the file is missing, unreadable or from
-// another cluster.
+// readIntent returns the administrators' stored settings (rgmanager.Intent). The result is empty if the file
+// is missing, unreadable or from another cluster.
 func readIntent(o Options, c *conf.Config) (saved local.SavedIntent) {
 	text, err := os.ReadFile(intentFile(o))
 	if errors.Is(err, fs.ErrNotExist) || c == nil {

@@ -10,8 +10,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// keptLocks returns why a relocation would only restart a VM on its owner, or "" if no reason is known. Only
-// an owner with DLM lockspaces is asked, so other relocations do not wait for a check.
+// keptLocks returns why the relocation of a VM would only restart it on its current owner, because that node
+// would keep the locks on the VM's storage. It returns "" if no such reason is known. Only an owner with DLM
+// lockspaces is asked, so other relocations do not wait for a check.
 func (h *healthChecks) keptLocks(ctx context.Context, a wire.Action) string {
 	if a.Verb != cluster.Relocate || !strings.HasPrefix(a.Service, "vm:") {
 		return ""

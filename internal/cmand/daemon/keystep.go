@@ -44,7 +44,8 @@ func (r *keyRotation) heardOfKey(ctx context.Context, from cluster.NodeID, what 
 	}
 	if q := what.KeyLeft; q != nil && from != r.self && r.pending == nil {
 		r.wg.Go(func() {
-			if kept, waiting, err := r.keyring.Sums(); err == nil { // after an error, the sender asks again
+			// After an error no answer is sent, and the sender asks again later.
+			if kept, waiting, err := r.keyring.Sums(); err == nil {
 				r.broadcastAside(ctx, aside{KeyFound: &keyFound{from, q.Sum, q.Sum == kept || q.Sum == waiting}})
 			}
 		})
@@ -151,13 +152,14 @@ func (r *keyRotation) keyViewed(v cluster.View) {
 }
 
 // mindKeys resolves this node's pending key. The key becomes permanent once corosync uses it and all nodes
-// are members, or after keyAlone with quorum. It is dropped if a restarted cmand learns that another member
-// does not have it.
+// are members, or once corosync uses it and this node has had quorum for the duration keyAlone. It is dropped
+// if a restarted cmand learns that another member does not have it.
 func (r *keyRotation) mindKeys(ctx context.Context) {
 	if r.keyring == nil {
 		return
 	}
-	// A node that is added later needs the key file in order to join, so it is not waited for.
+	// Wait only for the nodes that are configured at this point. A node that is added later cannot join
+	// without a copy of the permanent key file.
 	original := map[string]bool{}
 	if !r.query(ctx, func() {
 		for _, n := range r.conf().Nodes {

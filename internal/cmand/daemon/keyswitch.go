@@ -14,17 +14,17 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// corosync 3.1 changes the key when a reload finds other content in its key file. Each node
-// loads the new key, starts to use it, and discards the old one, without waiting for the other
-// nodes (exec/cfg.c). A node that misses a packet meanwhile can drop out of the membership for
-// some seconds. The switch therefore runs in maintenance mode, where that stops no guest.
+// corosync 3.1 changes the key when a reload finds other content in its key file. Each node loads the new
+// key, starts to use it, and discards the old one, without waiting for the other nodes (exec/cfg.c). A node
+// that misses a packet meanwhile can drop out of the membership for some seconds. The switch therefore runs
+// in maintenance mode, where a brief loss of membership stops no VM.
 
 const (
-	keyPause = 2 * time.Second // between attempts
+	keyPause = 2 * time.Second // pause between attempts
 	// keyFallback is how long a member that has loaded the key waits before it reloads corosync
 	// itself. The initiator may have failed, or the member may have missed the reload.
 	keyFallback = 2 * keyRound
-	keySettle   = 2 * time.Minute  // for all members to confirm the new key
+	keySettle   = 2 * time.Minute  // timeout for all members to confirm the new key
 	keyHeld     = 10 * time.Minute // after this time, a change counts as abandoned
 )
 
@@ -33,11 +33,11 @@ type keyChange struct {
 	id        string
 	from      cluster.NodeID
 	since     time.Time
-	confirmed chan struct{} // non-nil once the key is loaded; holds one value
+	confirmed chan struct{} // signaled by the step keyKeep; nil until the step keyLoad; has capacity 1
 }
 
-// switchKey activates a key that all members have stored. If that is not safe, the key stays
-// stored, and postponed says why. After an error, maintenance mode is still on.
+// switchKey activates a key that all members have stored. If that is not safe, the key stays stored, and the
+// result postponed gives the reason. After an error, maintenance mode is still on.
 func (r *keyRotation) switchKey(ctx context.Context, s keyStep, members cluster.NodeIDs) (postponed string, err error) {
 	st, err := r.status(ctx)
 	if err != nil {
@@ -93,7 +93,8 @@ func (r *keyRotation) outsider(ctx context.Context, members cluster.NodeIDs) str
 	return ""
 }
 
-// setMaintenance turns maintenance mode on or off. It retries after a temporary refusal, as during a start.
+// setMaintenance turns maintenance mode on or off. It retries after a temporary refusal, for example while a
+// service is starting.
 func (r *keyRotation) setMaintenance(ctx context.Context, verb cluster.Verb) error {
 	for deadline := time.Now().Add(keyRound); ; {
 		a, err := r.act(ctx, wire.Action{Verb: verb})
@@ -114,7 +115,9 @@ func (r *keyRotation) reloadMembers(ctx context.Context, s keyStep, members clus
 		if err == nil {
 			err = r.keyring.Reload(ctx)
 		}
-		if err == nil { // a member's second answer follows the delivery of its own switch message
+		if err == nil {
+			// Two steps are needed: only a member's answer to the second one is certain to follow the
+			// delivery of that member's own key switch message in corosync.
 			err = r.steps(ctx, members, s, keyConfirm, keyKeep)
 		}
 		if err == nil || !retryUntil(ctx, deadline) {
@@ -137,8 +140,8 @@ func (r *keyRotation) steps(ctx context.Context, members cluster.NodeIDs, s keyS
 	return nil
 }
 
-// takeSwitchStep does a member's part of the switch. It runs on the loop. Every step can be
-// repeated, also after a restart of cmand.
+// takeSwitchStep does a member's part of the switch. It runs on the loop. Every step can safely be repeated,
+// even if cmand was restarted in between.
 func (r *keyRotation) takeSwitchStep(ctx context.Context, from cluster.NodeID, s keyStep, done func([]byte, error)) {
 	current := r.change != nil && r.change.id == s.ID
 	switch s.Do {
@@ -188,7 +191,8 @@ func (r *keyRotation) reloadUnlessConfirmed(ctx context.Context, change *keyChan
 func (r *keyRotation) keepKey(sum string) error {
 	_, err := r.keyring.Keep()
 	kept, _, sumErr := r.keyring.Sums()
-	if kept == sum { // mindKeys may have done it
+	// Check the file and not the result of Keep, because mindKeys may already have made the key permanent.
+	if kept == sum {
 		return nil
 	}
 	return cmp.Or(err, sumErr, fmt.Errorf("%s does not contain the new key", r.keyring.File()))

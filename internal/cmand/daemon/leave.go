@@ -65,12 +65,12 @@ func busy(s cluster.State) bool {
 type departing struct {
 	votes int
 	known cluster.NodeIDs // the members that received the announcement
-	left  bool            // its cmand has left cleanly, but its corosync is still online
+	left  bool            // whether its cmand has left cleanly while its corosync is still online
 }
 
-// departed lowers the expected votes once a node that announced its removal is offline. The lowest member
-// that received the announcement does it. A node that dies while leaving has failed, and its votes are still
-// expected.
+// departed lowers the expected votes once a node that announced its removal is offline. Of the members that
+// received the announcement, the one with the lowest ID makes the change. A node that dies while leaving has
+// failed, and its votes are still expected.
 func (q *voting) departed(ctx context.Context, v cluster.View) {
 	for id, gone := range q.leaving {
 		for _, l := range v.Left {
@@ -84,7 +84,7 @@ func (q *voting) departed(ctx context.Context, v cluster.View) {
 		switch {
 		case q.leaving[id] == nil:
 		case v.Members.Has(id):
-			if gone.left { // it has rejoined
+			if gone.left { // the node has rejoined
 				delete(q.leaving, id)
 			}
 		case !v.Online.Has(id):

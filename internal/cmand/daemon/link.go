@@ -11,17 +11,18 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// link is a feature's access to the event loop, and through it to the other members.
+// link gives the components of the daemon, such as voting and keyRotation, access to the event loop and,
+// through the loop, to the other members.
 type link struct {
 	self    cluster.NodeID // this node
 	boot    string         // Self.Boot, which makes the IDs of questions unique
 	log     *slog.Logger
-	asks    chan func() []local.Effect // run by the loop, between deliveries
+	asks    chan func() []local.Effect // functions that the event loop runs between deliveries
 	stopped chan struct{}              // closed when the loop has ended
-	outbox  chan []byte                // to be multicast, in order
+	outbox  chan []byte                // messages to multicast, in order
 	wg      sync.WaitGroup             // goroutines that may touch VMs, nodes or corosync
 
-	// Only the loop may use these; see runOnLoop and query.
+	// Only the event loop may use the following fields; see runOnLoop and query.
 	core    *local.Core
 	replies map[string]chan reply // requests that wait for a reply, by ID
 	asked   map[string]awaited    // questions to other members, by ID
@@ -55,7 +56,8 @@ func (l *link) send(ctx context.Context, data []byte) {
 	}
 }
 
-// conf returns the active configuration. Only the event loop may call it, or Run after the loop.
+// conf returns the active configuration. Only the event loop may call it, or Daemon.Run while the loop is not
+// running.
 func (l *link) conf() *conf.Config { return l.core.Conf() }
 
 // ActiveConfig returns the active configuration to a goroutine other than the loop.
@@ -67,7 +69,8 @@ func (l *link) ActiveConfig(ctx context.Context) (c *conf.Config, err error) {
 }
 
 // managerCopy returns a copy of the manager, for computations that would delay the loop. It returns nil if
-// there is no manager. Otherwise the function also runs on the loop, at the moment of the copy.
+// there is no manager. If there is one, the callback passed as the second argument runs on the event loop at
+// the moment of the copy.
 func (l *link) managerCopy(ctx context.Context, also func()) (*rgmanager.Manager, error) {
 	var state []byte
 	var err error

@@ -137,8 +137,9 @@ func now() rgmanager.Time { return time.Now().UnixMilli() }
 func (d *Daemon) Turns(limit time.Duration) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	return d.query(ctx, func() {}) || ctx.Err() == nil // a loop that has ended does not hang
+	// A loop that has already exited does not count as hung.
+	return d.query(ctx, func() {}) || ctx.Err() == nil
 }
 
-// Stopped is closed when the loop has ended: Run is about to return.
+// Stopped returns a channel that is closed when the event loop has exited and Run is about to return.
 func (d *Daemon) Stopped() <-chan struct{} { return d.stopped }

@@ -23,10 +23,10 @@ type Sizer interface {
 }
 
 const (
-	measureInterval = time.Minute     // between measurements while nothing happens
-	measureDelay    = 2 * time.Second // collects a burst of changes into one measurement
+	measureInterval = time.Minute     // interval between measurements while nothing changes
+	measureDelay    = 2 * time.Second // delay that merges a burst of changes into one measurement
 	measureTimeout  = 5 * time.Second
-	maxSizeReaders  = 8 // goroutines that may hang on the storage of a definition
+	maxSizeReaders  = 8 // maximum number of goroutines that read definitions, since each may hang on storage
 )
 
 // meter computes the sizes of this node and its services from libvirt, XML files and VM records.
@@ -36,13 +36,15 @@ type meter struct {
 	readers   atomic.Int32
 }
 
-// measure returns within measureTimeout, with the sizes that it could read of the wanted services.
+// measure returns the sizes of this node and of the services for which the function wanted returns true. It
+// returns within measureTimeout, and omits the sizes that it could not read.
 func (m *meter) measure(ctx context.Context, k vmrecord.Keeper, wanted func(service string) bool) rgmanager.Measurement {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()
 	r := rgmanager.Measurement{Host: &rgmanager.HostSize{Size: m.HostSize()}, Sizes: map[string]cluster.Size{}}
 	list, err := m.Guests(ctx)
-	if err != nil { // the status checks report that libvirt is down
+	// The error is not logged, because the status checks report that libvirt is down.
+	if err != nil {
 		if last := m.unmanaged.Load(); last != nil {
 			r.Host.Unmanaged = *last
 		}
@@ -77,8 +79,8 @@ func (m *meter) measure(ctx context.Context, k vmrecord.Keeper, wanted func(serv
 	return r
 }
 
-// vmSize returns the size of a VM. Like a start, it prefers the XML file, then libvirt's domain, then the
-// record.
+// vmSize returns the size of a VM. Like the start of a VM, it prefers the XML file, then libvirt's domain,
+// then the record.
 func (m *meter) vmSize(ctx context.Context, k vmrecord.Keeper, svc conf.Service, guest cluster.Guest) cluster.Size {
 	fromLibvirt := svc.VM.XMLFile == "" && svc.VM.Path == "" && guest.Memory > 0
 	if fromLibvirt || ctx.Err() != nil || m.readers.Load() >= maxSizeReaders {

@@ -17,7 +17,7 @@ import (
 type joinTimes map[cluster.NodeID]joinTime
 
 type joinTime struct {
-	at  time.Time // zero if the node has gone offline since
+	at  time.Time // when the node came online; zero if it has gone offline since
 	seq uint64    // sequence number of the corosync ring that it joined
 }
 
@@ -70,7 +70,8 @@ func (d *Daemon) Membership(ctx context.Context) (cluster.VoteTable, error) {
 	if counted {
 		count(&m, t)
 	}
-	m.Quorate = m.Quorate && !awaitsState // corosync knows only the votes
+	// corosync counts only votes, and does not know that the members are waiting for a node with newer state.
+	m.Quorate = m.Quorate && !awaitsState
 	six := false
 	for _, n := range m.Nodes {
 		if n.ID == m.Local && len(n.Addresses) > 0 {
@@ -82,8 +83,8 @@ func (d *Daemon) Membership(ctx context.Context) (cluster.VoteTable, error) {
 	return m, nil
 }
 
-// membership computes the vote table from cluster.conf and a view, without the changes that corosync
-// remembers.
+// membership computes the vote table from cluster.conf and a view, without the changes to the votes that were
+// made in the running corosync.
 func membership(c *conf.Config, v cluster.View, entered joinTimes) cluster.VoteTable {
 	m := cluster.VoteTable{
 		Cluster: cluster.Info{Name: c.Name, ID: c.ClusterID, Generation: v.Ring.Seq, ConfigVersion: c.Version},
@@ -93,14 +94,15 @@ func membership(c *conf.Config, v cluster.View, entered joinTimes) cluster.VoteT
 		m.Nodes = append(m.Nodes, voter(n.ID, n.Name, n.Votes, v, entered))
 	}
 	for _, id := range v.Online {
-		if c.NodeByID(id) == nil { // not in cluster.conf any more
+		if c.NodeByID(id) == nil { // the node was removed from cluster.conf
 			m.Nodes = append(m.Nodes, voter(id, "Node"+id.String(), 0, v, entered))
 		}
 	}
 	slices.SortStableFunc(m.Nodes, func(a, b cluster.Voter) int { return cmp.Compare(a.ID, b.ID) })
 	m.Total, m.Expected = c.VotesOf(v.Online), c.Expected(v.Online)
 	if m.Quorum = c.Quorum(v.Online, m.Expected); c.TwoNode {
-		m.Expected = cmp.Or(c.ExpectedVotes, 1) // cman's number; corosync's is 2
+		// Show the value that cman showed for two_node; corosync uses 2.
+		m.Expected = cmp.Or(c.ExpectedVotes, 1)
 	}
 	return m
 }

@@ -22,14 +22,14 @@ type Observer interface {
 }
 
 const (
-	observeTime = 4 * time.Second // for a node to ask its libvirtd; the answer gets another second
-	usageMaxAge = 5 * time.Second // limits the cluster traffic that any local user can cause
+	observeTime = 4 * time.Second // timeout for querying libvirtd; a remote node gets one more second to answer
+	usageMaxAge = 5 * time.Second // lifetime of cached usage; limits the cluster traffic that local users can cause
 )
 
 // observation asks a member for its usage, or for a screenshot.
 type observation struct {
 	question
-	Screenshot string `json:",omitempty"` // the name of a domain
+	Screenshot string `json:",omitempty"` // name of the VM to capture; empty asks for the usage
 }
 
 // observer serves usage figures and screenshots, which stay out of the replicated state.

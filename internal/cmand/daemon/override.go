@@ -32,7 +32,7 @@ func (f *fenceCommands) override(ctx context.Context, open func(path string) (Pi
 	path := ""
 	f.query(ctx, func() { path = f.conf().FenceDaemon.OverridePath })
 	if path != "" {
-		if err := RemovePipe(path); err != nil { // a killed cmand may have left one
+		if err := RemovePipe(path); err != nil { // a killed cmand may have left its pipe behind
 			f.log.Error("override_path", "err", err)
 		}
 	}
@@ -96,7 +96,7 @@ type overrider struct {
 	said string // the error that was logged last
 }
 
-// run maintains the pipe that was last received from wanted, until ctx is canceled.
+// run maintains the pipe that the latest value from the channel wanted describes, until ctx is canceled.
 func (o *overrider) run(ctx context.Context, wanted <-chan pipeFor) {
 	var now pipeFor
 	var pipe Pipe
@@ -174,7 +174,7 @@ func (o *overrider) take(ctx context.Context, line string, victims []string) {
 	}
 }
 
-// read sends the lines of a pipe to a channel. stop ends that, and closes the pipe.
+// read sends the lines of a pipe to a channel. The returned function stops the reading and closes the pipe.
 func (o *overrider) read(ctx context.Context, pipe Pipe) (lines chan string, stop func()) {
 	lines = make(chan string)
 	ctx, cancel := context.WithCancel(ctx)

@@ -31,8 +31,8 @@ type stateFiles struct {
 	storeDiskEpoch func(context.Context, local.Persist)
 	writing        chan struct{} // semaphore for writing cluster.conf and then the record
 	recording      chan struct{} // semaphore for writing the record
-	record         Record        // guarded by recording
-	recorded       bool          // record is on disk; guarded by recording
+	record         Record        // the quorum record; guarded by the semaphore above
+	recorded       bool          // whether the field record is on disk; guarded by the same semaphore
 }
 
 // writeInOrder runs the write f, and stops waiting for it after limit. Writes run one at a time and in
@@ -83,9 +83,9 @@ func (s *stateFiles) writeVital(path string, text []byte, mode fs.FileMode) erro
 		return err
 	}
 	entries, _ := configEntries(s.o.StateDir)            // if the list is damaged, nothing is deleted
-	for _, e := range entries[:max(0, len(entries)-1)] { // keep the last active one for LastConfig
+	for _, e := range entries[:max(0, len(entries)-1)] { // keep the last active configuration for LastConfig
 		if os.Remove(configFile(s.o.StateDir, fileOf(e.Version))) != nil {
-			continue // already deleted
+			continue // the file was probably deleted earlier
 		}
 		s.o.Log.Warn("the disk is full: removed an old configuration from the rollback history", "version", e.Version)
 		if err = s.o.Disk.WriteFile(path, text, mode); !full(err) {

@@ -48,7 +48,7 @@ func OpenPipe(path string) (Pipe, error) {
 		err = notAPipe(path)
 	}
 	if err == nil {
-		err = f.Chmod(0o600) // whatever the umask is
+		err = f.Chmod(0o600) // set the mode regardless of the umask
 	}
 	if err != nil {
 		f.Close()

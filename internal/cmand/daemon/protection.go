@@ -11,12 +11,13 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// protectionMaxAge bounds the delay for inputs that change without an event, such as the quorum device.
+// protectionMaxAge is the maximum age of a cached report. It is needed because some inputs, such as the
+// quorum device, change without an event.
 const protectionMaxAge = 30 * time.Second
 
 // protectionCache lets all clients share one report until something changes.
 type protectionCache struct {
-	current atomic.Bool // cleared by the loop
+	current atomic.Bool // whether the report is up to date; the event loop clears it after a change
 
 	mu     sync.Mutex // held while a report is computed
 	report cluster.Protection

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	deviceInterval = 500 * time.Millisecond // between status queries of the quorum device
+	deviceInterval = 500 * time.Millisecond // interval between status queries of the quorum device
 	deviceTimeout  = 2 * time.Second
 )
 

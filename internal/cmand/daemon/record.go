@@ -28,7 +28,7 @@ type Record struct {
 	Version      int             // the last config_version that this node saw active in that quorum
 	Members      cluster.NodeIDs // members of that quorum
 	Host         string          // Self.Host when cmand last ran; empty if it never did
-	Clean        bool            // that run of cmand left the cluster gracefully
+	Clean        bool            // whether the last run of cmand left the cluster gracefully
 }
 
 // recordSize is the size of the file in bytes. It is constant and equals one disk sector, so that the record
@@ -46,7 +46,7 @@ func (r Record) text() ([]byte, error) {
 }
 
 // After returns the record that a Persist writes. host is the current Self.Host. If the Persist only
-// establishes the recorded quorum, the other fields stay: the active version may not be on disk yet.
+// establishes the recorded quorum, only the epochs change, because the active version may not be on disk yet.
 func (r Record) After(a local.Persist, host string) Record {
 	if a.Config == "" && a.Promised != 0 && a.Promised == r.Promised && a.Cluster == r.Cluster {
 		r.Epochs = a.Epochs
@@ -63,8 +63,8 @@ func (r Record) Unclean(host string) bool { return !r.Clean && r.Host != "" && r
 // record belongs to another cluster.
 //
 // If c is older than the version that was active in the recorded quorum, the node may claim no established
-// epoch, and why holds a warning. Such a file comes from a backup or from an update that could not be
-// written. The node must not present it to the others as the latest.
+// epoch, and the second result is a warning. Such a file comes from a backup or from an update that could not
+// be written. The node must not present it to the others as the latest.
 func (r Record) Claim(c *conf.Config) (claimed epoch.Epochs, why string) {
 	switch {
 	case r.Latest() == 0 || c == nil || c.Name != r.Cluster:
@@ -83,8 +83,9 @@ func (r Record) InForce(c *conf.Config) bool {
 
 func recordFile(o Options) string { return filepath.Join(o.StateDir, "claim.json") }
 
-// readRecord reads the record. If the file is missing, it converts the files of an earlier release. A
-// damaged file gives an empty record. written reports whether the file contains r.
+// readRecord reads the record. If the file is missing, it converts the files of an earlier release. A damaged
+// file gives an empty record. The second result reports whether claim.json already contains the returned
+// record.
 func readRecord(o Options) (r Record, written bool) {
 	text, err := os.ReadFile(recordFile(o))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -100,9 +101,9 @@ func readRecord(o Options) (r Record, written bool) {
 	return r, true
 }
 
-// earlierFiles returns the paths that an earlier release used instead of claim.json. epoch held the epoch
-// and the cluster's name. The other two existed while cmand was a member, and a reboot removed only
-// fleeting.
+// earlierFiles returns the paths that an earlier release used instead of claim.json. The first file held the
+// epoch and the cluster's name. The second and third existed while cmand was a member; a reboot removed only
+// the third.
 func earlierFiles(o Options) (epoch, durable, fleeting string) {
 	return filepath.Join(o.StateDir, "epoch"), filepath.Join(o.StateDir, "running"), filepath.Join(o.RunDir, "running")
 }

@@ -95,7 +95,8 @@ func (f *fenceCommands) rehearseFor(ctx context.Context, q rehearseQuestion) {
 		answer.Problem = err.Error()
 	}
 	for _, r := range runs {
-		r.Args = "" // the node that asked has the same cluster.conf
+		// The node that asked rebuilds the arguments from its own cluster.conf; see withArgs.
+		r.Args = ""
 		if len(r.Error) > maxRehearsed {
 			r.Error = "..." + r.Error[len(r.Error)-maxRehearsed:]
 		}
@@ -104,7 +105,8 @@ func (f *fenceCommands) rehearseFor(ctx context.Context, q rehearseQuestion) {
 	f.broadcastAside(ctx, aside{Answer: &answer})
 }
 
-// rehearse calls queries. Unless force is set, it refuses while other queries are running on this node.
+// rehearse runs the function queries. Unless force is set, it refuses while other queries are running on this
+// node.
 func (f *fenceCommands) rehearse(force bool, queries func()) error {
 	if f.runner == nil {
 		return errNoRunner
@@ -138,7 +140,8 @@ func (f *fenceCommands) queryNodes(ctx context.Context, c *conf.Config, nodes []
 		for method := range n.Fence {
 			wg.Go(func() {
 				defer acquire(ctx, append(locks(device, n.Fence[method].Devices), room))()
-				runs := r.ask(ctx, method) // after ctx is canceled, it reports that and queries nothing
+				// If ctx is already canceled, fenceRun.ask reports the cancellation and queries no device.
+				runs := r.ask(ctx, method)
 				mu.Lock()
 				defer mu.Unlock()
 				all = append(all, runs...)
@@ -161,7 +164,8 @@ func sortRuns(c *conf.Config, runs []wire.FenceRun) {
 	})
 }
 
-// acquire takes locks in order, until ctx is canceled. release frees those that it got.
+// acquire takes locks in order, until ctx is canceled. The returned function releases the locks that were
+// taken.
 func acquire(ctx context.Context, locks []chan struct{}) (release func()) {
 	var held []chan struct{}
 	for _, l := range locks {

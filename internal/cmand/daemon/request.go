@@ -29,9 +29,9 @@ const lockTime = 4 * time.Second
 // unsure is the message for a request that was multicast but not answered.
 const unsure = "the request may still take effect; check with clustat"
 
-// request multicasts an event and waits for the manager's Reply. event builds the event for the ID that the
-// Reply will carry. If ctx is canceled, the request is withdrawn if possible, and the error says whether it
-// was.
+// request multicasts an event and waits for the manager's Reply. The function event builds the event for the
+// ID that the Reply will carry. If ctx is canceled, the request is withdrawn if possible, and the error
+// states whether it was withdrawn.
 func (l *link) request(ctx context.Context, event func(id string) rgmanager.Event) (reply, error) {
 	ch := make(chan reply, 1)
 	id, quorum := "", false
@@ -53,7 +53,8 @@ func (l *link) request(ctx context.Context, event func(id string) rgmanager.Even
 	case <-ctx.Done():
 		withdrawn := false
 		if !l.query(context.WithoutCancel(ctx), func() { delete(l.replies, id); withdrawn = l.core.Withdraw(id) }) {
-			withdrawn = !l.core.HandedOn(id) // safe, because the loop has stopped
+			// The event loop has stopped, so this goroutine may read the core.
+			withdrawn = !l.core.HandedOn(id)
 		}
 		select {
 		case r := <-ch: // the reply arrived meanwhile
@@ -119,7 +120,8 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 // It covers their first health check.
 const joinWait = 12 * time.Second
 
-// awaitJoiners keeps a request that follows a node's start from being refused with "try again".
+// awaitJoiners waits until the nodes that have just joined have reported which services they run. Without the
+// wait, a request right after the start of a node would be refused with "try again".
 func (d *Daemon) awaitJoiners(ctx context.Context) {
 	pending := false
 	check := func() {
@@ -149,7 +151,7 @@ func (l *link) node(ctx context.Context, name string) (c *conf.Config, node conf
 	return c, node, nil
 }
 
-// suggestNodes returns a message suffix that lists the nodes for which name is a short form.
+// suggestNodes returns a message suffix that lists the nodes whose names the argument name abbreviates.
 func suggestNodes(nodes []conf.Node, name string) string {
 	var matches []string
 	for _, n := range nodes {

@@ -64,8 +64,8 @@ func listNestedVMs(services []cluster.Service, c *conf.Config) {
 	}
 }
 
-// Spoken returns the protocol versions that all members support. If the loop does not answer within a
-// second, or this node has not joined a cluster yet, it returns those of this release.
+// Spoken returns the protocol versions that all members support. If the loop does not answer within a second,
+// or this node has not joined a cluster yet, it returns the versions that this release supports.
 func (d *Daemon) Spoken(ctx context.Context) replica.Versions {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

@@ -32,7 +32,9 @@ func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.Upd
 		return wire.UpdateAnswer{}, err
 	}
 	faults := v.findings
-	if c.Name == v.active.Name && c.Version > v.active.Version { // otherwise the manager refuses it with the RHCS message
+	// Add the effects only for a newer version of the same cluster. The manager refuses any other file with
+	// the RHCS message.
+	if c.Name == v.active.Name && c.Version > v.active.Version {
 		faults = append(faults, v.effects...)
 	}
 	faults.Sort()
@@ -77,7 +79,8 @@ func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.Upd
 // hostCheckTime limits the checks of a configuration that run programs on this host.
 const hostCheckTime = 30 * time.Second
 
-// objections returns the reasons why this node cannot stage a configuration. A check that times out is one.
+// objections returns the reasons why this node cannot stage a configuration. A check that times out counts as
+// such a reason.
 func (d *Daemon) objections(ctx context.Context, now *conf.Config, text string) []string {
 	against, err := d.findObjections(ctx, now, text)
 	if err != nil {
@@ -91,7 +94,7 @@ func (d *Daemon) objections(ctx context.Context, now *conf.Config, text string) 
 func (d *Daemon) findObjections(ctx context.Context, now *conf.Config, text string) (against []string, err error) {
 	doc, err := conf.Parse("cluster.conf", []byte(text))
 	if err != nil {
-		return nil, nil // it was parsed when it was proposed
+		return nil, nil // cannot happen: the text was parsed when the update was proposed
 	}
 	for _, f := range doc.NeedsFullStop(now) {
 		against = append(against, f.Message)
@@ -102,7 +105,9 @@ func (d *Daemon) findObjections(ctx context.Context, now *conf.Config, text stri
 	ctx, cancel := context.WithTimeout(ctx, hostCheckTime)
 	defer cancel()
 	against, err = wait.Call(ctx, func(ctx context.Context) ([]string, error) {
-		return d.o.Objections(ctx, doc), ctx.Err() // an interrupted check may mistake a missing answer for a fault
+		// Discard the result after a timeout, because an interrupted check may mistake a missing answer for a
+		// fault.
+		return d.o.Objections(ctx, doc), ctx.Err()
 	})
 	if err != nil {
 		return nil, errUnchecked

@@ -21,7 +21,7 @@ import (
 const (
 	// syncTime limits clusvcadm --sync.
 	syncTime = 60 * time.Second
-	// syncPoll is the interval at which it reads the local replica.
+	// syncPoll is the interval at which clusvcadm --sync makes the daemon read the local replica.
 	syncPoll = 20 * time.Millisecond
 )
 
@@ -38,7 +38,7 @@ type recordSyncer struct {
 	executor    *Executor
 	definitions *definitions
 	redefined   func(service string) // called when a VM's definition or disks have changed
-	checked     sync.Map             // by service: a hash of the definition and disks at the last such call
+	checked     sync.Map             // by service, a hash of the definition and disks at the last call of the field redefined
 }
 
 // openRecords opens the record store and connects it to the executor and to o.Self.
@@ -56,9 +56,11 @@ func (s *recordSyncer) openRecords(o *Options) {
 // recordStored runs off the loop after a generation has been written.
 func (s *recordSyncer) recordStored(service string) {
 	s.definitions.remove(service)
-	stored, _ := s.executor.Records.Newest(service) // a start reports an unreadable record
+	stored, _ := s.executor.Records.Newest(service) // the start of the VM reports an unreadable record
 	requirements := vmrecord.Hash(fmt.Append(nil, stored.Definition, stored.Disks))
-	if before, _ := s.checked.Swap(service, requirements); before != requirements { // not at every TPM write
+	// Recheck the VM only if its definition or disks have changed, and not after every change to its TPM
+	// state.
+	if before, _ := s.checked.Swap(service, requirements); before != requirements {
 		s.redefined(service)
 	}
 }
@@ -211,8 +213,8 @@ func (s *recordSyncer) Disks(ctx context.Context, service string) ([]cluster.VMD
 	return domxml.DisksOf(s.executor.keeper(c).Definition(svc)), nil
 }
 
-// relocationRefusal returns why a running VM must not be stopped for a relocation: its state
-// could not follow it. It runs on the loop.
+// relocationRefusal returns why a running VM must not be stopped for a relocation: its record could not be
+// replicated, so the target would start it from outdated state. It runs on the loop.
 func (s *recordSyncer) relocationRefusal(service string) string {
 	m := s.core.Manager()
 	if m == nil || len(m.MayRunOn(service)) == 0 {

@@ -21,7 +21,7 @@ const (
 	refreshTime = 10 * time.Second
 	// installTime limits the installation of a record before a start.
 	installTime = time.Minute
-	// sendBytes limits a message of records, which ends with the record that reaches this size.
+	// sendBytes is the size in bytes at which no further record is added to a message.
 	sendBytes = 256 << 10
 )
 

@@ -33,8 +33,8 @@ type voting struct {
 }
 
 const (
-	tallyTime = 3 * time.Second  // limits a query of the votes
-	voteTime  = 20 * time.Second // limits a change
+	tallyTime = 3 * time.Second  // timeout for querying the votes
+	voteTime  = 20 * time.Second // timeout for changing the votes
 )
 
 // errNoVotes refuses a change if corosync's votes are not available.
@@ -105,7 +105,8 @@ var errInvalid = &wire.Refusal{Code: wire.Invalid, Message: wire.SystemError(sys
 
 // SetExpected sets the expected votes on all nodes, and makes the members keep that value across
 // configuration updates. It refuses a value that would leave the cluster without quorum
-// (docs/dev/rhcs/cman.md, "Quorum arithmetic"). corosync itself would accept such a value while the cluster is inquorate.
+// (docs/dev/rhcs/cman.md, "Quorum arithmetic"). corosync itself would accept such a value while the cluster
+// is inquorate.
 func (q *voting) SetExpected(ctx context.Context, n int) error {
 	if n < 1 {
 		return errInvalid
@@ -115,7 +116,9 @@ func (q *voting) SetExpected(ctx context.Context, n int) error {
 	if !q.query(ctx, func() { by, votes = q.userAtNode(by), q.votesAfterWait() }) {
 		return errStopping
 	}
-	if votes > 0 && !dissolves(n, votes) { // the members accept the arbiter's vote again, and still depend on it
+	if votes > 0 && !dissolves(n, votes) {
+		// The members are waiting for newer state, and so do not use the arbiter's vote. This request ends
+		// the wait and restores that vote, so the expected votes must include it.
 		q.runOnLoop(ctx, func() []local.Effect { return q.core.Expect(time.Now(), max(n, votes), by) })
 		return nil
 	}
@@ -123,7 +126,9 @@ func (q *voting) SetExpected(ctx context.Context, n int) error {
 		if dissolves(n, t.Total) {
 			return errInvalid
 		}
-		n = max(n, t.Total) // cman accepted a lower value, with the same effect; corosync does not
+		// corosync rejects a value below the current total. cman accepted such a value and treated it as the
+		// total.
+		n = max(n, t.Total)
 	}
 	return q.expect(ctx, n, by)
 }
@@ -137,7 +142,7 @@ func (q *voting) votesAfterWait() int {
 	return 0
 }
 
-// dissolves reports whether total votes are too few for a quorum with these expected votes.
+// dissolves reports whether the given total of votes is too small for a quorum with the given expected votes.
 func dissolves(expected, total int) bool { return max(expected, total)/2+1 > total }
 
 // expect sets the expected votes in corosync without further checks. It then multicasts the value, so that a

@@ -15,7 +15,9 @@ func (d *Daemon) feed(ctx context.Context) {
 	if d.o.Watchdog == nil {
 		return
 	}
-	for unfed := 0; ; { // counts iterations, because a clock would include time in which this process was paused
+	// The variable unfed counts iterations and not time, because a clock would include the time in which this
+	// process was paused.
+	for unfed := 0; ; {
 		var well bool
 		var machines []string
 		var late int
