@@ -24,7 +24,7 @@ type Client struct {
 	done   <-chan struct{} // closed when the client is closed
 	wg     sync.WaitGroup
 
-	link   *link   // nil while disconnected; run owns this field and those below
+	link   *link   // nil while disconnected; Client.run owns this field and those below
 	config *Config // last configuration; nil if this client does not control the process
 	fed    *feed   // latest keepalive; nil before the first
 	lost   bool    // the loss of the connection has been logged
@@ -41,7 +41,7 @@ type ClientOptions struct {
 	Log, Warn func(text string, args ...any)
 }
 
-// ask is a Configure call passed to run, or a Disarm call if config is nil.
+// ask is a call of Configure, or of Disarm if config is nil, that is passed to the event loop (Client.run).
 type ask struct {
 	ctx    context.Context
 	config *Config
@@ -163,7 +163,8 @@ func (c *Client) run(ctx context.Context) {
 			if c.link != nil {
 				c.say(request{Version: protocol, Feed: c.fed})
 			}
-		case a, ok := <-answers: // no request is pending, so this is an error or a disconnect
+		case a, ok := <-answers:
+			// No request is pending, so this is either an error message or a disconnect.
 			if !ok {
 				a.Error = "connection closed"
 			}
@@ -329,7 +330,7 @@ func (l *link) receive() {
 		}
 		select {
 		case l.answers <- a:
-		default: // drop an unsolicited message
+		default: // the channel is full, so drop this unsolicited message
 		}
 	}
 }
@@ -344,6 +345,6 @@ func spawn(o ClientOptions) (chan error, error) {
 		return nil, fmt.Errorf("cannot start the watchdog process: %w", err)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- cmd.Wait() }() // runs until the process exits
+	go func() { ended <- cmd.Wait() }() // the goroutine runs until the process exits
 	return ended, nil
 }

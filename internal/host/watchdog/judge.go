@@ -7,12 +7,14 @@ import "time"
 type judge struct {
 	timeout   time.Duration // T in the package comment
 	fed       time.Duration // time of cmand's latest keepalive
-	last      time.Duration // time of the latest call of look
+	last      time.Duration // time of the latest call of judge.look
 	grace     time.Duration // end of the grace period that follows a stall of this process
 	suspended bool          // Config.Suspended
 	graced    bool          // a grace period has been granted since the latest keepalive
-	hungry    time.Duration // when keepalives were first found overdue; 0 if they are not
-	runs      time.Duration // since when a VM or service may be running while hungry is set; 0 if none is
+	hungry    time.Duration // when keepalives were first found overdue; 0 if they are not overdue
+	// runs is the time since which a VM or service may have been running while keepalives are overdue. It is
+	// 0 if keepalives are on time or nothing is running.
+	runs time.Duration
 }
 
 // sighting is the result of one scan for running VMs and services.
@@ -28,8 +30,8 @@ type verdict struct {
 	reboot bool
 }
 
-// lateTime is the longest gap between calls of look that does not count as a stall of this process. After
-// a stall, keepalives may be waiting unread.
+// lateTime is the longest gap between calls of judge.look that does not count as a stall of this process.
+// After a stall, keepalives may be waiting unread.
 const lateTime = 2 * time.Second
 
 // killTime returns the interval at which VMs are killed again while keepalives are overdue.
@@ -43,13 +45,14 @@ func (j *judge) feed(at time.Duration) {
 	}
 }
 
-// look returns the actions to take. It must be called at least every killTime, with the latest scan result
-// in seen.
+// look returns the actions to take. It must be called at least every killTime. The argument seen is the
+// latest scan result.
 //
 // After a stall of this process, cmand gets a grace period of FeedTime to send a keepalive. It gets only
 // one, so that a host that is always slow cannot postpone the reboot forever.
 //
-// A VM that appears after T is killed immediately and has T/4 to exit before the node reboots.
+// A VM that appears after the timeout T has expired is killed immediately, and has T/4 to exit before the
+// node reboots.
 func (j *judge) look(now time.Duration, seen sighting) verdict {
 	if j.last != 0 && now-j.last > lateTime && !j.graced {
 		j.grace, j.graced = now+FeedTime, true

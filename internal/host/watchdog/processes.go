@@ -19,9 +19,9 @@ import (
 // Processes finds the QEMU processes in this PID namespace without using libvirt. The zero value is ready
 // to use, and it is safe for concurrent use.
 //
-// It holds a pidfd for each QEMU from first sight until the last thread has exited. A reused PID is
-// therefore never mistaken for the QEMU. A VM also stays known if its memory map is locked permanently, as
-// can happen to a process in state D.
+// It holds a pidfd for each QEMU from the first scan that finds it until its last thread has exited. A reused
+// PID is therefore never mistaken for the QEMU. A VM also stays known if its command line becomes unreadable
+// because its memory map is locked, as can happen in uninterruptible sleep (state D).
 type Processes struct {
 	mu      sync.Mutex
 	known   map[int]*qemu       // by pid
@@ -141,8 +141,8 @@ func listed() ([]int, error) {
 // identify adds the process to p.known if it is a QEMU in this PID namespace. An error means that the
 // process may be a QEMU but could not be identified.
 func (p *Processes) identify(pid int) error {
-	fd, err := unix.PidfdOpen(pid, 0) // pin the process before reading anything about it
-	// EINVAL: the process has exited, but its PID still names a process group or session.
+	fd, err := unix.PidfdOpen(pid, 0) // the pidfd is opened first, to detect a reuse of the PID
+	// EINVAL means that the process has exited, but its PID still names a process group or session.
 	if err == unix.ESRCH || err == unix.EINVAL {
 		return nil
 	}
@@ -178,7 +178,7 @@ func (p *Processes) cmdline(pid int) ([]byte, bool) {
 			read = readCmdline
 		}
 		go func() {
-			data, _ := read(pid) // an exited process has no command line
+			data, _ := read(pid) // the error is ignored: an exited process has no command line
 			ch <- data
 		}()
 	}
@@ -281,9 +281,9 @@ func ended(pidfd int) bool {
 	}
 }
 
-// end kills a process that find returned. It is not an error if the process has already exited.
+// end kills a process that Processes.find returned. It is not an error if the process has already exited.
 func (p *Processes) end(q *qemu) error {
-	p.mu.Lock() // keeps find from closing the pidfd
+	p.mu.Lock() // the lock keeps Processes.find from closing the pidfd
 	defer p.mu.Unlock()
 	if p.known[q.pid] != q {
 		return nil

@@ -37,8 +37,8 @@ func (p *process) converse(c *conn) error {
 			a = &answer{Version: protocol, Error: err.Error(), Superseded: err == errSuperseded}
 		}
 		if a != nil {
-			_ = c.SetWriteDeadline(time.Now().Add(time.Second)) // if this fails, so does the write
-			_ = send(c, *a)                                     // the client may have disconnected
+			_ = c.SetWriteDeadline(time.Now().Add(time.Second)) // if setting the deadline fails, the write fails too
+			_ = send(c, *a)                                     // errors are ignored: the client may have disconnected
 		}
 		if err != nil {
 			return err
@@ -82,10 +82,10 @@ func (p *process) ask(f func()) {
 	}
 }
 
-// configure applies a configuration and makes c the client whose keepalives count. It rejects a request
-// that is older than the last one applied: after this process has stalled, all attempts that a client made
-// in the meantime are read at once, in any order. The request itself does not count as a keepalive, except
-// that the first one starts the timeout if it carries no keepalive.
+// configure applies a configuration and makes c the only client whose keepalives are accepted. It rejects a
+// request that is older than the last one applied: after this process has stalled, all attempts that a client
+// made in the meantime are read at once, in any order. A configure request does not itself count as a
+// keepalive. If the first configure request carries no keepalive, the timeout starts on its arrival.
 func (p *process) configure(c *conn, r request) (*answer, error) {
 	config, latest := *r.Configure, r.Feed
 	var err error

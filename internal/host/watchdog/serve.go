@@ -34,16 +34,16 @@ type process struct {
 	judge  judge    // the event loop owns this group of fields
 	names  []string // managed VMs; nil while not configured
 	seen   sighting
-	feeder *conn         // client whose keepalives count: the last to configure
+	feeder *conn         // the client that configured last; only its keepalives are accepted
 	said   time.Duration // when feeder sent its configuration
 	state  state
-	// rebooting is never cleared: once it is set, the node reboots whatever happens.
+	// rebooting is set once a reboot has been decided. It is never cleared.
 	rebooting bool
 
-	kills  atomic.Bool            // VMs that a scan finds must be killed
+	kills  atomic.Bool            // whether VMs that a scan finds must be killed
 	folder atomic.Pointer[string] // Config.Services; nil while not configured
 	device atomic.Pointer[device] // nil if no device is open
-	change sync.Mutex             // serializes opening and closing device, which can be slow
+	change sync.Mutex             // serializes opening and closing the device, which can be slow
 	noted  string                 // last logged error from opening the device
 }
 
@@ -90,7 +90,7 @@ func Serve(ctx context.Context, o Options) error {
 	return err
 }
 
-// loop is the event loop. It owns the judge and does no work that can block.
+// loop is the event loop. It owns p.judge and does no work that can block.
 func (p *process) loop(ctx context.Context) error {
 	tick := p.tick()
 	ticker := time.NewTicker(tick)
@@ -144,7 +144,9 @@ func (p *process) act(v verdict) {
 	every := p.judge.killTime()
 	p.kills.Store(v.kill || v.reboot)
 	if !p.kills.Load() {
-		every *= 10 // keep scanning, to identify each VM before its memory map can become locked
+		// Keep scanning at a lower rate, so that each QEMU is identified while its command line is readable.
+		// That read hangs once the process's memory map is locked.
+		every *= 10
 	}
 	if p.seen.at == 0 || monotonic()-p.seen.at >= every {
 		select {
@@ -189,7 +191,7 @@ func (p *process) end() {
 		err := p.o.reboot()
 		p.say(p.o.Warn, "the reboot of this node failed; retrying", "err", err)
 		select {
-		case <-p.ended: // happens in tests
+		case <-p.ended: // only tests stop the event loop during a reboot
 			return
 		case <-time.After(time.Second):
 		}

@@ -42,7 +42,7 @@ func (d *unixSocket) listen() (err error) {
 	if d.UnixListener, err = net.ListenUnix("unix", &net.UnixAddr{Name: d.socket, Net: "unix"}); err != nil {
 		return err
 	}
-	d.SetUnlinkOnClose(false) // the path may belong to another process by then
+	d.SetUnlinkOnClose(false) // when the listener is closed, the path may belong to another process
 	if err = os.Chmod(d.socket, 0o600); err == nil {
 		d.file, err = os.Lstat(d.socket)
 	}
@@ -128,7 +128,7 @@ func (p *process) accept(l net.Listener, wg *sync.WaitGroup) {
 			select {
 			case <-p.ended:
 				return
-			case <-time.After(100 * time.Millisecond): // possibly out of file descriptors
+			case <-time.After(100 * time.Millisecond): // the process may be out of file descriptors; retry after a pause
 				continue
 			}
 		}

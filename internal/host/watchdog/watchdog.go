@@ -9,9 +9,9 @@
 // timeout W. Thus nothing is running T after the last keepalive, or T + W if the device had to reset the
 // node.
 //
-// [Serve] runs the process, and [Client] is cmand's connection to it. The process outlives cmand, so
-// killing cmand has no effect if it is back within T/2. The decision logic is in judge.go, which reads no
-// clock and touches no process.
+// [Serve] runs the process, and [Client] is cmand's connection to it. The process outlives cmand, so killing
+// cmand has no effect if cmand is restarted and sends keepalives again within T/2. The decision logic is in
+// judge.go, which reads no clock and touches no process.
 package watchdog
 
 import (
