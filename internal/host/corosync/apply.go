@@ -33,8 +33,8 @@ func (o Options) note(text string) {
 	}
 }
 
-// locate resolves the addresses of all nodes. trouble is a message for the administrator that describes
-// any failed lookup or MTU conflict and its consequence.
+// locate resolves the addresses of all nodes. The result trouble is a message for the administrator that
+// describes any failed lookup or MTU conflict and its consequence.
 func (c *Corosync) locate(ctx context.Context, s RingConfig) (at Addresses, failed map[string]error, trouble string) {
 	at, failed = locate(ctx, c.resolve, s.names(), c.addresses(), len(s.Nodes) == 1)
 	var said []string
@@ -83,9 +83,9 @@ func (c *Corosync) report(text string) {
 	}
 }
 
-// recordApplied records the configuration and addresses that corosync was given. A restarted cmand uses
-// those addresses (saved in RunDir). After a reboot it uses the most recently resolved ones (saved in
-// StateDir).
+// recordApplied records the configuration and addresses that corosync was given. A restarted cmand uses those
+// addresses (saved in RunDir). After a reboot, cmand uses the most recently resolved addresses instead (saved
+// in StateDir).
 func (c *Corosync) recordApplied(s RingConfig, at Addresses) {
 	c.mu.Lock()
 	c.applied, c.at = s, at
@@ -117,7 +117,7 @@ func (c *Corosync) Reload(ctx context.Context, s RingConfig) error {
 	err := c.apply(ctx, true)
 	if err != nil {
 		c.mu.Lock()
-		c.reported = err.Error() // the caller reports it
+		c.reported = err.Error() // the caller reports this error, so retryReloads must not repeat it
 		c.mu.Unlock()
 	}
 	c.notify()
@@ -150,7 +150,8 @@ func (c *Corosync) apply(ctx context.Context, recount bool) (err error) {
 	}()
 	for _, n := range s.Nodes {
 		for _, name := range n.Addresses {
-			if was := before[name]; was.IsValid() && at[name].IsValid() && was != at[name] { // corosync cannot change the address of an existing link
+			// corosync cannot change the address of an existing link, so keep the old address.
+			if was := before[name]; was.IsValid() && at[name].IsValid() && was != at[name] {
 				trouble = strings.TrimPrefix(trouble+fmt.Sprintf("; node address %q now resolves to %v: corosync uses %v until it is restarted", name, at[name], was), "; ")
 				at[name] = was
 			}
@@ -180,7 +181,8 @@ func (c *Corosync) load(ctx context.Context, s RingConfig, at Addresses, recount
 		if err := cfgtool(ctx, "-R"); err != nil {
 			return fmt.Errorf("cannot reload corosync: %w", err)
 		}
-		if err := c.clearPending(); err != nil { // the only consequence is one extra reload
+		// Only report a failure to remove the marker file: it causes just one extra reload.
+		if err := c.clearPending(); err != nil {
 			o.note(err.Error())
 		}
 	}
@@ -188,7 +190,7 @@ func (c *Corosync) load(ctx context.Context, s RingConfig, at Addresses, recount
 	return c.restoreExpected(ctx, s)
 }
 
-// onlyLocal returns the subset of at that belongs to this node.
+// onlyLocal returns those of the given addresses that belong to this node.
 func (s RingConfig) onlyLocal(at Addresses) Addresses {
 	own := Addresses{}
 	for _, name := range s.local().Addresses {
@@ -200,9 +202,9 @@ func (s RingConfig) onlyLocal(at Addresses) Addresses {
 }
 
 // checkNoneDropped guards a reload while some nodes have no address. It returns an error if a node in
-// corosync's current list would be dropped because its address is unknown. It also deletes from at the
-// nodes that are not listed yet. Such a node must not be added to an incomplete list, because it may be in
-// a membership with nodes that the list lacks.
+// corosync's current list would be dropped because its address is unknown. It also deletes from the address
+// map (at) the nodes that are not in that list yet. Such a node must not be added to an incomplete list,
+// because it may be in a membership with nodes that the list lacks.
 func (c *Corosync) checkNoneDropped(s RingConfig, at Addresses, failed map[string]error) error {
 	if len(s.locate(at).nodes) == len(s.Nodes) {
 		return nil
@@ -265,7 +267,7 @@ func cfgtool(ctx context.Context, args ...string) error {
 	for strings.Contains(out, "CS_ERR_TRY_AGAIN") && wait.Sleep(ctx, 200*time.Millisecond) == nil {
 		out, err = run()
 	}
-	// The tool of corosync 3.1.9 prints this error, but exits with status 0.
+	// corosync-cfgtool 3.1.9 prints this error, but exits with status 0.
 	if err == nil && strings.Contains(out, "Could not reload configuration") {
 		err = errors.New("request refused")
 	}

@@ -165,7 +165,8 @@ func peerStatuses(nodes []Node) ([]peerStatus, error) {
 	for i, n := range nodes {
 		key := C.CString(fmt.Sprintf("runtime.members.%d.status", n.ID))
 		var status *C.char
-		if C.cmap_get_string(config, key, &status) == C.CS_OK { // fails if the node has never been a member
+		// The lookup fails if the node has never been a member.
+		if C.cmap_get_string(config, key, &status) == C.CS_OK {
 			all[i].joined = C.GoString(status) == "joined"
 			C.free(unsafe.Pointer(status))
 		}
@@ -173,12 +174,13 @@ func peerStatuses(nodes []Node) ([]peerStatus, error) {
 		for link := range n.Addresses {
 			key := C.CString(fmt.Sprintf("stats.knet.node%d.link%d.connected", n.ID, link))
 			var connected C.uint8_t
-			if C.cmap_get_uint8(stats, key, &connected) == C.CS_OK { // fails if there is no such link
+			// The lookup fails if there is no such link.
+			if C.cmap_get_uint8(stats, key, &connected) == C.CS_OK {
 				all[i].reached = all[i].reached || connected != 0
 				all[i].links = append(all[i].links, connected != 0)
 			}
 			C.free(unsafe.Pointer(key))
-			packets, _ := linkPackets(stats, n.ID, link) // 0 if there is no such link
+			packets, _ := linkPackets(stats, n.ID, link) // the count is 0 if there is no such link
 			all[i].packets += packets
 		}
 	}
@@ -193,7 +195,8 @@ func linkPackets(stats C.cmap_handle_t, node cluster.NodeID, link int) (uint64, 
 	return uint64(packets), result
 }
 
-// packetCounters reads peerStatus.packets over a connection that stays open, which is much cheaper.
+// packetCounters reads the same counter as peerStatus.packets. It keeps its connection to corosync open,
+// which is much cheaper than calling peerStatuses.
 type packetCounters struct {
 	stats C.cmap_handle_t
 	open  bool

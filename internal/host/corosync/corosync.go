@@ -22,8 +22,8 @@ type Options struct {
 	LogFile  string // corosync's log; default /var/log/cluster/corosync.log
 	Corosync string // program to run; default corosync
 	Ring     RingConfig
-	// NewKey means that no cluster has used the authentication key in Ring yet. Any node that sends with a
-	// different key then causes a *KeyError, even if a majority has this key.
+	// NewKey means that no cluster has used the authentication key in Options.Ring yet. Any node that sends
+	// with a different key then causes a *KeyError, even if a majority has this key.
 	NewKey bool
 	// ResolveInterval is the interval between lookups of names that did not resolve. The default is 10 s.
 	ResolveInterval time.Duration
@@ -63,15 +63,15 @@ func (e *AlreadyRunningError) Error() string {
 // Corosync is the cluster channel built on corosync's closed process groups (CPG). The quorum state comes
 // from votequorum. Its methods are safe for concurrent use.
 type Corosync struct {
-	opts  Options     // Ring is the configuration that corosync was started with
+	opts  Options     // opts.Ring is the configuration that corosync was started with
 	child *proc.Child // nil when corosync was running already
 	lib   *library
-	seq   *sequencer // owned by dispatch
+	seq   *sequencer // owned by the goroutine that runs Corosync.dispatch
 
 	queue        *queue[cluster.Delivery]
 	quorumStates *queue[localVerdict] // local quorum states waiting to be multicast
 	left         chan struct{}        // closed when this node's own clean departure was delivered
-	ended        chan struct{}        // closed when dispatch has returned and err is set
+	ended        chan struct{}        // closed when Corosync.dispatch has returned and err is set
 	err          error
 	stop         func() // stops the goroutines and waits for them
 	once         sync.Once
@@ -92,7 +92,7 @@ type Corosync struct {
 	at        Addresses        // the addresses that corosync was given
 	known     Addresses        // last known address of every name, even if omitted from corosync.conf
 	failed    map[string]error // names that did not resolve
-	outdated  bool             // applying wanted to corosync failed
+	outdated  bool             // whether the last attempt to apply c.wanted to corosync failed
 	reported  string           // the last problem reported
 	number    uint64           // number of the last multipart message sent
 	outcome   chan outcome     // receives that message's outcome; nil if none is in flight
@@ -106,8 +106,8 @@ type Corosync struct {
 // different authentication key, unless a majority has this node's key.
 func Start(ctx context.Context, o Options) (*Corosync, error) { return startCorosync(ctx, o, false) }
 
-// startCorosync implements Start. If alone is set, corosync.conf lists only this node until all names
-// resolve.
+// startCorosync implements Start. If the argument alone is true, corosync.conf lists only this node until all
+// names resolve.
 func startCorosync(ctx context.Context, o Options, alone bool) (*Corosync, error) {
 	o.RunDir = cmp.Or(o.RunDir, "/run/cluster")
 	o.LogFile = cmp.Or(o.LogFile, "/var/log/cluster/corosync.log")
@@ -142,7 +142,8 @@ func startCorosync(ctx context.Context, o Options, alone bool) (*Corosync, error
 		known:        KnownAddresses(o.RunDir, o.StateDir),
 	}
 	c.at = c.known
-	if err := os.MkdirAll(o.memoryStateDir(), 0o755); err != nil { // testConfig needs it too
+	// Create the directory even if corosync is already running, because testConfig needs it.
+	if err := os.MkdirAll(o.memoryStateDir(), 0o755); err != nil {
 		return nil, fmt.Errorf("cannot create a directory for corosync: %v", err)
 	}
 	if pid == 0 {
@@ -157,7 +158,9 @@ func startCorosync(ctx context.Context, o Options, alone bool) (*Corosync, error
 		stopErr := c.stopChild(ctx)
 		// A partial node list disrupts the other nodes, and keeps corosync too busy to reload.
 		listDisrupts := errors.As(err, new(*SplitRingError)) && c.incomplete() && !alone
-		if listDisrupts && !Running(o.RunDir) { // ignore stopErr if corosync is gone; it may have been killed
+		// If corosync is gone, retry with only this node listed. stopErr is ignored, because it may merely
+		// report that corosync had to be killed.
+		if listDisrupts && !Running(o.RunDir) {
 			return startCorosync(ctx, o, true)
 		}
 		return nil, errors.Join(err, stopErr)
@@ -165,8 +168,8 @@ func startCorosync(ctx context.Context, o Options, alone bool) (*Corosync, error
 	return c, nil
 }
 
-// enter runs begin with a timeout. libcorosync would wait forever for a corosync that hangs or cannot form
-// a membership.
+// enter runs Corosync.begin with a timeout. libcorosync would wait forever for a corosync that hangs or
+// cannot form a membership.
 func (c *Corosync) enter(ctx context.Context) error {
 	limit := c.quorumTimeout() + 15*time.Second
 	starting, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("timed out after %v", limit))
@@ -210,7 +213,7 @@ func (c *Corosync) begin(ctx context.Context, abort context.CancelCauseFunc) (er
 		err = c.join(ctx)
 	}
 	if err == nil {
-		err = context.Cause(ctx) // enter may have timed out already
+		err = context.Cause(ctx) // the caller, Corosync.enter, may have timed out already
 	}
 	if err == nil {
 		err = c.serve()
@@ -246,7 +249,8 @@ func (c *Corosync) connect(ctx context.Context) error {
 		c.lib, err = open(c)
 		return err
 	}, func(err error) bool { return errors.As(err, new(csError)) })
-	if _, foreign := c.opts.ownPID(); foreign != nil { // another corosync took the lock before the child did
+	// Another corosync may have taken the lock file before the one that cmand started.
+	if _, foreign := c.opts.ownPID(); foreign != nil {
 		if err == nil {
 			c.lib.close()
 		}
@@ -280,7 +284,8 @@ func (c *Corosync) connect(ctx context.Context) error {
 // incomplete list. startCorosync then restarts corosync with only this node, which waits for the names
 // without quorum.
 //
-// Calls to corosync block while it synchronizes, so a timer enforces the deadline through abort.
+// Calls to corosync block while it synchronizes, so a timer enforces the deadline by calling the function
+// abort.
 func (c *Corosync) awaitPeers(ctx context.Context, abort context.CancelCauseFunc) error {
 	set := c.opts.Ring
 	if set.transport() != "knet" {
@@ -290,7 +295,7 @@ func (c *Corosync) awaitPeers(ctx context.Context, abort context.CancelCauseFunc
 	// resolution, which delays the first packets, and for busy hosts.
 	t := set.timeouts()
 	listen := t.Probe + 2*time.Second
-	var split atomic.Pointer[SplitRingError] // based on corosync's latest reply
+	var split atomic.Pointer[SplitRingError] // the error to return at the deadline, from corosync's latest reply
 	deadline := time.AfterFunc(t.Join, func() {
 		if err := split.Load(); err != nil && err.Node != "" {
 			abort(err)
@@ -322,10 +327,12 @@ func (c *Corosync) awaitPeers(ctx context.Context, abort context.CancelCauseFunc
 			if other == nil {
 				return nil
 			}
-			if other.Outvoted || c.opts.NewKey || waited > c.quorumTimeout() { // otherwise a majority may still join
+			// Keep waiting only while a majority with this node's key may still join.
+			if other.Outvoted || c.opts.NewKey || waited > c.quorumTimeout() {
 				return other
 			}
-		case waited > t.Join/2 && outside != "" && c.incomplete(): // fail before the other nodes react
+		case waited > t.Join/2 && outside != "" && c.incomplete():
+			// This node's incomplete list may be the cause. Fail early, before the other nodes react.
 			return split.Load()
 		case waited > t.Join:
 			abort(split.Load())
@@ -348,8 +355,8 @@ func (c *Corosync) incomplete() bool {
 	return len(c.applied.locate(c.at).nodes) < len(c.applied.Nodes)
 }
 
-// retry calls f at growing intervals until it succeeds or ctx ends. It returns immediately if passing
-// reports that an error is not transient.
+// retry calls f at growing intervals until it succeeds or ctx ends. The function passing reports whether an
+// error is transient; retry returns any other error immediately.
 func retry(ctx context.Context, f func() error, passing func(error) bool) error {
 	for wait := time.Millisecond; ; wait = min(2*wait, 50*time.Millisecond) {
 		err := f()
@@ -410,7 +417,8 @@ func (c *Corosync) Close(ctx context.Context) error {
 
 func (c *Corosync) leave(ctx context.Context) error {
 	asked := make(chan error, 1)
-	go func() { asked <- retry(ctx, c.lib.leave, retryable) }() // returns when corosync responds or exits
+	// The goroutine returns when corosync responds or exits.
+	go func() { asked <- retry(ctx, c.lib.leave, retryable) }()
 	for {
 		select {
 		case err := <-asked:

@@ -6,8 +6,8 @@ import "time"
 // is longer than the members need to load a new configuration.
 const lossDelay = 10 * time.Second
 
-// debounceQuorumLoss forwards quorum changes that occur within one membership, but suppresses a loss of
-// quorum that is reversed within patience.
+// debounceQuorumLoss forwards quorum changes that occur within one membership. It delays a loss of quorum by
+// the duration patience, and suppresses the loss if quorum returns in that time.
 //
 // When a new configuration changes votes, each node expects the new total as soon as it has loaded the
 // file, but still counts the votes that the others last announced. The count may briefly be too low

@@ -26,9 +26,9 @@ type NetDevice struct {
 
 func (s RingConfig) hasDevice() bool { return s.Device != Device{} }
 
-// deviceVotes returns the votes to configure for the quorum device. It returns 0 while cman_tool expected
-// asks for a quorum that the device would prevent: votequorum expects at least the votes of the members
-// and the device, even if the device is dead.
+// deviceVotes returns the votes to configure for the quorum device. It returns 0 while "cman_tool expected"
+// has set the expected votes to no more than the device's votes. The device would defeat that override:
+// votequorum expects at least the votes of the members plus the device, even if the device is dead.
 func (s RingConfig) deviceVotes() int {
 	if s.ExpectedByHand > 0 && s.ExpectedByHand <= s.Device.Votes {
 		return 0
@@ -37,7 +37,7 @@ func (s RingConfig) deviceVotes() int {
 }
 
 func (b *sections) device(d Device, votes int) {
-	b.line("\ttwo_node: 0") // a reload keeps the value of a key that is omitted
+	b.line("\ttwo_node: 0") // write the 0 explicitly: a reload keeps the old value of an omitted key
 	b.line("\tdevice {")
 	b.line("\t\tvotes: %d", votes)
 	b.millis("\ttimeout", d.Timeout)
@@ -53,7 +53,7 @@ func (b *sections) device(d Device, votes int) {
 func (b *sections) netDevice(n NetDevice) {
 	tls := "off"
 	if n.TLS {
-		tls = "required" // "on" falls back to plain text
+		tls = "required" // the value "on" would allow a fallback to plain text
 	}
 	b.line("\t\tmodel: net")
 	b.line("\t\tnet {")
@@ -65,8 +65,8 @@ func (b *sections) netDevice(n NetDevice) {
 	b.line("\t\t}")
 }
 
-// restoreExpected repeats cman_tool expected after a reload. With a device, corosync.conf cannot
-// hold the value: votequorum disables the device if expected_votes is that low.
+// restoreExpected reapplies the override from "cman_tool expected" after a reload. With a quorum device,
+// corosync.conf cannot hold the override: votequorum disables the device if expected_votes is that low.
 func (c *Corosync) restoreExpected(ctx context.Context, s RingConfig) error {
 	if !s.hasDevice() || s.ExpectedByHand == 0 {
 		return nil

@@ -50,7 +50,7 @@ func (c *Corosync) serve() error {
 	ctx, cancel := context.WithCancel(context.Background())
 	c.stop = func() {
 		cancel()
-		wakeW.Close() // wakes dispatch, which polls the read end
+		wakeW.Close() // this wakes Corosync.dispatch, which polls the read end
 		c.wg.Wait()
 		wakeR.Close()
 		closed := make(chan struct{})
@@ -69,8 +69,8 @@ func (c *Corosync) serve() error {
 	c.wg.Go(func() { c.queue.run(ctx.Done()) })
 	c.wg.Go(func() { c.quorumStates.run(ctx.Done()) })
 	c.wg.Go(func() { c.retryReloads(ctx) })
-	go c.watchSilence(ctx) // not awaited: it blocks while corosync hangs
-	go c.saveRingIDs(ctx)  // not awaited: it blocks while the disk hangs
+	go c.watchSilence(ctx) // c.stop does not wait for this goroutine, which blocks while corosync hangs
+	go c.saveRingIDs(ctx)  // c.stop does not wait for this goroutine, which blocks while the disk hangs
 	c.wg.Go(func() { c.multicastVerdicts(ctx) })
 	return nil
 }
@@ -107,8 +107,8 @@ func (c *Corosync) dispatch(wake int32) error {
 	}
 }
 
-// quorumTimeout returns how long to wait for the quorum state of a new membership. A failed link delays
-// that state on healthy nodes too.
+// quorumTimeout returns how long to wait for the quorum state of a new membership. It allows for the recovery
+// from a failed link, which delays that state even on healthy nodes.
 func (c *Corosync) quorumTimeout() time.Duration { return c.ringConfig().timeouts().LinkRecovery }
 
 // departed closes c.left if ev reports this process's own clean departure.

@@ -16,8 +16,8 @@ import (
 func (o Options) pending() string { return o.conf() + "-pending" }
 
 // write writes corosync.conf, and the authentication key if there is no key file. It never replaces a key,
-// because a different key would disconnect this node at the next reload, whichever node triggers it.
-// changed reports whether the running corosync may not have loaded this corosync.conf.
+// because a different key would disconnect this node at the next reload, whichever node triggers it. The
+// result changed is true if the running corosync may not have loaded this corosync.conf.
 func (o Options) write(conf []byte) (changed bool, err error) {
 	if _, err := os.Stat(o.key()); errors.Is(err, os.ErrNotExist) {
 		if err := o.writeKey(); err != nil {
@@ -30,7 +30,9 @@ func (o Options) write(conf []byte) (changed bool, err error) {
 	if was, err := os.ReadFile(o.conf()); err == nil && bytes.Equal(was, conf) {
 		return changed, nil
 	}
-	if !changed { // write the marker first, so that a cmand restarted in between still reloads
+	if !changed {
+		// Write the marker file first, so that cmand reloads corosync even if cmand is restarted between
+		// writing corosync.conf and the reload.
 		if err := os.WriteFile(o.pending(), nil, 0o644); err != nil {
 			return false, fmt.Errorf("cannot write %s: %v", o.conf(), err)
 		}
@@ -50,7 +52,7 @@ func (o Options) writeKey() error {
 	return nil
 }
 
-// prepare resolves the node names and writes corosync's files before it starts. It returns an
+// prepare resolves the node names and writes corosync's files before corosync starts. It returns an
 // *UnresolvedError if this node's own address is unknown.
 func (c *Corosync) prepare(ctx context.Context, alone bool) error {
 	set := c.opts.Ring
@@ -102,7 +104,7 @@ func (c *Corosync) conf(s RingConfig, at Addresses, logging string) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	s.MTU, _ = s.linkMTU(at) // locate reports the conflict
+	s.MTU, _ = s.linkMTU(at) // Corosync.locate reports an MTU conflict
 	conf, err := s.corosyncConf(at, hostname, c.opts.key(), logging)
 	return append(conf, c.opts.systemSection()...), err
 }

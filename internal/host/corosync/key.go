@@ -35,8 +35,9 @@ func (c *Corosync) StageKey(key []byte) error {
 	return atomicfile.Replace(c.opts.stagedKey(), key, 0o600)
 }
 
-// LoadKey replaces corosync's key file with the staged key. The next reload activates it,
-// whichever node causes that reload. The path must not change: corosync ignores a new keyfile.
+// LoadKey replaces corosync's key file with the staged key. The next reload activates the key, whichever node
+// causes that reload. The file keeps its path, because a running corosync ignores a change of the keyfile
+// setting.
 func (c *Corosync) LoadKey() error { return os.Rename(c.opts.stagedKey(), c.opts.key()) }
 
 // ReloadKey makes corosync reread its files on every member.
@@ -51,7 +52,7 @@ func (c *Corosync) ReloadKey(ctx context.Context) error {
 var undecipherable = regexp.MustCompile(`Unable to decrypt packet from (\S+):\d+ `)
 
 // unread returns the senders of the packets that corosync could not decrypt. It searches corosync's log,
-// starting at the byte offset from.
+// starting at the given byte offset.
 func (o Options) unread(from int64) map[netip.Addr]bool {
 	file, err := os.Open(o.LogFile)
 	if err != nil {
@@ -59,7 +60,7 @@ func (o Options) unread(from int64) map[netip.Addr]bool {
 	}
 	defer file.Close()
 	log, err := io.ReadAll(io.NewSectionReader(file, from, 1<<20))
-	if err != nil { // report no sender; a full or rotated log has the same result
+	if err != nil { // an unreadable log yields no senders, like a full or rotated one
 		return nil
 	}
 	senders := map[netip.Addr]bool{}
@@ -71,9 +72,9 @@ func (o Options) unread(from int64) map[netip.Addr]bool {
 	return senders
 }
 
-// otherKey returns a *KeyError if a node outside this node's membership uses a different key. nodes holds
-// the status of each configured node, in order. A membership with a majority of the votes is the real
-// cluster, so otherKey returns nil for it unless Options.NewKey is set.
+// otherKey returns a *KeyError if a node outside this node's membership uses a different key. The argument
+// nodes holds the status of each configured node, in order. A membership with a majority of the votes is the
+// real cluster, so otherKey returns nil for it unless Options.NewKey is set.
 func (c *Corosync) otherKey(nodes []peerStatus) *KeyError {
 	set, at, senders := c.opts.Ring, c.addresses(), c.opts.unread(c.child.LogOffset)
 	var other *KeyError

@@ -20,12 +20,12 @@ const lockFile = "/var/run/corosync.pid"
 // messages, its main thread and knet's sending and receiving threads are all busy.
 const fewCPUs = 4
 
-// RealTime reports whether corosync gets real-time priority on this host. Otherwise it gets the
-// highest normal priority, so that it cannot starve the processes that supervise it.
+// RealTime reports whether corosync gets real-time priority on this host. On a host with few CPUs, corosync
+// gets the highest normal priority instead, so that it cannot starve the processes that supervise it.
 func RealTime() bool { return runtime.NumCPU() > fewCPUs }
 
-// systemSection is the part of corosync.conf that describes the process. corosync reads it only
-// when it starts, and accepts a changed one on a reload.
+// systemSection returns the system section of corosync.conf, which configures the corosync process. corosync
+// applies the section only at startup, but a change to it does not make a reload fail.
 func (o Options) systemSection() string {
 	scheduling := "\tsched_rr: no\n\tpriority: max\n"
 	if RealTime() {
@@ -34,13 +34,13 @@ func (o Options) systemSection() string {
 	return fmt.Sprintf("system {\n\tstate_dir: %s\n%s}\n", o.memoryStateDir(), scheduling)
 }
 
-// logFile returns the path of corosync's log. A running corosync keeps its current file, and that file is
-// not probed, because its disk may hang.
+// logFile returns the path of corosync's log. A running corosync keeps its current file. In that case logFile
+// does not test whether the file is usable, because its disk may hang.
 func (o Options) logFile(running bool) string {
 	if !running {
 		return o.process().UsableLog()
 	}
-	conf, _ := os.ReadFile(o.conf()) // a missing file is written again
+	conf, _ := os.ReadFile(o.conf()) // the error is ignored: a missing corosync.conf is rewritten later
 	if inMemory := o.process().MemoryLog(); strings.Contains(string(conf), logTo(inMemory)) {
 		return inMemory
 	}
@@ -67,7 +67,7 @@ func Running(runDir string) bool {
 	if err != nil {
 		return false
 	}
-	pid, _ := Options{RunDir: runDir}.ownPID() // 0 after any error
+	pid, _ := Options{RunDir: runDir}.ownPID() // pid is 0 after any error
 	return pid != 0
 }
 

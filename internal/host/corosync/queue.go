@@ -10,9 +10,9 @@ import (
 type queue[T any] struct {
 	out   chan T
 	mu    sync.Mutex
-	items []T           // waiting for run to send them to out
-	ended bool          // nothing more will be put
-	ready chan struct{} // signals that items or ended has changed
+	items []T           // items that queue.run has not yet sent to q.out
+	ended bool          // no more items will be added
+	ready chan struct{} // signals that q.items or q.ended has changed
 }
 
 func newQueue[T any]() *queue[T] {
@@ -26,7 +26,7 @@ func (q *queue[T]) put(items ...T) {
 	wait.Wake(q.ready)
 }
 
-// end makes run close out once all queued items have been received.
+// end marks the end of the input. q.out is closed once all queued items have been received.
 func (q *queue[T]) end() {
 	q.mu.Lock()
 	q.ended = true
@@ -34,8 +34,8 @@ func (q *queue[T]) end() {
 	wait.Wake(q.ready)
 }
 
-// run sends the queued items to out. It closes out and returns when the queue is drained after end, or
-// when stop is closed.
+// run sends the queued items to q.out. It closes q.out and returns when q.end has been called and the queue
+// is empty, or when the channel stop is closed.
 func (q *queue[T]) run(stop <-chan struct{}) {
 	defer close(q.out)
 	for {

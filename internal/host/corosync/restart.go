@@ -31,7 +31,9 @@ func (c *Corosync) NeedsRestart(ctx context.Context, s RingConfig) (against []st
 		was[n.ID] = n
 	}
 	at, failed := locate(ctx, c.resolve, s.names(), c.addresses(), len(s.Nodes) == 1)
-	if _, conflict := s.linkMTU(at); conflict != "" && s.MTU != set.MTU { // linkMTU already lowers an unchanged value
+	// Reject only a changed MTU. If the setting is unchanged, the value that linkMTU lowered is already in
+	// use.
+	if _, conflict := s.linkMTU(at); conflict != "" && s.MTU != set.MTU {
 		fault("%s", conflict)
 	}
 	holder := map[string]string{} // node name by address
@@ -59,7 +61,7 @@ func (c *Corosync) NeedsRestart(ctx context.Context, s RingConfig) (against []st
 		fault("%v", err)
 	} else if s.SecAuth && s.KeyFile != set.KeyFile {
 		switch laid, err := os.ReadFile(c.opts.key()); {
-		case errors.Is(err, os.ErrNotExist): // secauth was off
+		case errors.Is(err, os.ErrNotExist): // there is no active key to compare, because secauth was off
 		case err != nil:
 			fault("cannot compare keyfile %q with the active corosync authentication key: %v", s.KeyFile, err)
 		case !bytes.Equal(laid, key):

@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// RingConfig holds the corosync settings from cluster.conf (docs/dev/rhcs/cluster.conf.md, "cman, multicast, altmulticast,
-// uidgid", "totem" and "clusternode").
+// RingConfig holds the corosync settings from cluster.conf (docs/dev/rhcs/cluster.conf.md, "cman, multicast,
+// altmulticast, uidgid", "totem" and "clusternode").
 type RingConfig struct {
 	Name  string // cluster name
 	ID    uint32 // cluster id: chooses the default multicast address

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 )
 
-// corosync stores the sequence number of every new membership, and exits if that write fails.
-// It therefore gets a state directory in memory. cmand copies the number to and from the disk,
-// because it must keep growing across reboots. Neither of them syncs the file.
+// corosync stores the sequence number of every new membership, and exits if that write fails. It therefore
+// gets a state directory in memory. cmand copies the number to and from the disk, because the number must
+// keep growing across reboots. Neither corosync nor cmand calls fsync on the file.
 
 // diskStateDir is corosync's default state directory.
 const diskStateDir = "/var/lib/corosync"
@@ -27,7 +27,8 @@ func (o Options) copyRingID(from, to string) error {
 	if err := os.MkdirAll(to, 0o755); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(filepath.Join(to, name), os.O_WRONLY|os.O_CREATE, 0o600) // overwrite in place, which needs no free space
+	// Overwrite the file in place, which needs no free space.
+	f, err := os.OpenFile(filepath.Join(to, name), os.O_WRONLY|os.O_CREATE, 0o600)
 	if err != nil {
 		return err
 	}

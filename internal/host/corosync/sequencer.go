@@ -50,16 +50,18 @@ type (
 type sequencer struct {
 	local     process
 	out       func(cluster.Delivery)
-	multicast func(quorumState)              // multicasts a quorum change within a ring
-	announce  func(quorumState) bool         // multicasts a new ring's state if members may disagree; false if not
-	sent      func(number uint64, done bool) // reports whether a local multipart message was delivered or interrupted
+	multicast func(quorumState) // multicasts a quorum change within a ring
+	// announce multicasts a new ring's quorum state if members may disagree about it, and reports whether it
+	// did.
+	announce func(quorumState) bool
+	sent     func(number uint64, done bool) // reports whether a local multipart message was delivered or interrupted
 
-	events       []any         // not handled yet, in order
-	quorumStates []quorumState // not handled yet, in order
+	events       []any         // process group events that have not been handled yet, in order
+	quorumStates []quorumState // quorum states that have not been handled yet, in order
 
 	view         cluster.View   // last view delivered; its Ring is zero before the first
-	shared       bool           // all members have the same quorum state of view.Ring
-	quorate      bool           // votequorum's latest state of view.Ring
+	shared       bool           // whether all members are known to have the same quorum state for view.Ring
+	quorate      bool           // votequorum's latest quorum state for view.Ring
 	announced    cluster.RingID // the latest ring for which announce returned true
 	ringChanging bool           // a groupChange has arrived, and its ringChange is pending
 	members      []process
@@ -212,7 +214,7 @@ func (s *sequencer) part(from process, h header, body []byte) {
 	}
 	a := s.partial[from]
 	if a == nil || a.number != h.number || a.next != h.index || len(a.data)+len(body) > cap(a.data) {
-		delete(s.partial, from) // the rest of a message that a view change interrupted
+		delete(s.partial, from) // discard the rest of a message that a view change interrupted
 		return
 	}
 	a.data = append(a.data, body...)

@@ -55,7 +55,8 @@ func (c *Corosync) watchSilence(ctx context.Context) {
 			if n.ID == set.Local {
 				continue
 			}
-			if packets, err := counters.read(n); err == nil { // a failed read does not prove that the node sent nothing
+			// Skip a failed read, because it does not prove that the node sent nothing.
+			if packets, err := counters.read(n); err == nil {
 				c.silences.sample(n.ID, packets, time.Now(), t.Sample+t.Ping)
 			}
 		}

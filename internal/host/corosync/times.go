@@ -9,8 +9,8 @@ import (
 )
 
 // consensus returns how long to wait for agreement on a new membership, or 0 for corosync's default of 1.2
-// times the token timeout. Two nodes need much less (docs/dev/rhcs/cman.md, "Cluster id, multicast address, ports, node ids
-// and names").
+// times the token timeout. Two nodes need much less (docs/dev/rhcs/cman.md, "Cluster id, multicast address,
+// ports, node ids and names").
 func (s RingConfig) consensus() time.Duration {
 	if s.Consensus > 0 || len(s.Nodes) != 2 || s.Token == 0 {
 		return s.Consensus
@@ -27,8 +27,8 @@ func (s RingConfig) timeouts() timing.Timeouts {
 // defaultToken is corosync's default token timeout (corosync.conf(5)).
 const defaultToken = 3 * time.Second
 
-// minSilence is the shortest link timeout. It spans two ticks of knet, so that one lost
-// ping does not take a link down.
+// minSilence is the shortest link timeout. It spans two rounds of knet's ping timer, so that one lost ping
+// does not take a link down.
 const minSilence = 480 * time.Millisecond
 
 // pings returns knet's ping interval and the time without a reply after which knet marks a link down. The

@@ -10,7 +10,7 @@ import (
 // the same verdict everywhere. A membership therefore counts the device if any member holds its vote, and
 // the first verdict that is multicast in it applies to all members.
 
-// votePoll is how often a node without quorum checks whether another member holds the vote.
+// votePoll is how often a node without quorum checks whether another member holds the quorum device's vote.
 const votePoll = time.Second
 
 // localVerdict is votequorum's verdict on this node.
@@ -30,7 +30,8 @@ func (c *Corosync) announce(v quorumState) bool {
 
 // multicastVerdicts sends this node's verdicts until the channel ends.
 func (c *Corosync) multicastVerdicts(ctx context.Context) {
-	send := func(v quorumState) { _ = c.multicast(ctx, v.header(), nil) } // fails only once the channel is closed
+	// The error is ignored, because the multicast fails only once the cluster channel is closed.
+	send := func(v quorumState) { _ = c.multicast(ctx, v.header(), nil) }
 	changes := make(chan quorumState)
 	defer close(changes)
 	c.wg.Go(func() { debounceQuorumLoss(changes, lossDelay, send) })
@@ -50,7 +51,8 @@ func (c *Corosync) multicastVerdicts(ctx context.Context) {
 		}
 		v := local.quorumState
 		if set := c.ringConfig(); !v.quorate && set.hasDevice() {
-			v.quorate, _ = answer(ctx, c, func() (bool, error) { return quorateWithSharedVote(set.Nodes) }) // an error counts as no vote
+			// After an error, the node remains inquorate until a later poll succeeds.
+			v.quorate, _ = answer(ctx, c, func() (bool, error) { return quorateWithSharedVote(set.Nodes) })
 			poll = time.After(votePoll)
 		}
 		if local.awaited {
@@ -62,8 +64,9 @@ func (c *Corosync) multicastVerdicts(ctx context.Context) {
 	}
 }
 
-// agreedVerdict returns the verdict for the ring at the head of the events, given the local one.
-// known is false until a member's verdict arrives. overtaken is set if the ring ended before that.
+// agreedVerdict returns the common verdict for the ring at the head of s.events, given this node's own
+// verdict. The result known is false until a member's verdict arrives. The result overtaken is true if a
+// later ring replaced this one before any verdict arrived.
 func (s *sequencer) agreedVerdict(local quorumState) (quorate, known, overtaken bool) {
 	if s.announced != local.ring {
 		if s.announce == nil || !s.announce(local) {

@@ -6,8 +6,8 @@ import "C"
 
 import "fangnetz/internal/model/cluster"
 
-// votequorum opens a votequorum connection, runs ask on it and closes it. No callbacks are registered,
-// because the library requires none.
+// votequorum opens a votequorum connection, calls the given function with it and closes it. No callbacks are
+// registered, because the library requires none.
 func votequorum(ask func(h C.votequorum_handle_t) C.cs_error_t) error {
 	var h C.votequorum_handle_t
 	var none C.votequorum_callbacks_t

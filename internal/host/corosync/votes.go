@@ -37,7 +37,7 @@ func (c *Corosync) Votes(ctx context.Context) (cluster.Tally, error) {
 // votequorum rejects n because the members would have too few votes for quorum.
 func (c *Corosync) SetExpected(ctx context.Context, n int) error {
 	err := error(syscall.EINVAL)
-	if n > 0 { // 0 has a special meaning to corosync
+	if n > 0 { // 0 is rejected here, because corosync gives it a special meaning
 		_, err = answer(ctx, c, func() (struct{}, error) { return struct{}{}, setExpected(n) })
 	}
 	if err != nil {
@@ -75,10 +75,10 @@ func (c *Corosync) Kill(ctx context.Context, node cluster.NodeID) error {
 	return nil
 }
 
-// Reaches reports whether a node is in this node's membership (inRing) and whether it is reachable
-// (heard). A node is reachable if a packet arrives from it on any link within four knet ping intervals
+// Reaches reports whether a node is in this node's membership (inRing) and whether it is reachable (heard). A
+// node is reachable if a packet arrives from it on any link within four knet ping intervals
 // (timing.Timeouts.Probe), so the call takes that long for an unreachable node. With transports other than
-// knet, heard equals inRing. Both are false for a node that is not configured.
+// knet, the two results are equal. Both are false for a node that is not configured.
 func (c *Corosync) Reaches(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error) {
 	return c.reaches(ctx, node, false)
 }

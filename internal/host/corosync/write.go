@@ -123,7 +123,7 @@ func (b *sections) link(s RingConfig, link int, six bool) {
 	b.line("\t}")
 }
 
-// quorum writes the votequorum settings. whole means that the node list includes all nodes.
+// quorum writes the votequorum settings. The argument whole is true if the node list includes all nodes.
 func (b *sections) quorum(s RingConfig, whole bool) {
 	b.line("quorum {")
 	b.line("\tprovider: corosync_votequorum")
@@ -152,7 +152,9 @@ func (b *sections) nodelist(s RingConfig, l located, at Addresses, hostname stri
 		b.line("\t\tnodeid: %d", n.ID)
 		name := s.nodeName(n, hostname)
 		b.line("\t\tname: %s", name)
-		if name != n.Name { // fence_scsi reads the number in any key that ends in "name" as the node's list index
+		// Keep the cluster.conf name in an extra key for fence_scsi. That agent accepts any key that ends in
+		// "name", and reads the number in the key as the node's index in the list.
+		if name != n.Name {
 			b.line("\t\talias%d_name: %s", place, n.Name)
 		}
 		b.line("\t\tquorum_votes: %d", n.Votes)
@@ -191,8 +193,8 @@ func logTo(file string) string {
 
 const logNowhere = "\tto_stderr: yes\n\tto_syslog: no\n\tto_logfile: no\n"
 
-// multicast returns cman's default multicast address for a cluster id (docs/dev/rhcs/cman.md, "Cluster id, multicast
-// address, ports, node ids and names").
+// multicast returns cman's default multicast address for a cluster id (docs/dev/rhcs/cman.md, "Cluster id,
+// multicast address, ports, node ids and names").
 func multicast(id uint32, six bool) string {
 	if six {
 		return fmt.Sprintf("ff15::%x", id)
@@ -232,8 +234,8 @@ func (s RingConfig) authkey() ([]byte, error) {
 	return key, nil
 }
 
-// writeIfChanged atomically replaces the file with data, unless it already has that content. changed
-// reports whether the content differed.
+// writeIfChanged atomically replaces the file with data, unless it already has that content. It reports
+// whether the content differed.
 func writeIfChanged(name string, data []byte, mode os.FileMode) (changed bool, err error) {
 	if was, err := os.ReadFile(name); err == nil && bytes.Equal(was, data) {
 		return false, nil
