@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// Advice returns one warning for each risky libvirt setting on this host. Without a lock manager, only
-// QEMU's image locks keep two hosts from using the same disk. An enabled libvirt-guests service would act
-// on VMs that the cluster manages. etc is the path of /etc.
+// Advice returns one warning for each risky libvirt setting on this host. Without a lock manager, only QEMU's
+// image locks keep two hosts from using the same disk. An enabled libvirt-guests service would act on VMs
+// that the cluster manages. The argument etc is the path of /etc.
 func Advice(etc string) []string {
 	var advice []string
 	switch lock, err := LockManager(etc); {
@@ -26,8 +26,8 @@ func Advice(etc string) []string {
 	return advice
 }
 
-// LockManager returns the lock_manager setting in qemu.conf, or "" if there is none. etc is the path of
-// /etc.
+// LockManager returns the lock_manager setting in qemu.conf, or "" if there is none. The argument etc is the
+// path of /etc.
 func LockManager(etc string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(etc, "libvirt/qemu.conf"))
 	if errors.Is(err, os.ErrNotExist) {
@@ -46,9 +46,9 @@ func LockManager(etc string) (string, error) {
 	return lock, nil
 }
 
-// LibvirtGuests reports whether the libvirt-guests service runs at boot and may start VMs. where is the
-// systemd or SysV init link that enables it. The service's behavior at shutdown does not matter, because
-// cmand stops the cluster's VMs first (contrib/systemd).
+// LibvirtGuests reports whether the libvirt-guests service runs at boot and may start VMs. The second result
+// is the systemd or SysV init link that enables it. The service's behavior at shutdown does not matter,
+// because cmand stops the cluster's VMs first (contrib/systemd).
 func LibvirtGuests(etc string) (on bool, where string) {
 	if !startsGuests(etc) {
 		return false, ""
@@ -69,7 +69,7 @@ func LibvirtGuests(etc string) (on bool, where string) {
 func startsGuests(etc string) bool {
 	debian, err := os.ReadFile(filepath.Join(etc, "default/libvirt-guests"))
 	starts := err != nil
-	others, _ := os.ReadFile(filepath.Join(etc, "sysconfig/libvirt-guests")) // usually only one file exists
+	others, _ := os.ReadFile(filepath.Join(etc, "sysconfig/libvirt-guests")) // a host usually has only one of the two files
 	for line := range strings.Lines(string(debian) + "\n" + string(others)) {
 		if value, ok := strings.CutPrefix(strings.TrimSpace(line), "ON_BOOT="); ok {
 			starts = strings.Trim(value, `"'`) == "start"

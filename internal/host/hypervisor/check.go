@@ -32,13 +32,15 @@ var stopReasons = map[string]string{
 	"daemon":        "libvirtd could not reconnect to the VM after a restart",
 }
 
-// Check returns the health of the VM of svc (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions"). The VM counts as
-// running while libvirt reports it as running, idle or paused for any reason, because a QEMU then exists
-// and has the disks open. It counts as not running if it is shut off, unknown to libvirt, crashed (even if
-// its QEMU was preserved), suspended by its guest, or still "in shutdown" after svc.VM.StatusTimeout.
+// Check returns the health of the VM of svc (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions"). The VM
+// counts as running while libvirt reports it as running, idle or paused for any reason, because a QEMU then
+// exists and has the disks open. It counts as not running if it is shut off, unknown to libvirt, crashed
+// (even if its QEMU was preserved), suspended by its guest, or still "in shutdown" after
+// svc.VM.StatusTimeout.
 //
-// If deep is set, the status_program must also succeed within svc.VM.DeepTimeout, unless the VM was paused
-// on purpose. Any other pause is a fault. So is a QEMU exit that libvirtd has not confirmed.
+// If deep is set, the status_program must also succeed within svc.VM.DeepTimeout, unless the VM was paused on
+// purpose. Health.Fault is set for an unintentional pause, and for a QEMU exit that libvirtd has not
+// confirmed.
 //
 // An error means that the check got no result. It implies nothing about the state of the VM.
 func (h *Host) Check(ctx context.Context, svc conf.Service, deep bool) (cluster.Health, error) {
@@ -80,7 +82,8 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 	if failure == nil {
 		return health, nil
 	}
-	if now, _, _ := h.look(ctx, svc.Name); now.State == "paused" && m.State != "paused" { // paused while the program ran
+	// The program may have failed only because the VM was paused while the program ran.
+	if now, _, _ := h.look(ctx, svc.Name); now.State == "paused" && m.State != "paused" {
 		if health = h.runningHealth(ctx, at, now); health.Fault == "" {
 			return health, nil
 		}
@@ -95,9 +98,9 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 // qemuGone is conn.qemuGone for the libvirtd that the VM belongs to.
 func (h *Host) qemuGone(name string) bool { return h.at(name)[0].qemuGone(name) }
 
-// awaitShutdown looks up the VM and waits while it is "in shutdown", that is, while the guest has shut
-// down but its QEMU has not yet exited or restarted. Once QEMU has exited, libvirtd gets only
-// limits.cleanup to notice that.
+// awaitShutdown looks up the VM and waits while it is "in shutdown", that is, while the guest has shut down
+// but its QEMU has not yet exited or restarted. Once QEMU has exited, awaitShutdown waits at most
+// limits.cleanup for libvirtd to notice the exit.
 func (h *Host) awaitShutdown(ctx context.Context, svc conf.Service) (cluster.VM, *conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, orDefault(svc.VM.StatusTimeout, statusTimeout))
 	defer cancel()

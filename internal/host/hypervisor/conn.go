@@ -32,7 +32,7 @@ type limits struct {
 	abort   time.Duration // timeout from AbortJob to the end of the migration
 	resolve time.Duration // timeout for determining which node has the VM after a migration
 	clean   time.Duration // timeout for removing the target's socket
-	leave   time.Duration // total time for abort, resolve and clean after the caller has canceled
+	leave   time.Duration // total of the abort, resolve and clean timeouts once the caller has canceled
 	login   time.Duration // how long an idle SSH connection is kept for the next migration
 }
 
@@ -55,9 +55,10 @@ type conn struct {
 	// storage, so that the VMs on one hung file server cannot take all slots.
 	reusesSlots bool
 
-	// state has its own call slots, for calls that also read files and can hang with the storage.
+	// state is a separate pool with its own call slots, for calls that read a VM's files and can therefore
+	// hang when the storage does.
 	state *conn
-	// monitor has its own call slots, for queries that libvirtd passes on to QEMU.
+	// monitor is a separate pool with its own call slots, for queries that libvirtd passes on to QEMU.
 	monitor *conn
 	pidDir  string // directory of the QEMU PID files; empty if unknown
 
@@ -140,7 +141,7 @@ type answer[T any] struct {
 // receives the context with the limit applied. It must check that context before each call that changes
 // something, so that an abandoned operation does not begin later.
 //
-// The error has the type unanswered if libvirtd's reply is unknown.
+// If libvirtd's reply is unknown, the error is of the type named unanswered (see isUnanswered).
 func do[T any](ctx context.Context, c *conn, limit time.Duration, f func(context.Context, *link) (T, error)) (T, error) {
 	if limit > 0 {
 		var cancel context.CancelFunc
@@ -165,10 +166,10 @@ func await[T any](ctx context.Context, c *conn, returned <-chan answer[T]) (v T,
 	}
 }
 
-// query is like do, for a read-only request about the named VM, or about all VMs if name is empty. The
-// next query for the same name waits until this libvirt call has returned, even if it was abandoned.
-// libvirtd keeps a VM locked while starting it from a hung disk, and queries about that VM would otherwise
-// take all call slots.
+// query is like the function do, for a read-only request about the named VM, or about all VMs if name is
+// empty. The next query for the same name waits until this libvirt call has returned, even if it was
+// abandoned. libvirtd keeps a VM locked while starting it from a hung disk, and queries about that VM would
+// otherwise take all call slots.
 func query[T any](ctx context.Context, c *conn, name string, f func(context.Context, *link) (T, error)) (v T, err error) {
 	return queryWithin(ctx, c, c.limits.ask, name, f)
 }
@@ -198,8 +199,8 @@ func queryWithin[T any](ctx context.Context, c *conn, limit time.Duration, name 
 	return await(ctx, c, answered)
 }
 
-// begin is like do but does not wait for f. The channel receives the result when f returns, even if ctx
-// has ended before that.
+// begin is like the function do, but does not wait for f. The channel receives the result when f returns,
+// even if ctx has ended before that.
 func begin[T any](ctx context.Context, c *conn, f func(context.Context, *link) (T, error)) (<-chan answer[T], error) {
 	select {
 	case c.calls <- struct{}{}:
@@ -325,7 +326,7 @@ func (l *link) lives() bool {
 	return err == nil && alive
 }
 
-// unwrapLibvirt converts a libvirt error to a fault, which prints the same text as virsh.
+// unwrapLibvirt converts a libvirt error to the type fault, which prints the same text as virsh.
 func unwrapLibvirt(err error) error {
 	if v, ok := err.(libvirt.Error); ok {
 		return fault{v.Code, v.Message}

@@ -11,8 +11,8 @@ const (
 	initialDowntime = 300 * time.Millisecond // QEMU's default
 	firstRaise      = 500 * time.Millisecond // first increase of the downtime; later steps double it
 
-	// QEMU raises the CPU throttle every second pass over the guest's memory. With its default steps of
-	// 20% and 10%, it reaches the maximum after 18 passes. With these steps it needs 10.
+	// QEMU raises the CPU throttle on every second pass over the guest's memory. With its defaults (20% at
+	// first, then steps of 10%), it reaches the maximum after 18 passes. With these percentages it needs 10.
 	throttleInitial   = 30
 	throttleIncrement = 20
 
@@ -41,7 +41,8 @@ func newConvergence(limit time.Duration) *convergence {
 // observe processes a progress sample and may raise c.downtime. An error means that the migration cannot
 // finish.
 func (c *convergence) observe(now time.Time, p cluster.Progress) error {
-	// The pass counter counts bitmap synchronizations, which can also happen within a pass.
+	// The pass counter alone does not prove that a pass has ended: it counts synchronizations of the
+	// dirty-page bitmap, which can also happen within a pass.
 	copied := p.Processed >= c.start.Processed+c.start.Remaining/2
 	roundEnded := p.Pass > max(1, c.start.Pass) && copied && now.Sub(c.began) >= minRound
 	if !roundEnded || p.Remaining == 0 {

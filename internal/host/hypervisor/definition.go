@@ -28,10 +28,10 @@ type source struct {
 	file      string // path of that file
 	modified  int64  // its modification time, in milliseconds since the epoch
 	record    vmrecord.Record
-	devices   map[string]string // see bypassPools
+	devices   map[string]string // device paths by image name, from Host.bypassPools
 }
 
-// fromFile returns the source in a file; it has no XML if the file does not exist.
+// fromFile reads a definition from a file. The result has no XML if the file does not exist.
 func fromFile(file string) (s source, err error) {
 	s.file = file
 	s.xml, err = readXML(file)
@@ -45,12 +45,14 @@ func (s source) xmlFile() vmrecord.XMLFile {
 	return vmrecord.XMLFile{Path: s.file, Text: s.xml, Modified: s.modified}
 }
 
-// namesLibvirtFile reports whether cluster.conf names the file in which libvirt keeps the
-// definition of a VM, under any path. Undefining the domain would delete that file.
+// namesLibvirtFile reports whether the VM's xmlfile or path attribute leads, under any name, to the file in
+// which libvirt itself stores the VM's definition. Undefining the domain would delete that file.
 func namesLibvirtFile(svc conf.Service) bool {
 	own, err := os.Stat(filepath.Join(definitionDir, svc.Name+".xml"))
 	if err != nil {
-		return !errors.Is(err, os.ErrNotExist) && svc.VM.XMLFile+svc.VM.Path != "" // assume yes if shared storage fails
+		// If libvirt's file cannot be checked, for example on failed shared storage, assume that a configured
+		// xmlfile or path refers to it.
+		return !errors.Is(err, os.ErrNotExist) && svc.VM.XMLFile+svc.VM.Path != ""
 	}
 	files := []string{svc.VM.XMLFile}
 	for _, dir := range filepath.SplitList(svc.VM.Path) {
@@ -113,7 +115,7 @@ func findSource(svc conf.Service) (source, error) {
 		}
 		for _, file := range []string{filepath.Join(dir, svc.Name), filepath.Join(dir, svc.Name+".xml")} {
 			if st, err := os.Stat(file); err == nil && st.IsDir() {
-				continue // possibly a directory of the VM's disk images
+				continue // this may be a directory of the VM's disk images
 			}
 			if s, err := fromFile(file); s.xml != "" || err != nil {
 				return s, err

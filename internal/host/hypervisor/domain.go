@@ -11,7 +11,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// list returns the VMs of this libvirtd that match the flags in which. 0 selects all VMs.
+// list returns the VMs of this libvirtd that match the given flags. 0 selects all VMs.
 func (c *conn) list(ctx context.Context, which libvirt.ConnectListAllDomainsFlags) ([]cluster.VM, error) {
 	machines, err := query(ctx, c, "", func(_ context.Context, l *link) ([]cluster.VM, error) {
 		doms, err := l.ListAllDomains(which)
@@ -32,7 +32,7 @@ func (c *conn) list(ctx context.Context, which libvirt.ConnectListAllDomainsFlag
 			m, err := readState(&doms[i])
 			m.Defined = !transient[m.UUID]
 			if isNoDomain(err) {
-				continue // gone since it was listed
+				continue // the domain has disappeared since it was listed
 			}
 			if err != nil {
 				return nil, err
@@ -73,12 +73,13 @@ func (c *conn) lookup(ctx context.Context, name string) (m cluster.VM, found boo
 	return m, true, nil
 }
 
-// onDomain is like do, but passes the named domain to f. f should make a single libvirt call.
+// onDomain is like the function do, but passes the named domain to f. f should make a single libvirt call.
 func onDomain[T any](ctx context.Context, c *conn, limit time.Duration, name string, f func(*libvirt.Domain) (T, error)) (T, error) {
 	return do(ctx, c, limit, withDomain(name, f))
 }
 
-// withDomain returns a function for do or query that looks up the named domain and passes it to f.
+// withDomain returns a callback that looks up the named domain and passes it to f. The callback is meant for
+// the functions do and query.
 func withDomain[T any](name string, f func(*libvirt.Domain) (T, error)) func(context.Context, *link) (T, error) {
 	return func(ctx context.Context, l *link) (v T, err error) {
 		d, err := l.LookupDomainByName(name)
@@ -109,7 +110,8 @@ func read(d *libvirt.Domain) (cluster.VM, error) {
 	return m, err
 }
 
-// readState is like read but does not set Defined. For a running domain it makes one call to libvirtd.
+// readState is like the function read, but does not set VM.Defined. For a running domain it makes one call to
+// libvirtd.
 func readState(d *libvirt.Domain) (cluster.VM, error) {
 	var m cluster.VM
 	var err error

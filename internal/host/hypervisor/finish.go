@@ -30,7 +30,8 @@ func (w *finishSniffer) Write(p []byte) (int, error) {
 	for q := p; len(q) > 0; {
 		if w.rest > 0 {
 			n := min(w.rest, len(q))
-			// The call ends with the integer "cancelled".
+			// The finish call ends with libvirt's integer argument "cancelled". A nonzero value makes the
+			// target discard the guest.
 			if lastByte := w.inFinish && n == w.rest; lastByte && q[n-1] != 0 && w.discarded != nil {
 				w.discarded.Store(true)
 			}

@@ -16,8 +16,9 @@ type admitted struct {
 	returned chan struct{}
 }
 
-// enter waits until the previous call with this key has called leave. It fails as soon as that call is
-// older than overdue, so that one hung VM does not delay the work on others.
+// enter waits until the previous call with this key has finished, which that call signals with the returned
+// function leave. enter fails as soon as the previous call has run for longer than the duration overdue, so
+// that one hung VM does not delay the work on others.
 func (g *gate) enter(ctx context.Context, key string, overdue time.Duration) (leave func(), err error) {
 	for {
 		own := admitted{time.Now(), make(chan struct{})}

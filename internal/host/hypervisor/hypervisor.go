@@ -1,6 +1,6 @@
-// Package hypervisor lists, starts, checks, stops and live-migrates VMs through libvirt. It replaces the
-// RHCS vm resource agent (docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes", "Virtual machines: actions"). A
-// migration is tunneled through this process's own SSH connection, so nothing listens on TCP.
+// Package hypervisor lists, starts, checks, stops and live-migrates VMs through libvirt. It replaces the RHCS
+// vm resource agent (docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes", "Virtual machines:
+// actions"). A migration is tunneled through this process's own SSH connection, so nothing listens on TCP.
 //
 // The package reports state and makes no placement decisions. If libvirtd is down or hangs, the result is
 // an error and never "not running", because a caller that confused the two could start a VM twice.
@@ -44,16 +44,16 @@ type Host struct {
 	stateDir   string
 	node       string
 	volumes    volumeState
-	fileCalls  gate     // see onStorage
+	fileCalls  gate     // allows one file access at a time per key; see onStorage
 	guests     sync.Map // []cluster.Guest by *conn, as last listed
 	files      stateFiles
 	migrating  sync.Map                                                      // names of VMs with an outgoing migration
-	dial       func(ctx context.Context, to ssh.Destination) (remote, error) // SSH to a node
+	dial       func(ctx context.Context, to ssh.Destination) (remote, error) // opens an SSH connection to a node
 	logins     logins
 	limits     limits
 	note       func(machine, text string)
 	startNotes sync.Map // by VM name: the set of messages noted since its last successful start
-	diskErrors sync.Map // cluster.Health by name, of VMs that an I/O error has paused
+	diskErrors sync.Map // by VM name: the cluster.Health of a VM that an I/O error has paused
 	refused    sync.Map // by VM name: the time at which disabling autostart last failed
 
 	checkPowerOff func(ctx context.Context, service string) error        // may be nil
@@ -107,7 +107,7 @@ func (h *Host) Configure(c *conf.Config) {
 	for _, svc := range c.Services {
 		if svc.VM != nil {
 			managed[svc.Name] = true
-			h.place(svc) // an error is reported when the VM is started
+			h.place(svc) // errors are ignored here and reported when the VM is started
 		}
 	}
 	h.mu.Lock()
@@ -185,8 +185,8 @@ func (h *Host) Close() {
 // name, it prefers a running one. It also disables autostart for all configured VMs.
 func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 	var list []cluster.VM
-	seen := map[string]int{} // index in list
-	late := h.lateStarts()   // must be read before querying libvirt
+	seen := map[string]int{} // by VM name: the VM's index in list
+	late := h.lateStarts()   // read this first: a pending start may complete during the queries below
 	for _, c := range h.all() {
 		machines, err := c.list(ctx, 0)
 		if err != nil {
@@ -223,7 +223,7 @@ func (h *Host) VM(ctx context.Context, name string) (m cluster.VM, found bool, e
 	return m, c != nil, err
 }
 
-// look is like VM, but returns the libvirtd that has the VM, or nil if none has it.
+// look is like Host.VM, but also returns the libvirtd that has the VM, or nil if none has it.
 func (h *Host) look(ctx context.Context, name string) (m cluster.VM, at *conn, err error) {
 	for _, c := range h.at(name) {
 		o, found, oerr := h.lookup(ctx, c, name)
@@ -245,7 +245,7 @@ func (h *Host) look(ctx context.Context, name string) (m cluster.VM, at *conn, e
 // lookup looks up a VM in one libvirtd. If the VM is not running but an abandoned start call is still
 // pending, its state is unknown and lookup returns an error.
 func (h *Host) lookup(ctx context.Context, c *conn, name string) (m cluster.VM, found bool, err error) {
-	late := h.lateStarts() // must be read before querying libvirt
+	late := h.lateStarts() // read this first: a pending start may complete during the query below
 	m, found, err = c.lookup(ctx, name)
 	if err == nil && !m.Running && late[name] > 0 {
 		return cluster.VM{}, false, errLate(name)

@@ -19,7 +19,8 @@ func imagesOf(definition string, recorded []vmrecord.Disk) []domxml.Disk {
 	}
 	_, _ = vmrecord.ApplyDisks(domain, recorded, func(image string) string { return image })
 	images := domain.Images()
-	for _, disk := range recorded { // a definition need not list the backing chain
+	for _, disk := range recorded {
+		// Add the recorded backing files, because a definition need not list the backing chain.
 		for _, path := range disk.Backing {
 			images = append(images, domxml.Disk{Source: domxml.Source{File: path}, ReadOnly: true})
 		}
@@ -36,7 +37,8 @@ func (h *Host) withHeaderImages(ctx context.Context, images []domxml.Disk) []dom
 		}
 	}
 	for _, image := range images {
-		if image.Driver.Type != "qcow2" && image.Format.Type != "qcow2" { // a guest can write any header to a raw image
+		// Read the header only of images declared as qcow2: a guest can write any header to a raw image.
+		if image.Driver.Type != "qcow2" && image.Format.Type != "qcow2" {
 			continue
 		}
 		header, _ := onStorage(ctx, h, image.Path(), func() (readiness.Qcow2, error) { return readiness.ReadQcow2(image.Path()) })

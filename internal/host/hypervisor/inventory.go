@@ -23,7 +23,8 @@ func (h *Host) Inventory(svc conf.Service) (readiness.Libvirt, error) {
 // inventory implements readiness.Libvirt. The readiness check sets the timeouts of its calls.
 type inventory struct{ c *conn }
 
-// inquire is like do, but translates libvirt's definite negative replies into readiness.Unmet errors.
+// inquire is like the function do, but translates libvirt's definite negative replies into readiness.Unmet
+// errors.
 func inquire[T any](ctx context.Context, i inventory, f func(*link) (T, error)) (T, error) {
 	v, err := do(ctx, i.c, 0, func(_ context.Context, l *link) (T, error) { return f(l) })
 	if refusal, ok := errors.AsType[fault](err); ok {

@@ -25,8 +25,8 @@ func (i inventory) Job(ctx context.Context, vm string) (string, error) {
 	return blockingJob(ctx, i.c, vm)
 }
 
-// blockingJob describes the job or pause that prevents the migration of a running VM, with the
-// remedy. It is empty if there is none.
+// blockingJob describes the job or pause that prevents the migration of a running VM, with the remedy. It
+// returns "" if there is none.
 func blockingJob(ctx context.Context, c *conn, vm string) (string, error) {
 	job, err := onDomain(ctx, c, c.limits.ask, vm, func(d *libvirt.Domain) (string, error) {
 		stats, err := d.GetJobStats(0)
@@ -49,7 +49,9 @@ func blockingJob(ctx context.Context, c *conn, vm string) (string, error) {
 		}
 		return blockJob(d, vm, domain.Disks), err
 	})
-	return job, ignore(ignore(err, libvirt.ERR_NO_SUPPORT), libvirt.ERR_OPERATION_INVALID) // the VM has stopped
+	// An unsupported query is not an error. Neither is ERR_OPERATION_INVALID, which means that the VM has
+	// stopped.
+	return job, ignore(ignore(err, libvirt.ERR_NO_SUPPORT), libvirt.ERR_OPERATION_INVALID)
 }
 
 func blockJob(d *libvirt.Domain, vm string, disks []domxml.Disk) string {

@@ -24,9 +24,10 @@ type job struct {
 	claimed  atomic.Bool   // set by whichever comes first: starting the migration or canceling it
 }
 
-// run starts the migration in libvirt and waits for it to end. It aborts the migration if ctx ends,
-// progress stalls, or the migration cannot converge; the error then gives the reason. If the abort has no
-// effect, ended is false and the migration may still succeed. after is the context for the abort.
+// run starts the migration in libvirt and waits for it to end. It aborts the migration if ctx ends, progress
+// stalls, or the migration cannot converge; the error then gives the reason. If the abort has no effect, the
+// result ended is false and the migration may still succeed. The abort uses the second context (after), which
+// outlives ctx.
 func (j *job) run(ctx, after context.Context, uri string, flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) (ended bool, err error) {
 	call, giveUp := context.WithCancel(context.WithoutCancel(ctx))
 	defer giveUp()
@@ -50,9 +51,10 @@ func (j *job) run(ctx, after context.Context, uri string, flags libvirt.DomainMi
 	defer tick.Stop()
 	var last cluster.Progress
 	var sent uint64
-	moved, stall := time.Now(), j.limits.prepare // applies until the first byte is sent
+	moved, stall := time.Now(), j.limits.prepare // the longer setup timeout applies until the first byte is sent
 	if kib, err := onDomain(ctx, j.conn, j.limits.ask, j.name, (*libvirt.Domain).GetMaxMemory); err == nil {
-		stall += time.Duration(kib>>20) * time.Second // the target first zeroes huge pages, at about 1 GiB/s
+		// Allow a second per GiB of memory, because the target may first have to zero huge pages.
+		stall += time.Duration(kib>>20) * time.Second
 	}
 	for {
 		select {
@@ -94,8 +96,8 @@ func (j *job) poll(ctx context.Context, readings chan<- cluster.Progress) {
 	}
 }
 
-// converge passes a progress sample to the policy and sets the resulting downtime limit in QEMU. If that
-// fails, it is retried with the next sample. A higher value from virsh migrate-setmaxdowntime is kept.
+// converge passes a progress sample to j.policy and sets the resulting downtime limit in QEMU. If setting the
+// limit fails, the next sample retries it. A higher value from virsh migrate-setmaxdowntime is kept.
 func (j *job) converge(ctx context.Context, p cluster.Progress) error {
 	if err := j.policy.observe(time.Now(), p); err != nil || j.policy.downtime <= max(j.applied, initialDowntime) {
 		return err
@@ -113,8 +115,8 @@ func (j *job) converge(ctx context.Context, p cluster.Progress) error {
 	return nil
 }
 
-// abort asks libvirt to cancel the migration, waits for it to end, and returns why as the error. If the
-// migration call does not return in time, it is abandoned and ended is false.
+// abort asks libvirt to cancel the migration, waits for it to end, and returns the given reason (why) as the
+// error. If the migration call does not return in time, it is abandoned and the result ended is false.
 func (j *job) abort(ctx context.Context, why error, done <-chan error) (ended bool, _ error) {
 	ctx, cancel := withLimit(ctx, j.limits.abort)
 	defer cancel()

@@ -21,7 +21,8 @@ type login struct {
 	to ssh.Destination
 }
 
-// keep stores an idle connection for reuse, and closes it unless take returns it within limit.
+// keep stores an idle connection for reuse. The connection is closed unless logins.take removes it within
+// limit.
 func (l *logins) keep(to ssh.Destination, r remote, limit time.Duration) {
 	kept := &login{r, to}
 	l.mu.Lock()

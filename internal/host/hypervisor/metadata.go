@@ -40,7 +40,7 @@ func readMetadata(d *libvirt.Domain) (m vmrecord.Metadata, err error) {
 	return m, ignore(err, libvirt.ERR_NO_SUPPORT)
 }
 
-// without returns the entries of m whose names are not in other.
+// without returns the entries of m whose names do not occur in the second argument.
 func without(m, other vmrecord.Metadata) vmrecord.Metadata {
 	minus := func(a, b []vmrecord.Snapshot) []vmrecord.Snapshot {
 		return slices.DeleteFunc(slices.Clone(a), func(s vmrecord.Snapshot) bool {
@@ -50,7 +50,7 @@ func without(m, other vmrecord.Metadata) vmrecord.Metadata {
 	return vmrecord.Metadata{Snapshots: minus(m.Snapshots, other.Snapshots), Checkpoints: minus(m.Checkpoints, other.Checkpoints)}
 }
 
-// union returns m followed by the entries of other that it lacks.
+// union returns the entries of m, followed by those of the second argument that m lacks.
 func union(m, other vmrecord.Metadata) vmrecord.Metadata {
 	other = without(other, m)
 	return vmrecord.Metadata{Snapshots: slices.Concat(m.Snapshots, other.Snapshots), Checkpoints: slices.Concat(m.Checkpoints, other.Checkpoints)}

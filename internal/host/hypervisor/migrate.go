@@ -56,7 +56,7 @@ func (h *Host) Migrate(ctx context.Context, svc conf.Service, node string, progr
 	return nil
 }
 
-// migrate implements Migrate. after is the context for cleanup that must run even if ctx has ended.
+// migrate implements Migrate. The second context (after) is for cleanup that must run even if ctx has ended.
 func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (Outcome, error) {
 	transfer := ctx
 	ctx, cancel := withLimit(ctx, orDefault(svc.VM.MigrateTimeout, migrateTimeout))
@@ -67,13 +67,13 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	m, here, err := h.look(ctx, svc.Name)
 	switch {
 	case err != nil:
-		return StillHere, err // nothing has begun
+		return StillHere, err // the migration has not begun
 	case here == nil:
 		return NoMachine, errors.New("the VM does not exist in libvirt")
 	case !m.Running:
 		return NotRunning, fmt.Errorf("the VM is %s (%s)", m.State, m.Reason)
 	}
-	if job, _ := blockingJob(ctx, here, svc.Name); job != "" { // libvirt would refuse only after 30 s
+	if job, _ := blockingJob(ctx, here, svc.Name); job != "" { // fail early: libvirt would refuse only after 30 s
 		return StillHere, errors.New(job)
 	}
 	moveDefinition := m.Defined
@@ -97,7 +97,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 		return StillHere, err
 	}
 	defer t.close(after, h.limits.clean)
-	// there connects to the target's libvirtd through the same tunnel.
+	// This pool connects to the target's libvirtd through the same tunnel.
 	there := newConn("qemu+unix:///system?socket="+t.virt, h.limits)
 	defer there.Close()
 	if err := checkTargetFree(ctx, there, m); err != nil {
@@ -121,7 +121,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	t.reapTarget(there, m.Name)
 	ended, err := j.run(transfer, after, there.uri, withStreams(len(t.streams), flags, params), params)
 	switch {
-	case !ended && j.claimed.CompareAndSwap(false, true): // the migration has not begun, and now cannot
+	case !ended && j.claimed.CompareAndSwap(false, true): // the migration has not begun; setting claimed prevents it
 		return StillHere, err
 	case !ended:
 		return Uncertain, err
@@ -141,7 +141,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 // TargetCheck returns an error if node cannot take over the VM with the given live definition.
 type TargetCheck func(ctx context.Context, service, node, live string) error
 
-// BeforeMigration installs a check that can refuse migrations. Call it before the first one.
+// BeforeMigration installs a check that can refuse migrations. Call it before the first migration.
 func (h *Host) BeforeMigration(check TargetCheck) { h.checkTarget = check }
 
 // prepareTarget starts and refreshes the target's pools and checks its readiness. It uses the live
@@ -155,7 +155,8 @@ func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Se
 	if err := h.replicasOf(ctx, here, images).CheckMigration(ctx, node); err != nil {
 		return err
 	}
-	_ = cmp.Or(h.startPools(ctx, there, images), startNetworks(ctx, there, live)) // errors are ignored: a hook may fix the cause
+	// Errors are ignored, because a libvirt hook may supply the missing pool or network.
+	_ = cmp.Or(h.startPools(ctx, there, images), startNetworks(ctx, there, live))
 	findVolumes(ctx, there, images)
 	if h.checkTarget == nil {
 		return nil

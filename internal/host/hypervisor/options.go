@@ -38,7 +38,7 @@ var migrateNumbers = map[string]func(p *libvirt.DomainMigrateParameters, n uint6
 		p.AutoConvergeIncrementSet, p.AutoConvergeIncrement = true, int(n)
 	},
 	"--parallel-connections": func(p *libvirt.DomainMigrateParameters, n uint64) {
-		p.ParallelConnections = int(n) // see withStreams
+		p.ParallelConnections = int(n) // withStreams sets the final value
 	},
 	"--comp-xbzrle-cache": func(p *libvirt.DomainMigrateParameters, n uint64) {
 		p.CompressionXBZRLECacheSet, p.CompressionXBZRLECache = true, n
@@ -80,14 +80,15 @@ func migration(vm *conf.VM, persistent bool) (libvirt.DomainMigrateFlags, *libvi
 	return flags, params, nil
 }
 
-// wantedStreams returns the number of streams that the options ask for, or autoStreams.
+// wantedStreams returns the number of parallel streams that the options ask for, or autoStreams if they leave
+// it open.
 func wantedStreams(flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) int {
 	switch {
 	case params.ParallelConnections > 0:
 		return params.ParallelConnections
 	case flags&libvirt.MIGRATE_PARALLEL != 0:
 		return defaultStreams
-	case flags&libvirt.MIGRATE_COMPRESSED != 0: // XBZRLE needs a single stream
+	case flags&libvirt.MIGRATE_COMPRESSED != 0: // XBZRLE compression needs a single stream
 		return 1
 	}
 	return autoStreams

@@ -37,14 +37,17 @@ func (h *Host) runningHealth(ctx context.Context, c *conn, m cluster.VM) cluster
 		if exact, err := query(ctx, c.monitor, m.Name, withDomain(m.Name, readDiskErrors)); err == nil && exact.Fault != "" {
 			h.diskErrors.Store(m.Name, exact)
 		}
-		if last, ok := h.diskErrors.Load(m.Name); ok { // a busy monitor must not turn FaultFull into FaultIO
+		// Use the last successful diagnosis. Otherwise a query that fails on a busy QEMU monitor would turn
+		// FaultFull into FaultIO.
+		if last, ok := h.diskErrors.Load(m.Name); ok {
 			health = last.(cluster.Health)
 		}
 	}
 	return health
 }
 
-// readDiskErrors asks QEMU which disks have paused the guest. The result has no fault if there is none.
+// readDiskErrors asks QEMU which disk errors have paused the guest. Health.Fault is empty if no disk has an
+// error.
 func readDiskErrors(d *libvirt.Domain) (health cluster.Health, err error) {
 	if err := requireIdleMonitor(d); err != nil {
 		return health, err
@@ -60,7 +63,9 @@ func readDiskErrors(d *libvirt.Domain) (health cluster.Health, err error) {
 		switch {
 		case i < 0:
 		case failed[i].Error == libvirt.DOMAIN_DISK_ERROR_NO_SPACE:
-			health.Fault = cluster.FaultFull // takes precedence: a restart elsewhere would not help
+			// A full disk takes precedence over other errors, because a restart on another node would not
+			// help.
+			health.Fault = cluster.FaultFull
 			causes = append(causes, fmt.Sprintf("the storage of disk %s (%s) is full", disk.Target, disk.Source))
 		default:
 			health.Fault = cmp.Or(health.Fault, cluster.FaultIO)

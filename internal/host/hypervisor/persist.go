@@ -9,22 +9,25 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// retryCall runs call, which changes a VM. If libvirtd does not reply, it retries until ctx ends.
+// retryCall runs the function call, which changes a VM. If libvirtd does not reply, it retries until ctx
+// ends.
 //
-// goal checks the VM's state, before the first call and periodically afterwards. Its argument made reports
-// whether a call has succeeded. goal returns true if nothing is left to do, an unanswered error if the
-// state is unknown, and any other error if retrying is pointless.
+// The function goal checks the VM's state, before the first attempt and periodically afterwards. Its argument
+// is true once an attempt has succeeded. It returns true if nothing is left to do, an error of type
+// unanswered if the state is unknown, and any other error if retrying is pointless.
 //
-// call is repeated only after the previous attempt has returned an unanswered or busy error and goal has
-// run again. Once the goal is reached, a call in progress gets a short time to return.
+// Another attempt is made only after the previous one has returned an error of type unanswered or busy, and
+// the VM's state has been checked again. Once the goal is reached, an attempt in progress gets a short time
+// to return.
 //
-// If pending is not nil, a call was abandoned and may still take effect. pending receives its result.
+// If the returned channel is not nil, an attempt was abandoned and may still take effect. The channel
+// receives that attempt's result.
 func retryCall(ctx context.Context, c *conn, goal func(made bool) (bool, error), call func(context.Context, *link) error) (pending <-chan answer[struct{}], err error) {
 	tick := time.NewTicker(c.limits.again)
 	defer tick.Stop()
 	var made bool
 	var heard time.Time // when libvirtd answered last
-	var since time.Time // when the goal was reached; zero while it is not
+	var since time.Time // when the goal was reached; zero while it is not reached
 	var last error
 	for {
 		reached, err := goal(made)
@@ -32,7 +35,7 @@ func retryCall(ctx context.Context, c *conn, goal func(made bool) (bool, error),
 		case reached && (pending == nil || !since.IsZero() && time.Since(since) > c.limits.ask):
 			return pending, nil
 		case reached && since.IsZero():
-			since = time.Now() // the call should return soon
+			since = time.Now() // give the pending call a short time to return
 		case reached:
 		case err == nil:
 			since = time.Time{}
@@ -42,7 +45,8 @@ func retryCall(ctx context.Context, c *conn, goal func(made bool) (bool, error),
 			}
 		case !isUnanswered(err):
 			return pending, err
-		case ctx.Err() == nil || last == nil && time.Since(heard) > 2*c.limits.again: // skip errors caused only by ctx ending
+		case ctx.Err() == nil || last == nil && time.Since(heard) > 2*c.limits.again:
+			// Keep this error, unless it was caused only by the end of ctx.
 			last = err
 		}
 		select {
@@ -73,8 +77,8 @@ func retryCall(ctx context.Context, c *conn, goal func(made bool) (bool, error),
 	}
 }
 
-// timeoutCause returns the error for an operation whose context has ended. last is the most recent error
-// from libvirtd, or nil.
+// timeoutCause returns the error for an operation whose context has ended. The argument last is the most
+// recent error from libvirtd, or nil.
 func timeoutCause(ctx context.Context, last error) error {
 	why := context.Cause(ctx)
 	if last == nil || errors.Is(ctx.Err(), context.Canceled) {
@@ -83,7 +87,8 @@ func timeoutCause(ctx context.Context, last error) error {
 	return fmt.Errorf("%w: %w", why, last)
 }
 
-// retryQuery calls ask at intervals of again until libvirtd replies or ctx ends.
+// retryQuery calls the given function until libvirtd replies or ctx ends. The argument again is the interval
+// between calls.
 func retryQuery[T any](ctx context.Context, again time.Duration, ask func() (T, error)) (T, error) {
 	tick := time.NewTicker(again)
 	defer tick.Stop()
@@ -111,7 +116,8 @@ func (h *Host) cleanupContext(ctx context.Context) (context.Context, context.Can
 	stop := context.AfterFunc(ctx, func() {
 		grace := h.limits.leave
 		if errors.Is(context.Cause(ctx), cluster.ErrMigrationAborted) {
-			grace = h.limits.resolve // cutting the tunnel in a switchover would leave the outcome uncertain
+			// Wait longer, because closing the tunnel during a switchover would leave the outcome uncertain.
+			grace = h.limits.resolve
 		}
 		time.AfterFunc(grace, func() { cancel(context.Cause(ctx)) })
 	})

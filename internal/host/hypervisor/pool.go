@@ -13,9 +13,9 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// findVolumes makes the volumes among images known to libvirtd. libvirtd lists a pool when the
-// pool starts, so it misses volumes that another node has created since. The start or migration
-// that follows reports a missing volume.
+// findVolumes makes the pool volumes among images known to libvirtd. libvirtd scans a pool when the pool
+// starts, so it misses volumes that another node has created since. Errors are ignored, because the VM start
+// or migration that follows reports a missing volume.
 func findVolumes(ctx context.Context, c *conn, images []domxml.Disk) {
 	for _, image := range images {
 		if s := image.Source; s.Pool != "" {
@@ -24,7 +24,7 @@ func findVolumes(ctx context.Context, c *conn, images []domxml.Disk) {
 	}
 }
 
-// onPool runs one call at a time on a pool, whose storage may hang.
+// onPool runs f, allowing only one call at a time per pool, because the pool's storage may hang.
 func onPool(ctx context.Context, c *conn, name string, f func(*link) error) error {
 	_, err := queryWithin(ctx, c, 3*c.limits.ask, "/pool/"+name, func(_ context.Context, l *link) (struct{}, error) { return struct{}{}, f(l) })
 	return err
@@ -36,7 +36,8 @@ func (h *Host) startPools(ctx context.Context, c *conn, images []domxml.Disk) (e
 	if len(images) == 0 {
 		return nil
 	}
-	inactive, _ := query(ctx, c, "/pools", inactivePools) // starting the VM reports a pool that stays inactive
+	// The error is ignored: if a pool stays inactive, starting the VM fails and reports that.
+	inactive, _ := query(ctx, c, "/pools", inactivePools)
 	for _, p := range inactive {
 		uses := func(d domxml.Disk) bool {
 			return d.Source.Pool == p.Name || strings.HasPrefix(d.Path(), filepath.Clean(p.Path)+"/")
@@ -50,7 +51,8 @@ func (h *Host) startPools(ctx context.Context, c *conn, images []domxml.Disk) (e
 				return err
 			}
 			defer pool.Free()
-			return ignore(pool.Create(0), libvirt.ERR_OPERATION_INVALID) // the pool was started concurrently
+			// ERR_OPERATION_INVALID means that the pool was started concurrently.
+			return ignore(pool.Create(0), libvirt.ERR_OPERATION_INVALID)
 		})
 		if failure != nil {
 			err = fmt.Errorf("cannot start storage pool %q: %w", p.Name, failure)
@@ -93,13 +95,15 @@ func (h *Host) bypassPools(ctx context.Context, c *conn, images []domxml.Disk) m
 	return devices
 }
 
-// nameVolumes replaces the device paths of bypassed volumes in live with the pool and volume names in
-// configured. The VM's record can then detect when a disk has moved off such a volume.
+// nameVolumes undoes bypassPools in the live definition: it replaces each device path with the pool and
+// volume name from the configured definition. The VM's record can then detect when a disk has moved off such
+// a volume.
 func (h *Host) nameVolumes(l *link, live, configured *domxml.Document) {
 	for _, defined := range configured.Images() {
 		for i := range live.Disks {
 			for d := &live.Disks[i]; d != nil; d = d.Backing {
-				sameName := filepath.Base(d.Source.Dev) == defined.Source.Volume // avoids querying unrelated pools, which may hang
+				// Compare the names first, to avoid querying unrelated pools, which may hang.
+				sameName := filepath.Base(d.Source.Dev) == defined.Source.Volume
 				if sameName && d.Source.Dev == h.poolDevice(l, defined.Source) {
 					d.Source = defined.Source
 				}
@@ -147,8 +151,8 @@ func startNetworks(ctx context.Context, c *conn, definition string) (err error) 
 	return err
 }
 
-// volumePath looks a volume up. The pool is refreshed only if the volume is unknown,
-// because a refresh opens every volume, and libvirt stops a pool whose refresh fails.
+// volumePath returns the path of a pool volume. It refreshes the pool only if mayRefresh is set and the
+// volume is unknown, because a refresh opens every volume, and libvirt stops a pool whose refresh fails.
 func volumePath(l *link, pool, volume string, mayRefresh bool) (string, error) {
 	p, err := l.LookupStoragePoolByName(pool)
 	if err != nil {

@@ -70,7 +70,7 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 			local.NVRAM, local.TPM = absent(base.NVRAM), absent(base.TPM)
 			return local, nil
 		}
-		h.files.track(svc.Name, nvram, tpm) // before reading, so that no change is missed
+		h.files.track(svc.Name, nvram, tpm) // start watching before reading, so that no change is missed
 		for _, s := range []struct {
 			path string
 			to   **vmrecord.State
@@ -85,7 +85,7 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 	})
 }
 
-// absent returns the state that a node without the files of recorded would report: only the path.
+// absent returns the state that a node reports if it lacks the recorded files: a state with only the path.
 func absent(recorded *vmrecord.State) *vmrecord.State {
 	if recorded == nil {
 		return nil
@@ -93,8 +93,8 @@ func absent(recorded *vmrecord.State) *vmrecord.State {
 	return &vmrecord.State{Path: recorded.Path}
 }
 
-// readDomain reads the parts of a VM's state that libvirt's API provides. live is nil if the domain is not
-// running.
+// readDomain reads the parts of a VM's state that libvirt's API provides. The second result is the live
+// definition, or nil if the domain is not running or is in transition.
 func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmrecord.Record) (local vmrecord.Local, live *domxml.Document, err error) {
 	m, err := read(d)
 	if err != nil {
@@ -133,7 +133,7 @@ func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmr
 		local.Running = false
 		return local, nil, nil
 	}
-	file, _ := readDefinition(svc) // the next start reports a broken file
+	file, _ := readDefinition(svc) // the error is ignored: the next start reports an unreadable file
 	configured, err := domxml.Open(cmp.Or(file, local.Definition))
 	if err != nil {
 		configured = live
@@ -176,7 +176,7 @@ func nameOfUUID(l *link, uuid string) string {
 		return ""
 	}
 	defer d.Free()
-	name, _ := d.GetName() // does not contact libvirtd
+	name, _ := d.GetName() // GetName does not contact libvirtd
 	return name
 }
 
@@ -261,7 +261,7 @@ func forgetState(d *libvirt.Domain) error {
 		return err
 	}
 	saved, err := d.HasManagedSaveImage(0)
-	if saved { // libvirt fails to remove an image that does not exist
+	if saved { // ManagedSaveRemove would fail if there were no image
 		err = d.ManagedSaveRemove(0)
 	}
 	return errors.Join(err, deleteMetadata(d, present))

@@ -26,7 +26,7 @@ func (h *Host) replicasOf(ctx context.Context, c *conn, images []domxml.Disk) st
 		if s := image.Source; s.Pool != "" {
 			path, _ = query(ctx, c, "/volume/"+s.Pool+"/"+s.Volume, func(_ context.Context, l *link) (string, error) {
 				return volumePath(l, s.Pool, s.Volume, false)
-			}) // libvirt reports a missing volume itself
+			}) // the error is ignored: libvirt reports a missing volume when the VM is started or migrated
 		}
 		if path != "" {
 			paths = append(paths, path)

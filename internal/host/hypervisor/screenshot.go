@@ -19,7 +19,7 @@ const (
 	// maxScreenshot limits the size of an image, in bytes, because screenshots share the cluster network
 	// with ordered messages.
 	maxScreenshot = 256 << 10
-	maxPixels     = 4096 * 2304 // the guest chooses its resolution
+	maxPixels     = 4096 * 2304 // size limit in pixels, needed because the guest chooses its resolution
 )
 
 // Screenshot returns a PNG or JPEG image of the first display of a running domain.

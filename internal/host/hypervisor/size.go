@@ -45,9 +45,9 @@ func (h *Host) Guests(ctx context.Context) ([]cluster.Guest, error) {
 	return all, nil
 }
 
-// updateGuests is the fallback when one locked domain blocks the listing of all. It queries each domain of
-// the last listing separately, and counts a domain whose query fails as running. It returns cause if no
-// query succeeds.
+// updateGuests is the fallback when one locked domain blocks the listing of all domains. It queries each
+// domain of the last listing separately, and counts a domain whose query fails as running. It returns the
+// listing's error (cause) if no query succeeds.
 func updateGuests(ctx context.Context, c *conn, last []cluster.Guest, cause error) (guests []cluster.Guest, err error) {
 	ctx, cancel := withLimit(ctx, c.limits.monitor)
 	defer cancel()
@@ -90,9 +90,9 @@ func listGuests(_ context.Context, l *link) (guests []cluster.Guest, err error) 
 	return guests, err
 }
 
-// readGuest returns a domain's name and size. For a running domain, it uses the larger of the current
-// size, which a migration needs, and the size in the definition, which a restart needs. The definition of
-// a busy domain is skipped; see read.
+// readGuest returns a domain's name and size. For a running domain, it uses the larger of the current size,
+// which a migration needs, and the size in the definition, which a restart needs. The definition of a busy
+// domain is skipped, because reading it would wait for the domain's job lock.
 func readGuest(d *libvirt.Domain) (g cluster.Guest, err error) {
 	if g.Name, err = d.GetName(); err != nil {
 		return g, err

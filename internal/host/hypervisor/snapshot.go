@@ -17,7 +17,8 @@ import (
 )
 
 // savedStateFile returns the path of the saved memory state of svc: DIR/NAME, where DIR is the snapshot
-// attribute. It returns "" if that attribute is not set (docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes").
+// attribute. It returns "" if that attribute is not set (docs/dev/rhcs/rgmanager.md, "Virtual machines:
+// attributes").
 //
 // The file has the suffix .saving while it is written, and .restoring while a VM is restored from it. Even
 // if this process crashes, a partial state is therefore never used, and no state is restored twice. A
@@ -29,16 +30,17 @@ func savedStateFile(svc conf.Service) string {
 	return filepath.Join(svc.VM.Snapshot, svc.Name)
 }
 
-// noteFile returns the path of the note that records the stamp of each disk at the time of the save.
+// noteFile returns the path of the note, a file that records the inode, size and modification time (the
+// stamp) of each disk at the time of the save.
 func noteFile(state string) string { return state + ".disks" }
 
 // clockSkew is how much newer than a saved state its disks may be, because the clocks of two file servers
 // may differ.
 const clockSkew = 10 * time.Second
 
-// restore starts the VM from its saved state and then removes the state file. restored is false if there
-// is no saved state. After an error, the file keeps its original name, unless libvirtd did not reply and
-// may still be reading it. In that case begun is true.
+// restore starts the VM from its saved state and then removes the state file. The result restored is false if
+// there is no saved state. After an error, the file keeps its original name, unless libvirtd did not reply
+// and may still be reading it. In that case the result begun is true.
 func (h *Host) restore(ctx context.Context, c *conn, svc conf.Service, from source) (restored, begun bool, err error) {
 	file := savedStateFile(svc)
 	if file == "" {
@@ -83,8 +85,9 @@ func (h *Host) restore(ctx context.Context, c *conn, svc conf.Service, from sour
 	return false, left != file, fmt.Errorf("cannot restore the saved state, which is kept in %s: %w", left, err)
 }
 
-// removeSavedState removes the saved state if the VM was restored from it. Otherwise it renames taken back
-// to file, unless the VM may be running. It returns the path at which the state remains.
+// removeSavedState removes the saved state if the VM was restored from it. Otherwise it renames the state
+// from its temporary path (taken) back to its original path (file), unless the VM may be running. It returns
+// the path at which the state remains.
 func (h *Host) removeSavedState(ctx context.Context, restored bool, name, file, taken string) (left string, err error) {
 	if restored {
 		os.Remove(noteFile(file)) // a leftover note is harmless: it matches no other state
@@ -127,10 +130,11 @@ func restore(ctx context.Context, l *link, name string, from source, saved time.
 	return l.DomainRestoreFlags(taken, "", 0)
 }
 
-// checkSavedState returns an error if a saved state does not belong to this VM or is stale. text is the
-// definition stored in the state, and saved is the time of the save. The saved memory knows nothing of
-// later changes to the disks, so the guest would overwrite new data with old. Without a note, only
-// modification times can be compared, and they do not reveal a disk that was restored from a backup.
+// checkSavedState returns an error if a saved state does not belong to this VM or is stale. The argument text
+// is the definition stored in the state, and the argument saved is the time of the save. The saved memory
+// does not reflect later changes to the disks, so the guest would overwrite new data with old. Without a note
+// (see noteFile), only modification times can be compared, and they do not reveal a disk that was restored
+// from a backup.
 func checkSavedState(text, name, uuid string, saved time.Time, note string) error {
 	of, err := domxml.Parse(text)
 	switch {
@@ -167,8 +171,8 @@ func stamp(file string) (text string, changed time.Time, err error) {
 	return fmt.Sprint(st.Sys().(*syscall.Stat_t).Ino, st.Size(), st.ModTime().UnixNano()), st.ModTime(), nil
 }
 
-// writeNote records the stamps of a newly saved state and of its disks. state is the current path of the
-// saved state, and file is its final path.
+// writeNote records the stamps of a newly saved state and of its disks. The argument state is the current
+// path of the saved state, and the argument file is its final path.
 func writeNote(state, file string, disks []string) error {
 	own, _, err := stamp(state)
 	note := own + "\n"
@@ -263,14 +267,16 @@ func (h *Host) save(ctx context.Context, c *conn, svc conf.Service, timeout time
 	case err = <-done:
 	case <-limited.Done():
 		err = fmt.Errorf("timed out after %v", timeout)
-		again := time.NewTicker(50 * time.Millisecond) // repeat the abort: it fails until the job has begun
+		// The abort request is repeated, because it fails until the save job has begun.
+		again := time.NewTicker(50 * time.Millisecond)
 		defer again.Stop()
-		for late := time.After(h.limits.abort); late != nil; { // data already written is flushed first
+		// The abort can take long, because data that was already written is flushed first.
+		for late := time.After(h.limits.abort); late != nil; {
 			act(call, c, h.limits.ask, svc.Name, (*libvirt.Domain).AbortJob)
 			select {
 			case derr := <-done:
 				if derr == nil {
-					err = nil // too late to abort it
+					err = nil // the save succeeded before the abort took effect
 				}
 				late = nil
 			case <-again.C:

@@ -36,9 +36,9 @@ func socketFolder(dir string) string {
 	return fmt.Sprintf("{ test -d %[1]s || mkdir -m 0700 %[1]s || test -d %[1]s; } && chgrp --reference=%[2]s %[1]s && chmod 1730 %[1]s", ssh.Quote(dir), qemuDir)
 }
 
-// admitQEMU lets the source's QEMU connect to a socket. libvirtd connects a single stream
-// on QEMU's behalf, but QEMU opens parallel streams itself. The directory gets the
-// permissions of socketFolder.
+// admitQEMU lets the source's QEMU connect to a socket. libvirtd connects a single stream on QEMU's behalf,
+// but QEMU opens parallel streams itself. The socket's directory gets the same group and mode that
+// socketFolder sets on the target.
 func admitQEMU(socket string) error {
 	var qemu syscall.Stat_t
 	if err := syscall.Stat(qemuDir, &qemu); err != nil {
@@ -48,12 +48,12 @@ func admitQEMU(socket string) error {
 	return errors.Join(os.Chown(dir, -1, int(qemu.Gid)), os.Chmod(dir, os.ModeSticky|0o730), os.Lchown(socket, int(qemu.Uid), int(qemu.Gid)))
 }
 
-// socketPaths returns the socket paths for a migration of the named VM. virt leads to the target's
-// libvirtd. mig leads to the target's QEMU, which listens on the same path there. If name is too long for
-// the pattern that AppArmor allows, mig gets a short name that works only for a QEMU not confined by
+// socketPaths returns the socket paths for a migration of the named VM. The socket virt leads to the target's
+// libvirtd. The socket mig leads to the target's QEMU, which listens on the same path there. If name is too
+// long for the pattern that AppArmor allows, mig gets a short name that works only for a QEMU not confined by
 // AppArmor.
 func socketPaths(dir, name string) (virt, mig string) {
-	base := filepath.Join(dir, rand.Text()[:4]) // differs from one migration to the next
+	base := filepath.Join(dir, rand.Text()[:4]) // the random prefix differs from one migration to the next
 	virt, mig = base+".virt", base+forIncoming+name
 	if len(mig) > maxSocketPath {
 		mig = base + ".mig"
@@ -69,7 +69,8 @@ func listen(path string) (net.Listener, error) {
 		const attr = "/proc/thread-self/attr/sockcreate"
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
-		if err := os.WriteFile(attr, []byte("system_u:object_r:svirt_socket_t:s0"), 0); err == nil { // fails if the policy lacks this type
+		// The write fails if the SELinux policy lacks this type. The socket then gets the default label.
+		if err := os.WriteFile(attr, []byte("system_u:object_r:svirt_socket_t:s0"), 0); err == nil {
 			defer os.WriteFile(attr, nil, 0)
 		}
 	}

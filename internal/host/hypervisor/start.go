@@ -27,10 +27,10 @@ const (
 // Start starts the VM of svc. It returns when libvirt reports the VM as running and its status_program has
 // succeeded. It does nothing if the VM is already running.
 //
-// Start uses the first of these sources that exists (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions"): the saved
-// state in the snapshot directory; the xmlfile or a file in a path directory, which is created as a
-// transient domain; the definition argument, which becomes the persistent definition; the persistent
-// definition on this host. A file that exists but cannot be read is an error.
+// Start uses the first of these sources that exists (docs/dev/rhcs/rgmanager.md, "Virtual machines:
+// actions"): the saved state in the snapshot directory; the xmlfile or a file in a path directory, which is
+// created as a transient domain; the definition argument, which becomes the persistent definition; the
+// persistent definition on this host. A file that exists but cannot be read is an error.
 //
 // Autostart is disabled for a persistent domain, so that libvirtd does not start it at boot outside
 // cluster control. A managed save image is discarded, because the VM may have run on another node since
@@ -90,7 +90,7 @@ func (e *StartError) Unwrap() error { return e.Err }
 // Is makes the error match cluster.ErrUnstarted if nothing was started.
 func (e *StartError) Is(target error) bool { return target == cluster.ErrUnstarted && !e.Begun }
 
-// orDefault returns the configured timeout, or otherwise if none is configured.
+// orDefault returns the configured timeout, or the given default if none is configured.
 func orDefault(configured, otherwise time.Duration) time.Duration {
 	if configured > 0 {
 		return configured
@@ -128,9 +128,9 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	h.recordStop(svc.Name, "") // clear the reason for the previous stop
 	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(record.File.Detached, d.Image()) })
 	if from.devices = h.bypassPools(ctx, own, images); len(from.devices) > 0 {
-		from.xml = definition // startXML needs the text
+		from.xml = definition // startXML needs the XML text to substitute the device paths
 	}
-	// A pool or network that fails to start is not an error yet, because a hook may supply what is
+	// A pool or network that fails to start is not an error yet, because a libvirt hook may supply what is
 	// missing.
 	inactive := cmp.Or(h.startPools(ctx, own, images), startNetworks(ctx, own, definition))
 	defer func() {
@@ -207,7 +207,8 @@ func (h *Host) create(ctx context.Context, l *link, name string, from source) er
 		return err
 	}
 	defer d.Free()
-	switch text, err := h.startXML(l, name, from); { // after define, so that a refused VM can be edited
+	// The domain is defined first, so that an administrator can edit it if startXML rejects its disks.
+	switch text, err := h.startXML(l, name, from); {
 	case err != nil:
 		return err
 	case text != "":
@@ -236,8 +237,8 @@ func createXML(ctx context.Context, l *link, text string) error {
 	return err
 }
 
-// define returns the named persistent domain with autostart disabled. If from has XML, it defines the
-// domain from that XML first.
+// define returns the named persistent domain with autostart disabled. If from.xml is not empty, it first
+// defines the domain from that XML.
 func define(l *link, name string, from source) (d *libvirt.Domain, err error) {
 	if from.xml != "" {
 		d, err = l.DomainDefineXML(from.xml)

@@ -22,7 +22,7 @@ import (
 // The directories in which libvirt's system QEMU driver keeps the state of its domains.
 const (
 	definitionDir = "/etc/libvirt/qemu"
-	statusDir     = "/run/libvirt/qemu" // rewritten at every change of a running domain
+	statusDir     = "/run/libvirt/qemu" // holds status files, which libvirt rewrites whenever a running domain changes
 	snapshotDir   = "/var/lib/libvirt/qemu/snapshot"
 	checkpointDir = "/var/lib/libvirt/qemu/checkpoint"
 	nvramDir      = "/var/lib/libvirt/qemu/nvram"
@@ -33,7 +33,7 @@ const (
 var sharedFileSystems = []uint32{unix.NFS_SUPER_MAGIC, unix.OCFS2_SUPER_MAGIC, unix.CEPH_SUPER_MAGIC, unix.CIFS_SUPER_MAGIC,
 	unix.SMB2_SUPER_MAGIC, unix.FUSE_SUPER_MAGIC, 0x01161970 /* GFS2 */, 0x47504653 /* GPFS */, 0x0bd00bd0 /* Lustre */}
 
-// nvramPath returns the UEFI variable store of a domain; it is empty if that is not a file.
+// nvramPath returns the path of a domain's UEFI variable store, or "" if there is none or it is not a file.
 func nvramPath(domain domxml.Domain, name string) string {
 	switch boot := domain.OS; {
 	case boot.NVRAM.Image() != "":
@@ -46,7 +46,7 @@ func nvramPath(domain domxml.Domain, name string) string {
 	return ""
 }
 
-// tpmPath returns the swtpm state of a domain; it is empty if there is none.
+// tpmPath returns the path of a domain's swtpm state, or "" if there is none.
 func tpmPath(domain domxml.Domain, uuid string) string {
 	for _, tpm := range domain.TPMs {
 		switch backend := tpm.Backend; {
@@ -118,7 +118,7 @@ func readStateFiles(path string) (*vmrecord.State, error) {
 		}
 		s.Files[name], s.Modified = data, max(s.Modified, modified)
 	}
-	if errors.Is(err, fs.ErrNotExist) { // libvirt is deleting it
+	if errors.Is(err, fs.ErrNotExist) { // a file has disappeared, because libvirt is deleting the state
 		return missing, nil
 	}
 	return s, err
@@ -192,7 +192,7 @@ func removeStateFiles(s *vmrecord.State) (err error) {
 		}
 	}
 	if strings.HasPrefix(s.Path, swtpmDir+"/") {
-		unfinished, _ := filepath.Glob(filepath.Join(s.Path, "TMP*")) // left by a power failure
+		unfinished, _ := filepath.Glob(filepath.Join(s.Path, "TMP*")) // a power failure can leave swtpm's temporary files
 		for _, path := range append(unfinished, filepath.Join(s.Path, ".lock"), s.Path, filepath.Dir(s.Path)) {
 			os.Remove(path)
 		}

@@ -19,10 +19,10 @@ import (
 const stopTimeout = 120 * time.Second // default of the RHCS vm agent
 
 // Stop shuts down the VM of svc and returns when its QEMU has exited. It does nothing if the VM is not
-// running. Unless no_kill is set, the VM is destroyed if it is still running after svc.VM.StopTimeout, or
-// if its guest is not executing and so cannot receive the request (docs/dev/rhcs/rgmanager.md, "Virtual machines:
-// actions"). If the snapshot attribute is set, Stop saves the VM's state instead, and falls back to a
-// shutdown if that fails. If libvirtd does not reply, Stop retries within these timeouts.
+// running. Unless no_kill is set, the VM is destroyed if it is still running after svc.VM.StopTimeout, or if
+// its guest is not executing and so cannot receive the request (docs/dev/rhcs/rgmanager.md, "Virtual
+// machines: actions"). If the snapshot attribute is set, Stop saves the VM's state instead, and falls back to
+// a shutdown if that fails. If libvirtd does not reply, Stop retries within these timeouts.
 //
 // After an error, the caller must assume that the VM is still running.
 func (h *Host) Stop(ctx context.Context, svc conf.Service) error {
@@ -95,12 +95,13 @@ func (h *Host) BeforePowerOff(check func(ctx context.Context, service string) er
 	h.checkPowerOff = check
 }
 
-// OnPowerOff sets a function that Stop calls after it had to destroy a VM; cause is why
-// the graceful shutdown failed. It must be set before the first Stop.
+// OnPowerOff sets a function that Stop calls after it had to destroy a VM. The function's argument cause is
+// the reason why the graceful shutdown failed. Call OnPowerOff before the first Stop.
 func (h *Host) OnPowerOff(f func(ctx context.Context, service string, cause error)) { h.poweredOff = f }
 
-// state queries the VM's state until libvirtd replies. The timeout is limit, but at least limits.ask. Stop
-// does nothing else first, so that it does not destroy a guest that could be shut down cleanly.
+// state queries the VM's state until libvirtd replies. The timeout is the larger of limit and limits.ask.
+// Stop waits for this result before it acts, so that it does not destroy a guest that could be shut down
+// cleanly.
 func (h *Host) state(ctx context.Context, c *conn, name string, limit time.Duration) (cluster.VM, error) {
 	ctx, cancel := withLimit(ctx, max(limit, h.limits.ask))
 	defer cancel()
@@ -207,7 +208,8 @@ func (h *Host) Destroy(ctx context.Context, name string) error {
 			return fmt.Errorf("cannot destroy VM %q: %w", name, err)
 		}
 	}
-	h.releaseVolumes(ctx, name, nil, time.Second) // without quorum, DLM does not answer
+	// Wait only briefly: without quorum, DLM does not respond, and LVM commands block.
+	h.releaseVolumes(ctx, name, nil, time.Second)
 	return nil
 }
 
@@ -226,7 +228,8 @@ func (h *Host) destroy(ctx context.Context, c *conn, name string, limit time.Dur
 		}
 		return false, nil
 	}, domainCall(name, func(d *libvirt.Domain) error {
-		return ignore(d.Destroy(), libvirt.ERR_NO_DOMAIN, libvirt.ERR_OPERATION_INVALID) // the VM has already stopped
+		// Both error codes mean that the VM has already stopped.
+		return ignore(d.Destroy(), libvirt.ERR_NO_DOMAIN, libvirt.ERR_OPERATION_INVALID)
 	}))
 	return err
 }

@@ -48,9 +48,10 @@ func (t *tunnel) openStreams(want int, dial func() (remote, error)) error {
 	return nil
 }
 
-// carry forwards the nth connection on a local socket, counted from 0, to the socket far on the target.
-// QEMU opens its main channel first and then the parallel ones. Older versions distinguish them only by
-// that order, so the main channel must be connected before another one is dialed.
+// carry forwards the nth connection on a local socket, counted from 0, to a socket on the target; the
+// argument far is that socket's path. QEMU opens its main channel first and then the parallel ones. Older
+// versions distinguish them only by that order, so the main channel must be connected before another one is
+// dialed.
 func (t *tunnel) carry(near net.Conn, far string, n int) {
 	memory := far == t.mig
 	if memory && n == 0 {
@@ -81,7 +82,8 @@ func (t *tunnel) carry(near net.Conn, far string, n int) {
 	}
 }
 
-// countingConn adds the size of each write to sent before the write begins.
+// countingConn is a connection that counts the bytes written to it. It updates the counter before each write
+// begins.
 type countingConn struct {
 	net.Conn
 	sent *atomic.Uint64
@@ -104,7 +106,7 @@ func (t *tunnel) sendStream(near net.Conn, via remote) {
 	defer near.Close()
 	stop := context.AfterFunc(t.ctx, func() { near.Close() })
 	defer stop()
-	c, err := via.Dial("unix", t.mig) // closed when via is closed
+	c, err := via.Dial("unix", t.mig) // c is closed together with its SSH connection
 	if err != nil {
 		t.fail(fmt.Errorf("cannot open a parallel stream: %w", err))
 	} else if ssh.Copy(countingConn{c, &t.sent}, near) == nil {

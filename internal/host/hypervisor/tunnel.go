@@ -39,8 +39,8 @@ const acceptAgain = 100 * time.Millisecond
 // cancels the migration, and the guest keeps running on this node.
 type tunnel struct {
 	ssh        remote
-	keep       func()   // keeps the ssh connection for the next migration
-	streams    []remote // one for each parallel stream; none for a single stream
+	keep       func()   // keeps the SSH connection open for the next migration
+	streams    []remote // one SSH connection per parallel stream; empty for a single stream
 	main       net.Conn // QEMU's first connection
 	arrived    bool     // the migration succeeded, so the target's QEMU has removed its socket
 	libvirtd   string   // path of libvirtd's socket on the target
@@ -48,7 +48,7 @@ type tunnel struct {
 	mig        string   // local socket that leads to the target's QEMU, at the same path there
 	listeners  []net.Listener
 	wg         sync.WaitGroup
-	ctx        context.Context // canceled by close
+	ctx        context.Context // canceled by tunnel.close
 	cancel     context.CancelFunc
 	finishSent atomic.Bool   // the target may have resumed the guest
 	discarded  atomic.Bool   // the source has told the target that the migration failed
@@ -60,8 +60,8 @@ type tunnel struct {
 }
 
 // openTunnel listens on both sockets for a migration of the named VM. It also checks that the target has a
-// libvirtd, and creates the directory in which the target's QEMU will listen. after is the context for
-// cleanup that must run even if ctx has ended.
+// libvirtd, and creates the directory in which the target's QEMU will listen. The second context (after) is
+// for cleanup that must run even if ctx has ended.
 func (h *Host) openTunnel(ctx, after context.Context, to ssh.Destination, name string, streams int) (*tunnel, error) {
 	if err := os.Mkdir(h.socketDir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, fmt.Errorf("cannot create the migration socket directory: %w", err)
@@ -157,7 +157,8 @@ func firstSocket(r remote) (string, error) {
 	return "", fmt.Errorf("cannot reach libvirtd at any of %v: %w", libvirtSockets, err)
 }
 
-// forward listens on path and forwards each connection to the socket far on the target.
+// forward listens on path and forwards each connection to a socket on the target; the argument far is that
+// socket's path.
 func (t *tunnel) forward(path, far string) error {
 	os.Remove(path)
 	l, err := listen(path)
@@ -185,14 +186,14 @@ func (t *tunnel) accept(l net.Listener, far string) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		}
-		t.fail(fmt.Errorf("cannot accept a connection: %w", err)) // for example, out of file descriptors
+		t.fail(fmt.Errorf("cannot accept a connection: %w", err)) // for example, no file descriptor is free
 		if wait.Sleep(t.ctx, acceptAgain) != nil {
 			return
 		}
 	}
 }
 
-// begin runs f in a goroutine that close waits for.
+// begin runs f in a goroutine that tunnel.close waits for.
 func (t *tunnel) begin(f func()) {
 	t.wg.Go(func() {
 		if err := recovered(f); err != nil {
@@ -273,7 +274,7 @@ func (t *tunnel) explain(err error) error {
 // The target's socket remains if the target does not respond before limit expires or ctx ends.
 func (t *tunnel) close(ctx context.Context, limit time.Duration) {
 	for _, l := range t.listeners {
-		l.Close() // removes the socket
+		l.Close() // closing the listener removes its socket file
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

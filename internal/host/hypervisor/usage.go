@@ -73,7 +73,7 @@ func readCounters(_ context.Context, l *link) (r counters, err error) {
 	domains, err := l.ListAllDomains(libvirt.CONNECT_LIST_DOMAINS_ACTIVE)
 	for i := range domains {
 		name, _ := domains[i].GetName()
-		if info, err := domains[i].GetInfo(); err == nil { // fails if the domain has just stopped
+		if info, err := domains[i].GetInfo(); err == nil { // GetInfo fails if the domain has just stopped
 			r.guests[name] = info.CpuTime
 		}
 		domains[i].Free()
@@ -89,7 +89,7 @@ func (c *conn) residentMemory(name string) cluster.MiB {
 	}
 	pid, _ := os.ReadFile(filepath.Join(c.pidDir, name+".pid"))
 	statm, _ := os.ReadFile("/proc/" + strings.TrimSpace(string(pid)) + "/statm")
-	var size, resident int64 // pages
+	var size, resident int64 // both are counted in pages
 	fmt.Sscan(string(statm), &size, &resident)
 	return cluster.MiB(resident * int64(os.Getpagesize()) >> 20)
 }

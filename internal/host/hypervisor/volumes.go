@@ -30,7 +30,7 @@ type volumeState struct {
 
 // vmVolumes serializes the volume operations of one VM.
 type vmVolumes struct {
-	busy    chan struct{} // a mutex that guards devices
+	busy    chan struct{} // used as a mutex that guards the field devices
 	devices []blockDevice // last known devices; libvirt forgets a transient VM when it crashes
 	held    atomic.Bool   // this node is known to hold the locks that the running VM needs
 }
@@ -125,8 +125,8 @@ func (h *Host) activateVolumes(ctx context.Context, svc conf.Service, images []d
 	return nil
 }
 
-// acquireVolumes takes the locks of a running VM. The caller has locked vm. refresh
-// reloads volumes that are already active, which briefly suspends them.
+// acquireVolumes takes the LVM locks that a running VM needs. The caller has locked vm. If the argument
+// refresh is true, volumes that are already active are reloaded, which briefly suspends them.
 func (h *Host) acquireVolumes(ctx context.Context, svc conf.Service, vm *vmVolumes, devices []blockDevice, refresh bool) error {
 	vm.devices = devices
 	uses, err := h.volumes.resolve(ctx, devices)
@@ -166,18 +166,19 @@ func (h *Host) repairVolumes(ctx context.Context, c *conn, svc conf.Service) {
 	}()
 }
 
-// devicesBeforeStop returns the devices for releaseVolumes while libvirt still knows them.
+// devicesBeforeStop returns a VM's block devices, for a later call of releaseVolumes. Call it before the
+// stop, because libvirt forgets a transient VM afterwards.
 func (h *Host) devicesBeforeStop(ctx context.Context, name string) []blockDevice {
 	if h.volumes.of(name) == nil {
 		return nil
 	}
-	devices, _ := h.currentDevices(ctx, h.at(name)[0], name) // releaseVolumes has a fallback
+	devices, _ := h.currentDevices(ctx, h.at(name)[0], name) // after an error, releaseVolumes uses the last known devices
 	return devices
 }
 
-// releaseVolumes deactivates the exclusive volumes of a stopped VM: its last known devices and those in
-// more. If that takes longer than wait, it continues in the background. A failure does not fail the stop,
-// because the VM is off and a leftover lock is safe.
+// releaseVolumes deactivates the exclusive volumes of a stopped VM: its last known devices and the additional
+// ones that the caller passes. If that takes longer than the given duration, it continues in the background.
+// A failure does not fail the stop, because the VM is off and a leftover lock is safe.
 func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevice, wait time.Duration) {
 	vm := h.volumes.of(name)
 	if vm == nil {
@@ -247,7 +248,8 @@ func (h *Host) shareVolumes(ctx context.Context, here *conn, to remote, name str
 		if u.mode == storage.Exclusive {
 			converted = append(converted, u.Volume)
 		}
-		if err := storage.CheckShareable(ctx, source, u.Volume); err != nil { // checked last: a pvmove or snapshot can begin until the lock is shared
+		// Check only after the lock is shared, because a pvmove or snapshot can begin until then.
+		if err := storage.CheckShareable(ctx, source, u.Volume); err != nil {
 			return unshare, err
 		}
 		if err := errors.Join(target.Refresh(ctx, u.Volume), target.Activate(ctx, u.Volume, storage.Shared)); err != nil {
@@ -257,8 +259,9 @@ func (h *Host) shareVolumes(ctx context.Context, here *conn, to remote, name str
 	return unshare, err
 }
 
-// makeExclusive ends the sharing of volumes. If a migration's outcome is uncertain, owner may
-// be wrong. LVM then refuses both steps, because the VM has the volume open on the other node.
+// makeExclusive deactivates the volumes on the other node and activates them exclusively on the owner. If a
+// migration's outcome is uncertain, the caller may have named the wrong node as the owner. LVM then refuses
+// both steps, because the VM has the volume open on the other node.
 func makeExclusive(ctx context.Context, volumes []storage.Volume, owner, other storage.Shell) (err error) {
 	ctx, cancel := withLimit(ctx, volumeTimeout)
 	defer cancel()

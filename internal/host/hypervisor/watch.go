@@ -55,7 +55,7 @@ func (h *Host) Watch(ctx context.Context, f func(cluster.VMEvent)) error {
 
 // watch delivers one libvirtd's events until ctx ends.
 func (h *Host) watch(ctx context.Context, c *conn, emit func(cluster.VMEvent)) {
-	slots := make(chan struct{}, 2) // limits the connection attempts that can hang at once
+	slots := make(chan struct{}, 2) // this semaphore limits the connection attempts that can hang at once
 	for ctx.Err() == nil {
 		h.watchOnce(ctx, c, slots, emit) // reconnect after any error
 		wait.Sleep(ctx, time.Second)
@@ -69,9 +69,9 @@ type change struct {
 	stopped    string // the reason if the domain stopped; otherwise empty
 }
 
-// watchOnce delivers events until its connection is lost or ctx ends. It uses a dedicated connection, so
-// that a hung call on another one does not delay events. Its libvirt call occupies one of slots, and may
-// continue after watchOnce has returned.
+// watchOnce delivers events until its connection is lost or ctx ends. It uses a dedicated connection, so that
+// a hung call on another one does not delay events. Its libvirt call occupies one slot of the given
+// semaphore, and may continue after watchOnce has returned.
 func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, emit func(cluster.VMEvent)) error {
 	changes := make(chan change, 256)
 	var missed atomic.Bool

@@ -30,7 +30,7 @@ type stateFiles struct {
 	mu      sync.Mutex
 	paths   map[string][]string // by VM name
 	owner   map[string]string   // VM name by path
-	watcher *fsnotify.Watcher   // nil unless watch is running
+	watcher *fsnotify.Watcher   // nil until stateFiles.watch has started
 }
 
 // track watches the files of a VM, including its UEFI variable store and TPM state if these are local.
@@ -56,9 +56,12 @@ func (f *stateFiles) track(name string, devices ...string) {
 		return
 	}
 	for _, path := range paths {
-		watcher.Add(path) // fails if path does not exist yet; its parent's watch or the next start covers that
+		// Add fails if path does not exist yet. The watch on the parent directory, or the VM's next start,
+		// covers that case.
+		watcher.Add(path)
 		if dir := filepath.Dir(path); strings.Contains(dir, "/libvirt/qemu") {
-			watcher.Add(dir) // only libvirt's directories: others may contain busy disk images
+			// Only libvirt's own directories are watched, because others may contain busy disk images.
+			watcher.Add(dir)
 		}
 	}
 }
