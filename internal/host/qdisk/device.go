@@ -19,7 +19,7 @@ type Device struct {
 
 	file      *os.File
 	blockSize int
-	buffer    []byte // page-aligned, for the header and all blocks
+	buffer    []byte // page-aligned I/O buffer for the header and all blocks
 }
 
 // Contents is the result of reading the whole disk. The arrays are indexed by node ID.
@@ -40,7 +40,8 @@ func Open(path string, flags int) (*Device, error) {
 		return nil, err
 	}
 	d := &Device{Path: path, SectorSize: 512, file: f}
-	if n, err := unix.IoctlGetUint32(int(f.Fd()), unix.BLKSSZGET); err == nil { // files have no sector size
+	// The ioctl fails on a regular file, which keeps the default sector size.
+	if n, err := unix.IoctlGetUint32(int(f.Fd()), unix.BLKSSZGET); err == nil {
 		d.SectorSize = int(n)
 	}
 	d.blockSize = max(4096, d.SectorSize)

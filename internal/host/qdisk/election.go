@@ -54,7 +54,7 @@ type Election struct {
 
 	ring      Ring
 	ringSince time.Duration
-	turnSince time.Duration // ringSince, or the end of a later stall of the disk
+	turnSince time.Duration // start of the current contest for the votes: ringSince, or the end of a later disk stall
 	departed  Set           // nodes that left the ring since the last decision
 	decision  *cluster.SplitDecision
 
@@ -64,15 +64,17 @@ type Election struct {
 	started             bool // the disk has been read
 	firstRead, lastRead time.Duration
 
-	claim, holding, master bool          // holding and master imply claim
+	// claim means that this node wants the votes, holding that it has won them, and master that it is the
+	// master. Both holding and master imply claim.
+	claim, holding, master bool
 	renewed                time.Duration // start of the lease; the claim expires VoteTimeout later
 	masterSeen             time.Duration
 	contested              string // why this partition outranked a rival in the current ring
-	reason                 string // why there is no claim
+	reason                 string // why this node has no claim
 	beat                   uint64
 	stamp                  cluster.Stamp
 
-	ahead      Set           // nodes that have begun an epoch in a ring without this node
+	ahead      Set           // nodes that have begun a newer epoch (a new quorum) in a ring without this node
 	yieldUntil time.Duration // this node makes no claim before this time
 }
 
@@ -149,7 +151,8 @@ func (e *Election) expireLease(now time.Duration) {
 	}
 }
 
-// RaiseStamp includes stamp in all future blocks, unless a newer stamp is already known.
+// RaiseStamp merges the given stamp into the one that this node writes in all future blocks. A stamp records
+// how far the cluster's state has advanced; merging never lowers it.
 func (e *Election) RaiseStamp(stamp cluster.Stamp) { e.stamp = e.stamp.Merge(stamp) }
 
 // Stamp returns the latest stamp that this node has read or was given.
@@ -222,8 +225,8 @@ func (e *Election) resume(c Cycle) {
 func (e *Election) tryClaim(now time.Duration) {
 	// A booting node gives the others time to join before it takes the votes by itself.
 	joined := e.nodes&^e.ring.Members == 0 || e.claimants(e.ring.Members) != 0
-	// A node that wakes from a freeze still has its old ring. corosync would queue a vote cast
-	// in that ring, and replay it in the next.
+	// A node that resumes after a freeze still has its old ring. It must not claim if others have moved to a
+	// newer ring, because corosync would queue a vote cast in the old ring and replay it in the next.
 	movedOn := e.claimants(e.where(func(p *peer) bool { return p.Ring.Seq > e.ring.Seq && !p.Ring.Members.Has(e.set.Local) }))
 	switch rivals := e.rivals(now) | movedOn; {
 	case !e.fit(), now < e.yieldUntil:
@@ -250,7 +253,7 @@ func (e *Election) contend(now time.Duration) {
 	for _, id := range rivals.IDs() {
 		p := &e.peers[id]
 		if p.corrupt || p.Ring.Members.Has(e.set.Local) {
-			continue // its partition is not known yet
+			continue // this rival's partition is not known yet
 		}
 		theirs := p.Ring.Members &^ e.ring.Members
 		won, why := e.outranks(e.claimants(e.ring.Members), e.claimants(theirs)|SetOf(id))
@@ -283,8 +286,8 @@ func (e *Election) rivals(now time.Duration) (rivals Set) {
 // timeout.
 func (e *Election) voteLifetime() time.Duration { return 2*e.set.VoteTimeout + e.set.Interval }
 
-// silence returns how long a node may go without a heartbeat before a split is decided without it. This
-// time has passed when corosync reports that the node is dead.
+// silence returns how long a node may go without a heartbeat before a split is decided without it. The value
+// is short enough to have elapsed by the time corosync reports a dead node.
 func (e *Election) silence() time.Duration {
 	return min(e.set.Timeout+e.set.Interval, e.set.SyncTimeout-e.set.Interval)
 }
@@ -294,12 +297,13 @@ func (e *Election) claimants(nodes Set) Set {
 	return nodes & e.where(func(p *peer) bool { return p.Claim && p.silent <= e.silence() })
 }
 
-// outranks reports whether the partition ours ranks above theirs, according to their blocks. The string
+// outranks reports whether the first partition ranks above the second, according to their blocks. The string
 // names the winner's advantage.
 func (e *Election) outranks(ours, theirs Set) (bool, string) {
 	anyOf := func(s Set) int { return int(min(s, 1)) }
 	holding := e.where(func(p *peer) bool {
-		return p.Holding && (p.Ring.Members&ours == 0 || p.Ring.Members&theirs == 0) // ignore votes from before the split
+		// Ignore votes won before the split, in a ring with members of both partitions.
+		return p.Holding && (p.Ring.Members&ours == 0 || p.Ring.Members&theirs == 0)
 	})
 	passing := e.where(func(p *peer) bool { return !p.Failing })
 	masters := e.where(func(p *peer) bool { return p.State == Master })
@@ -351,8 +355,8 @@ func (e *Election) masterID() cluster.NodeID {
 	return 0
 }
 
-// Decide returns the verdict for the current ring. It must be called at least once per interval,
-// also while I/O hangs.
+// Decide returns the verdict for the current ring. It must be called at least once per interval, even while
+// disk I/O hangs.
 func (e *Election) Decide(now time.Duration) Verdict {
 	e.expireLease(now)
 	pending := e.Contending() || !e.started

@@ -121,7 +121,7 @@ type Extension struct {
 	Renewed       time.Duration // start of the node's lease, on its own boot clock
 	Interval      time.Duration
 	Cluster       uint32 // CRC-32 of the name of the cluster that Epoch belongs to
-	cluster.Stamp        // format 1 ends after Epoch
+	cluster.Stamp        // in format 1, the extension ends after Stamp.Epoch
 }
 
 type headerRecord struct {
@@ -156,7 +156,8 @@ func (t timeval) duration() time.Duration {
 // putFrame writes a little-endian frame header with checksums, followed by the big-endian record. The
 // destination must be zeroed.
 func putFrame(to []byte, record any, written int64) {
-	n, _ := binary.Encode(to[frameSize:], binary.BigEndian, record) // all records have a fixed size and fit
+	// Encode cannot fail, because all records have a fixed size and fit.
+	n, _ := binary.Encode(to[frameSize:], binary.BigEndian, record)
 	le := binary.LittleEndian
 	le.PutUint32(to, frameMagic)
 	le.PutUint32(to[8:], crc32.ChecksumIEEE(to[frameSize:frameSize+n]))

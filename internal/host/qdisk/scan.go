@@ -22,7 +22,7 @@ type Scanner struct {
 	Root string // directory that contains dev and sys; empty means /
 
 	timeout time.Duration // 0 means scanTimeout
-	reading sync.Map      // numbers of devices with a read in flight; later scans skip them
+	reading sync.Map      // set of device numbers with a read in flight; later scans skip those devices
 }
 
 // Found is one block device with a quorum disk header.
@@ -30,7 +30,7 @@ type Found struct {
 	Paths      []string // all paths of the device, the most stable first
 	SectorSize int
 	Contents
-	rank int // lower is preferred
+	rank int // preference among the devices found; lower is better
 }
 
 // Scan reads all block devices concurrently and returns the quorum disks. A multipath device precedes its
@@ -85,7 +85,7 @@ func (s *Scanner) devices() map[uint64][]string {
 		var st unix.Stat_t
 		switch {
 		case err != nil || unix.Stat(path, &st) != nil: // the entry has just been removed
-		case entry.IsDir() && st.Mode&unix.S_IWOTH != 0: // any user can create links in /dev/shm
+		case entry.IsDir() && st.Mode&unix.S_IWOTH != 0: // skip world-writable directories: any user can create links in /dev/shm
 			return fs.SkipDir
 		case st.Mode&unix.S_IFMT != unix.S_IFBLK:
 		case strings.HasPrefix(path, s.Root+"/dev/mapper/"):
@@ -113,7 +113,7 @@ func (s *Scanner) probe(number uint64, paths []string) *Found {
 	if holders, _ := os.ReadDir(sys + "holders"); len(holders) > 0 {
 		f.rank = 2
 	} else if slaves, _ := os.ReadDir(sys + "slaves"); len(slaves) == 0 {
-		f.rank = 1 // a plain disk, or a partition on a single path
+		f.rank = 1 // the device is a plain disk, or a partition that does not use multipath
 	}
 	return f
 }
