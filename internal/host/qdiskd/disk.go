@@ -18,7 +18,7 @@ const rescanInterval = 5 * time.Second
 // suspend.
 func uptime() time.Duration {
 	var t unix.Timespec
-	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) // cannot fail
+	_ = unix.ClockGettime(unix.CLOCK_BOOTTIME, &t) // the call cannot fail for this clock
 	return time.Duration(t.Nano())
 }
 
@@ -79,7 +79,7 @@ func (a *diskAccess) close() {
 	}
 }
 
-// beat writes own, unless it is nil, and then reads the disk.
+// beat writes this node's block, unless it is nil, and then reads the disk.
 func (a *diskAccess) beat(own *qdisk.Block) heartbeat {
 	h := heartbeat{Cycle: qdisk.Cycle{Start: uptime(), Wrote: own}}
 	if h.Read, h.err = a.exchange(own); h.err != nil {

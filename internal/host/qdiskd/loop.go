@@ -51,11 +51,11 @@ type loop struct {
 	heartbeats       chan heartbeat
 	due, inFlight    bool
 	began            time.Duration // start of the latest heartbeat
-	succeeded        time.Duration // end of the last successful heartbeat; 0 if none, or after a reset request
+	succeeded        time.Duration // end of the last successful heartbeat; 0 if none, or after a node reset was requested
 	last             heartbeat
 	average          time.Duration
 	errors, failures int       // failed heartbeats: total and consecutive
-	queued, waiting  []request // requests that wait for the next heartbeat, and for the one in flight
+	queued, waiting  []request // Sync requests that wait for the next heartbeat (queued) or the current one (waiting)
 	statusTexts      chan string
 }
 
@@ -197,7 +197,7 @@ func (l *loop) handle(r request) {
 		l.election.Outdated(l.now())
 	}
 	switch {
-	case !r.Sync || l.standsIn(): // an unused disk stores no epoch
+	case !r.Sync || l.standsIn(): // while the node stands in for the disk, there is no stamp to read or write
 		r.reply <- reply{Status: l.status()}
 	case l.hung():
 		r.reply <- reply{Error: l.ioProblem()}
@@ -232,7 +232,8 @@ func (l *loop) finishHeartbeat(h heartbeat) {
 		for _, node := range l.election.Complete(h.Cycle).IDs() {
 			go l.evict(node)
 		}
-		l.due = l.due || l.election.Contending() != contending // other nodes may be waiting for this change
+		// Publish a change of this node's contention at once, because other nodes may be waiting for it.
+		l.due = l.due || l.election.Contending() != contending
 		if h.Wrote == nil {
 			l.queued, l.waiting, l.due = append(l.queued, l.waiting...), nil, true
 		}

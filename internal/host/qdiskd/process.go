@@ -39,7 +39,7 @@ func (d RunDir) Daemon() proc.Daemon {
 // without giving up its vote, and the next process resumes from the state on the disk.
 type settingsFile struct {
 	Format   int
-	Release  string // makes an upgraded cmand replace the process
+	Release  string // cmand's release; an upgrade thus changes the file and restarts the process
 	UsedMark string // path of a file that exists once this node has used a quorum disk
 	qdisk.Settings
 }

@@ -18,7 +18,7 @@ const requestTimeout = 5 * time.Second
 
 // request is a message from cmand. A connection carries one request and one reply, as JSON.
 type request struct {
-	Sync          bool // reply after a heartbeat that started later than the request
+	Sync          bool // if set, qdiskd replies only after a heartbeat that started after the request arrived
 	cluster.Stamp      // stamp to store on the disk
 	// Outdated is set while cmand waits for a node with newer cluster state.
 	Outdated bool `json:",omitempty"`
@@ -34,7 +34,7 @@ type reply struct {
 
 // listen creates the socket, accessible only to root. The caller must hold the daemon's lock.
 func listen(path string) (net.Listener, error) {
-	_ = os.Remove(path) // left by a process that was killed
+	_ = os.Remove(path) // a killed process may have left its socket behind
 	l, err := net.Listen("unix", path)
 	if err != nil {
 		return nil, err

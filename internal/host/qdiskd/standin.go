@@ -9,8 +9,9 @@ import (
 )
 
 // standIn preserves failover in a two_node cluster whose <quorumd> names a disk that has never worked.
-// Each node then casts the disk's vote itself, so both sides of a split have quorum and fencing decides,
-// as with two_node. This is safe even if the nodes disagree about whether the disk works.
+// Each node then casts the disk's vote itself ("stands in" for the disk), so both sides of a split have
+// quorum and fencing decides, as with two_node. This is safe even if the nodes disagree about whether the
+// disk works.
 type standIn struct {
 	unused bool // cluster.conf allows standing in, and this node has never used a quorum disk
 	// paired means that both nodes have been members at the same time since this node joined. Without this

@@ -52,7 +52,8 @@ func (s *Supervisor) Configure(c *conf.Config) error {
 	for _, n := range c.Nodes {
 		set.NodeVotes[n.ID] = n.Votes
 	}
-	text, _ := json.Marshal(settingsFile{1, s.Release, filepath.Join(s.StateDir, "qdisk.used"), set}) // cannot fail for these types
+	// Marshal cannot fail for these types.
+	text, _ := json.Marshal(settingsFile{1, s.Release, filepath.Join(s.StateDir, "qdisk.used"), set})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := errors.Join(atomicfile.WriteFile(s.Dir.settings(), text, 0o600), os.MkdirAll(filepath.Dir(LogFile), 0o755)); err != nil {
@@ -96,7 +97,7 @@ func (s *Supervisor) runOnce(ctx context.Context) error {
 	case <-child.Done():
 		return fmt.Errorf("%s: %s", child.Outcome(), child.LastLogLine(""))
 	case <-ctx.Done():
-		return stopWith(child.Stop) // stop it directly: it may not hold its lock file yet
+		return stopWith(child.Stop) // stop the child directly, because it may not hold its lock file yet
 	}
 }
 
@@ -106,7 +107,8 @@ func stopWith(stop func(context.Context) error) error {
 	return stop(ctx)
 }
 
-// Stop stops the process, which gives up its vote. cmand does not call Stop when it only restarts.
+// Stop stops the process, which gives up its vote. cmand does not call Stop when cmand itself is merely
+// restarting.
 func (s *Supervisor) Stop() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -148,8 +150,9 @@ func (s *Supervisor) Status(ctx context.Context) *cluster.QuorumDevice {
 	return &a.Status
 }
 
-// Epoch reads the disk and returns the latest stamp of this cluster. It fails on a node that
-// does not vote, so that a vote which corosync has replayed cannot form a quorum.
+// Epoch reads the disk and returns the latest stamp, which records how far this cluster's state has advanced.
+// It fails on a node that does not cast the disk's votes, so that a stale vote which corosync has replayed
+// cannot form a quorum.
 func (s *Supervisor) Epoch(ctx context.Context) (cluster.Stamp, error) {
 	a, err := s.ask(ctx, true)
 	if err == nil && !a.Status.Voting {

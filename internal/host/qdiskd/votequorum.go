@@ -95,7 +95,9 @@ func (v *votequorum) poll(ring qdisk.Ring, cast bool) error {
 	id := C.votequorum_ring_id_t{nodeid: C.uint32_t(ring.Leader), seq: C.uint64_t(ring.Seq)}
 	for {
 		switch e := C.device_poll(v.handle, C.bool(cast), id); e {
-		case C.CS_OK, C.CS_ERR_MESSAGE_ERROR: // MESSAGE_ERROR: a newer ring is waiting for its own verdict
+		case C.CS_OK, C.CS_ERR_MESSAGE_ERROR:
+			// CS_ERR_MESSAGE_ERROR means that a newer ring has replaced this one. That ring gets its own
+			// poll.
 			return nil
 		case C.CS_ERR_TRY_AGAIN:
 			if cast {
