@@ -58,8 +58,8 @@ func Check(a conf.Arbiter) error {
 	return nil
 }
 
-// Configure starts, restarts or stops corosync-qdevice to match a. A nil a stops it. Call Configure after
-// corosync has loaded the same configuration.
+// Configure starts, restarts or stops corosync-qdevice to match the given settings. If they are nil, it stops
+// the process. Call Configure after corosync has loaded the same configuration.
 func (s *Supervisor) Configure(a *conf.Arbiter) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -96,7 +96,9 @@ func (s *Supervisor) supervise(ctx context.Context, a conf.Arbiter) {
 		}
 	}
 	defer terminate()
-	if started, _ := os.ReadFile(settingsFile); string(started) != fmt.Sprintln(a) { // settings apply at start
+	// corosync-qdevice reads its settings only at startup, so stop a process that was started with other
+	// settings.
+	if started, _ := os.ReadFile(settingsFile); string(started) != fmt.Sprintln(a) {
 		terminate()
 	}
 	seen := observer{settings: a}
@@ -113,7 +115,9 @@ func (s *Supervisor) supervise(ctx context.Context, a conf.Arbiter) {
 			return
 		}
 		s.status.Store(seen.observe(output, err, time.Now()))
-		if err == nil && !seen.connected && changedSince(database, settingsFile) { // no vote is lost
+		// Restart corosync-qdevice for a new certificate only while it is not connected to the arbiter, so
+		// that the restart cannot cost a vote.
+		if err == nil && !seen.connected && changedSince(database, settingsFile) {
 			s.Log.Info("restarting " + program + " to load its new certificate")
 			terminate()
 			p = process{settings: a}
@@ -124,28 +128,29 @@ func (s *Supervisor) supervise(ctx context.Context, a conf.Arbiter) {
 	}
 }
 
-// changedSince reports whether a file in dir was written after the file stamp. It uses the
-// inode's change time, because tar restores modification times.
+// changedSince reports whether a file in dir has changed since the file at path stamp was written. For the
+// files in dir it uses the inode's change time, because tar restores modification times.
 func changedSince(dir, stamp string) bool {
 	started, err := os.Stat(stamp)
 	if err != nil {
 		return false
 	}
-	entries, _ := os.ReadDir(dir) // Check reports a missing database
+	entries, _ := os.ReadDir(dir) // the error is ignored: the function Check reports a missing certificate database
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool {
 		var st syscall.Stat_t
 		if syscall.Stat(filepath.Join(dir, e.Name()), &st) != nil {
 			return false
 		}
 		changed := time.Unix(st.Ctim.Unix())
-		return changed.After(started.ModTime()) && changed.Before(time.Now()) // the clock may have been set back
+		// Ignore a change time in the future, which occurs after the clock has been set back.
+		return changed.After(started.ModTime()) && changed.Before(time.Now())
 	})
 }
 
 // process starts corosync-qdevice, and restarts it with exponential backoff.
 type process struct {
 	settings  conf.Arbiter
-	child     *proc.Child // nil until this cmand has started one
+	child     *proc.Child // nil until this cmand has started corosync-qdevice
 	startedAt time.Time
 	backoff   time.Duration
 }

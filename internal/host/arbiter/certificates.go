@@ -22,15 +22,15 @@ const (
 	serverCA       = serverDatabase + "/qnetd-cacert.crt"
 )
 
-// issuedFile marks a complete database. It holds the cluster name and the certificate of the CA.
+// issuedFile marks the certificate database as complete. It holds the cluster name and the certificate of the
+// CA.
 const issuedFile = database + "/issued-for"
 
-// stepTimeout leaves time to type an SSH password.
+// stepTimeout is the timeout for each command of SetUp. It leaves time to type an SSH password.
 const stepTimeout = 5 * time.Minute
 
-// SetUp obtains a certificate for the cluster from the arbiter on host, and installs it on this node and
-// on the nodes in others. It logs in as root over SSH. An existing certificate from the same arbiter is
-// kept.
+// SetUp obtains a certificate for the cluster from the arbiter on host, and installs it on this node and on
+// the other nodes given. It logs in as root over SSH. An existing certificate from the same arbiter is kept.
 func SetUp(ctx context.Context, out io.Writer, clusterName, host string, others []string) error {
 	if _, err := exec.LookPath(certutil); err != nil {
 		return fmt.Errorf("%s not found: install the corosync-qdevice package on every node", certutil)
@@ -99,7 +99,7 @@ func issue(ctx context.Context, clusterName, host string, ca []byte) error {
 	if err != nil {
 		return err
 	}
-	// -n only names the output file; the request holds the cluster name.
+	// The option -n only names the output file; the certificate request holds the cluster name.
 	signed, err := remote(ctx, host, request, `request=$(mktemp); name=${request##*/}; signed=`+serverDatabase+`/cluster-$name.crt
 		trap 'rm -f "$request" "$signed"' EXIT
 		cat >"$request"; corosync-qnetd-certutil -s -c "$request" -n "$name" >&2; cat "$signed"`)
@@ -109,7 +109,9 @@ func issue(ctx context.Context, clusterName, host string, ca []byte) error {
 	if err := importCertificate(ctx, "-M", "cluster.crt", signed); err != nil {
 		return err
 	}
-	_, err = run(ctx, nil, "certutil", "-L", "-d", database, "-n", "Cluster Cert") // verify: the scripts exit with 0 after most failures
+	// Verify that the certificate was installed, because corosync's certificate scripts exit with status 0
+	// after most failures.
+	_, err = run(ctx, nil, "certutil", "-L", "-d", database, "-n", "Cluster Cert")
 	return err
 }
 

@@ -62,7 +62,8 @@ func (o *observer) observe(output string, err error, now time.Time) *cluster.Quo
 	return d
 }
 
-// noteDecision records the vote on a membership that has lost nodes.
+// noteDecision records the arbiter's decision if the membership has lost nodes since the arbiter's previous
+// reply.
 func (o *observer) noteDecision(fields map[string]string, d *cluster.QuorumDevice) {
 	var members cluster.NodeIDs
 	for word := range strings.SplitSeq(fields["Membership node list"], ", ") {
