@@ -24,11 +24,11 @@ const (
 	Shared    = lvm.Shared
 )
 
-// Volume is storage that must be activated before a VM can use it. Its values are comparable.
+// Volume is storage that must be activated before a VM can use it. Volume values can be compared with ==.
 type Volume = lvm.Volume
 
-// HasVolumes reports whether any storage of this node needs activation. It runs no program.
-// root is empty except in tests.
+// HasVolumes reports whether any storage of this node needs activation. It runs no program. root is a
+// prefix for all paths, and is empty except in tests.
 func HasVolumes(root string) bool { return lvm.Enabled(root) }
 
 // Bypasses reports whether VMs on this node use the volumes of a storage pool by device path. libvirt

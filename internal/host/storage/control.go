@@ -13,8 +13,8 @@ import (
 // requestTimeout limits Start and Stop. After Start has timed out, the supervisor keeps trying.
 const requestTimeout = 3 * time.Minute
 
-// Start starts a service and what it depends on. For a running service it picks up new volume
-// groups or fstab entries.
+// Start starts a service and what it depends on. If the service is already running, Start picks up new
+// volume groups or fstab entries.
 func (s *Supervisor) Start(ctx context.Context, c Cluster, service Service) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
 	defer cancel()
@@ -70,7 +70,7 @@ func (s *Supervisor) Stop(ctx context.Context, c Cluster, service Service) error
 	return s.locked(ctx, c, func(Demand) error {
 		err := stop(ctx)
 		*stopped = *stopped || err == nil
-		s.reconcile(ctx) // also undoes a partial stop
+		s.reconcile(ctx) // If the stop failed halfway, this restarts the parts that were stopped.
 		return err
 	})
 }

@@ -16,7 +16,7 @@ import (
 type driver interface {
 	name() string
 	// locate returns what a disk depends on, and reports whether the disk is of the driver's kind. It
-	// accesses storage only through the survey.
+	// accesses storage only through the Survey s.
 	locate(ctx context.Context, s *Survey, d domxml.Disk) (Location, bool)
 	// probe implements Probe for the targets whose Driver field is this driver's name.
 	probe(ctx context.Context, root string, t Target) error
@@ -25,7 +25,8 @@ type driver interface {
 // drivers are tried in this order. The first one that recognizes a disk handles it.
 var drivers = []driver{cephDriver{}, networkDriver{}, lvmDriver{}, blockDriver{}, fileDriver{}, drbdDriver{}}
 
-// Target is something to probe. Targets with the same Need are interchangeable.
+// Target is an object whose health can be probed, such as a mount, a device or a server. Targets with the
+// same Need are interchangeable.
 type Target struct {
 	Need   cluster.Need
 	Driver string `json:",omitempty"` // empty if the target is not storage
@@ -66,7 +67,7 @@ type Location struct {
 type Outage struct {
 	Target   Target
 	Severity cluster.Severity // Hung, Failing or Blocker
-	Reason   string           // completes a sentence whose subject is the target
+	Reason   string           // text that follows the target's name in a message, such as "is read-only"
 }
 
 func (o *Outage) Error() string { return o.Target.String() + " " + o.Reason }
@@ -104,7 +105,8 @@ func classify(t Target, err error) error {
 func open(path string, flags int) (int, error) {
 	flags |= unix.O_RDONLY | unix.O_CLOEXEC | unix.O_NOFOLLOW
 	fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: uint64(flags), Resolve: unix.RESOLVE_NO_SYMLINKS})
-	if err == unix.ENOSYS || err == unix.EPERM { // an old kernel, or a seccomp filter
+	// openat2 is unavailable on old kernels, and a seccomp filter may block it.
+	if err == unix.ENOSYS || err == unix.EPERM {
 		return unix.Open(path, flags, 0)
 	}
 	return fd, err

@@ -109,7 +109,8 @@ func (c CephClient) ProbeCommand() []string {
 	return append(argv, "stat", "rbd_directory")
 }
 
-// probe never includes the client's output in an error, because the client prints a malformed key.
+// probe never includes the client's output in an error, because that output contains the secret key if the
+// key is malformed.
 func (cephDriver) probe(ctx context.Context, root string, t Target) error {
 	c, _ := CephClientOf(t)
 	limited, cancel := context.WithTimeout(ctx, cephTimeout)
@@ -129,7 +130,8 @@ func (cephDriver) probe(ctx context.Context, root string, t Target) error {
 		return &Outage{t, cluster.Blocker, "has no such pool"}
 	case says("error stat-ing") && says("No such file"): // an OSD has answered
 		return nil
-	case says("server name not found"): // only new connections fail; a running VM keeps its own
+	case says("server name not found"):
+		// Only new connections fail. A running VM keeps its existing connection.
 		return &Outage{t, cluster.Blocker, "cannot be resolved"}
 	}
 	return fmt.Errorf("rados failed: %w", err)
@@ -138,7 +140,8 @@ func (cephDriver) probe(ctx context.Context, root string, t Target) error {
 func runCephClient(ctx context.Context, root string, argv []string) (string, error) {
 	output := proc.Tail(4096)
 	cmd := exec.Command(root+argv[0], argv[1:]...)
-	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"LC_ALL=C"}, output, output // like QEMU, without CEPH_ARGS
+	// The environment omits CEPH_ARGS, because QEMU also runs without that variable.
+	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"LC_ALL=C"}, output, output
 	err := proc.Run(ctx, cmd)
 	return output.String(), err
 }

@@ -15,7 +15,8 @@ import (
 )
 
 // drbdDriver probes the DRBD devices that other drivers find below their disks. It reads DRBD's state
-// instead of the device, because a read fails on a Secondary and succeeds on stale data.
+// instead of the device, because a read proves nothing: it fails on a healthy node in the Secondary role,
+// and succeeds on stale data.
 type drbdDriver struct{}
 
 func (drbdDriver) name() string { return "drbd" }
@@ -49,8 +50,9 @@ func (d blockDevice) replicas() (all []Target) {
 	return all
 }
 
-// judgeReplica returns the DRBD device of a target, and an *Outage if a VM should not start on it. Only
-// the outage of an isolated replica has the severity StartBlocker.
+// judgeReplica returns the DRBD device of a target, and an *Outage if a VM should not start on it. Only the
+// outage of an isolated replica has the severity StartBlocker. A replica is isolated if a disconnected peer
+// may have newer data.
 func judgeReplica(all []drbd.Device, t Target) (drbd.Device, error) {
 	outage := func(s cluster.Severity, format string, args ...any) error {
 		return &Outage{Target: t, Severity: s, Reason: fmt.Sprintf(format, args...)}
@@ -125,8 +127,8 @@ func (r Replicas) each(ctx context.Context, check func(d drbd.Device, outage err
 }
 
 // CheckStart returns an error if a VM must not start on the replicas. An isolated replica is accepted as
-// the newest remaining copy unless rivals returns an error, which means that another node is isolated
-// too.
+// the newest remaining copy unless the callback rivals returns an error, which means that another node also
+// has an isolated replica.
 func (r Replicas) CheckStart(ctx context.Context, rivals func() error) (err error) {
 	var isolation error
 	_ = await(ctx, resumeTimeout, func() bool {

@@ -68,7 +68,9 @@ func (fileDriver) probe(ctx context.Context, root string, t Target) error {
 	if outage, failed := classify(t, err).(*Outage); failed && err != unix.ESTALE {
 		return outage
 	}
-	if err != nil { // there is nothing to read, or root has no access
+	// If no file could be read, for example because the root user has no access, query the file system
+	// itself.
+	if err != nil {
 		err = unix.Statfs(root+point, &unix.Statfs_t{})
 	}
 	if errors.Is(err, fs.ErrPermission) {

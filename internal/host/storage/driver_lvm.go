@@ -15,8 +15,8 @@ type lvmDriver struct{}
 
 func (lvmDriver) name() string { return "lvm" }
 
-// lvmReports is the target that represents LVM's report commands. It replaces the physical volumes of
-// inactive logical volumes while LVM cannot list them.
+// lvmReports is the target that represents LVM's report commands. While those commands hang, the physical
+// volumes of an inactive logical volume are unknown, so this target is probed instead.
 var lvmReports = Target{Need: cluster.Need{Kind: cluster.NeedDevice, Name: "scan of LVM"}, Driver: "lvm"}
 
 func (lvmDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Location, bool) {
@@ -62,7 +62,7 @@ func (s *Survey) CheckReleasable(ctx context.Context, images []domxml.Disk) erro
 	if !slices.ContainsFunc(images, func(d domxml.Disk) bool { return lvm.IsDevice(d.Path()) }) {
 		return nil
 	}
-	all, _ := s.logicalVolumes(ctx) // Locate reports the error
+	all, _ := s.logicalVolumes(ctx) // The error is ignored here, because Survey.Locate reports it.
 	var own lvm.Volumes
 	for _, image := range images {
 		if v, ok := all.Find(image.Path()); ok {

@@ -89,7 +89,7 @@ func (networkDriver) probe(ctx context.Context, _ string, t Target) error {
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case unresolved > 0: // only new connections fail; a running VM keeps its own
+	case unresolved > 0: // Only new connections fail. A running VM keeps its existing connection.
 		return &Outage{t, cluster.Blocker, "cannot be resolved"}
 	}
 	return &Outage{t, cluster.Failing, "is unreachable"}

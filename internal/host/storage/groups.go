@@ -41,7 +41,8 @@ func (h Host) startLVMLockd(ctx context.Context) error {
 		if h.HasLVMLockspaces() || slices.Contains(h.lvmlockdArguments(), "--adopt") {
 			return nil
 		}
-		// The distribution's unit started lvmlockd without --adopt, which preserves locks across a crash.
+		// The distribution's unit started lvmlockd without --adopt. Restart it with that option, which
+		// preserves locks across a crash.
 		if err := h.System.Stop(ctx, lvmlockd); err != nil {
 			return err
 		}
@@ -68,8 +69,8 @@ func (s *Supervisor) startGroups(ctx context.Context) error {
 	if err := s.Host.startLVMLockd(ctx); err != nil {
 		return err
 	}
-	// If one group fails, vgchange still starts the others. Each activation starts its own group if
-	// necessary, so a group that fails or appears later delays only the services that use it.
+	// If one group fails, vgchange starts the others anyway. Activating a volume starts that volume's group
+	// if necessary, so a group that fails or appears later delays only the services that use it.
 	if _, err := s.Host.System.Run(ctx, "vgchange", "--lock-start"); err != nil && strings.Contains(err.Error(), " start failed: ") {
 		s.Log.Warn("cannot start a shared volume group; run cmand doctor", "err", err)
 	} else if err != nil {
@@ -84,8 +85,8 @@ func (s *Supervisor) startGroups(ctx context.Context) error {
 const joinRetryInterval = 15 * time.Second
 
 // joinNewGroups starts the volume groups that other nodes have created or found. It does not restart a
-// group that an administrator has stopped on this node, because vgremove on another node requires that
-// stop.
+// group that an administrator has stopped on this node, because vgremove works only after all other nodes
+// have stopped the group.
 func (s *Supervisor) joinNewGroups(ctx context.Context, demand Demand) {
 	if !s.progress.LocksStarted || demand.Wait != "" {
 		return
@@ -121,7 +122,7 @@ func (s *Supervisor) stopGroups(ctx context.Context) error {
 			return err
 		}
 	} else if !s.progress.LocksStarted && h.LVMLocking() != LockingDLM {
-		return nil // lvmlockd may be serving sanlock
+		return nil // Leave lvmlockd running, because it may be managing sanlock volume groups.
 	}
 	s.progress.LocksStarted = false
 	if err := h.System.Stop(ctx, lvmlockd); err != nil {

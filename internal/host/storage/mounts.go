@@ -40,8 +40,8 @@ func (h Host) mounted(point string) bool {
 	return slices.ContainsFunc(h.ActiveMounts(), func(m Mount) bool { return m.Point == point })
 }
 
-// mountAll tries to mount every configured entry. It returns the first error from an entry without
-// nofail.
+// mountAll tries to mount every configured entry. It returns the first error from an entry that lacks the
+// mount option nofail.
 func (s *Supervisor) mountAll(ctx context.Context) (err error) {
 	var volumes lvm.Volumes
 	if s.progress.LocksStarted {
@@ -66,7 +66,8 @@ func (s *Supervisor) mountAll(ctx context.Context) (err error) {
 func (h Host) shell() lvm.Shell {
 	return func(ctx context.Context, script string) (string, error) {
 		out, err := h.System.Run(ctx, "sh", "-c", script)
-		return out, cmp.Or(errors.Unwrap(err), err) // unwrapped to omit the text of the script
+		// The error is unwrapped so that its message omits the text of the script.
+		return out, cmp.Or(errors.Unwrap(err), err)
 	}
 }
 

@@ -21,8 +21,10 @@ type step struct {
 	run    func(context.Context) error
 }
 
-// scripted reports whether s is started and stopped by cluster services, typically after DRBD, instead of
-// by the supervisor. Those services then cannot wait for s, or for the mounts that depend on it.
+// scripted reports whether a <script> resource in cluster.conf starts and stops s, typically after DRBD,
+// instead of the supervisor. If clvmd is scripted, gfs2 counts as scripted too, because its mounts depend
+// on clvmd. The supervisor must not wait for a scripted s, because the cluster service that starts s would
+// in turn wait for the supervisor.
 func (s Service) scripted(c *conf.Config) bool {
 	return c.DLM.CLVMDScript || s == GFS2 && c.DLM.GFS2Script
 }
@@ -44,7 +46,8 @@ func (s *Supervisor) nextStep(c *conf.Config) step {
 		return step{}
 	}
 	if err := h.Prerequisites(c); err != nil {
-		if !p.Mounted && len(c.Nodes) > 1 { // services would write to the empty mount points
+		// Report a failure, because services would otherwise write to the empty mount points.
+		if !p.Mounted && len(c.Nodes) > 1 {
 			return step{state: cluster.StorageFailed, reason: err.Error()}
 		}
 		return step{state: cluster.StorageUnavailable, reason: err.Error()}
@@ -145,7 +148,8 @@ func (s *Supervisor) startDLM(ctx context.Context, c *conf.Config) error {
 	}
 	if !h.exists("/sys/kernel/config/dlm") {
 		_, err := h.System.Run(ctx, "mount", "-t", "configfs", "configfs", "/sys/kernel/config")
-		if err != nil && !h.exists("/sys/kernel/config/dlm") { // systemd also mounts it when the module loads
+		// A failed mount is harmless if systemd has mounted configfs, which it does when the module loads.
+		if err != nil && !h.exists("/sys/kernel/config/dlm") {
 			return err
 		}
 	}
@@ -154,7 +158,7 @@ func (s *Supervisor) startDLM(ctx context.Context, c *conf.Config) error {
 	argv := []string{dlmControld, "--foreground", "--enable_fencing=1", "--enable_startup_fencing=0", "--post_join_delay=0", "--enable_concurrent_fencing=1"}
 	return h.System.Start(ctx, argv, func() bool {
 		status, _ := h.System.Run(ctx, "dlm_tool", "status")
-		return strings.Contains(status, " M add ") // dlm_controld lists a member
+		return strings.Contains(status, " M add ") // dlm_controld is ready once its status lists a member.
 	})
 }
 

@@ -20,7 +20,8 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Service is a part of the storage that an administrator can start and stop, by its RHCS name.
+// Service is a part of the storage that an administrator can start and stop, named after its RHCS init
+// script.
 type Service string
 
 // The services.
@@ -71,14 +72,14 @@ type Supervisor struct {
 }
 
 // progress is the state that a restarted cmand cannot read from the system. It is kept until the node
-// leaves the cluster or reboots. A finished step is not repeated, so that an administrator can unmount a
-// file system.
+// leaves the cluster or reboots. A finished step is not repeated, so that a file system that an
+// administrator has unmounted stays unmounted.
 type progress struct {
 	Format       int  `json:"format"`
 	DLM          bool `json:"dlm"` // see cluster.Storage.DLM
 	LocksStarted bool `json:"locks_started"`
 	Mounted      bool `json:"mounted"`
-	CLVMDStopped bool `json:"clvmd_stopped"` // stopped by an administrator
+	CLVMDStopped bool `json:"clvmd_stopped"` // an administrator has stopped clvmd
 	GFS2Stopped  bool `json:"gfs2_stopped"`
 }
 
@@ -97,7 +98,8 @@ func New(o Options, c *conf.Config) (*Supervisor, cluster.Storage) {
 	s := &Supervisor{Options: o, busy: make(chan struct{}, 1), joined: map[string]bool{}}
 	text, err := os.ReadFile(filepath.Join(o.RunDir, progressFile))
 	if err != nil || json.Unmarshal(text, &s.progress) != nil || s.progress.Format != progressFormat {
-		s.progress = progress{Format: progressFormat} // repeating any step is safe
+		// Starting from scratch is safe, because every step can be repeated.
+		s.progress = progress{Format: progressFormat}
 	}
 	s.saved = s.progress
 	next := s.nextStep(c)
@@ -192,7 +194,7 @@ func (s *Supervisor) publish(state cluster.StorageState, reason string) {
 		report.Lockspaces = s.Host.Lockspaces()
 	}
 	if used := s.progress.DLM || s.saved.DLM; used && s.progress != s.saved {
-		text, _ := json.Marshal(s.progress) // cannot fail for this type
+		text, _ := json.Marshal(s.progress) // Marshal cannot fail for this type.
 		if err := atomicfile.WriteFile(filepath.Join(s.RunDir, progressFile), text, 0o644); err != nil {
 			s.Log.Warn("cannot save the state of shared storage", "err", err)
 		}

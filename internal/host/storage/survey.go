@@ -18,16 +18,16 @@ import (
 	"fangnetz/internal/sys/mounts"
 )
 
-// Survey examines the storage of many VMs once, and may be used concurrently. It probes each
-// target once, and abandons at most one system call on a target that hangs.
+// Survey is a single pass over the storage of many VMs. It may be used concurrently. It probes each target
+// once, and abandons at most one system call on a target that hangs.
 type Survey struct {
 	Root  string         // prefix of all paths; empty except in tests
 	Hung  []cluster.Need // needs that are known to hang, and are therefore never accessed
 	Limit time.Duration  // time after which an access counts as hung
 
 	table   atomic.Pointer[mounts.Table]
-	answers sync.Map // cached results; see once
-	gates   sync.Map // *gate by cluster.Need
+	answers sync.Map // cached results; see the function once
+	gates   sync.Map // one *gate per target, keyed by cluster.Need
 }
 
 // Locate finds and probes the storage that a disk depends on. It ignores the disk's backing chain.
@@ -70,7 +70,7 @@ func Read[T any](ctx context.Context, s *Survey, l Location, read func() (T, err
 	return guard(ctx, s, l.Targets[0], s.Limit, read)
 }
 
-// once calls ask the first time that it sees a key, and returns the cached result afterwards.
+// once calls the function ask the first time that it sees a key, and returns the cached result afterwards.
 func once[T any](s *Survey, key any, ask func() (T, error)) (T, error) {
 	f, _ := s.answers.LoadOrStore(key, sync.OnceValues(ask))
 	return f.(func() (T, error))()
@@ -79,11 +79,11 @@ func once[T any](s *Survey, key any, ask func() (T, error)) (T, error) {
 // gate admits one access to a target at a time.
 type gate struct {
 	busy chan struct{}
-	hung chan struct{} // closed when an access has timed out; that access never releases busy
+	hung chan struct{} // closed when an access has timed out; that access keeps its token in busy forever
 }
 
-// guard runs an access to a target, unless the target hangs. The access is abandoned after
-// limit, because a system call on hung storage cannot be interrupted.
+// guard runs an access to a target, unless the target hangs. The access is abandoned when the time limit
+// expires, because a system call on hung storage cannot be interrupted.
 func guard[T any](ctx context.Context, s *Survey, t Target, limit time.Duration, access func() (T, error)) (none T, _ error) {
 	object := t.Need.Object()
 	if slices.ContainsFunc(s.Hung, func(n cluster.Need) bool { return n.Object() == object }) {
@@ -127,9 +127,10 @@ func (s *Survey) mountOf(path string) mounts.Mount {
 	return table.Of(path)
 }
 
-// file is the result of a path lookup. After an error, mount is the mount on which the lookup failed.
+// file is the result of a path lookup. After an error, the field mount is the mount on which the lookup
+// failed.
 type file struct {
-	path   string // lies on mount; contains no symbolic links unless err is set
+	path   string // a path on the mount in the next field; free of symbolic links unless err is set
 	mount  mounts.Mount
 	mode   uint32 // the S_IFMT bits
 	device uint64
@@ -177,7 +178,8 @@ func (s *Survey) lstat(ctx context.Context, path string) file {
 		f.mode, f.device = st.Mode&unix.S_IFMT, st.Rdev
 		return f, err
 	})
-	if m.Type == "autofs" && err == nil { // the access has mounted a file system
+	// The lstat may have triggered an automount, so reload the mount table.
+	if m.Type == "autofs" && err == nil {
 		s.table.Store(nil)
 		m = s.mountOf(path)
 	}

@@ -19,7 +19,7 @@ const (
 	lvmlockd    = "lvmlockd"
 
 	commandTimeout = 2 * time.Minute
-	daemonTimeout  = 30 * time.Second // for a daemon to start or stop
+	daemonTimeout  = 30 * time.Second // time allowed for a daemon to start or stop
 )
 
 // System runs commands and the two lock daemons, which are identified by their program names.
@@ -29,7 +29,7 @@ type System interface {
 	Run(ctx context.Context, argv ...string) (string, error)
 	// PID returns the daemon's process ID, or 0 if it is not running.
 	PID(daemon string) int
-	// Start starts a daemon and waits until ready returns true.
+	// Start starts a daemon and waits until the callback ready returns true.
 	Start(ctx context.Context, argv []string, ready func() bool) error
 	Stop(ctx context.Context, daemon string) error
 }
@@ -96,7 +96,9 @@ func (l *localSystem) Run(ctx context.Context, argv ...string) (string, error) {
 }
 
 func (*localSystem) PID(daemon string) int {
-	pid, _ := daemons[daemon].PID() // on error, a second instance would fail on the same lock file
+	// An error is treated as "not running". That is safe, because a second instance of the daemon would
+	// fail on the same lock file.
+	pid, _ := daemons[daemon].PID()
 	return pid
 }
 
@@ -124,13 +126,14 @@ func (l *localSystem) Start(ctx context.Context, argv []string, ready func() boo
 	case err != nil:
 		return fmt.Errorf("%s is not responding: %w", name, err)
 	}
-	// Losing a lock daemon to the OOM killer would get the node fenced. Containers forbid this write.
+	// Losing a lock daemon to the OOM killer would get the node fenced. The error is ignored, because
+	// containers forbid this write.
 	_ = os.WriteFile(fmt.Sprintf("/proc/%d/oom_score_adj", l.PID(name)), []byte("-1000"), 0)
 	return nil
 }
 
-// Stop sends SIGTERM until the daemon exits. It never uses SIGKILL, because both daemons ignore SIGTERM
-// only while they have lockspaces.
+// Stop sends SIGTERM until the daemon exits. It never uses SIGKILL: a daemon that ignores SIGTERM still has
+// lockspaces, and must not be killed.
 func (l *localSystem) Stop(ctx context.Context, daemon string) error {
 	err := await(ctx, daemonTimeout, func() bool {
 		pid := l.PID(daemon)
