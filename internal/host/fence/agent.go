@@ -45,8 +45,8 @@ func (e *AgentError) Unwrap() error { return e.Cause }
 // folders returns the search path for agents, in the format of $PATH.
 func (f *Fencer) folders() string { return cmp.Or(f.Path, os.Getenv("PATH")+":/usr/sbin:/sbin") }
 
-// run runs the agent of a line once. The timeout is agent_timeout (two minutes if that is 0) plus the
-// agent's own delays. Standard output is written to out unless out is nil.
+// run runs the fence agent of the device line l once. The timeout is agent_timeout (two minutes if that is
+// 0) plus the agent's own delays. The agent's standard output goes to the writer out, unless that is nil.
 //
 // Many fence devices accept only one login at a time, so run first waits for any other run on the same
 // fencedevice. The other run may hang, so this wait is limited to the same timeout.
@@ -68,7 +68,7 @@ func (f *Fencer) run(ctx context.Context, l line, cfg *conf.Config, out io.Write
 }
 
 // turn locks the mutex for key, and returns a function that unlocks it. If ctx is canceled first, turn
-// returns without the lock, and done does nothing.
+// returns without the lock, and the returned function does nothing.
 func (f *Fencer) turn(ctx context.Context, key any) (done func()) {
 	held, _ := f.turns.LoadOrStore(key, make(chan struct{}, 1))
 	turn := held.(chan struct{})
@@ -80,8 +80,8 @@ func (f *Fencer) turn(ctx context.Context, key any) (done func()) {
 	}
 }
 
-// execute runs an agent with the given standard input, and kills it when ctx is canceled. The strings in
-// hide are redacted from the error.
+// execute runs an agent with the given standard input, and kills it when ctx is canceled. The secrets in
+// the argument hide are redacted from the error.
 func (f *Fencer) execute(ctx context.Context, path string, args []string, input string, hide []string, out io.Writer) error {
 	cmd, stderr := exec.Command(path, args...), proc.Head(64<<10)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), out, stderr
@@ -92,7 +92,7 @@ func (f *Fencer) execute(ctx context.Context, path string, args []string, input 
 		return nil
 	}
 	text := stderr.String()
-	if stderr.Truncated() { // drop the incomplete line, because a partial secret would not be redacted
+	if stderr.Truncated() { // Drop the incomplete last line, because a partial secret would not be redacted.
 		text = text[:strings.LastIndexByte(text, '\n')+1]
 	}
 	fail := &AgentError{Status: proc.ExitCode(err), Stderr: tail(agentNoise.ReplaceAllString(scrub(text, hide), ""), 1<<10)}
@@ -105,7 +105,7 @@ func (f *Fencer) execute(ctx context.Context, path string, args []string, input 
 // agentNoise matches warnings that Python agents print on every run, and that would bury the error.
 var agentNoise = regexp.MustCompile(`(?m)^.*: (Deprecation|Syntax)Warning: .*\n(  .*\n)?|^.*Ignoring (unknown )?option '(agent|nodename)\b.*\n+`)
 
-// find returns the path of an agent. It searches the directories in folders, unless agent is an absolute
+// find returns the path of an agent. It searches the $PATH-style list folders, unless agent is an absolute
 // path.
 func find(agent, folders string) (string, error) {
 	if filepath.IsAbs(agent) {

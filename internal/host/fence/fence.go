@@ -46,19 +46,20 @@ type Fencer struct {
 	// KeyFile overrides the file in which fence_scsi records this host's key.
 	KeyFile string
 
-	known sync.Map // metadata cache: *Metadata, keyed by file
-	turns sync.Map // locks: chan struct{}, keyed by fencedevice name or by file; see turn
+	known sync.Map // metadata cache: *Metadata, keyed by agent file
+	turns sync.Map // locks: chan struct{}, keyed by fencedevice name or by agent file; see Fencer.turn
 }
 
 // Method fences node with the method that has the given zero-based index. It runs the method's devices in
-// file order until one fails. It returns the attempts even after a failure, with By and At unset.
+// file order until one fails. It returns the attempts even after a failure, with their fields By and At
+// unset.
 //
-// If the method could succeed without fencing the node, for example because its last action is status, or
-// is on without an earlier off, Method fails before it runs any device.
+// If the method could succeed without fencing the node, for example because its last action is "status", or
+// is "on" without an earlier "off", Method fails before it runs any device.
 //
 // selfFence applies to the agent fence_watchdog, which must be the only device in its method. It is the
-// longest time that node takes to reset itself after losing quorum. 0 means that the node has not
-// announced a watchdog, and the method then fails.
+// longest time that the fenced node takes to reset itself after losing quorum. 0 means that the node has
+// not announced a watchdog, and the method then fails.
 //
 // Method may take minutes; cancel ctx to kill the agent. The error wraps ErrUndefined if there is no such
 // method, ErrManual for fence_manual, and an *AgentError in most other cases.
@@ -108,8 +109,8 @@ func methodOf(cfg *conf.Config, node cluster.NodeID, index int) (*conf.Node, *co
 	return n, &n.Fence[index], nil
 }
 
-// lines returns a line for each device of a method. After an error, the last returned line is the invalid
-// one, and the int result is its index.
+// lines returns a line (the input for one agent run) for each device of a method. After an error, the last
+// returned line is the invalid one, and the int result is its index.
 func (f *Fencer) lines(ctx context.Context, cfg *conf.Config, victim string, devices []conf.Device) ([]line, int, error) {
 	var lines []line
 	meta := f.metadata(ctx)
@@ -154,7 +155,9 @@ func (f *Fencer) Unfence(ctx context.Context, cfg *conf.Config, node cluster.Nod
 	if n == nil {
 		return nil, fmt.Errorf("cannot unfence node %d: not in cluster.conf", node)
 	}
-	if err := f.UpgradeKeys(cfg); err != nil { // must run before UnfencedFile is first created
+	// UpgradeKeys must run before UnfencedFile is first created. Otherwise a new node would be mistaken for
+	// one that registered its SCSI key under an earlier release.
+	if err := f.UpgradeKeys(cfg); err != nil {
 		return nil, fmt.Errorf("cannot unfence %s: %w", n.Name, err)
 	}
 	var attempts []cluster.Attempt

@@ -14,17 +14,17 @@ import (
 // only values that it quotes are names, plugs and actions.
 type Finding struct {
 	Severity conf.Severity
-	Node     string // node whose <fence> or <unfence> is affected; empty if only the fencedevice is
+	Node     string // node whose <fence> or <unfence> is affected; empty if no single node is
 	Method   string // fence method of Node; empty for several methods or for <unfence>
-	Device   string // name of the fencedevice; empty for several
-	Agent    string // set only if the agent is not installed
+	Device   string // name of the fencedevice; empty if several are affected
+	Agent    string // name of the agent; set only if it is not installed
 	Message  string
 	Command  string // shell command that installs the missing agent or program
 }
 
 // Findings checks the fencing configuration for problems that cannot be seen in cluster.conf alone. The
-// results are ordered first by fencedevice and then by node, both in file order. meta must behave like
-// Fencer.Metadata; it is called once for each agent.
+// results are ordered first by fencedevice and then by node, both in file order. The callback meta must
+// behave like Fencer.Metadata; it is called once for each agent.
 func Findings(cfg *conf.Config, meta func(agent string) (*Metadata, error)) []Finding {
 	r := &report{cfg: cfg, meta: askOnce(meta)}
 	missing := map[string]bool{}
@@ -42,7 +42,8 @@ func Findings(cfg *conf.Config, meta func(agent string) (*Metadata, error)) []Fi
 		sets := r.attributes(fd)
 		r.names(fd, m, sets)
 		if len(sets) > 1 {
-			sets = sets[1:] // check only the combined sets, because a <device> can add attributes
+			// Skip the set with only the fencedevice's own attributes, because each <device> can add more.
+			sets = sets[1:]
 		}
 		var runs []line
 		for _, set := range sets {
@@ -89,7 +90,7 @@ func (r *report) lines(n *conf.Node, devices []conf.Device) []line {
 	return lines
 }
 
-// uses returns the lines of a node's <fence>.
+// uses returns the lines for all devices in a node's <fence>.
 func (r *report) uses(n *conf.Node) []line {
 	var lines []line
 	for _, m := range n.Fence {
@@ -264,7 +265,7 @@ func (r *report) unfence(n *conf.Node) {
 	}
 }
 
-// beside lists the attributes that do not identify the node to be fenced.
+// beside lists the attributes that samePlug ignores, because they do not identify the node to be fenced.
 var beside = []string{"action", "option", "agent", "nodename", "delay", "username", "login", "password", "passwd", "password_script", "passwd_script",
 	"power_wait", "power_timeout", "login_timeout", "shell_timeout", "retry_on", "timeout", "verbose", "quiet", "debug", "debug_file"}
 

@@ -15,7 +15,7 @@ import (
 type line struct {
 	device string
 	agent  string      // name or path; empty when the device is not defined
-	attrs  []conf.Attr // in input order; for a repeated name, agents use the last value
+	attrs  []conf.Attr // in the order sent to the agent; for a repeated name, agents use the last value
 	meta   *Metadata   // nil if the agent's metadata is unknown
 	hide   []string    // secrets to redact from the agent's output
 }
@@ -27,10 +27,10 @@ func (l line) String() string {
 	return fmt.Sprintf("device %q, agent %s", l.device, l.agent)
 }
 
-// readLine builds the line for device d. Its attributes are, in order: those of the device,
-// nodename=victim unless the device sets nodename, and those of the fencedevice, including agent. Old
-// parameter names are translated to current ones. Other duplicates are kept (docs/dev/rhcs/cman.md, "Fencing semantics").
-// After an error, the returned line holds the fields that were known at that point.
+// readLine builds the line for device d. Its attributes are, in order: those of the device, nodename=victim
+// unless the device sets nodename, and those of the fencedevice, including agent. Old parameter names are
+// translated to current ones. Other duplicates are kept (docs/dev/rhcs/cman.md, "Fencing semantics"). After
+// an error, the returned line holds the fields that were known at that point.
 func readLine(cfg *conf.Config, victim string, d conf.Device, meta func(agent string) (*Metadata, error)) (line, error) {
 	l := line{device: d.Name}
 	i := slices.IndexFunc(cfg.FenceDevices, func(fd conf.FenceDevice) bool { return fd.Name == d.Name })
@@ -44,10 +44,12 @@ func readLine(cfg *conf.Config, victim string, d conf.Device, meta func(agent st
 	l.agent, l.hide = fd.Agent, secrets(d.Attrs, fd.Attrs)
 	if l.program() == nil {
 		var err error
-		if l.meta, err = meta(fd.Agent); starved(err) { // the names cannot be translated for the moment
+		// If the host is temporarily out of resources, fail, because the parameter names cannot be
+		// translated without the metadata.
+		if l.meta, err = meta(fd.Agent); starved(err) {
 			return l, err
 		}
-		// After any other error, the agent gets the names unchanged.
+		// After any other error, the agent gets the parameter names untranslated.
 	}
 	l.attrs = slices.Clone(d.Attrs)
 	named := func(a conf.Attr) bool { return strings.Contains(a.Key+"="+a.Value, "nodename=") }
@@ -80,8 +82,8 @@ func (l line) asking(action string) line {
 	return l
 }
 
-// value returns the value of the last attribute that has one of the names, which is the one that the
-// agent uses. The bool result is false if there is no such attribute.
+// value returns the value of the last attribute that has one of the given names, because agents use the
+// last value. The bool result is false if there is no such attribute.
 func (l line) value(names ...string) (string, bool) {
 	for _, a := range slices.Backward(l.attrs) {
 		if slices.Contains(names, a.Key) {

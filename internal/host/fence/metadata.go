@@ -41,8 +41,8 @@ type Parameter struct {
 // Action is an operation that the agent supports.
 type Action struct {
 	Name      string
-	Automatic bool // for "on": it reverses "off", and should run when a node starts
-	OnTarget  bool // for "on": it must run on the node that is being unfenced
+	Automatic bool // set if this "on" action reverses "off", and should run when a node starts
+	OnTarget  bool // set if this "on" action must run on the node that is being unfenced
 }
 
 // parameter returns the parameter with the given name, or nil if the agent has none. Like the agents, it
@@ -97,8 +97,8 @@ var unlistedNames = map[string]string{
 	"uuid":        "plug",          // fence_vmware_soap; a plug may be a UUID
 }
 
-// currentName returns the name under which the agent accepts the attribute key. given reports whether the
-// same line sets any of the names passed to it.
+// currentName returns the name under which the agent accepts the attribute key. The callback given reports
+// whether the same device sets any of the names passed to it.
 func (m *Metadata) currentName(key string, given func(names ...string) bool) string {
 	if m == nil || m.parameter(key) != nil && !m.parameter(key).Deprecated {
 		return key
@@ -123,7 +123,8 @@ func (m *Metadata) translate(attrs []conf.Attr) []conf.Attr {
 	var out []conf.Attr
 	for _, a := range attrs {
 		switch {
-		case a.Key == "option" && m.parameter("option") != nil && m.parameter("action") == nil: // a RHEL 5 agent
+		case a.Key == "option" && m.parameter("option") != nil && m.parameter("action") == nil:
+			// A RHEL 5 agent knows only "option", so the name is kept.
 		case a.Key == "option" && given("action"):
 			continue
 		case a.Key == "option":
@@ -177,7 +178,7 @@ func (f *Fencer) Metadata(ctx context.Context, agent string) (*Metadata, error) 
 }
 
 // metadata returns a function that calls Metadata at most once for each agent, even if the call fails. It
-// is meant for reading the lines of one node.
+// is meant for one pass over the fence devices of one node.
 func (f *Fencer) metadata(ctx context.Context) func(agent string) (*Metadata, error) {
 	return askOnce(func(agent string) (*Metadata, error) { return f.Metadata(ctx, agent) })
 }

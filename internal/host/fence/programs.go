@@ -78,7 +78,9 @@ func (l line) starts(program string) bool {
 	case "sudo":
 		return l.isOn("use_sudo")
 	case "gnutlscli":
-		return has("ribcl_version") // only fence_ilo runs it; other agents with the parameter use a library
+		// Only fence_ilo, recognized by ribcl_version, runs gnutls-cli. Other agents that have the
+		// parameter gnutlscli_path use a library.
+		return has("ribcl_version")
 	case "vgs":
 		_, given := l.value("devices") // fence_scsi runs vgs only if no devices are listed
 		return !given

@@ -9,10 +9,10 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// rebootsByOffAndOn reports whether the line's action is a reboot that the agent implements as off
-// followed by on. The function fence_action in the fence agents' Python library works that way. Agents
-// that use the library are recognized by the parameter retry_on, which it adds. fence_virt and fence_xvm
-// do not use the library.
+// rebootsByOffAndOn reports whether the line's action is a reboot that the agent implements as off followed
+// by on. The function fence_action in the fence agents' Python library works that way. Agents that use the
+// library are recognized by the parameter retry_on, which the library adds. fence_virt and fence_xvm do not
+// use the library.
 func (l line) rebootsByOffAndOn() bool {
 	if l.action() != "reboot" || l.meta.parameter("retry_on") == nil || l.meta.Fabric() {
 		return false
@@ -23,7 +23,8 @@ func (l line) rebootsByOffAndOn() bool {
 		}
 	}
 	cycles := strings.EqualFold(l.setting("method"), "cycle")
-	_, cutsNetwork := l.value("network_fencing", "network-fencing") // fence_azure_arm
+	// With this parameter, fence_azure_arm cuts the node's network instead of its power.
+	_, cutsNetwork := l.value("network_fencing", "network-fencing")
 	staysOff := l.setting("retry_on") == "0" || cutsNetwork || l.is("fence_evacuate")
 	return !cycles && !staysOff
 }

@@ -38,7 +38,8 @@ func (l line) missing() (names []string) {
 		p := l.meta.parameter(name)
 		return p != nil && p.Required && unset(name)
 	}
-	// BMC agents accept the address as plug too, so their metadata requires neither.
+	// Agents for a baseboard management controller (BMC) accept its address in either ip or plug, so their
+	// metadata marks neither parameter as required.
 	isBMC := l.meta.parameter("port_as_ip") != nil
 	if lacks("ip") || isBMC && unset("ip") && unset("plug") && unset("target") {
 		names = append(names, "ip")

@@ -14,10 +14,10 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// By default fence_scsi derives a node's reservation key from its position in corosync's
-// node list, so removing a node reassigns keys that are still registered. The Fencer
-// therefore passes the key itself, in the agent's format, with nodeid-1 in place of the
-// position. For nodes listed as 1, 2, 3, ... both schemes agree, and releases can be mixed.
+// By default fence_scsi derives a node's reservation key from its position in corosync's node list, so
+// removing a node reassigns keys that are still registered. The Fencer therefore passes the key itself, in
+// the agent's format, with nodeid-1 in place of the position. For nodes listed as 1, 2, 3, ... both schemes
+// agree, so nodes can run different Fangnetz releases.
 //
 // A node upgraded in a cluster where the schemes disagree keeps positional keys, and refuses
 // updates that would change them, until cluster.conf sets those keys explicitly.
@@ -33,7 +33,7 @@ const (
 const (
 	// UnfencedFile exists in the state directory of a node that has ever been unfenced.
 	UnfencedFile = "unfenced"
-	// schemeFile exists in the state directory once the node uses byNodeID.
+	// schemeFile exists in the state directory once the node uses the key scheme byNodeID.
 	schemeFile = "scsi-keys"
 	// agentKeyFile is where fence_scsi records the key that it registered for this host.
 	agentKeyFile = "/var/run/cluster.key"
@@ -46,8 +46,8 @@ func normalizeKey(key string) string {
 	return strings.TrimLeft(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(key)), "0x"), "0")
 }
 
-// scsiKey returns the key that a fence_scsi line acts on, or "" for other agents and unknown
-// node names. derived is false if cluster.conf determines the key.
+// scsiKey returns the key that a fence_scsi line acts on, or "" for other agents and unknown node names.
+// The result derived is false if cluster.conf sets the key explicitly or selects key_value="hash".
 func (l line) scsiKey(cfg *conf.Config, scheme keyScheme) (key string, derived bool) {
 	if !l.is("fence_scsi") {
 		return "", false
@@ -130,7 +130,7 @@ func (f *Fencer) UpgradeKeys(cfg *conf.Config) error {
 	return atomicfile.WriteFile(filepath.Join(f.StateDir, schemeFile), []byte(`{"format":1,"scheme":"nodeid"}`+"\n"), 0o644)
 }
 
-// KeyObjections explains why activating next would make fence_scsi act on the wrong key.
+// KeyObjections explains why activating the configuration next would make fence_scsi act on the wrong key.
 func (f *Fencer) KeyObjections(active, next *conf.Config) []string {
 	if f.keyScheme() == byNodeID {
 		return nil

@@ -41,7 +41,8 @@ func (f *Fencer) Status(ctx context.Context, cfg *conf.Config, node cluster.Node
 	return all, nil
 }
 
-// lacksStatus reports whether the agent lists its actions without status, as fence_kdump does.
+// lacksStatus reports whether the agent lists its actions and "status" is not among them, as with
+// fence_kdump.
 func (m *Metadata) lacksStatus() bool {
 	return m != nil && len(m.Actions) > 0 && m.action("status").Name == ""
 }

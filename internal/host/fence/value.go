@@ -54,8 +54,8 @@ func (m *Metadata) kind(name string) conf.Kind {
 // supports reports whether the agent lists an action. It returns true if the metadata is unknown.
 func (m *Metadata) supports(action string) bool { return m == nil || m.action(action).Name != "" }
 
-// leftBlank reports whether a typed attribute is empty. The RHEL 5 tools wrote unused form
-// fields that way, as in auth="", and current agents fail on them.
+// leftBlank reports whether an attribute other than action is empty although its type is not free text. The
+// RHEL 5 tools wrote unused form fields that way, as in auth="", and current agents fail on them.
 func (l line) leftBlank(a conf.Attr) bool {
 	return a.Value == "" && a.Key != "action" && l.meta.kind(a.Key) != conf.Text
 }
