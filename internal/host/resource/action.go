@@ -29,8 +29,8 @@ func (c change) action() Action {
 	return a
 }
 
-// apply updates the matching actions, and returns the messages that RHCS printed for that. It returns nil
-// if no action matches or there is nothing to change.
+// apply updates the matching actions, and returns the messages that RHCS printed for such updates. It
+// returns nil if no action matches or there is nothing to change.
 func (c change) apply(actions *[]Action) (said []string) {
 	if c.all && c.timeout == nil && c.interval == nil {
 		return nil
@@ -62,7 +62,7 @@ func seconds(v *string) *int {
 	return new(conf.Seconds(*v))
 }
 
-// checks reports whether an action is a health check. Only those have a depth.
+// checks reports whether an action is a health check. Only health checks have a depth.
 func checks(action string) bool { return action == "status" || action == "monitor" }
 
 // override parses an <action> element of a resource in cluster.conf.

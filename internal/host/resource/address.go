@@ -32,8 +32,9 @@ func (t *task) address() error {
 		return t.fail(1, "%v", err)
 	}
 	if has != nil && t.call.Action != "status" && !t.call.Started {
-		// An address that the cluster started is not checked, because it becomes the primary address if
-		// the host's own is removed.
+		// Refuse to manage the host's own address. This test is skipped for an address that the cluster
+		// added, because that address becomes primary if the host's own address is removed, and would then
+		// be mistaken for it.
 		switch own, err := t.own(ip, has); {
 		case err != nil:
 			return err
@@ -91,8 +92,8 @@ func (t *task) own(ip netip.Addr, has *net.Interface) (own bool, err error) {
 	return own, nil
 }
 
-// holder returns the interface that has the address ip, or nil if none has it. After an error, the
-// address may still be configured.
+// holder returns the interface that has the address ip, or nil if none has it. An error does not prove that
+// the address is absent.
 func holder(ip netip.Addr) (*net.Interface, error) {
 	all, err := net.Interfaces()
 	if err != nil {
@@ -114,7 +115,7 @@ func holder(ip netip.Addr) (*net.Interface, error) {
 
 // subnets returns the addresses of an interface with their prefix lengths.
 func subnets(i *net.Interface) ([]netip.Prefix, error) {
-	addrs, err := i.Addrs() // empty if the interface has just been removed
+	addrs, err := i.Addrs() // the list is empty if the interface has just been removed
 	if err != nil {
 		return nil, err
 	}
@@ -128,9 +129,8 @@ func subnets(i *net.Interface) ([]netip.Prefix, error) {
 }
 
 // choose returns the first interface that is up, is not a bond slave, and has an address whose subnet
-// contains ip. The interface must also have a link, unless monitor_link is off. If no interface
-// qualifies, at is nil, and the result named but explains why an interface in the right subnet was
-// rejected.
+// contains ip. The interface must also have a link, unless monitor_link is off. If no interface qualifies,
+// the interface is nil, and the string result explains why an interface in the right subnet was rejected.
 func (t *task) choose(ip netip.Addr) (at *net.Interface, subnet netip.Prefix, but string) {
 	all, err := net.Interfaces()
 	if err != nil {
@@ -237,7 +237,7 @@ func (t *task) remove(ip netip.Addr, from *net.Interface) error {
 }
 
 // answers is the status check of an address. The address must be configured, and its interface must be up
-// and, with monitor_link, have a link. From depth 10, the address must also respond to ping.
+// and, with monitor_link, have a link. At check depth 10 or more, the address must also respond to ping.
 func (t *task) answers(ip netip.Addr, has *net.Interface) error {
 	switch {
 	case has == nil:
@@ -264,7 +264,7 @@ const (
 // address in their caches for minutes (RFC 5227, section 3).
 func (t *task) announce(ip netip.Addr, at *net.Interface) error {
 	if len(at.HardwareAddr) != 6 {
-		return nil // not Ethernet, so no ARP announcement is needed
+		return nil // The interface is not Ethernet, so no ARP announcement is needed.
 	}
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC, 0)
 	if err != nil {

@@ -26,8 +26,8 @@ type Agents []*Type
 // Folder is the directory in which resource agents are installed.
 const Folder = "/usr/share/cluster"
 
-// shipped holds the metadata of the RHEL agents and of later ones. Each file is named after its agent's
-// file.
+// shipped holds the metadata of the RHEL resource agents and of newer agents that no RHEL release had. Each
+// file is named after its agent's file.
 //
 //go:embed agents
 var shipped embed.FS
@@ -66,8 +66,9 @@ func Shipped(release cluster.Release) (Agents, error) {
 	return all, nil
 }
 
-// Known returns the agents that are installed in folder, which need not exist, plus the built-in metadata
-// for all other types. hung has a message for each agent that did not finish printing its metadata.
+// Known returns the agents that are installed in the directory folder, which need not exist, plus the
+// built-in metadata for all other types. The result hung has a message for each agent that did not finish
+// printing its metadata.
 func Known(ctx context.Context, folder string) (all Agents, hung []string, err error) {
 	own, err := Shipped(cluster.Release318)
 	if err != nil {
@@ -107,7 +108,7 @@ func (a Agents) Find(name string) *Type {
 	return nil
 }
 
-// Over returns the union of a and below. If both have a type, the one in a is used.
+// Over merges two lists of types. If both have a type with the same name, the receiver's type is used.
 func (a Agents) Over(below Agents) Agents {
 	all := slices.Clone(a)
 	for _, t := range below {
@@ -123,20 +124,20 @@ func (a Agents) Over(below Agents) Agents {
 type Note struct {
 	Text    string
 	Warning bool // the message belongs on stderr
-	Hung    bool // an agent did not finish; RHCS had no such message
+	Hung    bool // an agent did not finish printing its metadata; RHCS had no such message
 }
 
-// Installed runs each executable file in folder to get its metadata, in directory order
-// (docs/dev/rhcs/services.md, "Finding agents"). Files that print no metadata are skipped. Files named fence_* are never
-// run: current fence agent packages install programs in Folder, and fence_scsi_check_hardreboot would
-// reset the host.
+// Installed runs each executable file in the given directory to get its metadata, in directory order
+// (docs/dev/rhcs/services.md, "Finding agents"). Files that print no metadata are skipped. Files named
+// fence_* are never run: current fence agent packages install programs in /usr/share/cluster, and
+// fence_scsi_check_hardreboot would reset the host.
 func Installed(ctx context.Context, folder string) (Agents, []Note, error) {
 	d, err := os.Open(folder)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer d.Close()
-	entries, err := d.ReadDir(-1) // unsorted
+	entries, err := d.ReadDir(-1) // Unlike os.ReadDir, this keeps the directory order.
 	if err != nil {
 		return nil, nil, err
 	}
@@ -157,7 +158,7 @@ func Installed(ctx context.Context, folder string) (Agents, []Note, error) {
 		files = append(files, e.Name())
 	}
 	answers := askAll(ctx, folder, files)
-	if ctx.Err() != nil { // the list of agents would be incomplete
+	if ctx.Err() != nil { // After a cancellation, the list of agents would be incomplete.
 		return nil, nil, context.Cause(ctx)
 	}
 	for i, name := range files {
@@ -209,8 +210,8 @@ func askAll(ctx context.Context, folder string, files []string) []answer {
 var lastMetadata sync.Map
 
 // ask runs an agent to get its metadata. The output is used regardless of the exit status. An agent that
-// times out keeps its previous metadata, so that its resources do not become unknown on a busy host.
-// Without env, the agent inherits the caller's environment.
+// times out keeps its previous metadata, so that its resources do not become unknown on a busy host. If env
+// is empty, the agent inherits the caller's environment.
 func ask(ctx context.Context, path string, env ...string) answer {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()

@@ -17,11 +17,11 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-const serverPause = 200 * time.Millisecond // between two polls of a server's processes
+const serverPause = 200 * time.Millisecond // delay between two polls of a server's processes
 
 // pidFile returns the path of the resource's pid file, in the location that the RHEL agents used.
 func (t *task) pidFile() string {
-	// Shell scripts would split or expand other characters.
+	// Shell scripts would split or expand special characters in the name, so they are replaced.
 	name := regexp.MustCompile(`[^\w.-]`).ReplaceAllString(t.attr("name"), "_")
 	return fmt.Sprintf("/run/cluster/%[1]s/%[1]s:%[2]s.pid", t.call.Type, name)
 }
@@ -35,8 +35,9 @@ func (t *task) apache() error {
 	return t.server("apache", file, mark, func() []string { return t.apacheCommand(mark) })
 }
 
-// server starts, checks or stops a daemon. file is its pid file, and mark is an argument that identifies
-// its processes. command returns the arguments with which env(1) starts it.
+// server starts, checks or stops a daemon. The argument file is the daemon's pid file, and mark is a
+// command-line argument that identifies its processes. The callback command returns the arguments with
+// which env(1) starts the daemon.
 func (t *task) server(name, file, mark string, command func() []string) error {
 	switch t.call.Action {
 	case "start":
@@ -118,7 +119,8 @@ func readPid(file string) int {
 	return pid
 }
 
-// serverRuns reports whether the process in a pid file exists and has mark among its arguments.
+// serverRuns reports whether the process in a pid file exists and has the string mark among its
+// command-line arguments.
 func serverRuns(file, mark string) bool { return slices.Contains(having(mark), readPid(file)) }
 
 // having returns the IDs of the processes that have arg among their arguments.

@@ -16,7 +16,7 @@ type Call struct {
 	Resource string // type:name
 	Type     string
 	Program  string      // path of the agent; empty if none is installed
-	Attrs    []conf.Attr // the attributes that have a value at this place
+	Attrs    []conf.Attr // the resource's attributes that have a value, including inherited ones
 	// Addresses are the service's IP addresses, without prefix lengths. The RHEL agents configure servers
 	// to listen on them.
 	Addresses []string
@@ -25,11 +25,11 @@ type Call struct {
 	Depth    int           // depth of a status check
 	Interval int           `json:",omitempty"` // seconds between recurring status checks; 0 for a one-time check
 	Args     []string      // arguments after the action: the target of a migration
-	Timeout  int           // seconds, as passed to the agent; 0 if there is none or it is enforced
+	Timeout  int           // seconds, as passed to the agent; 0 if there is none, or with __enforce_timeouts
 	Limit    time.Duration // time after which all processes of the agent are killed
 	Idle     bool          // the agent does not list the action, so the call succeeds without running
 	Hard     bool          // a stop with a shortened timeout
-	First    bool          // an initial stop; an administrator may have mounted something on the mount point
+	First    bool          // an initial stop (see Host.Settle); existing mounts may be an administrator's
 	Started  bool          // a stop of a resource that this node started successfully
 	Others   int           // number of other places on this node that run the same resource
 }
@@ -74,9 +74,8 @@ func (p *Place) undo() Call {
 	return c
 }
 
-// within returns c with its time limit reduced to limit. A limit of 0 leaves c unchanged. A vm resource
-// is limited only by hardTime or less. With any longer limit it keeps its own, which the VM needs to shut
-// down.
+// within returns c with its time limit reduced to the argument limit. If that is 0, c is unchanged. For a
+// vm resource, a limit longer than hardTime is ignored, because the VM needs its own timeout to shut down.
 func (c Call) within(limit time.Duration) Call {
 	if limit > 0 && (c.Type != "vm" || limit <= hardTime) {
 		c.Hard, c.Limit = true, min(c.Limit, limit)
@@ -84,10 +83,10 @@ func (c Call) within(limit time.Duration) Call {
 	return c
 }
 
-// The timeouts in an agent's metadata are hints that RHCS did not enforce, and some are only a few
-// seconds. These limits apply unless the administrator has set or enforced a timeout.
+// The timeouts in an agent's metadata are hints that RHCS did not enforce, and some are only a few seconds.
+// The following time limits apply instead, unless the administrator has set or enforced a timeout.
 const (
-	leastCheck = time.Minute      // minimum for status
+	leastCheck = time.Minute      // minimum for a status check
 	leastOther = 5 * time.Minute  // minimum for other actions that have a timeout
 	unlimited  = 15 * time.Minute // limit for other actions without a timeout
 )

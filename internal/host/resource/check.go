@@ -27,7 +27,7 @@ type Report struct {
 	Causes  []error  // why the subtrees failed; omits start failures that Repair has already returned
 	Err     error    // why the whole group has failed, or nil
 
-	final bool // Err fails the group, even from inside another independent subtree
+	final bool // Err fails the whole group; no enclosing independent subtree may absorb it
 }
 
 // Verdict returns the flags for the report, or 0 if nothing has failed.
@@ -50,7 +50,9 @@ func (r *Runner) Check(ctx context.Context, p *Place) Report {
 	switch state := r.Journal.State(p); {
 	case state == GivenUp:
 		return Report{}
-	case w.unrepaired: // do not ask the agent, because the children may never have been started
+	case w.unrepaired:
+		// Repair could not start this subtree. Report that error without running the agent, because the
+		// children may never have been started.
 		return r.judge(p, w.last)
 	case state == Stopped && r.Journal.State(p.Group()) != Stopped, // an ancestor failed to start
 		state == Failed && !p.checked():

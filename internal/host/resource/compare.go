@@ -5,9 +5,9 @@ import ()
 // Change describes the effect of a new configuration on a resource or a place
 // (docs/dev/rhcs/services.md, "A new configuration").
 type Change struct {
-	Stop     bool // in the old tree: must be stopped
-	Start    bool // in the new tree: must be started
-	Reconfig bool // with Start: the agent's reconfig action runs instead of a restart
+	Stop     bool // set in the old tree if the resource or place must be stopped
+	Start    bool // set in the new tree if the resource or place must be started
+	Reconfig bool // set with Start if the agent's reconfig action runs instead of a restart
 }
 
 // Compare marks what has to be stopped in the old tree and started in the new one. Both trees must come

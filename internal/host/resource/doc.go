@@ -1,5 +1,5 @@
-// Package resource builds the resource tree of each <service> in cluster.conf, and runs the resource
-// agents that start, check and stop it (services, all sections).
+// Package resource builds the resource tree of each <service> in cluster.conf, and runs the resource agents
+// that start, check and stop it (see docs/dev/rhcs/services.md).
 //
 // A Resource is a definition, such as fs:data. A Place is a node of the tree: one use of a resource. A
 // group is a top-level place with its descendants, usually a service. The Journal records which places

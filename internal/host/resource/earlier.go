@@ -29,7 +29,7 @@ func (g Program) note(resource string) string {
 // at any point thus leaves no unrecorded agent behind. If the note cannot be written, the agent runs
 // anyway, because a stop must not depend on free space. The script also checks that the agent is
 // executable, because that check may hang on the agent's disk. If the agent cannot run, the script writes
-// refusal to the note.
+// "refused" to the note.
 const become = `{ read -r up _ </proc/uptime && echo $$ "$up" >"$0"; } 2>/dev/null
 code=5 why='cannot be executed: is its interpreter installed?'
 if [ ! -e "$1" ]; then why='no such file'
@@ -49,8 +49,8 @@ exit $code`
 
 const refusal = "refused"
 
-// noted returns the command that runs an agent through the become script. It uses bash, because Debian's
-// sh would drop environment variables such as OCF_RESKEY_data-dir.
+// noted returns the command that runs an agent through the shell script in the constant become. It uses
+// bash, because Debian's sh would drop environment variables such as OCF_RESKEY_data-dir.
 func (g Program) noted(resource, path string, args []string) []string {
 	if g.Folder != "" {
 		_ = os.MkdirAll(g.Folder, 0o700)
@@ -58,7 +58,7 @@ func (g Program) noted(resource, path string, args []string) []string {
 	return append([]string{"/bin/bash", "-c", become, g.note(resource), path}, args...)
 }
 
-// refused reports whether the become script could not execute the agent.
+// refused reports whether the wrapper script (the constant become) could not execute the agent.
 func (g Program) refused(resource string) bool {
 	text, err := os.ReadFile(g.note(resource))
 	return err == nil && strings.TrimSpace(string(text)) == refusal
@@ -67,7 +67,8 @@ func (g Program) refused(resource string) bool {
 // ended removes the note after the agent has exited.
 func (g Program) ended(resource string) {
 	if g.Folder != "" {
-		_ = os.Remove(g.note(resource)) // a leftover note only names a process that has exited
+		// A failure is harmless, because a leftover note names a process that has exited.
+		_ = os.Remove(g.note(resource))
 	}
 }
 

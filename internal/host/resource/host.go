@@ -25,7 +25,7 @@ type Host struct {
 	Note func(group, text string)
 
 	runner  *Runner
-	reading sync.Mutex // held while cluster.conf is parsed; guards change and noted
+	reading sync.Mutex // held while cluster.conf is parsed; guards the fields change and noted
 	change  transition
 	noted   string     // the cluster.conf text whose faults were last passed to Note
 	mu      sync.Mutex // guards latest and groups
@@ -45,7 +45,8 @@ type reading struct {
 	at     time.Time
 }
 
-// If a group needs an agent that was missing, all agents are loaded again once the result is this old.
+// If a group needs an agent that was missing, all agents are loaded again once the cached agent list is
+// this old. The first limit applies to a start, and the second to a status check.
 const (
 	missingAtStart = 5 * time.Second
 	missingAtCheck = time.Minute
@@ -66,7 +67,8 @@ type hostGroup struct {
 	now    *reading           // the configuration that the group runs with; if nil, see Journal.text
 }
 
-// NewHost returns a Host that runs agents with do, and continues from the state in the journal j.
+// NewHost returns a Host that runs agents with the function do, and continues from the state in the journal
+// j.
 func NewHost(do func(ctx context.Context, c Call) error, j *Journal) *Host {
 	return &Host{runner: NewRunner(do, j), groups: map[string]*hostGroup{}, Note: func(string, string) {}}
 }
@@ -81,9 +83,9 @@ func (h *Host) Whole(name string) bool {
 	return len(records) > 0 && !slices.ContainsFunc(records, func(r Record) bool { return r.State == Failed })
 }
 
-// Start starts a group. It does nothing if the group is already running. After an interrupted start, or
-// an interrupted or failed stop, it resumes the group. If cluster.conf has changed since then, it stops
-// the leftover resources first. The error wraps cluster.ErrUnstarted if nothing was started.
+// Start starts a group. It does nothing if the group is already running. After an interrupted start, or an
+// interrupted or failed stop, it resumes the group. If cluster.conf has changed since that attempt, it
+// stops the leftover resources first. The error wraps cluster.ErrUnstarted if nothing was started.
 func (h *Host) Start(ctx context.Context, text, name string) error {
 	g, free, err := h.take(ctx, name, false)
 	if err != nil {
@@ -105,7 +107,9 @@ func (h *Host) Start(ctx context.Context, text, name string) error {
 		return fmt.Errorf("%w: %w", &AgentError{Call: Call{Resource: name, Action: "start"}, Code: notInstalled,
 			Cause: fmt.Sprintf("no agent for <%s> is installed in %s", strings.Join(p.unserved, ">, <"), Folder)}, cluster.ErrUnstarted)
 	}
-	if len(p.lacks) > 0 { // otherwise a script could run without its file system
+	// Refuse to start a group from which invalid elements were dropped. Otherwise a script could run
+	// without its file system.
+	if len(p.lacks) > 0 {
 		return fmt.Errorf("%w: %w", &AgentError{Call: Call{Resource: name, Action: "start"}, Code: -1, Cause: p.lacks[0]}, cluster.ErrUnstarted)
 	}
 	if !h.follows(g, name, r) {
@@ -119,8 +123,8 @@ func (h *Host) Start(ctx context.Context, text, name string) error {
 	return h.runner.Resume(ctx, p)
 }
 
-// Stop stops the started resources of a group, using the agents and attributes that they were started
-// with. It does nothing if none is running. If hard is set, each agent is limited to hardTime.
+// Stop stops the started resources of a group, using the agents and attributes that they were started with.
+// It does nothing if none is running. If the argument hard is set, each agent is limited to hardTime.
 func (h *Host) Stop(ctx context.Context, name string, hard bool) error {
 	g, free, err := h.take(ctx, name, hard)
 	if err != nil {
@@ -169,7 +173,7 @@ func (h *Host) Convalesce(ctx context.Context, text, name string) error {
 }
 
 // take locks a group, and returns it with a function that unlocks it. It cancels a running status check
-// that has changed nothing yet. If hard is set, it cancels any running check.
+// that has changed nothing yet. If the argument hard is set, it cancels any running check.
 func (h *Host) take(ctx context.Context, name string, hard bool) (*hostGroup, func(), error) {
 	h.mu.Lock()
 	g := h.groups[name]
@@ -220,8 +224,9 @@ func (h *Host) read(ctx context.Context, text string) (*reading, error) {
 	return r, nil
 }
 
-// readFor is like read, but reloads the agents if the named group lacks one and the cached result is
-// older than missing. The agent may have been installed since, or may have hung last time.
+// readFor is like Host.read, but reloads the agents if the named group lacks one and the cached result is
+// older than the duration in the argument missing. The agent may have been installed since the last load,
+// or may have hung during it.
 func (h *Host) readFor(ctx context.Context, text, name string, missing time.Duration) (*reading, error) {
 	r, err := h.read(ctx, text)
 	if err != nil || !r.tree.lacksAgent(name) || h.runner.now().Sub(r.at) < missing {
@@ -262,8 +267,8 @@ func (h *Host) follows(g *hostGroup, name string, r *reading) bool {
 	return g.now != nil && g.now.text == r.text
 }
 
-// missing returns a place that should be running but was never started, or nil. Unless all is set, it
-// skips independent subtrees.
+// missing returns a place that should be running but was never started, or nil. Unless the argument all is
+// set, it skips independent subtrees.
 func (h *Host) missing(p *Place, all bool) *Place {
 	switch state := h.runner.Journal.State(p); {
 	case state == GivenUp, p.Independent && !all:
@@ -283,7 +288,7 @@ func (h *Host) missing(p *Place, all bool) *Place {
 func (t *Tree) group(name string) *Place { return t.named[name] }
 
 // whole reports whether a group has all its agents, and none of its elements was dropped as invalid. It
-// also returns true for an unknown group.
+// returns true for an unknown group.
 func (t *Tree) whole(name string) bool {
 	p := t.group(name)
 	return p == nil || len(p.unserved)+len(p.lacks) == 0
@@ -302,7 +307,8 @@ func (h *Host) Objections(ctx context.Context, next *conf.Document) (against []s
 	}
 	tree := agents.tree(next)
 	if now != nil {
-		if old, err := parse(agents, now.text); err == nil { // Compare needs a fresh tree
+		// Parse the old text again, because Compare needs a tree without earlier marks.
+		if old, err := parse(agents, now.text); err == nil {
 			Compare(old, tree)
 			against = hostAddressConflicts(ctx, old, tree)
 		}

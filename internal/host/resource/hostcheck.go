@@ -10,8 +10,9 @@ import (
 )
 
 // Check runs the status checks that are due for a group that should be running on this node, and repairs
-// failed independent subtrees (docs/dev/rhcs/services.md, "Independent and non-critical subtrees"). If cluster.conf has
-// changed, it first applies the changes to the group. An error means that the group's health is unknown.
+// failed independent subtrees (docs/dev/rhcs/services.md, "Independent and non-critical subtrees"). If
+// cluster.conf has changed, it first applies the changes to the group. An error means that the group's
+// health is unknown.
 func (h *Host) Check(ctx context.Context, text, name string) (cluster.Health, error) {
 	g, free, err := h.take(ctx, name, false)
 	if err != nil {
@@ -23,7 +24,7 @@ func (h *Host) Check(ctx context.Context, text, name string) (cluster.Health, er
 	h.yield(g, cancel, true)
 	defer h.yield(g, nil, false)
 	health, err := h.examine(ctx, g, text, name)
-	if ctx.Err() != nil { // the agents were killed
+	if ctx.Err() != nil { // The check was canceled and its agents were killed, so the result is meaningless.
 		return cluster.Health{}, context.Cause(ctx)
 	}
 	return health, err
@@ -77,8 +78,9 @@ func (h *Host) examine(ctx context.Context, g *hostGroup, text, name string) (cl
 	return health, nil
 }
 
-// look checks all places of a group. A place that was never started fails its independent subtree.
-// Outside such a subtree it indicates an interrupted start, which look resumes first.
+// look checks all places of a group. A place that was never started fails its independent subtree. Outside
+// such a subtree, a place that was never started indicates an interrupted start, which is resumed before
+// the checks run.
 func (h *Host) look(ctx context.Context, g *hostGroup, name string, p *Place) (Report, error) {
 	if m := h.missing(p, false); m != nil {
 		h.Note(name, m.Resource.FullName()+" was never started: resuming the start")
@@ -118,8 +120,8 @@ func (h *Host) repair(ctx context.Context, name string, found Report) error {
 }
 
 // reconfigure applies a new cluster.conf to a group: it stops the changed resources and starts them again
-// (docs/dev/rhcs/services.md, "A new configuration"). While an agent for the group is missing, or one of its elements is
-// invalid, the group keeps running with its old configuration.
+// (docs/dev/rhcs/services.md, "A new configuration"). While an agent for the group is missing, or one of
+// its elements is invalid, the group keeps running with its old configuration.
 func (h *Host) reconfigure(ctx context.Context, g *hostGroup, next *reading, name string) error {
 	before := cmp.Or(h.runner.Journal.text(name), next.text)
 	if g.now != nil {

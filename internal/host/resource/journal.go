@@ -24,7 +24,7 @@ type Journal struct {
 	folder string // directory of the files; if empty, nothing is written
 
 	mu     sync.Mutex
-	groups map[string][]*Record // keyed by the group's full name; ordered as Records returns them
+	groups map[string][]*Record // keyed by the group's full name; in a valid start order
 	latest string               // the cluster.conf text that keepText last wrote
 	disk   atomicfile.Disk
 }
@@ -49,14 +49,15 @@ func fileName(name string) string {
 	return strings.NewReplacer("%", "%25", "/", "%2F").Replace(name)
 }
 
-// OpenJournal reads the journal in the directory folder, and creates the directory if necessary. The
+// OpenJournal reads the journal in the given directory, and creates the directory if necessary. The
 // directory must be one that is empty after a boot. If folder is "", the journal is kept only in memory.
 func OpenJournal(folder string) (*Journal, error) {
 	j := &Journal{folder: folder, groups: map[string][]*Record{}}
 	if folder == "" {
 		return j, nil
 	}
-	if err := os.MkdirAll(folder, 0o700); err != nil { // attributes may contain secrets
+	// The directory is private, because attributes may contain secrets.
+	if err := os.MkdirAll(folder, 0o700); err != nil {
 		return nil, err
 	}
 	files, err := os.ReadDir(folder)
@@ -163,9 +164,9 @@ func (j *Journal) asStarted(c Call) Call {
 	return c
 }
 
-// before marks a place as Failed before a start or stop. The method after replaces that state with the
-// result, so if the daemon dies in between, its successor finds the place Failed. undo is the call that
-// stops the place.
+// before is called ahead of each agent call. For a start or stop, it records the place as Failed.
+// Journal.after later replaces that state with the result, so if the daemon dies in between, the next
+// daemon finds the place Failed. The argument undo is the call that stops the place.
 func (j *Journal) before(c, undo Call) error {
 	if c.Action != "start" && c.Action != "stop" {
 		return nil
@@ -183,11 +184,13 @@ func (j *Journal) before(c, undo Call) error {
 	})
 }
 
-// after records the result of a call.
+// after is called once an agent call has returned, and records its result.
 func (j *Journal) after(c, undo Call, worked bool) error {
 	to, changes := map[string]State{"start": Started, "reconfig": Started, "stop": Stopped, "migrate": Stopped}[c.Action]
 	switch {
-	case !changes, !worked && c.Action != "stop": // before has already recorded a start as Failed
+	case !changes, !worked && c.Action != "stop":
+		// The state stays as it is. In the case of a failed start, Journal.before has already recorded
+		// Failed.
 		return nil
 	case !worked:
 		to = Failed
@@ -245,7 +248,7 @@ func (j *Journal) arrange(group *Place) error {
 	})
 }
 
-// change calls do to modify a group's records, and then writes them to the group's file.
+// change calls the function do to modify a group's records, and then writes them to the group's file.
 func (j *Journal) change(group string, do func()) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

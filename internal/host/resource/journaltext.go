@@ -10,7 +10,9 @@ import (
 
 const (
 	textSuffix = ".conf"
-	inForce    = "cluster" // file of the latest cluster.conf; cannot clash with a group name, which has a colon
+	// inForce is the base name of the file that holds the latest cluster.conf. It cannot clash with the
+	// file of a group, because every group name contains a colon.
+	inForce = "cluster"
 )
 
 // keepText stores the cluster.conf text that a group runs with, until the node reboots. Groups with the

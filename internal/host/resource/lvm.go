@@ -12,7 +12,7 @@ import (
 // inquorateRelease limits a deactivation on a node without quorum, where DLM does not answer.
 const inquorateRelease = 3 * time.Second
 
-// sharedVolumes lists the logical volumes of shared groups.
+// sharedVolumes lists the logical volumes of shared volume groups.
 func (t *task) sharedVolumes() (lvm.Volumes, error) {
 	if !lvm.Enabled("") {
 		return nil, nil
@@ -25,7 +25,7 @@ func (t *task) sharedVolumes() (lvm.Volumes, error) {
 func (t *task) logicalVolume() error {
 	v := t.configuredVolume()
 	if t.call.First && t.call.Action == "stop" && !v.Active("") {
-		return nil // the initial stop can precede the start of shared storage
+		return nil // Do not run LVM, because the initial stop can happen before shared storage has started.
 	}
 	all, err := t.sharedVolumes()
 	if err != nil {
@@ -70,8 +70,8 @@ func (t *task) deactivate(v lvm.Volume) error {
 	return nil
 }
 
-// mountDevice implements the fs and clusterfs agents. It also activates the device if that is a volume of
-// a shared group. clvmd kept all volumes active on all nodes, so RHCS configurations use such volumes
+// mountDevice implements the fs and clusterfs agents. It also activates the device if that is a volume of a
+// shared volume group. clvmd kept all volumes active on all nodes, so RHCS configurations use such volumes
 // without an <lvm> resource.
 func (t *task) mountDevice() error {
 	switch t.call.Action {
@@ -79,7 +79,8 @@ func (t *task) mountDevice() error {
 		if err := t.mount(); err != nil {
 			return err
 		}
-		_ = t.onSharedDevice(t.releaseDevice) // the next start reports a remaining lock
+		// The error is ignored. If the lock is still held, the next start reports that.
+		_ = t.onSharedDevice(t.releaseDevice)
 		return nil
 	case "start":
 		if err := t.onSharedDevice(t.activateDevice); err != nil {
@@ -89,7 +90,7 @@ func (t *task) mountDevice() error {
 	return t.mount()
 }
 
-// onSharedDevice calls f if the resource's device is a volume of a shared group.
+// onSharedDevice calls f if the resource's device is a volume of a shared volume group.
 func (t *task) onSharedDevice(f func(lvm.Volume) error) error {
 	if !lvm.IsDevice(t.device()) {
 		return nil

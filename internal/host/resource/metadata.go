@@ -16,9 +16,9 @@ type Type struct {
 	Agent        string // file name of the agent, such as fs.sh
 	Path         string // path of the agent; empty if the metadata is built in and no agent is installed
 	About        string // short description; may be empty
-	MaxInstances int    // how many places may refer to one resource; 0 means no limit
+	MaxInstances int    // how often one resource may be used in the tree; 0 means no limit
 	InitOnAdd    bool   // a new group of this type is stopped once on every node
-	KillOnDelete bool   // a group of this type is stopped when it is removed; destroy_on_delete
+	KillOnDelete bool   // a group of this type is stopped when it is removed (destroy_on_delete)
 	Parameters   []Parameter
 	later        []Parameter // further accepted attributes, from later RHEL 6 updates
 	Actions      []Action
@@ -113,8 +113,8 @@ type metadata struct {
 	} `xml:"special"`
 }
 
-// parseMetadata parses the output of an agent's meta-data action. notes are the messages that RHCS
-// printed when it loaded or rejected the type. For a rejected type, t is nil. err is set only if the
+// parseMetadata parses the output of an agent's meta-data action. The result notes holds the messages that
+// RHCS printed when it loaded or rejected the type. For a rejected type, t is nil. err is set only if the
 // input is not agent metadata at all.
 func parseMetadata(r io.Reader) (t *Type, notes []string, err error) {
 	var m metadata

@@ -11,7 +11,7 @@ import (
 )
 
 // MissingOCF returns a message if a standard type is implemented by an OCF agent that is not installed
-// below root. Otherwise it returns "".
+// below the directory root. Otherwise it returns "".
 func (t *Type) MissingOCF(root string) string {
 	h, ok := heartbeats[t.Name]
 	if !ok || t.Path != "" || missingFile(filepath.Join(root, heartbeatRoot, "resource.d/heartbeat", h.agent)) == "" {
@@ -26,8 +26,8 @@ type MissingProgram struct {
 	Script  string // path of the script; empty for an agent
 }
 
-// Missing describes the agents and scripts that a service needs and the host below root lacks.
-// Scripts on file systems that the cluster mounts are not checked.
+// Missing describes the agents and scripts that a service needs and this host lacks. All paths are looked
+// up below the directory root. Scripts on file systems that the cluster mounts are not checked.
 func (t *Tree) Missing(root, service string) (missing []MissingProgram) {
 	group := t.group(service)
 	if group == nil {
@@ -52,7 +52,7 @@ func (t *Tree) Missing(root, service string) (missing []MissingProgram) {
 // mountsPath reports whether file, or its target if it is a symbolic link, is below a resource's mount
 // point.
 func (t *Tree) mountsPath(root, file string) bool {
-	target, _ := os.Readlink(filepath.Join(root, file)) // empty unless it is a link
+	target, _ := os.Readlink(filepath.Join(root, file)) // target is empty unless the file is a symbolic link.
 	if !filepath.IsAbs(target) {
 		target = filepath.Join(filepath.Dir(file), target)
 	}
@@ -63,7 +63,7 @@ func (t *Tree) mountsPath(root, file string) bool {
 	})
 }
 
-// unusableScript returns the reason why a script below root cannot run, or "".
+// unusableScript returns the reason why a script below the directory root cannot run, or "".
 func unusableScript(root, file string) string {
 	if !filepath.IsAbs(file) || unitFor(root, file) != "" {
 		return ""

@@ -40,7 +40,8 @@ func (t *task) mount() error {
 	}
 	if t.call.Action == "stop" {
 		if t.on("no_unmount") || t.call.Type == "clusterfs" && (!t.on("force_unmount") || t.call.Others > 0) {
-			if t.call.Others == 0 { // forget the mount, because the next start may use another device
+			// Delete the record of the mount, because the next start may use another device.
+			if t.call.Others == 0 {
 				t.keep(nil)
 			}
 			return nil
@@ -176,15 +177,16 @@ func (t *task) noted() string {
 	return string(text)
 }
 
-// look examines the volume's mount point. own reports whether the volume is mounted there. other reports
-// whether the topmost mount is a different one, such as an administrator's, which must not be touched. If
-// both are true, the other mount covers the volume.
+// look examines the volume's mount point. The first result (own) reports whether the volume is mounted
+// there. The second (other) reports whether the topmost mount is a different one, such as an
+// administrator's, which must not be touched. If both are true, that different mount covers the volume.
 func (t *task) look(v volume) (own, other bool, err error) {
 	all, err := t.mounts(v)
 	if err != nil || len(all) == 0 {
 		return false, false, err
 	}
-	noted := t.noted() // without a record, a covered mount may be the volume
+	// If no mount was recorded, any mount that is hidden under the topmost one may be the volume.
+	noted := t.noted()
 	if i := slices.IndexFunc(all, func(m string) bool { return strings.HasPrefix(noted+" ", m+" ") }); i >= 0 {
 		return true, i < len(all)-1, nil
 	}
@@ -209,8 +211,8 @@ func (t *task) find(column string, args ...string) (string, bool, error) {
 }
 
 // owns uses the device name to decide whether an unrecorded mount is the volume. In case of doubt it
-// returns true, because otherwise a stop could leave the volume mounted. If strict is set, it returns
-// false in case of doubt.
+// returns true, because otherwise a stop could leave the volume mounted. If the argument strict is set, it
+// returns false in case of doubt.
 func (t *task) owns(v volume, mount []string, strict bool) (bool, error) {
 	switch {
 	case t.call.Type == "netfs" && v.fstype != "cifs":
@@ -234,8 +236,8 @@ func (t *task) owns(v volume, mount []string, strict bool) (bool, error) {
 		same, _, err := t.find("ID", "--mountpoint", v.point, "--source", v.device)
 		return slices.Contains(strings.Fields(same), mount[0]), err
 	}
-	// btrfs uses a virtual device number, and a disk that was lost may have returned with a different
-	// number.
+	// The device numbers differ, but the mount may be the volume anyway: btrfs uses a virtual device
+	// number, and a disk that was lost may have returned with a different number.
 	_, err = os.Stat("/sys/dev/block/" + mount[1])
 	return disk == "" || err != nil, nil
 }
@@ -251,7 +253,8 @@ func (t *task) numberOf(device string) (string, error) {
 	// stat runs as a program because the device may be an image file on a disk that hangs.
 	text, err := t.run("stat", "--dereference", deviceFormat, "--", device)
 	if err != nil {
-		return "", nil // the caller does not conclude from this that the disk is unmounted
+		// The error is dropped, because the caller does not treat "" as proof that the disk is unmounted.
+		return "", nil
 	}
 	number, err := parseDevice(text)
 	if err != nil {
@@ -392,9 +395,10 @@ func (t *task) free(v volume, n int) error {
 }
 
 // fence resets this host if the stop of a resource with self_fence has failed for any reason, and the
-// volume is still in use. It does not do so if the stop was canceled, or if it is an initial stop, before
-// which the cluster has started nothing here. Nor does it if a hard stop timed out, because
-// inquorate_timeout covers a node without quorum.
+// volume is still in use. It does not reset the host in these cases:
+//   - The stop was canceled.
+//   - It is an initial stop (Call.First), before which the cluster has started nothing here.
+//   - The stop exceeded a shortened timeout (Call.Hard). inquorate_timeout handles a node without quorum.
 func (t *task) fence(failed error) {
 	cause := context.Cause(t.ctx)
 	cutShort := cause != nil && (t.call.Hard || !errors.Is(cause, errLimit))
@@ -413,13 +417,15 @@ func (t *task) holdsStorage() bool {
 		return false
 	}
 	var cancel context.CancelFunc
-	t.ctx, cancel = context.WithTimeout(context.Background(), unmountPause) // the stop may have timed out
+	// Use a new context, because the context of the stop may have expired.
+	t.ctx, cancel = context.WithTimeout(context.Background(), unmountPause)
 	defer cancel()
 	own, _, err := t.look(v)
 	return own || err != nil
 }
 
-// usable lists the mount point from check depth 10, and also writes to it from depth 20.
+// usable checks that a mounted file system works. At check depth 10 or more it lists the mount point. At
+// depth 20 or more it also writes a file there, unless the mount is configured as read-only.
 func (t *task) usable(v volume) error {
 	if t.call.Depth < 10 || t.attr("quick_status") == "1" {
 		return nil

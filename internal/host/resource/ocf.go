@@ -19,19 +19,20 @@ import (
 // heartbeatRoot is the directory in which Debian's resource-agents package installs the OCF agents.
 const heartbeatRoot = "/usr/lib/ocf"
 
-// heartbeat describes how an OCF agent implements an RHCS resource type (docs/dev/rhcs/services.md, "Debian 12 today"). It
-// is named after the default OCF provider.
+// heartbeat describes how an OCF agent implements an RHCS resource type
+// (docs/dev/rhcs/services.md, "Debian 12 today"). The Go type is named after the default OCF provider.
 type heartbeat struct {
 	agent    string
-	provider string // empty means heartbeat
+	provider string // OCF provider; empty means "heartbeat"
 	depth    int    // depth of the agent's monitor action
 	// names maps attributes of the RHCS type to parameters of the OCF agent.
 	names map[string]string
-	// more returns the parameters that must be computed instead of copied.
+	// more is a function that returns the parameters that must be computed instead of copied.
 	more func(t *task) ([]conf.Attr, error)
-	// also returns further agents, which start after this one and stop before it. It may be nil.
+	// also is a function that returns further agents, which start after this one and stop before it. It may
+	// be nil.
 	also func(t *task) []heartbeat
-	// cannot lists the attributes that the agent does not support. A resource that sets one of them is
+	// cannot is the list of attributes that the agent does not support. A resource that sets one of them is
 	// refused.
 	cannot []string
 }
@@ -45,7 +46,8 @@ var heartbeats = map[string]heartbeat{
 		more: named, cannot: []string{"named_sdb"}},
 	"openldap": {agent: "slapd", names: map[string]string{"config_file": "config", "url_list": "services", "slapd_options": "parameters",
 		"shutdown_wait": "stop_escalate"}, more: func(*task) ([]conf.Attr, error) {
-		name := account("ldap", "openldap") // otherwise slapd runs as root, and its files become owned by root
+		// Without a user, slapd runs as root, and its files become owned by root.
+		name := account("ldap", "openldap")
 		return []conf.Attr{{Key: "user", Value: name}, {Key: "group", Value: name}}, nil
 	}},
 	"lvm": {agent: "LVM-activate", names: map[string]string{"vg_name": "vgname", "lv_name": "lvname"},
@@ -101,10 +103,10 @@ func account(names ...string) string {
 // words joins the whitespace-separated words of its arguments with single spaces.
 func words(all ...string) string { return strings.Join(strings.Fields(strings.Join(all, " ")), " ") }
 
-// named returns the parameters for the OCF named agent. They let a host run several servers: each has its
-// own pid file and is stopped by a signal, because rndc(8) would stop whichever server owns the control
-// port. The status check queries the service's first address, because the server may not listen on the
-// host's own.
+// named returns the parameters for the OCF named agent. The parameters let a host run several servers: each
+// has its own pid file and is stopped by a signal, because rndc(8) would stop whichever server owns the
+// control port. The status check queries the service's first address, because the server may not listen on
+// the host's own address.
 func named(t *task) ([]conf.Attr, error) {
 	if t.call.Action == "start" { // the agent does not create directories below /run
 		if err := os.MkdirAll(filepath.Dir(t.pidFile()), 0o755); err != nil {
@@ -148,7 +150,9 @@ func exported(t *task) ([]conf.Attr, error) {
 		}
 	}
 	return []conf.Attr{{Key: "clientspec", Value: client}, {Key: "options", Value: options}, {Key: "fsid", Value: id},
-		{Key: "unlock_on_stop", Value: "0"}}, nil // otherwise all clients of the file system lose their locks; see unlock
+		// unlock_on_stop is off, because all clients of the file system would lose their locks; see
+		// task.unlock.
+		{Key: "unlock_on_stop", Value: "0"}}, nil
 }
 
 // refused returns the first unsupported attribute that is set, and an error message. Both are empty if
@@ -188,7 +192,9 @@ func (t *task) heartbeat(h heartbeat) error {
 	case "start":
 		err := t.each(agents, "start")
 		if failed, ok := errors.AsType[*AgentError](err); ok && failed.Code == notInstalled && len(agents) == 1 {
-			failed.Refused = true // the server is not installed, and some agents could not confirm a stop
+			// The server is not installed, so nothing was started. Skip the stop, which some agents could
+			// not confirm without the server.
+			failed.Refused = true
 		}
 		return err
 	}
@@ -232,8 +238,8 @@ func (t *task) ocf(h heartbeat, action string) error {
 		return t.fail(1, "%v", err)
 	}
 	c := t.call
-	// Standard types use check level 0. Deeper checks need a URL, a table or a password that RHCS did not
-	// require.
+	// The standard RHCS resource types use OCF_CHECK_LEVEL 0. Deeper checks need a URL, a table or a
+	// password that RHCS did not require.
 	env := []string{
 		"PATH=" + path, "OCF_ROOT=" + root, "OCF_RA_VERSION_MAJOR=1", "OCF_RA_VERSION_MINOR=0", "OCF_RESOURCE_PROVIDER=" + provider,
 		"OCF_RESOURCE_TYPE=" + h.agent, "OCF_RESOURCE_INSTANCE=" + strings.NewReplacer("/", "_", ":", "_").Replace(c.Resource),

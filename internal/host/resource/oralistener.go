@@ -5,7 +5,8 @@ import (
 	"regexp"
 )
 
-// oracleListener runs an <oralistener>. The OCF agent oralsnr cannot, because it requires a SID.
+// oracleListener runs an <oralistener>. The OCF agent oralsnr is unsuitable, because it requires an Oracle
+// system ID (SID).
 func (t *task) oracleListener() error {
 	running, err := t.listenerRunning()
 	switch action := t.call.Action; {

@@ -6,16 +6,17 @@ import "slices"
 type Order int
 
 const (
-	Up      Order = iota // start and status
-	Down                 // stop
+	Up      Order = iota // the order for start and status
+	Down                 // the order for stop
 	Partial              // the order of RHCS when an update starts or stops only some resources
 )
 
 const maxLevel = 100
 
-// Ordered returns the children in the given order. Children whose type has a level in the metadata of p's
-// type are sorted by level. The other children come after them for Up, and before them for Down. A type
-// that has a level for only one direction is omitted in the other. The caller must not modify the result.
+// Ordered returns the children in the given order. Children whose type has a start or stop level in the
+// metadata of p's type are sorted by level. The other children come after them for Up, and before them for
+// Down. A type that has a level for only one direction is omitted in the other. The caller must not modify
+// the result.
 func (p *Place) Ordered(order Order) []*Place {
 	if order == Up && p.up != nil {
 		return p.up

@@ -17,7 +17,7 @@ import (
 
 const (
 	maxOutput = 1 << 20  // bytes of output that are kept per run; the buffer can hold twice as many
-	pipeSize  = 64 << 10 // default capacity; see pipe(7)
+	pipeSize  = 64 << 10 // default capacity of a pipe; see pipe(7)
 )
 
 // output captures an agent's output through a pipe.
@@ -32,7 +32,7 @@ func newOutput() (*output, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot capture agent output: %w", err)
 	}
-	_ = to.Chmod(0o666) // otherwise only root could open /dev/stderr
+	_ = to.Chmod(0o666) // Without this mode, only agent processes that run as root could open /dev/stderr.
 	o := &output{from: from, to: to, read: make(chan error, 1)}
 	go func() {
 		chunk := make([]byte, 4096)

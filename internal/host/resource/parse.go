@@ -46,7 +46,8 @@ func parseDevice(output string) (string, error) {
 		return "", unparsable("stat", output)
 	}
 	number := func(i int) uint64 {
-		n, _ := strconv.ParseUint(fields[i], 16, 32) // validated by deviceLine
+		// The regular expression deviceLine has validated the digits.
+		n, _ := strconv.ParseUint(fields[i], 16, 32)
 		return n
 	}
 	if number(1)&unix.S_IFMT != unix.S_IFBLK {
@@ -63,7 +64,8 @@ func parseAddresses(output string) ([]netip.Prefix, error) {
 		if len(fields) < 4 {
 			return nil, unparsable("ip", line)
 		}
-		if local, err := netip.ParseAddr(fields[3]); err == nil { // point-to-point: the peer has the prefix length
+		// A point-to-point address has no prefix length, because ip prints that with the peer address.
+		if local, err := netip.ParseAddr(fields[3]); err == nil {
 			all = append(all, netip.PrefixFrom(local, local.BitLen()))
 			continue
 		}

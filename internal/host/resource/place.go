@@ -22,7 +22,7 @@ type Resource struct {
 // Value is the value of one parameter of a resource. If Inherit is set, the Value field is empty.
 type Value struct {
 	*Parameter        // the definition in the resource's type
-	Inherit    string // copied from the parameter, unless the value is set explicitly
+	Inherit    string // copy of Parameter.Inherit; empty if the value is set explicitly
 	Value      string
 }
 
@@ -59,7 +59,7 @@ type Place struct {
 	Children []*Place // in the order of the tree (docs/dev/rhcs/services.md, "Order")
 	Change   Change   // set by Compare
 	path     string
-	up       []*Place // Children in the order Up; cached, because every poll needs it
+	up       []*Place // Children in start order; cached, because every poll needs it
 	unserved []string // for a group: the types in it that have no agent on this node
 	lacks    []string // for a group: the reasons why elements were dropped from its tree
 
@@ -70,7 +70,8 @@ type Place struct {
 	Failures        Limit
 }
 
-// Limit allows Times events, such as failures, in the period Within. It applies only if both are above 0.
+// Limit caps the number of events, such as failures, in a period. It applies only if both fields are above
+// 0.
 type Limit struct {
 	Times  int
 	Within time.Duration

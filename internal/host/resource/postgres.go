@@ -27,7 +27,8 @@ func postgres(t *task) ([]conf.Attr, error) {
 		data = filepath.Dir(file) // initdb puts the configuration file in the data directory
 	}
 	params := []conf.Attr{{Key: "pgdata", Value: data}}
-	if _, err := t.file(file); err == nil { // otherwise the file system is not mounted, which the agent reports
+	// If the file is missing, its file system is not mounted. The OCF agent reports that.
+	if _, err := t.file(file); err == nil {
 		if params, err = t.askPostgres(file, data); err != nil {
 			return nil, err
 		}
@@ -65,8 +66,10 @@ func (t *task) askPostgres(file, data string) ([]conf.Attr, error) {
 	if len(installed) == 0 {
 		return nil, t.refuse(notInstalled, "PostgreSQL is not installed in %s, /usr/pgsql-* or %s", postgresRoot, path)
 	}
-	guess, _ := t.read(data + "/PG_VERSION") // other versions may reject the file's settings
-	start := t.call.Action == "start"        // only a start fails on an error in the file
+	// Prefer the PostgreSQL version that created the data, because other versions may reject the settings
+	// in the configuration file.
+	guess, _ := t.read(data + "/PG_VERSION")
+	start := t.call.Action == "start" // An error in the configuration file fails only a start.
 	if in, err := t.setting(cmp.Or(t.postgresFor(installed, guess), installed[len(installed)-1]), file, data, "data_directory"); err == nil {
 		data = in
 	} else if start {
@@ -124,7 +127,8 @@ func (t *task) postgresFor(dirs []string, version string) string {
 // runningPostgres returns the port and socket directory of the server that is running on the data
 // directory. They may differ from the current configuration file.
 func (t *task) runningPostgres(data string) (port, socket string) {
-	text, _ := t.read(data + "/postmaster.pid") // lines: PID, data directory, start time, port, socket directory
+	// The lines of this file are: PID, data directory, start time, port, socket directory.
+	text, _ := t.read(data + "/postmaster.pid")
 	if lines := strings.Split(text, "\n"); len(lines) > 5 {
 		return lines[3], lines[4]
 	}
@@ -142,7 +146,8 @@ func (t *task) written(file, name string) string {
 	return found[len(found)-1][1]
 }
 
-// setting asks the postgres program for the value of a setting, which comes from file or is the default.
+// setting asks the postgres program for the value of a setting, which comes from the configuration file or
+// is the default.
 func (t *task) setting(programs, file, data, name string) (string, error) {
 	value, err := t.run(programs+"/postgres", "-C", name, "-D", data, "-c", "config_file="+file)
 	if err != nil {

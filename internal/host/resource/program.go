@@ -121,8 +121,8 @@ func (g Program) exec(ctx context.Context, c Call, env []string, path string, ar
 	return err
 }
 
-// output runs a program and returns its output. Of a longer output, at least the last maxOutput bytes are
-// kept.
+// output runs a program and returns its output. If the output is longer than maxOutput bytes, its beginning
+// may be dropped.
 func (g Program) output(ctx context.Context, c Call, env []string, path string, args ...string) (string, error) {
 	o, err := newOutput()
 	if err != nil {
@@ -141,7 +141,8 @@ func (g Program) output(ctx context.Context, c Call, env []string, path string, 
 func (g Program) spawn(ctx context.Context, c Call, env []string, path string, args ...string) error {
 	failed := &AgentError{Call: c, Code: -1}
 	args = g.noted(c.Resource, path, args)
-	if signal.Ignored(syscall.SIGHUP) { // daemons that the agent starts would inherit the ignored signal
+	// Reset SIGHUP to its default, because daemons that the agent starts would otherwise ignore it too.
+	if signal.Ignored(syscall.SIGHUP) {
 		args = append([]string{"--default-signal=HUP"}, args...)
 	}
 	cmd := exec.Command("/usr/bin/env", args...)

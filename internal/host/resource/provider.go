@@ -14,8 +14,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// WithOCF adds the installed OCF agents that the element names select. Agents are loaded on
-// demand, because a host has over a hundred and each must be run to get its metadata.
+// WithOCF returns the list extended by the installed OCF agents that match the given XML element names.
+// Agents are loaded on demand, because a host has over a hundred and each must be run to get its metadata.
 func (a Agents) WithOCF(elements ...string) Agents {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(elements))) {
 		if a.Find(name) != nil {

@@ -7,9 +7,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// later lists, by type, the attributes that the last RHEL 6 updates added. The built-in agents either use
-// or safely ignore them. They are kept separate, because the shipped metadata matches the reference
-// release of RHCS.
+// later is a table, keyed by resource type, of the attributes that the last RHEL 6 updates added. The
+// built-in agents either use or safely ignore them. They are kept separate, because the shipped metadata
+// matches the reference release of RHCS.
 var later = map[string][]Parameter{
 	"apache": {{Name: "httpd", About: "Path of the Apache program."}},
 	"fs":     {useFindmnt}, "clusterfs": {useFindmnt}, "bind-mount": {useFindmnt},
@@ -51,7 +51,7 @@ func (t *Type) asRHEL5() bool {
 	case "vm":
 		t.asRHEL5VM()
 	case "nfsclient":
-		drop("use_cache") // inherited from the service's nfs_client_cache, which RHEL 5 lacked
+		drop("use_cache") // use_cache is inherited from the service's nfs_client_cache, which RHEL 5 lacked.
 	}
 	return true
 }

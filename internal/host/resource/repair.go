@@ -9,11 +9,13 @@ import (
 )
 
 // Repair restarts the subtrees in found.Restart, and stops those in found.GiveUp without restarting them
-// (docs/dev/rhcs/services.md, "Independent and non-critical subtrees"). If a subtree that is to be restarted fails to
-// stop, err is set and the group has failed. survived lists the failures that do not fail the group: a
-// subtree in GiveUp that did not stop, or a subtree that did not start. The latter fails its next check.
+// (docs/dev/rhcs/services.md, "Independent and non-critical subtrees"). If a subtree that is to be
+// restarted fails to stop, err is set and the group has failed. The result survived lists the failures that
+// do not fail the group: a subtree in GiveUp that did not stop, or a subtree that did not start. A subtree
+// that did not start fails its next check.
 func (r *Runner) Repair(ctx context.Context, found Report) (survived []error, err error) {
-	for _, p := range slices.Backward(found.GiveUp) { // later subtrees may depend on earlier ones
+	// Stop in reverse order, because later subtrees may depend on earlier ones.
+	for _, p := range slices.Backward(found.GiveUp) {
 		if err := r.Stop(ctx, p); err != nil {
 			//lint:ignore ST1005 the message is from RHCS
 			survived = append(survived, fmt.Errorf("Failed to stop subtree %s during non-critical recovery operation: %w", p.Resource.FullName(), err))
@@ -140,7 +142,8 @@ func (r *Runner) StartChanged(ctx context.Context, p *Place) error {
 // configuration, and continues after a failure.
 func (r *Runner) Undo(ctx context.Context, group string) error { return r.UndoWithin(ctx, group, 0) }
 
-// UndoWithin is like Undo, but limits every agent to the duration each. 0 means the usual time limits.
+// UndoWithin is like Undo, but the last argument is a time limit for every agent call. 0 means the usual
+// time limits.
 func (r *Runner) UndoWithin(ctx context.Context, group string, each time.Duration) error {
 	return r.undo(ctx, r.Journal.Records(group), each)
 }

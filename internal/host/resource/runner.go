@@ -41,7 +41,8 @@ type turns struct {
 	of map[string]chan struct{}
 }
 
-// NewRunner returns a Runner that runs agents with do, and continues from the state in the journal j.
+// NewRunner returns a Runner that runs agents with the function do, and continues from the state in the
+// journal j.
 func NewRunner(do func(ctx context.Context, c Call) error, j *Journal) *Runner {
 	return &Runner{Do: do, Journal: j, now: time.Now, turns: &turns{of: map[string]chan struct{}{}}, watches: map[string]*watch{}}
 }
@@ -51,8 +52,8 @@ func NewRunner(do func(ctx context.Context, c Call) error, j *Journal) *Runner {
 // Subtrees in the state GivenUp are skipped.
 func (r *Runner) Start(ctx context.Context, p *Place) error { return r.start(ctx, p, false) }
 
-// start implements Start. If all is set, it also starts subtrees in the state GivenUp. A subtree that
-// starts after the rest of its group is sorted into its proper position in the journal.
+// start implements Start. If the argument all is set, it also starts subtrees in the state GivenUp. A
+// subtree that starts after the rest of its group is sorted into its proper position in the journal.
 func (r *Runner) start(ctx context.Context, p *Place, all bool) error {
 	err := r.startDown(ctx, p, all)
 	if p.Parent != nil {
@@ -90,7 +91,8 @@ func (r *Runner) Resume(ctx context.Context, p *Place) error {
 			return fmt.Errorf("cannot stop leftover resources: %w", err)
 		}
 	}
-	r.forget(p) // a subtree that Repair could not start may recover here
+	// Clear the check history, because a subtree that Repair could not start may start successfully here.
+	r.forget(p)
 	return r.startMissing(ctx, p)
 }
 
@@ -113,9 +115,9 @@ func (r *Runner) startMissing(ctx context.Context, p *Place) error {
 // continues after a failure, and returns all errors joined.
 func (r *Runner) Stop(ctx context.Context, p *Place) error { return r.StopWithin(ctx, p, 0) }
 
-// StopWithin is like Stop, but limits every agent to the duration each. 0 means the usual time limits. It
-// is meant for a node that has lost quorum. A deadline on ctx would not work, because one slow agent
-// would abort all remaining stops.
+// StopWithin is like Stop, but the last argument is a time limit for every agent call. 0 means the usual
+// time limits. StopWithin is meant for a node that has lost quorum. A deadline on ctx would not work,
+// because one slow agent would abort all remaining stops.
 func (r *Runner) StopWithin(ctx context.Context, p *Place, each time.Duration) error {
 	var failed []error
 	for _, c := range p.Ordered(Down) {
@@ -162,7 +164,8 @@ func (r *Runner) run(ctx context.Context, c, undo Call) error {
 	}
 	if !c.Idle && !r.shared(c) {
 		if err = r.Do(ctx, c); errors.Is(err, cluster.ErrUnstarted) {
-			// Drop ErrUnstarted. It applies to this VM, but other parts of its service were started.
+			// Remove ErrUnstarted from the error chain. That error refers to this VM, but the caller would
+			// apply it to the whole service, other parts of which were started.
 			err = errors.New(err.Error())
 		}
 	}
@@ -171,7 +174,8 @@ func (r *Runner) run(ctx context.Context, c, undo Call) error {
 		noted = r.Journal.put(undo, Stopped)
 	}
 	if c.Action == "stop" && len(r.Journal.Records(c.Group)) > 0 {
-		noted = nil // a stale journal only overstates what is running, which is safe
+		// Ignore a failed journal write. A stale journal only overstates what is running, which is safe.
+		noted = nil
 	}
 	return errors.Join(err, noted)
 }
@@ -187,7 +191,8 @@ func (r *Runner) shared(c Call) bool {
 	return c.Action == "stop" && held && c.Type != "clusterfs" && (w == nil || w.last == nil)
 }
 
-// hold waits until no other agent runs for the resource, and locks it. free releases the lock.
+// hold waits until no other agent runs for the resource, and locks it. The returned function releases the
+// lock.
 func (r *Runner) hold(ctx context.Context, resource string) (free func(), err error) {
 	r.turns.mu.Lock()
 	turn := r.turns.of[resource]

@@ -24,8 +24,8 @@ func InitName(file string) string {
 	return strings.TrimSuffix(filepath.Base(file), ".service")
 }
 
-// unitFor returns the systemd unit that replaces a missing init script, or "". All paths are
-// below root. A dangling link counts as a script, because it may lead to shared storage.
+// unitFor returns the systemd unit that replaces a missing init script, or "". All paths are below the
+// directory root. A dangling link counts as a script, because it may lead to shared storage.
 func unitFor(root, file string) string {
 	exists := func(path ...string) bool {
 		_, err := os.Lstat(filepath.Join(root, filepath.Join(path...)))
@@ -60,7 +60,9 @@ func (t *task) script() error {
 }
 
 func (t *task) startUnit(unit string) error {
-	_, _ = t.run("systemctl", "reset-failed", "--", unit) // clears the start limit; fails if the unit is not loaded
+	// reset-failed clears systemd's start rate limit. The error is ignored, because the command fails if
+	// the unit is not loaded.
+	_, _ = t.run("systemctl", "reset-failed", "--", unit)
 	if _, err := t.run("systemctl", "start", "--", unit); err != nil {
 		return err
 	}
@@ -70,7 +72,8 @@ func (t *task) startUnit(unit string) error {
 func (t *task) stopUnit(unit string) error {
 	args := []string{"stop"}
 	if t.stopWaitsForCmand(unit) {
-		_, _ = t.run("systemctl", "stop", "--no-block", "--", unit) // also stops the units that require it
+		// Queue an ordinary stop first, so that systemd also stops the units that require this unit.
+		_, _ = t.run("systemctl", "stop", "--no-block", "--", unit)
 		args = append(args, "--job-mode=ignore-dependencies")
 	}
 	_, stopErr := t.run("systemctl", append(args, "--", unit)...)
@@ -81,8 +84,9 @@ func (t *task) stopUnit(unit string) error {
 	return err
 }
 
-// stopWaitsForCmand reports whether systemd may delay a unit's stop until cmand has exited,
-// which would be a deadlock. At shutdown, the ordering can be indirect.
+// stopWaitsForCmand reports whether systemd may delay a unit's stop until cmand has exited, which would be
+// a deadlock. During a system shutdown it assumes such a delay, because the unit may be ordered before
+// cmand.service through other units.
 func (t *task) stopWaitsForCmand(unit string) bool {
 	if state, _ := t.run("systemctl", "is-active", "cmand.service"); state != "deactivating" {
 		return false

@@ -25,10 +25,11 @@ type settledServices struct {
 	Services []string `json:"services"`
 }
 
-// Settle performs the initial stop of services: it stops each service once after a boot, and again
-// whenever it is added to cluster.conf, in case it was started outside the cluster
-// (docs/dev/rhcs/services.md, "The group around the tree"). Running is reliable for a service only after that. The first
-// call in a daemon also stops services that were removed from cluster.conf.
+// Settle performs the initial stop of services: it stops each service once after a boot, and again whenever
+// it is added to cluster.conf, in case it was started outside the cluster
+// (docs/dev/rhcs/services.md, "The group around the tree"). Host.Running is reliable for a service only
+// after its initial stop. The first call in a daemon also stops services that were removed from
+// cluster.conf.
 func (h *Host) Settle(ctx context.Context, text string) error {
 	h.settling.Lock()
 	defer h.settling.Unlock()
@@ -106,8 +107,8 @@ func (h *Host) mayBeActive(ctx context.Context, c Call, stopErr error) bool {
 	case c.Type == "script":
 		return status > lsbStopped
 	}
-	// The standard types also report "stopped" with other codes, for example when their
-	// configuration is on a file system that is not mounted here.
+	// The agents of the standard RHCS types can report a stopped resource with codes other than notRunning,
+	// for example when their configuration is on a file system that is not mounted here.
 	_, ocf := heartbeats[c.Type]
 	standard := ocf || substitutes[c.Type] != nil || c.Type == "lvm" || c.Type == "drbd"
 	return !standard

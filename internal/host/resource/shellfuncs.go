@@ -19,7 +19,7 @@ func requireShellFuncs(c Call) error {
 	}
 	agent, err := os.Open(c.Program)
 	if err != nil {
-		return nil // running the agent reports this
+		return nil // The attempt to run the agent will report this error.
 	}
 	defer agent.Close()
 	if text, _ := io.ReadAll(io.LimitReader(agent, 64<<10)); !loadsShellFuncs.Match(text) {

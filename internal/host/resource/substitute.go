@@ -52,7 +52,7 @@ func (g Program) substitute(ctx context.Context, c Call) error {
 		defer cancel()
 	}
 	t := &task{Program: g, ctx: ctx, call: c}
-	// A built-in agent may run no program at all, so it cannot rely on spawn for this step.
+	// Kill a leftover agent here. Program.spawn does that too, but a built-in agent may never call it.
 	err := g.endEarlier(c.Resource)
 	if err != nil {
 		err = &AgentError{Call: c, Code: -1, Cause: err.Error()}
@@ -120,8 +120,8 @@ func (t *task) run(program string, args ...string) (string, error) {
 	return strings.TrimSpace(out), err
 }
 
-// A system call on a hung disk blocks forever. The methods file and read therefore run programs, which
-// have a timeout.
+// A system call on a hung disk blocks forever. The methods task.file and task.read therefore run programs,
+// which have a timeout.
 
 // file returns the device and inode numbers of a file or directory, as DEVICE:INODE.
 func (t *task) file(name string) (string, error) {

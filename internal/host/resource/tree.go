@@ -68,7 +68,8 @@ func (r Reader) Read(root conf.Element) *Tree {
 		}
 	}
 	t.Groups, t.named = b.places(rm, nil, "/cluster/rm"), map[string]*Place{}
-	for _, p := range slices.Backward(t.Groups) { // backward, so that the first of two equal names wins
+	// Iterate backward, so that the first of two groups with the same name wins.
+	for _, p := range slices.Backward(t.Groups) {
 		t.named[p.Resource.FullName()] = p
 	}
 	return t

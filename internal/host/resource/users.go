@@ -20,7 +20,7 @@ type mount struct {
 	point string
 }
 
-// below returns the mount at point, followed by its submounts.
+// below returns the mount at the given mount point, followed by its submounts.
 func (t *task) below(point string) ([]mount, error) {
 	out, err := t.run("findmnt", "--kernel", "--submounts", "--list", "--noheadings", "--output", "ID,TARGET", "--mountpoint", point)
 	if err != nil {
@@ -42,7 +42,7 @@ func (t *task) below(point string) ([]mount, error) {
 // executable, or an open or mapped file is on one of them. It compares mount IDs instead of devices. A
 // bind mount shares its device with the rest of the file system, whose users fuser -m would list too.
 func users(mounts []mount) ([]int, error) {
-	mounts = append(copies(mounts), mounts...) // this order leaves the caller's slice unchanged
+	mounts = append(copies(mounts), mounts...) // Appending in this order leaves the caller's slice unchanged.
 	processes, err := filepath.Glob("/proc/[0-9]*")
 	if err != nil {
 		return nil, err
@@ -161,7 +161,7 @@ func mountOf(file string) (unix.Statx_t, error) {
 	return st, err
 }
 
-// end sends a signal to all processes that use the mount at point or its submounts.
+// end sends a signal to all processes that use the given mount point or its submounts.
 func (t *task) end(point string, signal syscall.Signal) error {
 	mounts, err := t.below(point)
 	if err != nil {

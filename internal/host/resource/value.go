@@ -41,7 +41,7 @@ func commonNames() string {
 	return strings.Join(names, ", ")
 }
 
-// expect reports a fault if the value of the attribute key does not match kind.
+// expect reports a fault if the value of the attribute key does not have the given kind (value type).
 func (b *builder) expect(e conf.Element, key string, kind conf.Kind) {
 	if problem := kind.Mismatch(key, first(e, key)); problem != "" {
 		b.fault(e, key, "%s", problem)
