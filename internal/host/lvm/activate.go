@@ -48,7 +48,8 @@ func (sh Shell) Activate(ctx context.Context, v Volume, mode Mode) error {
 	return fmt.Errorf("cannot activate %s: %s", v, oneLine(err))
 }
 
-// Refresh reloads a volume if it is active. lvextend updates only the node on which it runs.
+// Refresh reloads a volume if it is active. That is necessary after a resize, because lvextend updates only
+// the node on which it runs.
 func (sh Shell) Refresh(ctx context.Context, v Volume) error {
 	if _, err := sh(ctx, fmt.Sprintf("%s[ ! -e /dev/mapper/%s ] || lvchange --refresh %s", environment, v.mapperName(), v)); err != nil {
 		return fmt.Errorf("cannot refresh %s: %s", v, oneLine(err))
@@ -60,7 +61,9 @@ func (sh Shell) Refresh(ctx context.Context, v Volume) error {
 // its snapshots is open, so this never takes a disk from a running VM.
 func (sh Shell) Deactivate(ctx context.Context, v Volume) error {
 	script := fmt.Sprintf("%s[ -d %s ] || [ -e %s ] || exit 0; lvchange -an %s", environment, v.lockspace(), v.leaseDevice(), v)
-	if v.pool != "" { // lvcreate leaves the pool active; LVM keeps its lock while another volume needs it
+	// Deactivate the thin pool too, because lvcreate leaves it active. LVM keeps the pool's lock while
+	// another volume needs it.
+	if v.pool != "" {
 		script += fmt.Sprintf(" && lvchange -an %s/%s", v.Group, v.pool)
 	}
 	if _, err := sh(ctx, script); err != nil {
