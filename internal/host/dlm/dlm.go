@@ -53,7 +53,8 @@ func Parse(list string) (spaces []Lockspace) {
 	return spaces
 }
 
-// GroupTable formats the fence domain and the lockspaces like group_tool of RHEL 5 (docs/dev/rhcs/cman.md, "cman_tool services").
+// GroupTable formats the fence domain and the lockspaces like group_tool of RHEL 5
+// (docs/dev/rhcs/cman.md, "cman_tool services").
 func GroupTable(domain cluster.FenceDomain, list string) string {
 	fence := Lockspace{Name: "default", ID: "00010001", AwaitsFencing: len(domain.Victims) > 0}
 	for _, id := range domain.Members {
