@@ -20,7 +20,7 @@ const (
 	workers     = 4                      // concurrent checks; below libvirtd's max_workers, to leave room for starts
 	vmTimeout   = 20 * time.Second       // time after which the check of a VM is abandoned
 	accessLimit = 5 * time.Second        // time after which storage counts as hung
-	patience    = 100 * time.Millisecond // wait for storage after which a check yields its slot to another VM
+	patience    = 100 * time.Millisecond // how long a check waits for storage before it frees its slot
 )
 
 // Check examines the VMs of a request and returns within its timeout. It abandons system calls that are
@@ -52,9 +52,9 @@ type round struct {
 	req     Request
 	survey  *storage.Survey
 	slots   chan struct{} // semaphore; holds a token for each running check that is not waiting for storage
-	answers sync.Map      // cached lookups; see cached
+	answers sync.Map      // results of lookups; see the function cached
 
-	mu     sync.Mutex // guards report and every result
+	mu     sync.Mutex // guards the field report and the result of every vmCheck
 	report Report
 }
 
@@ -71,9 +71,9 @@ type vmCheck struct {
 	svc      conf.Service
 	slot     *atomic.Bool // set while the check holds one of the round's slots
 	document *domxml.Document
-	domain   *domxml.Domain // points into document
+	domain   *domxml.Domain // the parsed <domain> of the field document
 	libvirt  Libvirt
-	subject  string // Problem.Check for the current step
+	subject  string // value of Problem.Check for the problems of the current step
 	// targetsOnly makes the check record probe targets but no problems. It is set for an optional disk
 	// and for the XML of the running VM, because a start needs neither.
 	targetsOnly bool
@@ -93,8 +93,9 @@ func (c *vmCheck) freeSlot() {
 	}
 }
 
-// onStorage runs access, which may block on storage. If that takes longer than patience, the check
-// releases its slot until access returns, so that other VMs are not delayed.
+// onStorage calls the function access, which may block on storage. If the call takes longer than the
+// constant patience, the check releases its worker slot until the call returns, so that other VMs are not
+// delayed.
 func (c *vmCheck) onStorage(ctx context.Context, access func()) {
 	freed := make(chan struct{})
 	timer := time.AfterFunc(patience, func() { c.freeSlot(); close(freed) })
@@ -119,7 +120,8 @@ func (c *vmCheck) runInTime(ctx context.Context) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	// A VM that writes to a mount does not also need the probe for VMs that only read from it.
+	// If the VM both writes to and reads from a mount, the read-write probe suffices, so drop the read-only
+	// need.
 	covered := func(n cluster.Need) bool {
 		return n.ReadOnly && slices.ContainsFunc(c.uses, func(t Target) bool { return t.Need == n.Object() })
 	}
@@ -197,7 +199,7 @@ func (c *vmCheck) readDefinition(ctx context.Context) bool {
 	text, err := c.Definition(c.svc)
 	if text == "" && err == nil {
 		if text, err = c.libvirt.Definition(ctx, c.svc.Name, false); err != nil {
-			// Not a blocker: a start also asks the other nodes for a definition.
+			// A missing definition is not a blocker, because a start also asks the other nodes for one.
 			c.add(cluster.Need{}, cluster.Unknown, command, "no definition is available (%v); define the VM on the node that will start it first", err)
 			return false
 		}
@@ -280,8 +282,9 @@ func (c *vmCheck) requireAs(s cluster.Severity, err error, n cluster.Need, comma
 	return err == nil
 }
 
-// cached calls ask once per round for each combination of libvirtd, question and about, and returns the
-// stored result afterwards. VMs share most of their requirements.
+// cached calls the function ask once per round, and returns the stored result afterwards. The cache key
+// consists of the VM's libvirtd and the arguments question and about. Caching pays because VMs share most
+// of their requirements.
 func cached[K comparable, T any](c *vmCheck, question string, about K, ask func() (T, error)) (T, error) {
 	once, _ := c.answers.LoadOrStore([...]any{c.svc.VM.HypervisorURI, question, about}, sync.OnceValues(ask))
 	return once.(func() (T, error))()

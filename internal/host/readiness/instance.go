@@ -13,7 +13,9 @@ import (
 // each node.
 func (c *vmCheck) instance(ctx context.Context) {
 	if c.hangs() {
-		return // libvirtd may hold the domain's lock, and each call would block one of its workers
+		// Something that the VM needs is hung. libvirtd may then hold the domain's lock, and each call
+		// would block one of its workers.
+		return
 	}
 	name := need("VM", c.svc.Name)
 	uuid, active, err := c.libvirt.Domain(ctx, c.svc.Name)
@@ -33,8 +35,8 @@ func (c *vmCheck) hangs() bool {
 	return slices.ContainsFunc(c.problems, func(p Problem) bool { return p.Severity == cluster.Hung })
 }
 
-// liveDocument returns the XML with which the VM runs on this node, or nil. known is false
-// if libvirtd could not be asked.
+// liveDocument returns the XML with which the VM runs on this node, or nil. The result known is false if
+// libvirtd could not be asked.
 func (c *vmCheck) liveDocument(ctx context.Context) (live *domxml.Document, known bool) {
 	if c.hangs() {
 		return nil, false

@@ -37,7 +37,8 @@ func (c *vmCheck) networks(ctx context.Context) {
 	}
 }
 
-// interfaceDevice checks the host device of a vdpa or user interface. networks handles the type direct.
+// interfaceDevice checks the host device of a vdpa or user interface. An interface with type="direct" is
+// checked by vmCheck.networks.
 func (c *vmCheck) interfaceDevice(ctx context.Context, v domxml.Value) {
 	switch v.Attr("..", "type") {
 	case "vdpa":
@@ -101,7 +102,8 @@ func (c *vmCheck) network(ctx context.Context, name string) {
 	case !ok || xml.Unmarshal([]byte(o.XML), &def) != nil:
 	case def.Bridge.Name != "":
 		c.link("bridge", def.Bridge.Name)
-	case len(def.Forward.Interfaces) == 1 && def.Forward.Mode != "passthrough": // macvtap
+	case len(def.Forward.Interfaces) == 1 && def.Forward.Mode != "passthrough":
+		// The network attaches VMs to one host interface through macvtap.
 		c.link("interface", def.Forward.Interfaces[0].Dev)
 	}
 }

@@ -26,7 +26,9 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 	o, _ := cached(c, "storage pool", pool, func() (Object, error) { return c.libvirt.Pool(ctx, pool) })
 	def := domxml.ParsePool(o.XML)
 	if storage.Bypasses(c.Root, def) {
-		if c.req.Live != "" { // cmand would have replaced the volume with its device path at the start
+		// If a running VM refers to the pool, cmand did not start it, because cmand replaces such a volume
+		// with its device path at the start.
+		if c.req.Live != "" {
 			c.add(need("volume", pool+"/"+name), cluster.MigrationBlocker, "clusvcadm -R "+quote(c.svc.FullName()),
 				"the VM was started outside the cluster, so it needs the logical pool %q, which would lock all its volumes; restart the VM", pool)
 		}
@@ -47,7 +49,8 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 			_, err := c.libvirt.VolumePath(ctx, pool, name, true)
 			return err
 		})
-		if err == nil || errors.Is(err, Missing) { // the refresh may have been for another volume
+		// Look the volume up again, because the cached result of the refresh may be for another volume.
+		if err == nil || errors.Is(err, Missing) {
 			path, err = c.libvirt.VolumePath(ctx, pool, name, false)
 		}
 	}
@@ -93,7 +96,8 @@ func (c *vmCheck) active(ctx context.Context, kind, prefix, name string, lookup 
 	}
 	switch n := need(kind, name); {
 	case !c.require(err, n, define):
-	case !o.Active && o.Autostart: // see hypervisor.Host.startPools
+	case !o.Active && o.Autostart:
+		// cmand starts an inactive autostart pool on demand; see hypervisor.Host.startPools.
 		c.add(n, cluster.Caution, start, "%s is not active; a start or migration will try to activate it", describe(n))
 	case !o.Active:
 		c.add(n, cluster.Blocker, start, "%s is not active", describe(n))

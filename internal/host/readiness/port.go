@@ -56,7 +56,8 @@ func (c *vmCheck) forwardedPorts(ctx context.Context, v domxml.Value) {
 func (c *vmCheck) port(ctx context.Context, v domxml.Value, protocol, host, service string) {
 	address := c.listenAddress("listen address", host)
 	port, err := strconv.ParseUint(service, 10, 16)
-	if err != nil || port == 0 || protocol != "tcp" && protocol != "udp" { // -1 selects a free port
+	// Only a fixed TCP or UDP port is checked. For example, -1 makes libvirt select a free port.
+	if err != nil || port == 0 || protocol != "tcp" && protocol != "udp" {
 		return
 	}
 	conflicts := func(l netip.AddrPort) bool {
@@ -87,7 +88,7 @@ func (c *vmCheck) holds(ctx context.Context, v domxml.Value) bool {
 func listeners(root, protocol string) (bound []netip.AddrPort) {
 	const listening = "0A"
 	for line := range strings.Lines(attribute(root+"/proc/net/"+protocol) + "\n" + attribute(root+"/proc/net/"+protocol+"6")) {
-		f := strings.Fields(line) // number, local address, remote address, state
+		f := strings.Fields(line) // The fields are: entry number, local address, remote address, state.
 		if len(f) < 4 || protocol == "tcp" && f[3] != listening {
 			continue
 		}

@@ -17,10 +17,11 @@ import (
 	"fangnetz/internal/sys/mounts"
 )
 
-// Target is something that is probed continuously. Targets with the same Need are interchangeable.
+// Target is an object that is probed continuously, such as a mount, a bridge or libvirtd. Targets with the
+// same Need are interchangeable.
 type Target = storage.Target
 
-// systemDirectories are written by corosync and libvirt.
+// systemDirectories are the directories to which corosync and libvirt write.
 var systemDirectories = []string{"/var/lib/corosync", "/var/log/cluster", "/etc/libvirt", "/var/lib/libvirt", "/var/log/libvirt"}
 
 // HostTargets returns the targets that concern all VMs of a node: libvirtd and the system disk.
@@ -108,7 +109,8 @@ const minFree = 256 << 10
 
 // probeSystemDisk checks that the target's directories are writable and not full. It writes nothing.
 func probeSystemDisk(root string, t Target) *Problem {
-	table, _ := mounts.Active(root) // access(2) finds most faults even without the table
+	// The error is ignored, because access(2) finds most faults without the mount table.
+	table, _ := mounts.Active(root)
 	for dir := range strings.SplitSeq(t.Path, "\n") {
 		var space unix.Statfs_t
 		err := errors.Join(unix.Access(root+dir, unix.W_OK), unix.Statfs(root+dir, &space))
@@ -129,7 +131,7 @@ func probeSystemDisk(root string, t Target) *Problem {
 	return nil
 }
 
-// resolved follows the symbolic links in a path below root.
+// resolved follows the symbolic links in a path below the directory root.
 func resolved(root, path string) string {
 	real, _ := filepath.EvalSymlinks(root + path)
 	return strings.TrimPrefix(real, root)

@@ -48,12 +48,12 @@ type Request struct {
 	VMs []conf.Service
 	// MigrateTo names, by service, the nodes to which this node might migrate the VM.
 	MigrateTo map[string][]string
-	// Live is the XML of a running VM, which must be the only entry in VMs. If set, it is checked instead
-	// of the definition for the next start.
+	// Live is the XML of a running VM, which must be the only entry in the field VMs. If set, it is checked
+	// instead of the definition for the next start.
 	Live string
 	// Pinned names the services that only one node may run. Their disks need not be shared.
 	Pinned []string `json:",omitempty"`
-	// Hung are the needs whose probes hang. They are reported as such, and not accessed.
+	// Hung are the needs whose probes hang. The check reports them as hung without accessing them.
 	Hung    []cluster.Need `json:",omitempty"`
 	Timeout time.Duration
 }
@@ -71,16 +71,17 @@ func Pinned(c *conf.Config) (services []string) {
 // Report is the result of Check on one node.
 type Report struct {
 	HostUUID string              `json:",omitempty"` // libvirt's host UUID; empty if unknown
-	Problems map[string]Problems `json:",omitempty"` // by service; ready VMs are left out
-	Uses     map[string][]Target `json:",omitempty"` // by service; the targets to probe continuously
-	Hooks    bool                `json:",omitempty"` // libvirt has QEMU hook scripts
+	Problems map[string]Problems `json:",omitempty"` // keyed by service name; ready VMs are left out
+	// Uses holds the targets to probe continuously, keyed by service name.
+	Uses  map[string][]Target `json:",omitempty"`
+	Hooks bool                `json:",omitempty"` // libvirt has QEMU hook scripts
 }
 
 // Node gives the check access to the local node.
 type Node struct {
 	Root string // prefix of all paths; empty except in tests
-	// Definition returns the XML from which the cluster would start the VM. If it is
-	// empty, the definition in the node's libvirt is checked.
+	// Definition returns the XML from which the cluster would start the VM. If that XML is empty, the
+	// definition in the node's libvirt is checked.
 	Definition func(svc conf.Service) (string, error)
 	// Libvirt returns the libvirtd that the VM belongs to.
 	Libvirt func(svc conf.Service) (Libvirt, error)

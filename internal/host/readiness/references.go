@@ -14,7 +14,7 @@ import (
 
 // rule checks one kind of host resource that a VM definition can refer to.
 type rule struct {
-	subject string // as in Problem.Check
+	subject string // value of Problem.Check for the problems that the rule finds
 	check   func(c *vmCheck, ctx context.Context, v domxml.Value)
 }
 
@@ -96,7 +96,8 @@ var rules = map[string]rule{
 	"tpm/backend/device@path":             exists("devices", "TPM device"),
 	"tpm/backend@type":                    programFor("emulator", "swtpm", "swtpm_setup"),
 	"tpm/backend/source@path": {"devices", func(c *vmCheck, ctx context.Context, v domxml.Value) {
-		if v.Attr("..", "type") == "external" { // cmand supplies the state of an emulator
+		// Only an external TPM is checked, because cmand supplies the state of an emulated one.
+		if v.Attr("..", "type") == "external" {
 			c.file(ctx, "TPM socket", v.Text)
 		}
 	}},
@@ -134,7 +135,7 @@ var (
 func kindOf(place string) string {
 	place = strings.TrimPrefix(place, "devices/")
 	if !strings.Contains(place, "/source") && !strings.Contains(place, "/log@") && !strings.Contains(place, "/target@") && !strings.HasSuffix(place, "@tty") {
-		return place // fast path for most values, because regular expressions are slow
+		return place // Most values need no rewriting, so they skip the slow regular expressions.
 	}
 	return imageLayer.ReplaceAllString(characterDevice.ReplaceAllString(place, "char$2"), "disk/source")
 }
@@ -154,7 +155,8 @@ func (c *vmCheck) references(ctx context.Context) {
 		}
 	}
 	c.subject = "devices"
-	for _, place := range foreign { // report only the location, because the values can be secrets
+	// For elements in other XML namespaces, report only the location, because the values can be secrets.
+	for _, place := range foreign {
 		c.add(need("element", place), cluster.Unchecked, "virsh dumpxml "+quote(c.svc.Name), "<%s> is not checked; make sure that every node has what it refers to", place)
 	}
 }
@@ -175,7 +177,8 @@ func exists(subject, kind string) rule {
 	}}
 }
 
-// fixed returns the rule for a value whose presence makes the VM need the file at path.
+// fixed returns the rule for a setting that, whatever its value, makes the VM need the file at the given
+// path.
 func fixed(kind, path string) rule {
 	return rule{"devices", func(c *vmCheck, ctx context.Context, _ domxml.Value) { c.file(ctx, kind, path) }}
 }
@@ -185,7 +188,8 @@ func created(kind string) rule {
 	return rule{"devices", func(c *vmCheck, ctx context.Context, v domxml.Value) { c.directory(ctx, kind, v.Text) }}
 }
 
-// programFor returns the rule for a setting that makes libvirt run the given programs if it equals value.
+// programFor returns the rule for a setting that makes libvirt run the given programs if the setting has
+// the given value.
 func programFor(value string, programs ...string) rule {
 	return rule{"devices", func(c *vmCheck, ctx context.Context, v domxml.Value) {
 		for _, program := range programs {
@@ -199,7 +203,7 @@ func programFor(value string, programs ...string) rule {
 // privateDirectory matches the directories that libvirt creates for each run of a domain.
 var privateDirectory = regexp.MustCompile(`^(/var/lib|/run|/var/run)/libvirt/qemu/(domain-|channel/)`)
 
-// directory checks that the directory in which file will be created exists.
+// directory checks that the directory in which the given file will be created exists.
 func (c *vmCheck) directory(ctx context.Context, kind, file string) {
 	if filepath.IsAbs(file) && !privateDirectory.MatchString(file) {
 		dir := filepath.Dir(file)

@@ -74,7 +74,9 @@ func lookupError(err error) error {
 	switch {
 	case errno == unix.ENOENT, errno == unix.ENOTDIR:
 		return Missing
-	case !ok, errors.Is(errno, fs.ErrPermission): // with root_squash, QEMU's user may still have access
+	case !ok, errors.Is(errno, fs.ErrPermission):
+		// A permission error proves nothing: with NFS root_squash, QEMU's user may have access although
+		// root has none.
 		return err
 	}
 	return Unmet("is not accessible: " + errno.Error())
@@ -92,7 +94,8 @@ func (c *vmCheck) disk(ctx context.Context, d domxml.Disk, r role) {
 		c.disk(ctx, likeDisk(*data, d), role{"data file", r.missing})
 	}
 	switch {
-	case d.Backing != nil: // overrides the image's header; an empty element ends the chain
+	case d.Backing != nil:
+		// <backingStore> in the XML overrides the image's header. An empty element ends the chain.
 		backing := *d.Backing
 		backing.ReadOnly = true
 		c.disk(ctx, backing, role{"backing file", r.missing})
@@ -221,5 +224,5 @@ func backingPath(image, name string) string {
 		return name
 	}
 	dir, _ := filepath.Split(image)
-	return dir + name // not cleaned: ".." must follow symbolic links
+	return dir + name // The path is not cleaned, because ".." must be resolved after symbolic links.
 }

@@ -36,7 +36,8 @@ func parseSet(text string) []int {
 	return slices.Sorted(maps.Keys(set))
 }
 
-// absent returns the members of a set that the node does not have online. kind is cpu or node.
+// absent returns those of the wanted CPUs or NUMA nodes that are not online on this host. The argument kind
+// is "cpu" or "node".
 func (c *vmCheck) absent(kind string, wanted []int) []int {
 	online, _ := cached(c, "online", kind, func() ([]int, error) {
 		return parseSet(cmp.Or(attribute(c.Root+"/sys/devices/system/"+kind+"/online"), "0")), nil // a kernel without NUMA has node 0
@@ -45,7 +46,7 @@ func (c *vmCheck) absent(kind string, wanted []int) []int {
 }
 
 // pinnedCPUs checks that the CPUs of a set are online. All of them are required if libvirt writes the set
-// to a cgroup. Otherwise libvirt calls sched_setaffinity(2), which needs only one.
+// to a cgroup. Otherwise libvirt calls sched_setaffinity(2), which needs only one of them to be online.
 func (c *vmCheck) pinnedCPUs(ctx context.Context, v domxml.Value) {
 	wanted := parseSet(v.Text)
 	missing := c.absent("cpu", wanted)

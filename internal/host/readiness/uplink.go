@@ -62,7 +62,8 @@ func (all Links) LostUplink(l Link) *Problem {
 		}
 	}
 	switch {
-	case l.Kind == "openvswitch": // only ovs-vsctl knows its ports
+	case l.Kind == "openvswitch":
+		// An Open vSwitch bridge is not checked, because only ovs-vsctl knows its ports.
 	case l.Kind != "bridge" && !l.Carrier:
 		return lost("ip link show "+quote(l.Name)+" # check the cable and the switch port", "interface "+l.Name+" has no carrier, so VMs on it")
 	case l.Kind != "bridge", len(uplinks) == 0:
