@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	checkInterval = 10 * time.Minute // between checks of all VMs
-	checkDelay    = 2 * time.Second  // collects a burst of changes into one check
-	checkTimeout  = time.Minute      // for one batch
-	checkBatch    = 200              // VMs per request, which bounds the memory of both processes
-	retryInterval = time.Minute      // between checks of VMs with problems; multiplied by their number of batches
+	checkInterval = 10 * time.Minute // interval between checks of all VMs
+	checkDelay    = 2 * time.Second  // delay that collects a burst of changes into one check
+	checkTimeout  = time.Minute      // time limit for checking one batch
+	checkBatch    = 200              // VMs per request, which bounds the memory of cmand and its child
+	retryInterval = time.Minute      // recheck interval for VMs with problems; grows with each batch
 )
 
 // vm is the latest result of the check of one VM.
 type vm struct {
 	svc        conf.Service
-	problems   readiness.Problems // only the problems whose severity is replicated
+	problems   readiness.Problems // only the problems whose severity is reported to other nodes
 	uses       []readiness.Target
 	retry      bool   // check again later: the VM has a problem, or a need was not checked
 	unfinished bool   // the check ended early
@@ -133,7 +133,7 @@ func (m *Monitor) configure(ctx context.Context) error {
 	return nil
 }
 
-// selectVMs returns the VMs of this node for which wanted returns true, sorted by name.
+// selectVMs returns the VMs of this node for which the callback wanted returns true, sorted by name.
 func (m *Monitor) selectVMs(wanted func(*vm) bool) (selected []conf.Service) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -146,8 +146,9 @@ func (m *Monitor) selectVMs(wanted func(*vm) bool) (selected []conf.Service) {
 	return selected
 }
 
-// check runs one check and stores the results, unless the request has a live definition. If damped is
-// set, a new failure of a VM is stored only after a second check confirms it.
+// check runs one check and stores the results, unless the request contains the XML of a running VM
+// (Request.Live). If the argument damped is set, a new failure of a VM is stored only after a second check
+// confirms it.
 func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool) (readiness.Report, error) {
 	if len(req.VMs) == 0 || m.o.Prober == nil {
 		return readiness.Report{}, nil
@@ -170,7 +171,8 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 		for _, svc := range req.VMs {
 			v, found := m.vms[svc.FullName()], report.Problems[svc.FullName()]
 			switch {
-			case v == nil || v.check > number: // removed, or checked again meanwhile
+			case v == nil || v.check > number:
+				// The VM was removed, or a newer check has already stored its result.
 			case err != nil:
 				v.retry = true
 			case damped && v.beginsToFail(found) && !v.suspected:
@@ -200,8 +202,9 @@ func (v *vm) take(found readiness.Problems, uses []readiness.Target) {
 	for _, p := range found {
 		switch {
 		case p.Need.Kind == cluster.NeedLibvirt, p.Need == cluster.Need{} && p.Severity == cluster.Unknown:
-			unfinished = true // the probe of libvirtd reports its problem
-		case p.Severity == cluster.Unknown, p.Severity == cluster.Hung: // only a probe notices when a hang ends
+			unfinished = true // The check ended early. If libvirtd is the cause, its own probe reports that.
+		case p.Severity == cluster.Unknown, p.Severity == cluster.Hung:
+			// A hang counts as unknown and is left to the probe, because only a probe notices when it ends.
 			unknown[p.Need] = true
 		case p.Severity.Replicated():
 			problems = append(problems, p)

@@ -68,7 +68,9 @@ func NewChild(command func() *exec.Cmd, log *slog.Logger) *Child {
 		if err != nil {
 			return err
 		}
-		go io.Copy(stdin, requests) // with cmd.Stdin, Wait would wait for the next request
+		// Copy the requests here. If they were passed as cmd.Stdin, Wait would block until the next
+		// request.
+		go io.Copy(stdin, requests)
 		if err = p.Wait(ctx); errors.Is(err, proc.ErrUnkillable) {
 			err = p.Wait(context.Background())
 		}
@@ -87,8 +89,8 @@ func (c *Child) Probe(ctx context.Context, t readiness.Target, timeout time.Dura
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if result.Outstanding >= abandonAfter && c.alive == 1 {
-		// With more live processes, an earlier one has survived being killed, so another attempt would
-		// not help.
+		// Replace the process only if it is the only live one. Otherwise an earlier process has survived
+		// being killed, so another attempt would not help.
 		c.current.end(errReplaced)
 	}
 	return result, err

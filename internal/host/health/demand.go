@@ -35,7 +35,9 @@ func (m *Monitor) probeStorage(ctx context.Context, service string) {
 		unchecked.VMs, unchecked.Timeout = append(unchecked.VMs, v.svc), gateTimeout
 	}
 	m.mu.Unlock()
-	_, _ = m.check(ctx, unchecked, false) // finds the VM's storage; without a result there is nothing to probe
+	// If the VM's storage is not known yet, this check finds it. The error is ignored, because there is
+	// then nothing to probe.
+	_, _ = m.check(ctx, unchecked, false)
 	m.probeNow(ctx, m.storageOf(service), func(found *readiness.Problem) bool { return severityOf(found) == cluster.Hung })
 }
 
@@ -65,8 +67,8 @@ func (m *Monitor) hungStorage(service string) *cluster.Problem {
 	return nil
 }
 
-// probeNow probes needs in parallel. It records each result for which counts returns true, without
-// waiting for a second probe to confirm it.
+// probeNow probes needs in parallel. It records each result for which the callback counts returns true,
+// without waiting for a second probe to confirm it.
 func (m *Monitor) probeNow(ctx context.Context, needs []*need, counts func(found *readiness.Problem) bool) {
 	var wg sync.WaitGroup
 	for _, n := range needs {
@@ -87,8 +89,8 @@ type Question struct {
 	Live      string              `json:",omitempty"` // as in readiness.Request
 }
 
-// CheckNow probes and checks VMs, submits the changes, and returns the problems of all severities. It
-// takes at most limit, of which the probes use up to 5 s.
+// CheckNow probes and checks VMs, submits the changes, and returns the problems of all severities. The
+// argument limit bounds the total time, of which the probes use up to 5 s.
 func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration) (readiness.Report, error) {
 	deadline := time.Now().Add(limit)
 	if err := m.configure(ctx); err != nil {
@@ -103,7 +105,9 @@ func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration)
 	m.mu.Lock()
 	for id, n := range m.needs {
 		switch concerned := len(n.services) == 0 || slices.ContainsFunc(n.services, asked); {
-		case !concerned || n.hangs(): // the blocked probe of a hung need returns as soon as the need recovers
+		case !concerned || n.hangs():
+			// Skip unrelated needs and hung ones. A hung need already has a blocked probe, which returns as
+			// soon as the need recovers.
 		case id.Kind.IsStorage():
 			storage = append(storage, n)
 		default:

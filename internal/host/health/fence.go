@@ -27,7 +27,7 @@ type FenceView struct {
 	Cluster cluster.Info // changes with the membership and the configuration
 	Members cluster.NodeIDs
 	Working cluster.NodeIDs // nodes whose devices have passed their last query
-	// Quiet is set if the cluster accepts results, and nothing else needs the devices.
+	// Quiet is set if the cluster accepts query results, and nothing else needs the fence devices.
 	Quiet bool
 }
 
@@ -38,7 +38,8 @@ func (m *Monitor) watchFencing(ctx context.Context) {
 	var checked cluster.Info
 	var checkedAt time.Time
 	for pause := fenceRetry - time.Duration(m.o.Node%16)*7*time.Second; sleep(ctx, pause, nil); pause = fenceRetry {
-		query, cancel := context.WithCancel(ctx) // each agent has its own timeout
+		// No deadline is needed, because each fence agent has its own timeout.
+		query, cancel := context.WithCancel(ctx)
 		m.mu.Lock()
 		m.stopFenceQuery = cancel
 		m.mu.Unlock()

@@ -43,7 +43,7 @@ type Monitor struct {
 	o           Options
 	wake        chan struct{} // signaled when a check is due
 	submitting  chan struct{} // a lock that keeps an older report from overtaking a newer one
-	configuring chan struct{} // a lock that does the same for configurations
+	configuring chan struct{} // a lock that keeps an older configuration from overtaking a newer one
 	firstRound  chan struct{} // closed when all VMs and their needs have a first result
 	lifetime    context.Context
 	stop        func()
@@ -51,12 +51,12 @@ type Monitor struct {
 	mu       sync.Mutex
 	conf     *conf.Config
 	pinned   []string       // as in readiness.Request
-	vms      map[string]*vm // by service
+	vms      map[string]*vm // keyed by service name
 	needs    map[cluster.Need]*need
 	hooks    bool
-	checks   uint64          // checks begun so far
-	checkAll bool            // all VMs are due
-	due      map[string]bool // by service
+	checks   uint64          // number of checks begun so far
+	checkAll bool            // all VMs are due for a check
+	due      map[string]bool // names of the services that are due for a check
 	report   cluster.NodeHealth
 
 	stopFenceQuery func()
@@ -110,7 +110,7 @@ func (m *Monitor) submit(ctx context.Context) {
 	m.o.Cluster.SubmitHealth(ctx, report)
 }
 
-// sleep waits for a duration or until wake is ready. It returns false if ctx is canceled.
+// sleep waits for a duration or until the channel wake is ready. It returns false if ctx is canceled.
 func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	select {
 	case <-ctx.Done():

@@ -12,11 +12,11 @@ import (
 )
 
 const (
-	probeInterval = 10 * time.Second // between probes of a need that is met
-	unmetInterval = 5 * time.Second  // between probes of an unmet need
-	confirmDelay  = 2 * time.Second  // before the probe that must confirm a change
-	// probeTimeout is how long a probe may take before its need counts as hung. A busy disk or
-	// libvirtd responds well within it, and an incident still shows after at most 30 s.
+	probeInterval = 10 * time.Second // interval between probes of a need that is met
+	unmetInterval = 5 * time.Second  // interval between probes of an unmet need
+	confirmDelay  = 2 * time.Second  // delay before the probe that must confirm a change
+	// probeTimeout is how long a probe may take before its need counts as hung. A busy disk or libvirtd
+	// responds well within that time. Including probeInterval, a hang is detected within 30 s.
 	probeTimeout = 20 * time.Second
 )
 
@@ -73,7 +73,8 @@ func (m *Monitor) assignNeeds() {
 func (m *Monitor) watch(ctx context.Context, n *need) {
 	found, known := m.probe(ctx, n, probeTimeout)
 	if known {
-		m.record(ctx, n, found) // there is no earlier result that could flap
+		// The first result needs no confirmation, because it replaces no earlier result.
+		m.record(ctx, n, found)
 	}
 	close(n.probed)
 	for suspected := false; ; {
@@ -98,7 +99,8 @@ func (m *Monitor) watch(ctx context.Context, n *need) {
 	}
 }
 
-// probe returns the need's problem, or nil if it has none. Without a result, known is false.
+// probe returns the need's problem, or nil if it has none. The bool result is false if the probe gave no
+// result.
 func (m *Monitor) probe(ctx context.Context, n *need, timeout time.Duration) (found *readiness.Problem, known bool) {
 	m.mu.Lock()
 	target := n.target
@@ -129,7 +131,9 @@ func (m *Monitor) record(ctx context.Context, n *need, found *readiness.Problem)
 		}
 		id := n.target.Need
 		outdated := func(p readiness.Problem) bool { return p.Need == id && isFailing(p) }
-		for service, v := range m.vms { // the check may have skipped the need, or seen the same fault
+		// The need is met again. Recheck the affected VMs, because their last check may have skipped the
+		// need, or seen the same fault.
+		for service, v := range m.vms {
 			if _, uses := slices.BinarySearch(n.services, service); uses || v.retry && len(n.services) == 0 {
 				v.problems = slices.DeleteFunc(v.problems, outdated)
 				m.due[service] = true
