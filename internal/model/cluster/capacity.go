@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// MiB is an amount of memory.
+// MiB is an amount of memory in mebibytes.
 type MiB int64
 
 // String formats the amount with at most two decimals, such as "512 MiB" or "1.5 GiB".

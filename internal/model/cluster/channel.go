@@ -40,8 +40,8 @@ type Departure struct {
 type Reason int
 
 const (
-	LeftCleanly Reason = iota + 1 // the node closed its channel
-	ProcessDied                   // its cmand exited without leaving the channel; its corosync is still online
+	LeftCleanly Reason = iota + 1 // the node left the channel deliberately
+	ProcessDied                   // the node's cmand exited without leaving the channel; its corosync is still online
 	NodeDown                      // the node dropped out of the corosync membership
 )
 

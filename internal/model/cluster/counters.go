@@ -7,7 +7,7 @@ type Counters struct {
 	Done  []Count `json:"done"`  // sorted by the fields of Count, in declaration order
 
 	Decisions    int     `json:"decisions"`        // number of deliveries from corosync that were processed
-	DecisionTime float64 `json:"decision_seconds"` // total time spent processing them
+	DecisionTime float64 `json:"decision_seconds"` // total time spent processing those deliveries
 	// HistoryLag is how long the oldest unwritten history entry has been waiting to be written to disk, in
 	// milliseconds.
 	HistoryLag int64 `json:"history_lag_ms"`

@@ -41,7 +41,8 @@ func (s Status) FenceDomain() FenceDomain {
 	return d
 }
 
-// List returns the output of fence_tool ls, without the final empty line (docs/dev/rhcs/cman.md, "fence_tool").
+// List returns the output of fence_tool ls, without the final empty line
+// (docs/dev/rhcs/cman.md, "fence_tool").
 func (d FenceDomain) List() string {
 	return fmt.Sprintf("fence domain\nmember count  %d\nvictim count  %d\nvictim now    %d\nmaster nodeid %d\nwait state    %s\nmembers       %s\n",
 		len(d.Members), len(d.Victims), d.Now, d.Master, d.Wait, d.Members.each())

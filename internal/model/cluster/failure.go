@@ -4,12 +4,12 @@ import "errors"
 
 // ResourceFailure describes a failed operation on one resource of a service.
 type ResourceFailure struct {
-	Resource  string `json:"resource"`       // type:name, or the service if the resource is unknown
+	Resource  string `json:"resource"`       // type:name of the resource; the service's name if the resource is unknown
 	Operation string `json:"operation"`      // the agent operation: start, status, stop, ...
 	Code      int    `json:"code"`           // exit status of the agent; -1 if there is none
 	Output    string `json:"output"`         // last output lines with secrets redacted, or why there is no output
-	Node      NodeID `json:"node,omitempty"` // the node on which it failed
-	At        int64  `json:"at,omitempty"`   // milliseconds since the epoch
+	Node      NodeID `json:"node,omitempty"` // the node on which the operation failed
+	At        int64  `json:"at,omitempty"`   // time of the failure, in milliseconds since the epoch
 }
 
 // FailureOf returns the ResourceFailure that err carries. If err carries none, the failure is attributed

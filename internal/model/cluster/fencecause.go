@@ -19,7 +19,8 @@ func FenceCause(output string) string {
 // DeviceFailure returns "device: cause", with the cause taken from the fence agent's output.
 func DeviceFailure(device, output string) string {
 	cause := []rune(strings.TrimPrefix(FenceCause(output), "Failed: "))
-	if len(cause) > 1 && unicode.IsLower(cause[1]) { // an acronym keeps its case
+	// Start the cause in lower case, unless its first word is an acronym.
+	if len(cause) > 1 && unicode.IsLower(cause[1]) {
 		cause[0] = unicode.ToLower(cause[0])
 	}
 	return device + ": " + string(cause)

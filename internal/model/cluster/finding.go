@@ -3,7 +3,7 @@ package cluster
 // Severities of a [Finding].
 const (
 	FoundError   = "error"   // something does not work, or will fail when it is needed
-	FoundWarning = "warning" // works until something else fails
+	FoundWarning = "warning" // the cluster works, but only until something else fails
 	FoundAdvice  = "advice"  // nothing is wrong, but an improvement is possible
 )
 

@@ -6,16 +6,16 @@ import "slices"
 type Need struct {
 	Kind NeedKind
 	Name string `json:",omitempty"`
-	// ReadOnly marks a mount on which the VM has no writable disk, only for example an ISO image, a
-	// backing file or a shared directory. A read-only mount meets such a need.
+	// ReadOnly is set for a mount on which the VM has no writable disk, for example one that holds only an
+	// ISO image, a backing file or a shared directory. A read-only mount meets such a need.
 	ReadOnly bool `json:",omitempty"`
 }
 
 // Object returns the need without ReadOnly, so that it identifies only what is needed.
 func (n Need) Object() Need { return Need{Kind: n.Kind, Name: n.Name} }
 
-// NeedKind classifies a Need. Package readiness defines more kinds, which the resource manager treats
-// alike.
+// NeedKind classifies a Need. Package readiness defines more kinds; the resource manager does not distinguish
+// among those.
 type NeedKind string
 
 // The kinds of needs that the resource manager distinguishes.
@@ -23,8 +23,8 @@ const (
 	NeedMount      NeedKind = "mount"       // a file system, by its mount point
 	NeedDevice     NeedKind = "device"      // a block device, or the group that it belongs to
 	NeedServer     NeedKind = "server"      // the servers of a network disk
-	NeedReplica    NeedKind = "DRBD device" // a replica that is up to date
-	NeedUplink     NeedKind = "uplink"      // the carrier behind a bridge or macvtap interface
+	NeedReplica    NeedKind = "DRBD device" // a DRBD replica that is up to date
+	NeedUplink     NeedKind = "uplink"      // the network link behind a bridge or macvtap interface
 	NeedLibvirt    NeedKind = "libvirt"     // a libvirtd that responds
 	NeedSystemDisk NeedKind = "system disk" // writable directories for cmand, corosync and libvirt
 	NeedLogin      NeedKind = "login"       // an SSH login to the named node, for migrations
@@ -38,9 +38,9 @@ func (k NeedKind) IsStorage() bool {
 // Severity is the effect of an unmet need on a VM.
 type Severity string
 
-// The severities, worst first. Only the first five are replicated.
+// The severities, worst first. Only the first five are replicated to the other nodes.
 const (
-	Hung             Severity = "hung"      // the probe does not return, and neither would a start or a stop
+	Hung             Severity = "hung"      // the probe hangs, and a start or stop of the VM would hang too
 	Failing          Severity = "failing"   // I/O fails or the uplink is lost, which also harms a running VM
 	Blocker          Severity = "blocker"   // the VM can neither start nor arrive by migration
 	StartBlocker     Severity = "start"     // the VM cannot start, but can arrive by migration
@@ -60,7 +60,7 @@ func (s Severity) Replicated() bool {
 type Problem struct {
 	Need     Need
 	Severity Severity
-	Text     string   // names the object, but neither the VM nor the node; for display only
+	Text     string   // description for display; names the needed object, but neither the VM nor the node
 	Services []string `json:",omitempty"` // the affected VMs, sorted; empty means all VMs
 }
 
@@ -73,7 +73,8 @@ func (p Problem) Affects(service string) bool {
 // NodeHealth is what a node reports about its ability to run VMs.
 type NodeHealth struct {
 	Problems []Problem `json:",omitempty"` // in a stable order
-	// Hooks is set if libvirt has QEMU hook scripts, which may supply a missing object.
+	// Hooks is set if libvirt has QEMU hook scripts. A hook may meet a need at start time, for example by
+	// creating a missing device.
 	Hooks bool `json:",omitempty"`
 }
 

@@ -35,8 +35,10 @@ func (e Entry) FencedBy() string {
 
 // Candidate rates a node as a target for a service.
 type Candidate struct {
-	Node   NodeID `json:"node"`
-	Score  string `json:"score"`            // illegal, good, better, best (docs/dev/rhcs/rgmanager.md, "Failover domains and choice of node")
+	Node NodeID `json:"node"`
+	// Score is illegal, good, better or best
+	// (docs/dev/rhcs/rgmanager.md, "Failover domains and choice of node").
+	Score  string `json:"score"`
 	Reason string `json:"reason,omitempty"` // why the score is not higher, or why the node is ineligible
 }
 
@@ -45,6 +47,6 @@ type DryRun struct {
 	Steps      []string    `json:"steps"` // descriptions of the planned steps and their nodes, in order
 	Candidates []Candidate `json:"candidates,omitempty"`
 	Problem    string      `json:"problem,omitempty"`   // why the request cannot be carried out
-	Warnings   []string    `json:"warnings,omitempty"`  // from the readiness check; they do not affect the result
+	Warnings   []string    `json:"warnings,omitempty"`  // warnings of the readiness check; they do not affect the result
 	NotReady   bool        `json:"not_ready,omitempty"` // a step is predicted to fail; the real request would still try it
 }

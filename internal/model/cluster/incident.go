@@ -1,6 +1,6 @@
 package cluster
 
-// Incident describes a service that should run and is not known to be running completely.
+// Incident describes a service that should be running, but is down, impaired or in an unknown state.
 type Incident struct {
 	Kind  IncidentKind `json:"kind"`
 	Cause string       `json:"cause"`
@@ -12,7 +12,7 @@ type IncidentKind string
 // The kinds of incidents. Only IncidentDown states that the service is not running.
 const (
 	IncidentDown     IncidentKind = "down"
-	IncidentBlocked  IncidentKind = "blocked"  // the service may still be running on a node that does not report
+	IncidentBlocked  IncidentKind = "blocked"  // the service may still be running on a node whose state is unknown
 	IncidentFailed   IncidentKind = "failed"   // the service failed to stop
 	IncidentImpaired IncidentKind = "impaired" // a VM is paused, restarts in a loop, or has lost its storage or network
 	IncidentDegraded IncidentKind = "degraded" // a non-critical resource failed

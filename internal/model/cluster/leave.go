@@ -35,8 +35,9 @@ func (st Status) LeaveNotice(id NodeID) string {
 	return fmt.Sprintf("These services will be stopped on %s, and restarted on another node where possible: %s", node, list)
 }
 
-// StopAllNotice returns a message that lists the services that stop with the whole cluster, the guests
-// that keep running, and the nodes that the stop does not reach. Each list is one newline-terminated line.
+// StopAllNotice returns the message that precedes a stop of the whole cluster. It lists the services that
+// will stop, the guests that keep running, and the nodes that the stop cannot reach. Each list is one
+// newline-terminated line.
 func (st Status) StopAllNotice() (notice string) {
 	var stopped, left, unfenced, absent []string
 	for _, s := range st.Services {

@@ -15,7 +15,7 @@ type Progress struct {
 	Remaining uint64  `json:"remaining"`            // bytes
 	Rate      float64 `json:"rate"`                 // bytes per second
 	Downtime  float64 `json:"downtime"`             // seconds the guest was or will be paused
-	DirtyRate float64 `json:"dirty_rate,omitempty"` // bytes per second that the guest changes; known from the second pass
+	DirtyRate float64 `json:"dirty_rate,omitempty"` // bytes of memory that the guest changes per second; known from the second pass on
 	Pass      uint64  `json:"pass,omitempty"`       // number of the current pass over the guest's memory, starting at 1
 	Throttle  int     `json:"throttle,omitempty"`   // percent of the guest's CPU time that auto-converge withholds
 }
@@ -28,8 +28,8 @@ func (p Progress) Percent() float64 {
 	return 100 * float64(p.Total-min(p.Remaining, p.Total)) / float64(p.Total)
 }
 
-// TimeLeft estimates the remaining time in whole seconds. It reports false while the
-// transfer does not clearly outpace the guest's changes.
+// TimeLeft estimates the remaining time in whole seconds. It reports false unless the transfer rate is
+// clearly higher than the rate at which the guest changes its memory.
 func (p Progress) TimeLeft() (time.Duration, bool) {
 	gain := p.Rate - p.DirtyRate
 	if gain < max(p.Rate/10, 1<<10) {

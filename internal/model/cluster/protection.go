@@ -32,9 +32,9 @@ type RiskKind string
 const (
 	RiskQuorum     RiskKind = "quorum"
 	RiskFencing    RiskKind = "fencing"
-	RiskSuspended  RiskKind = "suspended" // failover is suspended by a freeze, the lock or maintenance mode
+	RiskSuspended  RiskKind = "suspended" // failover is suspended by a freeze, clusvcadm -l or maintenance mode
 	RiskMemory     RiskKind = "memory"
-	RiskOvercommit RiskKind = "overcommit" // the default policy starts the VM although it does not fit
+	RiskOvercommit RiskKind = "overcommit" // the default placement policy restarts the VM on a node that lacks the memory
 	RiskUnshared   RiskKind = "unshared"   // the VM restarts on another copy of a local disk
 	RiskNetwork    RiskKind = "network"    // the VM restarts on a node that has lost an uplink
 	RiskPlacement  RiskKind = "placement"  // no node is eligible and ready

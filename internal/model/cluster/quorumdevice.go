@@ -10,7 +10,7 @@ const (
 type QuorumDevice struct {
 	Kind     string         `json:"kind"`
 	Name     string         `json:"name"`
-	Votes    int            `json:"votes"`             // as configured
+	Votes    int            `json:"votes"`             // the number of votes that is configured for the device
 	Running  bool           `json:"running"`           // the device's daemon on this node responds
 	Voting   bool           `json:"voting"`            // this node counts the device's votes
 	Since    int64          `json:"since"`             // when the device registered, in Unix seconds; 0 if it has not
@@ -19,7 +19,8 @@ type QuorumDevice struct {
 	Disk     *DiskStatus    `json:"disk,omitempty"`
 }
 
-// SplitDecision is a quorum device's decision about the latest membership that lost nodes.
+// SplitDecision is a quorum device's decision whether this node's partition gets its votes. It refers to the
+// latest membership change that lost nodes.
 type SplitDecision struct {
 	Ring    uint64  `json:"ring"`    // sequence number of the membership
 	Members NodeIDs `json:"members"` // this node's partition
@@ -39,7 +40,8 @@ type DiskStatus struct {
 	Heuristics []HeuristicStatus `json:"heuristics,omitempty"` // in the order of cluster.conf
 	Latency    int64             `json:"latency_ms"`           // I/O time of the last heartbeat
 	Errors     int               `json:"errors"`               // failed heartbeats since the process started
-	// Unused is set if the disk has never worked, so that the node votes as with two_node.
+	// Unused is set if the disk has never worked on this node. The node then computes quorum as with
+	// two_node.
 	Unused bool `json:"unused,omitempty"`
 }
 

@@ -17,7 +17,7 @@ const (
 	DependencyRule    Result = -7  // unmet dependency, exclusive conflict or failover domain rule
 	InvalidOperation  Result = -8  // not possible in the service's state or for its type
 	NoQuorum          Result = -9  //
-	AlreadyRunning    Result = -10 // clusvcadm exits with status 0
+	AlreadyRunning    Result = -10 // not a failure: clusvcadm exits with status 0
 	FrozenService     Result = -11 //
 	TargetDead        Result = -12 //
 	FencePending      Result = -13 //
@@ -26,7 +26,7 @@ const (
 	ExclusiveConflict Result = -16 //
 	RunsOnOriginal    Result = -17 // relocation or migration failed; the service runs on its original owner
 	Denied            Result = -18 // the caller lacks permission
-	Warning           Result = -19 // completed with a problem, such as a disable that left something behind
+	Warning           Result = -19 // completed with a problem, such as a disable that could not stop everything
 )
 
 var resultWords = map[Result]string{

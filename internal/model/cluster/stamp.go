@@ -1,11 +1,12 @@
 package cluster
 
-// Stamp is the record on the quorum disk of how far the cluster's durable state has advanced.
+// Stamp is the record on the quorum disk from which a node learns whether its durable state, such as
+// cluster.conf, is current. It counts in epochs: each new quorum gets a higher epoch number (package epoch).
 type Stamp struct {
 	Epoch uint64 // the latest epoch
-	// Missed is the latest epoch that began with a change that some node did not have. A node that was up
-	// to date in this epoch or a later one has missed nothing. 0 means the same as Epoch; release 0.3
-	// stored no Missed.
+	// Missed is the epoch that began when some node last missed a change of the durable state. A node that
+	// was up to date in that epoch or a later one has missed nothing. 0 stands for the value of Epoch,
+	// because release 0.3 did not store this field.
 	Missed uint64 `json:",omitempty"`
 }
 

@@ -13,10 +13,10 @@ const (
 	Stopping                         // being stopped on the owner
 	Failed                           // failed to stop; only a disable clears this state
 	Uninitialized                    // not evaluated yet
-	Checking                         // not used
+	Checking                         // never used by Fangnetz
 	Recoverable                      // the service or its node failed; a stop or fencing is in progress
 	Recovering                       // known to be stopped, about to be restarted
-	Disabled                         // off until enabled
+	Disabled                         // stopped until an administrator enables the service
 	Migrating                        // RHEL 5 only
 )
 

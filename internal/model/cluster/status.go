@@ -14,15 +14,15 @@ type Status struct {
 	Services []Service `json:"services"` // in cluster.conf order
 
 	// Age is the age of the status in milliseconds: the time since this node last received one of its own
-	// messages through corosync. A few seconds are normal. If the status is too old, the refusals in
-	// Manager are TryAgain.
+	// messages through corosync. A few seconds are normal. If the status is too old, Manager.ServiceRefusal
+	// and Manager.MemberRefusal are TryAgain.
 	Age int64 `json:"age"`
 
 	// ConfigReadable is false if cmand could not reread the configuration that it runs with. clustat then
 	// lists the members that corosync knows.
 	ConfigReadable bool `json:"config_readable"`
-	// Manager reports whether the resource manager accepts queries. If it does, both refusal fields are
-	// Success. Otherwise they are NoQuorum, Denied, or TryAgain if the status is too old.
+	// Manager reports whether the resource manager accepts queries. If it does, ServiceRefusal and
+	// MemberRefusal are Success. Otherwise they are NoQuorum, Denied, or TryAgain if the status is too old.
 	Manager Manager `json:"manager"`
 	// Fencing lists the nodes that are being fenced, sorted by id.
 	Fencing []Fencing `json:"fencing,omitempty"`
@@ -54,7 +54,8 @@ type Manager struct {
 	MixedReleases bool `json:"mixed_releases,omitempty"`
 }
 
-// NodeName returns the name of node id, or the argument unknown if the node is not listed.
+// NodeName returns the name of node id. If the node is not listed, it returns the fallback text that the
+// caller passed as unknown.
 func (st Status) NodeName(id NodeID, unknown string) string {
 	for _, m := range st.Members {
 		if m.ID == id && !m.QuorumDevice {
@@ -89,7 +90,7 @@ type Member struct {
 	Online       bool   `json:"online"`                 // in the current corosync membership
 	Local        bool   `json:"local"`                  //
 	Manager      bool   `json:"manager"`                // the node's cmand is running
-	Master       bool   `json:"master"`                 // event master (central processing)
+	Master       bool   `json:"master"`                 // the node is the event master of RHCS's central processing mode
 	QuorumDevice bool   `json:"quorum_device"`          //
 	Drained      bool   `json:"drained,omitempty"`      // clusvcadm --drain: nothing is started there
 	ClockOffset  *int64 `json:"clock_offset,omitempty"` // offset from the clock of most members, in ms; nil if unknown
@@ -118,7 +119,7 @@ type Service struct {
 	Failure     *ResourceFailure `json:"failure,omitempty"`
 	Manual      bool             `json:"manual,omitempty"`       // autostart is 0
 	MaxRestarts int              `json:"max_restarts,omitempty"` // restarts in place before relocation; 0 is unlimited
-	// Incident is set while the service should run and is not known to be running completely.
+	// Incident is set while the service should be running, but is down, impaired or in an unknown state.
 	Incident *Incident `json:"incident,omitempty"`
 	// Record is the replication status of a VM's record; nil if there is none.
 	Record *RecordStatus `json:"record,omitempty"`
@@ -128,16 +129,16 @@ type Service struct {
 	// NoFailoverTarget is set for a started VM that no other node could start now. It is
 	// never set if cluster.conf allows the VM on one node only.
 	NoFailoverTarget bool `json:"no_failover_target,omitempty"`
-	// NotReady lists the nodes on which the VM fails the readiness check. With
-	// NoFailoverTarget it also lists the nodes that placement rejects.
+	// NotReady lists the nodes on which the VM fails the readiness check. If NoFailoverTarget is set, it also
+	// lists the nodes that the placement rules exclude.
 	NotReady []NotReady `json:"not_ready,omitempty"`
 	// FailedResources names the failed non-critical resources, separated by commas.
 	FailedResources string `json:"failed_resources,omitempty"`
-	// AwaitsRoom is set while memory or strict anti-affinity keeps the service from starting.
+	// AwaitsRoom is set while a lack of memory or strict anti-affinity keeps the service from starting.
 	AwaitsRoom bool `json:"awaits_room,omitempty"`
 	// Retrying is set while the cluster repeats the start of a service that is down.
 	Retrying bool `json:"retrying,omitempty"`
-	// Size is that of the VM, or of all VMs inside the service.
+	// Size is the memory and CPU count of the VM, or the total of all VMs inside the service.
 	Size Size `json:"size,omitzero"`
 	// VMs names the VMs inside a <service>.
 	VMs []string `json:"vms,omitempty"`

@@ -10,7 +10,7 @@ type StorageState string
 const (
 	StorageStarting    StorageState = "starting"
 	StorageReady       StorageState = "ready"
-	StorageFailed      StorageState = "failed" // cmand keeps retrying
+	StorageFailed      StorageState = "failed" // the start failed, and cmand keeps retrying it
 	StorageStopping    StorageState = "stopping"
 	StorageStopped     StorageState = "stopped"
 	StorageUnavailable StorageState = "unavailable" // configured, but a prerequisite such as a package is missing
@@ -19,8 +19,8 @@ const (
 // Storage is what a node reports about its shared storage.
 type Storage struct {
 	State  StorageState `json:"state"`
-	Reason string       `json:"reason,omitempty"` // why it is not ready
-	// DLM is set from before dlm_controld starts until the node can hold no more locks.
+	Reason string       `json:"reason,omitempty"` // why the storage is not ready
+	// DLM is set while the node may hold DLM locks. It is set before dlm_controld starts.
 	DLM        bool     `json:"dlm"`
 	Lockspaces []string `json:"lockspaces,omitempty"` // sorted
 }

@@ -2,7 +2,7 @@ package cluster
 
 // Load is the current CPU and memory use of a node or a VM.
 type Load struct {
-	CPUs   float64 `json:"cpus"`       // busy CPUs: 1.5 is one and a half
+	CPUs   float64 `json:"cpus"`       // number of busy CPUs, such as 1.5
 	Memory MiB     `json:"memory_mib"` // 0 if unknown
 }
 

@@ -39,7 +39,7 @@ type VerbInfo struct {
 	Verb   Verb
 	Scope  Scope
 	Option string // the clusvcadm option
-	Target bool   // the service verb accepts a destination node
+	Target bool   // the verb accepts a destination node for the service
 	Help   string
 }
 

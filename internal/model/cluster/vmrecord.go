@@ -5,14 +5,14 @@ import "cmp"
 // RecordVersion identifies one generation of a VM record (package vmrecord). The zero
 // value means that there is no record.
 type RecordVersion struct {
-	// Term increases when the record gets another Holder, and with the first change under each new quorum
-	// that shows the VM to be in use. It is 0 until the VM first runs or is edited. It takes precedence
-	// over Generation, because a node that is about to be fenced can still produce generations that the
-	// surviving nodes never see.
+	// Term orders the versions that different nodes or quorums produced. It increases when the record gets
+	// another Holder, and with the first change under each new quorum that shows the VM to be in use. It is 0
+	// until the VM first runs or is edited. Term takes precedence over Generation, because a node that is
+	// about to be fenced can still produce generations that the surviving nodes never see.
 	Term       uint64 `json:",omitempty"`
 	Generation uint64
 	Hash       string
-	// Holder is the node whose libvirt has this state; 0 if no node has all of it.
+	// Holder is the node whose libvirt has the recorded state; 0 if no node has the complete state.
 	Holder NodeID `json:",omitempty"`
 	// Modified is the time of the change, in milliseconds since the epoch.
 	Modified int64 `json:",omitempty"`
@@ -46,8 +46,8 @@ type RecordRole struct {
 	Version   RecordVersion // the newest version in the cluster
 	Holder    bool          // the VM runs on the node, or was last run or edited there
 	SoleOwner bool          // the VM may be running on the node and on no other
-	Editable  bool          // an edit on any node takes effect
-	Quiet     bool          // no operation on the VM is in progress
+	Editable  bool          // the VM is not known to run, so an edit on any node takes effect
+	Quiet     bool          // the VM has no operation in progress, is not frozen, and is not running on the node
 	Disabled  bool          // the service is disabled
 	// HolderAbsent is set for a disabled VM if the holder of its newest generation is not a member.
 	HolderAbsent bool

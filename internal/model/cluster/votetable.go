@@ -25,7 +25,7 @@ type Voter struct {
 	ID          NodeID   `json:"id"`
 	Online      bool     `json:"online"` // in the current corosync membership
 	Votes       int      `json:"votes"`
-	Joined      int64    `json:"joined"`          // when this node saw it join, in Unix seconds; 0 if it is offline
+	Joined      int64    `json:"joined"`          // when the local node saw this node join, in Unix seconds; 0 if it is offline
 	Incarnation uint64   `json:"incarnation"`     // sequence number of the membership it last joined; 0 if never seen
 	Addresses   []string `json:"addresses"`       // one per link; names that do not resolve are omitted
 	Links       []bool   `json:"links,omitempty"` // per link, whether the local node can reach it; empty if unknown
