@@ -57,7 +57,7 @@ func (r *reader) arbiter(root *etree.Element, c *Config) {
 	r.text(e, "algorithm", &a.Algorithm)
 	r.text(e, "tie_breaker", &a.TieBreaker)
 	if tls, _ := attr(e, "tls"); slices.Contains([]string{"no", "off", "false", "0"}, strings.ToLower(tls)) {
-		a.TLS = false // a misspelled value must not turn it off
+		a.TLS = false // Only an explicit false value disables TLS; a misspelled value must not.
 	}
 	if a.Algorithm == "lms" {
 		a.Votes = len(c.Nodes) - 1

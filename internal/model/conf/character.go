@@ -37,7 +37,8 @@ func characterClass(c rune) string {
 	return ""
 }
 
-// misleading returns the first misleading character of s and its class, or "" as the class.
+// misleading returns the first character of s that is invisible or resembles an ASCII character, and a
+// description of its class. The description is "" if there is no such character.
 func misleading(s string) (rune, string) {
 	latinAt := func(i int) bool { return i >= 0 && i < len(s) && s[i]|0x20 >= 'a' && s[i]|0x20 <= 'z' }
 	for i, c := range s {
@@ -61,13 +62,15 @@ func Misleading(s string) string {
 	return ""
 }
 
-// characterHint names a misleading character near a syntax error, which is its likely cause.
+// characterHint returns a message suffix that names an invisible or typographic character near offset off of
+// src, or "" if there is none. Such a character is the likely cause of a syntax error at that offset.
 func characterHint(src string, off int) string {
-	const reach = 120 // bytes in each direction
+	const reach = 120 // number of bytes to search on each side of off
 	ahead, _, _ := strings.Cut(src[off:min(off+reach, len(src))], "\n")
 	behind := strings.TrimPrefix(src[max(off-reach, 0):off], "\uFEFF")
 	behind = behind[strings.LastIndexByte(behind, '\n')+1:]
-	near := strings.Map(func(c rune) rune { return max(c, ' ') }, ahead+" "+behind) // control characters are reported separately
+	// Replace control characters with spaces, because the scanner reports them separately.
+	near := strings.Map(func(c rune) rune { return max(c, ' ') }, ahead+" "+behind)
 	if found := Misleading(near); found != "" {
 		return "; the line contains " + found
 	}

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// maxVotes is the maximum number of votes of a node (docs/dev/rhcs/cluster.conf.md, "clusternodes, clusternode, altname").
+// maxVotes is the maximum number of votes of a node
+// (docs/dev/rhcs/cluster.conf.md, "clusternodes, clusternode, altname").
 const maxVotes = 255
 
 // transports are the valid values of <cman transport>. "" means that the attribute is not set.
@@ -20,7 +21,7 @@ var transports = []string{"", "udp", "udpb", "udpu", "rdma"}
 func ClusterID(name string, hash bool) uint32 {
 	if hash {
 		h := fnv.New32a()
-		h.Write([]byte(name)) // never fails
+		h.Write([]byte(name)) // Writing to a hash never fails.
 		return h.Sum32()>>16 ^ h.Sum32()&0xffff
 	}
 	var id uint32
@@ -74,8 +75,8 @@ func (c *Config) LocalNode(hostname string, addrs []string) *Node {
 }
 
 // Runnable returns an error if no node can start with this configuration. The messages are those that
-// cman_tool join prints (docs/dev/rhcs/cman.md, "Start-up checks and their texts"). A file that is pushed to a cluster must
-// also pass this check.
+// cman_tool join prints (docs/dev/rhcs/cman.md, "Start-up checks and their texts"). A file that is pushed to
+// a cluster must also pass this check.
 func (c *Config) Runnable() error {
 	switch {
 	case c.Name == "":

@@ -10,11 +10,12 @@ import (
 	"golang.org/x/text/encoding"
 )
 
-// Complaints returns the error messages that libxml2 2.9.14, the XML parser of RHCS, prints for the text
-// of file. err is the error from Parse. Its text is returned instead if the libxml2 messages are not
-// known.
+// Complaints returns the error messages that libxml2 2.9.14, the XML parser of RHCS, prints for the text of
+// file. err is the error from Parse. Complaints returns the text of err instead if it cannot reproduce the
+// libxml2 messages.
 func Complaints(file string, text []byte, err error) string {
-	if bytes.IndexByte(text[:min(4, len(text))], 0) >= 0 { // UTF-16 or UTF-32
+	// A NUL among the first four bytes means UTF-16 or UTF-32, which must be converted to UTF-8.
+	if bytes.IndexByte(text[:min(4, len(text))], 0) >= 0 {
 		text = Portable(text)
 	}
 	if OverLimit(text) {
@@ -119,7 +120,8 @@ func (x *xmlReader) char() (rune, int) {
 	}
 	r, n := utf8.DecodeRuneInString(x.src[x.pos:])
 	if r == utf8.RuneError && n == 1 {
-		if len(x.src)-x.pos < 4 { // libxml2 waits for more input
+		// With fewer than four bytes left, libxml2 waits for more input and reports no encoding error.
+		if len(x.src)-x.pos < 4 {
 			return 0, 0
 		}
 		x.latin1 = true
@@ -223,7 +225,7 @@ func (x *xmlReader) declaration() bool {
 	}
 	x.complain("parsing XML declaration: '?>' expected")
 	if end := strings.IndexByte(x.src[x.pos:], '>'); end >= 0 {
-		x.pos += end + 1 // libxml2 counts no lines here
+		x.pos += end + 1 // Do not call x.skip: libxml2 does not count the lines that it skips here.
 	} else {
 		x.pos = len(x.src)
 	}
@@ -237,7 +239,8 @@ func (x *xmlReader) needBlank() {
 	}
 }
 
-// declared reads `word="value"`. closed reports whether it was present and complete.
+// declared reads one attribute of the XML declaration, in the form word="value". The result closed is true if
+// the attribute was present and had its closing quote.
 func (x *xmlReader) declared(word string, form *regexp.Regexp) (value string, closed bool) {
 	x.blanks()
 	if !x.at(word) {

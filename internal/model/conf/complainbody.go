@@ -66,7 +66,7 @@ func (x *xmlReader) text() {
 			return
 		case x.at("]]>"):
 			here := x.pos
-			x.pos = from // the caret points to the start of the text
+			x.pos = from // Make the message's caret point to the start of the text.
 			x.complain("Sequence ']]>' not allowed in content")
 			x.pos = here
 			x.skip(1)

@@ -50,7 +50,7 @@ type Config struct {
 	// long after losing quorum resets itself. The default is 60 s.
 	InquorateTimeout time.Duration
 
-	// RememberState keeps enable, disable, freeze, drain and lock across a cold start.
+	// RememberState keeps the effect of enable, disable, freeze, drain and lock when all nodes reboot.
 	RememberState bool
 	// ShutdownPolicy determines what happens to a node's services when its host shuts down or reboots; the
 	// default is stop. ShutdownTimeout limits the time for migrating them away; the default is 300 s. Both
@@ -63,7 +63,8 @@ type Config struct {
 	FaultTimeout time.Duration
 	// FaultFencing allows fencing a node whose storage hangs, or whose QEMU cannot be destroyed.
 	FaultFencing bool
-	// FailbackDelay is how long a node that failed must be a member before services fail back to it.
+	// FailbackDelay is how long a node must have been a member again after a failure before services fail
+	// back to it.
 	FailbackDelay time.Duration
 
 	// Disabled is <rm disabled>: no service may be started.
@@ -81,7 +82,7 @@ type Limits struct {
 	Stops      int // default 8
 	Migrations int // default 2; a migration counts on both the source and the target
 
-	MigrationsSet bool // cluster.conf has max_migrations
+	MigrationsSet bool // cluster.conf sets max_migrations explicitly
 }
 
 // Totem holds corosync's own settings.
@@ -108,7 +109,7 @@ type Node struct {
 	Votes    int            // default 1
 	AltNames []string       // <altname>: one address for each additional link
 	Fence    []FenceMethod  // in the order in which they are tried
-	Unfence  []Device       // all are run when the node starts
+	Unfence  []Device       // devices that restore the node's storage access; all run when the node starts
 }
 
 // FenceMethod is one <method>: all its devices must succeed.
@@ -158,7 +159,7 @@ type FailoverDomain struct {
 // DomainMember is one <failoverdomainnode>.
 type DomainMember struct {
 	Node     string // the exact name of a clusternode
-	Priority int    // 1 (highest) to 100; 0 if missing or out of range, which ranks above 1
+	Priority int    // 1 (highest) to 100; 0 if missing or out of range, and 0 is preferred to 1
 }
 
 // Service is a top-level <vm> or <service> of <rm>.
@@ -204,7 +205,7 @@ type VM struct {
 	Tunnelled      bool          // has no effect: every migration goes through SSH
 	Mapping        string        // migration_mapping, as written
 	UseVirsh       string        // as written; anything but 1 or empty makes a start fail
-	StatusProgram  string        // shell command that must succeed for a start and a deep check; optional
+	StatusProgram  string        // optional shell command that must succeed for a start and for a status check at depth 10
 	Hypervisor     string        // auto, qemu, xen
 	HypervisorURI  string        // default auto, which means qemu:///system
 	MigrationURI   string        // default auto
@@ -220,7 +221,7 @@ type VM struct {
 	// The replicated state omits the following fields. It holds a VM only after the VM has been removed
 	// from cluster.conf, and such a VM is never migrated or recovered.
 
-	MigrateTimeoutSet bool          `json:"-"` // if false, MigrateTimeout limits only the preparation
+	MigrateTimeoutSet bool          `json:"-"` // cluster.conf sets the timeout; if false, MigrateTimeout limits only the preparation of a migration
 	MaxDowntime       time.Duration `json:"-"` // migrate_max_downtime; 0 means DefaultMaxDowntime
 	NoAutoConverge    bool          `json:"-"` // migrate_auto_converge="no"
 	FaultTimeout      time.Duration `json:"-"` // fault_timeout of the VM, or else of <rm>; 0 means off

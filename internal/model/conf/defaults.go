@@ -9,40 +9,42 @@ type settings struct {
 	services map[string]Service // keyed by type, vm or service; <resource-defaults> changes them
 }
 
-// defaults returns the values that apply if cluster.conf does not set them. The comments cite the source
-// of each value.
+// defaults returns the values that apply if cluster.conf does not set them. The comments cite the source of
+// each value.
 func defaults() settings {
 	return settings{
 		config: Config{
-			TTL:  1,    // cluster.conf, "cman, multicast, altmulticast, uidgid"
-			Port: 5405, // same source
+			// docs/dev/rhcs/cluster.conf.md, "cman, multicast, altmulticast, uidgid"
+			TTL:  1,
+			Port: 5405, // same source as TTL
 			Totem: Totem{
-				Token:   10 * time.Second, // cluster.conf, "totem"; consensus is left to corosync 3
-				SecAuth: true,             // same source
+				// docs/dev/rhcs/cluster.conf.md, "totem"
+				Token:   10 * time.Second,
+				SecAuth: true, // same source as Token
 			},
 			FenceDaemon: FenceDaemon{
-				PostJoinDelay: 6 * time.Second,                    // cluster.conf, "fence_daemon, fence_xvmd"
-				PostFailDelay: 0,                                  // same source
-				OverrideTime:  3 * time.Second,                    // same source
-				OverridePath:  "/var/run/cluster/fenced_override", // cman, "fence_ack_manual"
-				CleanStart:    false,                              // cluster.conf, "fence_daemon, fence_xvmd"
-				SkipUndefined: false,                              // fencing-quorum, "fenced: details not in cman.md"
+				PostJoinDelay: 6 * time.Second,                    // docs/dev/rhcs/cluster.conf.md, "fence_daemon, fence_xvmd"
+				PostFailDelay: 0,                                  // same source as PostJoinDelay
+				OverrideTime:  3 * time.Second,                    // same source as PostJoinDelay
+				OverridePath:  "/var/run/cluster/fenced_override", // docs/dev/rhcs/cman.md, "fence_ack_manual"
+				CleanStart:    false,                              // same source as PostJoinDelay
+				SkipUndefined: false,                              // docs/dev/rhcs/fencing-quorum.md, "fenced: details not in cman.md"
 				AgentTimeout:  120 * time.Second,
 			},
-			StatusPollInterval: 10 * time.Second, // rgmanager, "Configuration of the rm section"
+			StatusPollInterval: 10 * time.Second, // docs/dev/rhcs/rgmanager.md, "Configuration of the rm section"
 			Limits:             Limits{Starts: 4, Stops: 8, Migrations: 2},
 			InquorateTimeout:   60 * time.Second,
 			ShutdownPolicy:     ShutdownStop,
 			ShutdownTimeout:    300 * time.Second,
 		},
-		node: Node{Votes: 1}, // cluster.conf, "clusternodes, clusternode, altname"
+		node: Node{Votes: 1}, // docs/dev/rhcs/cluster.conf.md, "clusternodes, clusternode, altname"
 		services: map[string]Service{
-			"service": { // rgmanager, "Configuration of the rm section"
+			"service": { // docs/dev/rhcs/rgmanager.md, "Configuration of the rm section"
 				Type:       "service",
 				Autostart:  true,
 				DependMode: "hard",
 			},
-			"vm": { // rgmanager, "Virtual machines: attributes"
+			"vm": { // docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes"
 				Type:       "vm",
 				Autostart:  true,
 				DependMode: "hard",

@@ -46,10 +46,10 @@ var effects = map[string]Effect{
 	"migration_uri": NextMigration, "migrate_max_downtime": NextMigration, "migrate_auto_converge": NextMigration,
 }
 
-// Diff returns the differences between two configurations. It compares them with the defaults filled in,
-// so equivalent spellings are not a difference. It ignores config_version. For settings that Fangnetz does
-// not read, it reports the name but not the content. resource.Diff adds which resources of a service
-// change, and which attribute changes restart the service.
+// Diff returns the differences between two configurations. It compares them with the defaults filled in, so
+// equivalent spellings are not a difference. It ignores config_version. For settings that Fangnetz does not
+// read, it reports the name but not the content. The function resource.Diff refines the result: it determines
+// which resources of a service change, and which attribute changes restart the service.
 func Diff(before, after *Document) []Change {
 	old, young := before.summaries(), after.summaries()
 	index := func(of []summary) map[string]*summary {
@@ -99,7 +99,7 @@ func (o summary) effect(e Effect) Effect {
 // property is one key and value of a summary.
 type property struct {
 	key, value string
-	hidden     string // a value that is also compared, but never shown
+	hidden     string // a second value that is compared but never shown, because it may be a secret
 }
 
 func find(words []property, key string) *property {

@@ -17,7 +17,8 @@ type DLM struct {
 	SCTP       bool
 	Options    []Attr // numeric settings that differ from the default, named as in dlm.conf(5)
 	Lockspaces []Lockspace
-	// CLVMDScript and GFS2Script are set if a <script> resource runs that init script.
+	// CLVMDScript and GFS2Script are set if a <script> resource runs the clvmd or gfs2 init script,
+	// respectively.
 	CLVMDScript, GFS2Script bool
 }
 
@@ -28,7 +29,7 @@ type Lockspace struct {
 	Masters []LockMaster
 }
 
-// LockMaster is a node that masters a share of a lockspace's resources.
+// LockMaster is a node that is the DLM master for a share of a lockspace's resources.
 type LockMaster struct {
 	Node   cluster.NodeID
 	Weight int

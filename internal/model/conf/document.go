@@ -1,4 +1,4 @@
-// Package conf parses, validates and edits cluster.conf (cluster.conf reference, all sections).
+// Package conf parses, validates and edits cluster.conf, as specified in docs/dev/rhcs/cluster.conf.md.
 //
 // Validation has three levels.
 //
@@ -88,8 +88,8 @@ func Parse(name string, text []byte) (*Document, error) {
 // blanks replaces line breaks and tabs with spaces, as XML requires inside attribute values.
 var blanks = strings.NewReplacer("\r\n", " ", "\r", " ", "\n", " ", "\t", " ")
 
-// unwrap applies blanks to all attribute values, because Go's XML decoder does not. Line breaks that are
-// written as character references are preserved.
+// unwrap replaces line breaks and tabs in all attribute values with spaces, because Go's XML decoder does
+// not. Line breaks that are written as character references are preserved.
 func unwrap(src string, tags []tag) string {
 	var b strings.Builder
 	last := 0

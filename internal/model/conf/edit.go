@@ -11,10 +11,10 @@ import (
 	"github.com/beevik/etree"
 )
 
-// Editor is a cluster.conf that is being edited. It preserves comments, order, unknown elements, entities
-// and the encoding (docs/dev/rhcs/ccs_tool.md, "Common rules of the editing commands"). Unlike Parse, Edit accepts a root
-// element other than <cluster>, and entities that the file's DTD defines, because RHCS could edit such
-// files.
+// Editor is a cluster.conf that is being edited. It preserves comments, order, unknown elements, entities and
+// the encoding (docs/dev/rhcs/ccs_tool.md, "Common rules of the editing commands"). Unlike Parse, Edit
+// accepts a root element other than <cluster>, and entities that the file's DTD defines, because RHCS could
+// edit such files.
 type Editor struct {
 	tree     *etree.Document
 	entities entities
@@ -230,7 +230,9 @@ func (d *Editor) Bytes() []byte {
 	w.document(d.tree)
 	_, name, _ := d.declaration()
 	to, err := Encoding(name)
-	if err != nil { // a byte order mark has overridden the declaration
+	// A file with an unsupported declared encoding was readable only because its first bytes overrode the
+	// declaration. Write such a file as UTF-32 with a byte order mark.
+	if err != nil {
 		to = signatures[0].encoding
 	}
 	return encode(to, b.Bytes())

@@ -92,8 +92,8 @@ func prepare(src string) prepared {
 	return p
 }
 
-// after returns the offset just past the first occurrence of end at or after from. If end is missing, it
-// returns len(src); the scanner reports that error.
+// after returns the offset just past the first occurrence of the string end in src[from:]. If there is none,
+// it returns len(src); the scanner reports that error.
 func after(src, end string, from int) int {
 	i := strings.Index(src[from:], end)
 	if i < 0 {
@@ -141,7 +141,9 @@ func (p *prepared) tag(b *strings.Builder, tag string) {
 		end += i + 1
 		b.WriteString(tag[:i])
 		value := tag[i:end]
-		if !strings.Contains(value, "<") { // a < implies a missing quote; keep the line numbers for that error
+		// A < in the value suggests a missing quote. Keep the line breaks then, so that the error has the
+		// right line number.
+		if !strings.Contains(value, "<") {
 			value = blanks.Replace(value)
 		}
 		b.WriteString(p.mark(value))

@@ -21,11 +21,11 @@ type charset int
 
 const (
 	undeclared charset = iota // as hexadecimal character references
-	declared                  // verbatim; encode handles those that the encoding lacks
+	declared                  // verbatim; the function encode later escapes those that the encoding lacks
 	ascii                     // as decimal character references
 )
 
-// deepest is the level beyond which libxml2 indents no further.
+// deepest is the nesting level beyond which libxml2 does not increase the indentation.
 const deepest = 30
 
 // charset returns the charset for the encoding that the XML declaration names.

@@ -15,7 +15,8 @@ import (
 	"golang.org/x/text/encoding/unicode/utf32"
 )
 
-// signatures identify the encodings in which the XML declaration is not ASCII (XML 1.0, appendix F).
+// signatures lists the leading bytes that identify a UTF-16 or UTF-32 text, in which the XML declaration is
+// not ASCII (XML 1.0, appendix F).
 var signatures = []struct {
 	prefix   string
 	encoding encoding.Encoding
@@ -53,8 +54,8 @@ func Encoding(name string) (encoding.Encoding, error) {
 
 var declaredEncoding = regexp.MustCompile(`^(\x{FEFF}?<\?xml\s[^>]*?encoding\s*=\s*["'])([A-Za-z][\w.-]*)(["'])`)
 
-// detect returns the encoding of a text. A signature overrides the XML declaration, because text editors
-// do not update the declaration when they convert a file.
+// detect returns the encoding of a text. A match in signatures overrides the XML declaration, because text
+// editors do not update the declaration when they convert a file.
 func detect(text []byte) (encoding.Encoding, error) {
 	for _, s := range signatures {
 		if bytes.HasPrefix(text, []byte(s.prefix)) {
@@ -100,13 +101,14 @@ func Decode(name string, text []byte) (string, *Fault) {
 // encode converts UTF-8 text to an encoding. Characters that the encoding lacks become character
 // references.
 func encode(to encoding.Encoding, text []byte) []byte {
-	text, _ = encoding.HTMLEscapeUnsupported(to.NewEncoder()).Bytes(text) // only unsupported characters fail
+	// The conversion cannot fail, because unsupported characters are escaped.
+	text, _ = encoding.HTMLEscapeUnsupported(to.NewEncoder()).Bytes(text)
 	return text
 }
 
-// Portable returns a cluster.conf in the form that cmand distributes. Messages carry only
-// UTF-8, and older releases know few encodings, so other files are converted. A text that
-// cannot be decoded is returned unchanged, for Parse to report.
+// Portable returns a cluster.conf in the form that cmand distributes. Messages between nodes carry only
+// UTF-8, and older releases support few encodings, so a file in another encoding is converted to UTF-8. A
+// text that cannot be decoded is returned unchanged, for Parse to report.
 func Portable(text []byte) []byte {
 	if from, _ := detect(text); from == encoding.Nop || from == charmap.ISO8859_1 && portableLatin1(text) {
 		return text

@@ -12,10 +12,10 @@ import (
 // active after all nodes have been stopped.
 const PendingKeySuffix = "-new"
 
-// Exposure returns a one-line warning if cluster traffic is not protected by a secret key. It returns ""
-// if the key comes from a file or the cluster has a single node. found reports whether the host has a key
-// file from ccs_tool genkey, which is used if the configuration names none. waits reports whether a
-// pending key file exists.
+// Exposure returns a one-line warning if cluster traffic is not protected by a secret key. It returns "" if
+// the key comes from a file or the cluster has a single node. The argument found is true if the host has a
+// key file from ccs_tool genkey, which is used if the configuration names none. The argument waits is true if
+// a pending key file exists.
 func (c *Config) Exposure(found, waits bool) string {
 	const exposed = "anyone on the cluster network who knows the name can join and control the cluster"
 	switch {
@@ -31,9 +31,9 @@ func (c *Config) Exposure(found, waits bool) string {
 	return "the corosync key is derived from the cluster name: " + exposed + "; run ccs_tool genkey to create a random key"
 }
 
-// Exposed returns a warning for each administrator-maintained file whose permissions are too open. It
-// checks the configuration at file, the key file that the configuration names, and the SSH keys below
-// home. It skips files that it cannot stat, and skips file or home if that argument is empty.
+// Exposed returns a warning for each administrator-maintained file whose permissions are too open. It checks
+// the cluster.conf at path file, the key file that the configuration names, and the SSH keys in the home
+// directory. It skips files that it cannot stat. An empty argument disables the corresponding check.
 func (c *Config) Exposed(file, home string) []string {
 	var found []string
 	look := func(path string, forbidden fs.FileMode, why, mode string) {
@@ -54,7 +54,7 @@ func (c *Config) Exposed(file, home string) []string {
 	if home == "" {
 		return found
 	}
-	keys, _ := filepath.Glob(filepath.Join(home, ".ssh", "id_*")) // the pattern is valid
+	keys, _ := filepath.Glob(filepath.Join(home, ".ssh", "id_*")) // Glob fails only for an invalid pattern.
 	for _, key := range keys {
 		if !strings.HasSuffix(key, ".pub") {
 			look(key, 0o077, "anyone who can read it can log in to the other nodes", "0600")

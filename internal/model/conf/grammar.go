@@ -13,10 +13,10 @@ type Kind string
 const (
 	Text   Kind = "text"
 	Number Kind = "number"
-	Flag   Kind = "0 or 1"    // any other number is 1
-	YesNo  Kind = "yes or no" // true, 1 and on are yes
-	Time   Kind = "time"      // see Seconds
-	Path   Kind = "path"      // absolute
+	Flag   Kind = "0 or 1"    // any number other than 0 counts as 1
+	YesNo  Kind = "yes or no" // true, 1 and on also mean yes
+	Time   Kind = "time"      // a duration; see Seconds
+	Path   Kind = "path"      // an absolute path
 )
 
 // Attribute describes one attribute that Fangnetz reads.
@@ -33,8 +33,8 @@ type Attribute struct {
 type Origin int
 
 const (
-	RHCS      Origin = iota // Red Hat Cluster Suite has it
-	Extension               // only Fangnetz has it
+	RHCS      Origin = iota // the attribute exists in Red Hat Cluster Suite
+	Extension               // the attribute exists only in Fangnetz
 )
 
 // Rule describes the attributes and children that an element may have.
@@ -47,10 +47,10 @@ type Rule struct {
 	Other    string // RHCS attributes that are preserved but ignored; * allows any
 }
 
-// Rules returns the grammar that the parser checks and cluster.conf(5) documents (cluster.conf, sections 2
-// to 13; alias and type are attributes that the graphical tools wrote). A rule is looked up by element
-// name only, because no name has two meanings among the checked elements. The caller must not modify the
-// result.
+// Rules returns the grammar that the parser checks and cluster.conf(5) documents. Its source is
+// docs/dev/rhcs/cluster.conf.md; alias and type are attributes that the graphical RHCS tools wrote. A rule is
+// looked up by element name only, because no name has two meanings among the checked elements. The caller
+// must not modify the result.
 func Rules() []Rule { return rules }
 
 var rules = slices.Concat(clusterRules, nodeRules, fenceRules, dlmRules, logRules, rmRules)

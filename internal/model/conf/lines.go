@@ -10,7 +10,7 @@ import (
 type lines struct {
 	text   string
 	starts []int // offset of each line's first byte, ascending
-	ascii  bool  // columns are byte offsets, so long lines need no counting
+	ascii  bool  // the text has only single-byte characters, so a column follows directly from an offset
 }
 
 func newLines(text string) lines {

@@ -80,7 +80,8 @@ var logRules = []Rule{
 // otherRHCSDaemons are the valid names of a <logging_daemon> whose settings have no effect.
 const otherRHCSDaemons = "corosync qdiskd groupd dlm_controld gfs_controld cmannotifyd"
 
-// logging reads <logging>. The older attributes of <rm> override it, and <logging_daemon> overrides both.
+// logging reads <logging>. The older log_level and log_facility attributes of <rm> override it for rgmanager,
+// and <logging_daemon> overrides both.
 func (r *reader) logging(root *etree.Element, c *Config) {
 	logging, common := r.one(root, "logging"), defaultLog
 	r.logSettings(logging, &common)

@@ -8,9 +8,9 @@ import (
 	"github.com/beevik/etree"
 )
 
-// Merge performs a three-way merge: it applies the changes from base to mine to theirs, so that concurrent
-// edits are not lost. If both sides changed the same item, mine wins, and conflicts describes the
-// overridden change. theirs keeps its config_version.
+// Merge performs a three-way merge, so that concurrent edits are not lost. mine and theirs are two edited
+// versions of base. Merge applies the changes made in mine to theirs. If both versions changed the same item,
+// mine wins, and the result describes the overridden change. The config_version of theirs is not changed.
 func Merge(base, mine, theirs *Editor) (conflicts []string) {
 	version, _ := theirs.Root().Attr("config_version")
 	m := &merger{}
@@ -41,13 +41,14 @@ func identity(e *etree.Element) string {
 	return ""
 }
 
-// element merges the three versions of one element into theirs.
+// element merges the three versions of one element. The argument theirs receives the result.
 func (m *merger) element(base, mine, theirs *etree.Element) {
 	was, is, other := image(base), image(mine), image(theirs)
 	switch {
 	case is == was || is == other:
 		return
-	case other == was: // only mine changed: copy it whole, including order and comments
+	// If only the version mine has changed, copy it whole, including order and comments.
+	case other == was:
 		theirs.Attr = slices.Clone(mine.Attr)
 		theirs.Child = nil
 		for _, c := range slices.Clone(mine.Copy().Child) {
@@ -103,8 +104,8 @@ func (m *merger) attributes(base, mine, theirs *etree.Element) {
 	}
 }
 
-// insert adds a copy of c, a child of mine, to theirs. The copy follows the nearest preceding sibling of c
-// that theirs also has, or is appended if there is none.
+// insert adds a copy of c, a child of the element mine, to the element theirs. The copy follows the nearest
+// preceding sibling of c that both elements have, or is appended if there is none.
 func (m *merger) insert(mine, theirs, c *etree.Element) {
 	at := len(theirs.Child)
 	before := mine.ChildElements()
@@ -117,8 +118,9 @@ func (m *merger) insert(mine, theirs, c *etree.Element) {
 	theirs.InsertChildAt(at, c.Copy())
 }
 
-// counterpart returns the child of parent that corresponds to c, a child of own, or nil. It matches by tag
-// and identity, and by position if several siblings share both.
+// counterpart returns the child of parent that corresponds to c, or nil. The argument own is the parent of c
+// in another version of the file. Elements are matched by tag and identity, and by position if several
+// siblings share both.
 func counterpart(parent, own, c *etree.Element) *etree.Element {
 	alike := func(of *etree.Element) []*etree.Element {
 		return slices.DeleteFunc(of.ChildElements(), func(e *etree.Element) bool { return e.FullTag() != c.FullTag() || identity(e) != identity(c) })

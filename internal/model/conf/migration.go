@@ -12,10 +12,10 @@ const (
 	DefaultMaxDowntime = 2 * time.Second
 
 	maxDowntimeMillis      = 2_000_000 // QEMU's limit
-	maxParallelConnections = 16        // each is an SSH login
+	maxParallelConnections = 16        // limited because each connection needs its own SSH login
 )
 
-// DowntimeLimit returns the longest pause that a live migration may plan.
+// DowntimeLimit returns the longest time for which a live migration may plan to pause the guest.
 func (vm *VM) DowntimeLimit() time.Duration { return cmp.Or(vm.MaxDowntime, DefaultMaxDowntime) }
 
 func (vm *VM) migrateTimeoutText() string {

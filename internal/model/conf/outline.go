@@ -27,7 +27,8 @@ func copyOutline(parent, from *etree.Element) {
 		}
 	}
 	for child := range from.ChildElementsSeq() {
-		if child.Tag != "heuristic" && child.Tag != "storage" { // not valid without their commands and paths
+		// Omit these two elements entirely, because they are not valid without their commands and paths.
+		if child.Tag != "heuristic" && child.Tag != "storage" {
 			copyOutline(to, child)
 		}
 	}

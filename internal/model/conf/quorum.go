@@ -4,11 +4,12 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Quorum is computed as in votequorum (votequorum(5); docs/dev/rhcs/cman.md, "Quorum arithmetic"). The expected votes are
-// runtime state of the members, not a value in the file. They start at [Config.Expected] and rise with the
-// votes of nodes that join. They never fall when a node leaves or fails. Only cman_tool expected lowers
-// them, or a new configuration, which resets them to its Expected. A joining node adopts the value of a
-// quorate membership. If no merging partition was quorate, the highest value wins.
+// Quorum is computed as in votequorum (votequorum(5); docs/dev/rhcs/cman.md, "Quorum arithmetic"). The
+// expected votes are runtime state of the members, not a value in the file. They start at [Config.Expected]
+// and rise with the votes of nodes that join. They never fall when a node leaves or fails. Only two things
+// lower them: the command `cman_tool expected`, and a new configuration, which resets them to its own
+// Expected. A joining node adopts the value of a quorate membership. If partitions merge and none was
+// quorate, the highest value wins.
 
 // VotesOf returns the total votes of the given nodes. A node that is not configured has no votes.
 func (c *Config) VotesOf(nodes cluster.NodeIDs) int {
@@ -41,8 +42,8 @@ func (c *Config) Expected(members cluster.NodeIDs) int {
 	return max(expected, c.VotesOf(members))
 }
 
-// ExpectedAfter returns the expected votes of a membership, given the previous value or the value set with
-// cman_tool expected. before is 0 if there is no such value.
+// ExpectedAfter returns the expected votes of a membership. The argument before is the previous value or the
+// value set with `cman_tool expected`; it is 0 if there is neither.
 func (c *Config) ExpectedAfter(members cluster.NodeIDs, before int) int {
 	if before <= 0 {
 		return c.Expected(members)
@@ -81,9 +82,9 @@ type Tally struct {
 	Needed int
 }
 
-// Tally counts the votes of nodes, a subset of the corosync membership ring. byHand is the value set with
-// cman_tool expected, or 0. Without that override, an expected_votes that is too low does not lower the
-// quorum.
+// Tally counts the votes of nodes, which is a subset of ring, the corosync membership. byHand is the value
+// set with `cman_tool expected`, or 0. Without that override, an expected_votes that is too low does not
+// lower the quorum.
 func (c *Config) Tally(nodes, ring cluster.NodeIDs, byHand int) Tally {
 	t := Tally{Nodes: c.VotesOf(nodes), Device: c.Device().Votes, Needed: c.Quorum(ring, c.ExpectedAfter(ring, byHand))}
 	if byHand == 0 && !c.QuorumCounts(nodes) {
@@ -101,12 +102,12 @@ func (t Tally) Enough() bool { return t.Votes() >= t.Needed }
 // EnoughWithoutDevice reports whether the nodes have quorum by their own votes.
 func (t Tally) EnoughWithoutDevice() bool { return t.Nodes >= t.Needed }
 
-// CouldFormQuorum reports whether some nodes could run the cluster without the others.
+// CouldFormQuorum reports whether the given nodes could run the cluster without the others.
 func (c *Config) CouldFormQuorum(nodes cluster.NodeIDs) bool {
 	return len(nodes) > 0 && (c.TwoNode || c.VotesOf(nodes)+c.Device().Votes >= c.Majority())
 }
 
-// HasNodeMajority reports whether some nodes have more votes than all other nodes.
+// HasNodeMajority reports whether the given nodes have more votes than all other nodes together.
 func (c *Config) HasNodeMajority(nodes cluster.NodeIDs) bool {
 	return 2*c.VotesOf(nodes) > c.allVotes()
 }

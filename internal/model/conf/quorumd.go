@@ -26,14 +26,14 @@ type QuorumDisk struct {
 	CmanLabel  string // displayed instead of the device's path
 	StatusFile string
 	Votes      int
-	Optional   bool // two_node applies on a node until it has used the disk
+	Optional   bool // the file also sets two_node, which applies on each node until the disk first works there
 
-	Interval    time.Duration // between heartbeats
+	Interval    time.Duration // time between heartbeats
 	Timeout     time.Duration // interval × tko: a node without a heartbeat for longer is down
-	TKOUp       int           // heartbeats after which a node is up
+	TKOUp       int           // number of heartbeats after which a node counts as up
 	UpgradeWait int           // cycles with a sufficient score before a node may become master
 	MasterWait  int           // cycles without a master before a node takes that role
-	VoteTimeout time.Duration // how long the vote outlasts the last heartbeat or poll
+	VoteTimeout time.Duration // how long a node keeps the disk's votes after its last heartbeat or poll
 	SyncTimeout time.Duration // how long a new membership waits for the vote: the token timeout
 
 	Heuristics       []Heuristic
@@ -56,7 +56,7 @@ type Heuristic struct {
 	Program  string // shell command
 	Score    int
 	Interval time.Duration
-	TKO      int // consecutive failures after which it is down
+	TKO      int // consecutive failures after which the heuristic counts as down
 }
 
 // Name returns the disk's display name: its cman_label, label or device, whichever is set first.
@@ -71,7 +71,8 @@ func (q *QuorumDisk) MaxScore() int {
 	return max(sum, 1)
 }
 
-// quorumDisk reads <quorumd>. A disk that cannot work is left out, so that nodes still start.
+// quorumDisk reads <quorumd>. If the settings cannot work, it reports a fault and leaves c.QuorumDisk nil, so
+// that nodes can start without the disk.
 func (r *reader) quorumDisk(root *etree.Element, c *Config) {
 	e := r.one(root, "quorumd")
 	if e == nil {
@@ -82,7 +83,7 @@ func (r *reader) quorumDisk(root *etree.Element, c *Config) {
 	r.text(e, "label", &q.Label)
 	beyond := slices.IndexFunc(c.Nodes, func(n Node) bool { return n.ID > MaxDiskNodeID })
 	switch {
-	case len(e.Attr) == 0 && len(e.ChildElements()) == 0: // ccs --setquorumd leaves this after removing a disk
+	case len(e.Attr) == 0 && len(e.ChildElements()) == 0: // ccs --setquorumd leaves an empty element after removing a disk
 		r.warn(e, "", "empty quorumd is ignored")
 		return
 	case q.Device == "" && q.Label == "":
@@ -105,7 +106,7 @@ func (r *reader) quorumDisk(root *etree.Element, c *Config) {
 	c.QuorumDisk = q
 }
 
-// bounded returns the attribute's value if it is between least and most, and otherwise fallback.
+// bounded returns the attribute's value if it is in the range [least, most], and otherwise fallback.
 func (r *reader) bounded(e *etree.Element, key string, least, most, fallback int) int {
 	if n, ok := r.within(e, key, least, most); ok {
 		return n
@@ -133,8 +134,8 @@ func (r *reader) diskPolicies(e *etree.Element, q *QuorumDisk) {
 	}
 }
 
-// diskTimings computes the disk's timings as RHEL 6 did. RHEL 6 refused token timeouts below 10 s; for
-// those, the interval shrinks with the token.
+// diskTimings computes the disk's timings as RHEL 6 did. RHEL 6 refused token timeouts below 10 s. Fangnetz
+// accepts them and shortens the default heartbeat interval in proportion.
 func (r *reader) diskTimings(e *etree.Element, q *QuorumDisk, token time.Duration) {
 	interval := min(time.Second, token/10)
 	if n, ok := r.within(e, "interval", 1, maxCycles); ok {
@@ -162,7 +163,9 @@ func (r *reader) diskTimings(e *etree.Element, q *QuorumDisk, token time.Duratio
 
 func (r *reader) heuristics(parent *etree.Element, q *QuorumDisk) {
 	available := int(q.HeuristicTimeout / time.Second)
-	step, _ := slices.BinarySearch([]int{4, 22, 39, 50}, available) // RHEL 6's limits for intervals of 1 to 4 s
+	// As in RHEL 6, the default interval is 1 to 5 s. It grows by one second whenever the heuristic's timeout
+	// exceeds one of these thresholds.
+	step, _ := slices.BinarySearch([]int{4, 22, 39, 50}, available)
 	for _, e := range all(parent, "heuristic") {
 		interval := r.bounded(e, "interval", 1, maxCycles, step+1)
 		h := Heuristic{Score: r.bounded(e, "score", 1, maxScore, 1), Interval: time.Duration(interval) * time.Second,

@@ -16,7 +16,7 @@ type QuorumDevice struct {
 	Kind        string // cluster.DeviceDisk or cluster.DeviceArbiter
 	Identity    string // changes if the disk, the arbiter or the connection settings change
 	Votes       int
-	Timeout     time.Duration // how long the vote outlasts the device's last poll
+	Timeout     time.Duration // how long a node keeps the device's votes after the device's last poll
 	SyncTimeout time.Duration // how long a new membership waits for the device's decision
 }
 

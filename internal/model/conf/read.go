@@ -23,9 +23,9 @@ const maxFence = 8
 // Config returns the file's settings with the defaults filled in, and its faults sorted by position. The
 // Config is never nil, even if there are faults.
 //
-// Faults of severity Error include a duplicate node name or ID, votes outside 0 to 255, an unknown
-// transport, and a device that matches no fencedevice. The last is only a warning if no device matches at
-// all, because fencing was then never set up.
+// Faults of severity Error include a duplicate node name or ID, votes outside 0 to 255, an unknown transport,
+// and a device that matches no fencedevice. An unmatched device is only a warning if no device in the file
+// matches, because fencing was then never set up.
 func (d *Document) Config() (*Config, Faults) {
 	return (&reader{d: d, set: defaults()}).config()
 }
@@ -71,7 +71,7 @@ func (r *reader) cluster(root *etree.Element, c *Config) {
 	r.text(root, "alias", &c.Alias)
 }
 
-// cman reads <cman> and <totem> (cluster.conf, sections of these names).
+// cman reads <cman> and <totem> (see their sections in docs/dev/rhcs/cluster.conf.md).
 func (r *reader) cman(root *etree.Element, c *Config) {
 	cman := r.one(root, "cman")
 	r.flag(cman, "two_node", &c.TwoNode)
@@ -122,7 +122,8 @@ func (r *reader) nodes(parent *etree.Element, c *Config) {
 	}
 	elements := all(parent, "clusternode")
 	hasID := func(e *etree.Element) bool { return e.SelectAttr("nodeid") != nil }
-	if c.ImplicitIDs = len(elements) > 0 && !slices.ContainsFunc(elements, hasID); c.ImplicitIDs { // as RHEL 4 allowed
+	// RHEL 4 allowed a file without any node IDs.
+	if c.ImplicitIDs = len(elements) > 0 && !slices.ContainsFunc(elements, hasID); c.ImplicitIDs {
 		r.warn(parent, "", "no clusternode has a nodeid, so they are numbered in file order; run ccs_tool addnodeids before you remove or reorder nodes")
 	}
 	for _, e := range elements {
@@ -225,8 +226,8 @@ func (r *reader) quorum(root *etree.Element, c *Config) {
 	}
 }
 
-// fencing reads the nodes' <fence> and <unfence>, <fencedevices> and
-// <fence_daemon> (cluster.conf, sections of these names).
+// fencing reads the nodes' <fence> and <unfence>, <fencedevices> and <fence_daemon> (see their sections in
+// docs/dev/rhcs/cluster.conf.md).
 func (r *reader) fencing(root *etree.Element, c *Config) {
 	daemon := r.one(root, "fence_daemon")
 	r.ticks(daemon, "post_join_delay", time.Second, 0, &c.FenceDaemon.PostJoinDelay)

@@ -16,8 +16,8 @@ type reader struct {
 	set    settings // the defaults
 }
 
-// warn and refuse record a fault at attribute key of an element, or at the element itself if key is empty
-// or missing.
+// warn records a warning at attribute key of an element, or at the element itself if key is empty or missing.
+// The methods refuse and unstartable do the same with the severities Error and Unpushable.
 func (r *reader) warn(e *etree.Element, key, format string, args ...any) {
 	r.fault(Warning, e, key, format, args...)
 }
@@ -125,15 +125,16 @@ func (r *reader) expect(e *etree.Element, key string, kind Kind) {
 	}
 }
 
-// onlyWords checks a boolean for which RHCS accepts only the given words as true. It warns about a value
-// that is neither one of them nor a spelling of false.
+// onlyWords checks a boolean for which RHCS accepts only the given words as true. It warns about a value that
+// is neither one of them nor a spelling of false.
 func (r *reader) onlyWords(e *etree.Element, key string, words ...string) {
 	if v, ok := attr(e, key); ok && !IsNo(v) && !slices.Contains(words, v) {
 		r.warn(e, key, "%s %q is treated as no: expected %s or no", key, v, strings.Join(words, ", "))
 	}
 }
 
-// ticks reads a duration as a number of units. A value below least is ignored with a warning.
+// ticks reads a duration that is written as a number of the given unit. A number below the minimum, least, is
+// ignored with a warning.
 func (r *reader) ticks(e *etree.Element, key string, unit time.Duration, least int, to *time.Duration) {
 	if v, ok := attr(e, key); ok && !isNumber(v) && atoi(v) < least {
 		r.warn(e, key, "%s %q is ignored: expected a number without a unit, at least %d", key, v, least)

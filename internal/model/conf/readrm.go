@@ -212,8 +212,8 @@ func (r *reader) services(rm *etree.Element, shared map[string]*etree.Element, c
 	}
 }
 
-// attributes returns svc with the attributes of e applied (docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes",
-// "Failure, recovery policy, restart limits").
+// attributes returns svc with the attributes of e applied
+// (docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes", "Failure, recovery policy, restart limits").
 func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	r.text(e, "domain", &svc.Domain)
 	r.flag(e, "autostart", &svc.Autostart)
@@ -284,8 +284,8 @@ func (r *reader) inside(e *etree.Element, svc *Service) {
 	}
 }
 
-// claims appends to names the resources of e and its descendants that may be active on only one node. seen
-// holds the same names as a set.
+// claims finds the resources of e and its descendants that may be active on only one node, and appends them
+// to the slice names. The map seen holds the same entries as a set.
 func claims(names []string, seen map[string]bool, e *etree.Element, shared map[string]*etree.Element) []string {
 	switch e.Tag {
 	case "clusterfs", "netfs", "nfsexport", "nfsclient", "action":

@@ -15,7 +15,7 @@ type tag struct {
 	parent int // index of the enclosing tag; -1 if there is none
 	attrs  []tagAttr
 	text   []textRun // text directly inside the element
-	broken bool      // an error was reported, so a missing end tag is not reported as well
+	broken bool      // an error was reported for this tag, which suppresses the error for a missing end tag
 	secret bool      // the quoting is broken, so an apparent attribute name may be part of a password
 }
 
@@ -41,8 +41,8 @@ type flaw struct {
 // all. It supports only the part of XML 1.0 that cluster.conf needs: there are no custom entities, and the
 // caller handles encodings.
 //
-// A text without flaws is well-formed. tags then has one entry per element, in document order, with its
-// position.
+// A text without flaws is well-formed. The field tags then has one entry per element, in document order, with
+// its position.
 type scanner struct {
 	src             string
 	lines           lines
@@ -195,8 +195,8 @@ func (s *scanner) comment() {
 	s.skip("-->", "comment")
 }
 
-// skip advances past a construct that starts at pos and ends with close. It reports whether close was
-// found.
+// skip advances past a construct that starts at pos and ends with the delimiter close. It reports whether the
+// delimiter was found.
 func (s *scanner) skip(close, what string) bool {
 	head := 2
 	if close == "-->" {
@@ -243,7 +243,7 @@ func (s *scanner) doctype() {
 	s.pos, s.lost = len(s.src), true
 }
 
-// instruction skips <? … ?>. start is the only offset at which an XML declaration is allowed.
+// instruction skips <? … ?>. The argument start is the only offset at which an XML declaration is allowed.
 func (s *scanner) instruction(start int) {
 	from := s.pos
 	if !s.skip("?>", "<?") {

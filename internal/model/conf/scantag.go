@@ -97,7 +97,7 @@ func (s *scanner) attributes(t *tag) (empty bool) {
 // unended reports a start tag that is cut off by the next tag or the end of the file.
 func (s *scanner) unended(t *tag, before string) {
 	if t.broken || t.name == "" {
-		return // already reported
+		return // An error has already been reported for this tag.
 	}
 	t.broken = true
 	if s.pos < len(s.src) {
@@ -107,8 +107,8 @@ func (s *scanner) unended(t *tag, before string) {
 	s.flaw(t.off, "tag <%s has no >: expected > before %s", t.name, before)
 }
 
-// attribute reads one attribute, whose key starts at pos, and reports whether
-// the tag ended with it because its value has no closing quote.
+// attribute reads one attribute, whose key starts at pos. It reports whether it has also consumed the end of
+// the tag, which happens if the value has no closing quote.
 func (s *scanner) attribute(t *tag, key string) (ended bool) {
 	at, label := s.pos, "attribute "+key
 	if t.secret {

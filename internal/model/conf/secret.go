@@ -37,7 +37,7 @@ func IsSecret(key string) bool {
 // URL-encoded, and escaped as a C, Python or JSON string.
 func SecretForms(value string) []string {
 	escaped := strings.ReplaceAll(value, `\`, `\\`)
-	quoted, _ := json.Marshal(value) // a string never fails
+	quoted, _ := json.Marshal(value) // Marshaling a string never fails.
 	forms := []string{value,
 		strings.ReplaceAll(value, `'`, `'"'"'`),
 		strings.ReplaceAll(value, `'`, `'\''`),
@@ -128,7 +128,7 @@ func (d *Document) secrets() *Secrets {
 		}
 		for c := range e.ChildElementsSeq() {
 			switch c.Tag {
-			case "cman", "totem", "quorumd": // their attributes, such as keyfile and token, are not secrets
+			case "cman", "totem", "quorumd": // Skip these elements: attributes such as keyfile and token are not secrets there.
 			default:
 				walk(c)
 			}

@@ -16,10 +16,10 @@ type totemNumber struct {
 	own         int // the default; 0 if corosync computes it, or if the default is 0
 }
 
-// totemNumbers lists the numeric attributes that have no field in Totem. corosync does not start with a
-// value below least, and some values above most make it exit or hang.
+// totemNumbers lists the numeric attributes that have no field in Totem. corosync does not start with a value
+// below an attribute's minimum, and some values above its maximum make corosync exit or hang.
 var totemNumbers = []totemNumber{
-	{"token_retransmits_before_loss_const", 1, 1000, 10}, // differs from the RHCS default; see package corosync
+	{"token_retransmits_before_loss_const", 1, 1000, 10}, // the default differs from that of RHCS; see corosync.RingConfig.retransmits
 	{"token_retransmit", minTimeout, maxTimeout, 0},
 	{"hold", 1, maxTimeout, 0},
 	{"join", minTimeout, maxTimeout, 50},
@@ -49,8 +49,8 @@ const (
 	maxMTU = 65535
 )
 
-// totem reads <totem> (docs/dev/rhcs/cluster.conf.md, "totem"). Values that would prevent corosync from starting are
-// ignored with a warning.
+// totem reads <totem> (docs/dev/rhcs/cluster.conf.md, "totem"). Values that would prevent corosync from
+// starting are ignored with a warning.
 func (r *reader) totem(e *etree.Element, c *Config) {
 	t := &c.Totem
 	r.ticks(e, "token", time.Millisecond, minToken, &t.Token)
@@ -84,9 +84,9 @@ func (r *reader) totem(e *etree.Element, c *Config) {
 	}
 }
 
-// secAuth reads secauth. RHCS treated an unknown value as on, and release 0.2.0 treats it as off. Nodes
-// that disagree cannot communicate, so an unknown value still means off, and an update cannot introduce
-// one.
+// secAuth reads secauth. RHCS treated an unknown value as on, but Fangnetz 0.2.0 treats it as off. Nodes that
+// disagree cannot communicate, so this release also treats an unknown value as off, and refuses an update
+// that introduces one.
 func (r *reader) secAuth(e *etree.Element, t *Totem) {
 	v, given := attr(e, "secauth")
 	if !given {
@@ -122,8 +122,8 @@ func (r *reader) agreement(e *etree.Element, c *Config) {
 	}
 }
 
-// within reads a number from least to most and reports whether the attribute has such a value. Any other
-// value is ignored with a warning.
+// within reads a number in the range [least, most] and reports whether the attribute has such a value. Any
+// other value is ignored with a warning.
 func (r *reader) within(e *etree.Element, key string, least, most int) (int, bool) {
 	v, ok := attr(e, key)
 	if !ok {

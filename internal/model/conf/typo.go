@@ -25,7 +25,7 @@ func (r *reader) typos(e *etree.Element) {
 // not quoted, because it may contain a password.
 func (r *reader) invisible(e *etree.Element, key, value string) {
 	switch _, class := misleading(value); {
-	case key == "alias": // free text
+	case key == "alias": // An alias is free text, so any character is allowed.
 	case class != "" && IsSecret(key) && e.Tag != "totem":
 		r.warn(e, key, "%s in <%s> contains an unusual character (%s); retype the value if that is not intended", key, e.FullTag(), class)
 	case class != "":

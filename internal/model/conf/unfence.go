@@ -5,8 +5,9 @@ import (
 	"slices"
 )
 
-// implyUnfence lets every node register with each fence_scsi device that a fence method uses, as
-// RHEL 5's scsi_reserve service did. An unregistered node could neither write nor fence.
+// implyUnfence adds an unfence step to every node for each fence_scsi device that a fence method uses. The
+// step registers the node's SCSI reservation key, as RHEL 5's scsi_reserve service did. An unregistered node
+// could neither write nor fence.
 func (c *Config) implyUnfence() {
 	for _, fd := range c.FenceDevices {
 		used := slices.ContainsFunc(c.Nodes, func(n Node) bool { _, ok := n.fenceLine(fd.Name); return ok })

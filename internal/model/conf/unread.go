@@ -7,7 +7,7 @@ import (
 )
 
 // unreadOf maps each element to the attributes that RHCS supported and Fangnetz ignores. The Value of each
-// Attr is the reason (cluster.conf, sections of these names).
+// Attr is the reason. docs/dev/rhcs/cluster.conf.md describes the attributes.
 var unreadOf = map[string][]Attr{
 	"cman": {
 		{"upgrading", "nodes that run RHCS cannot join"},
@@ -83,8 +83,8 @@ func (r *reader) unread(root *etree.Element) {
 	}
 }
 
-// unreadInService warns about attributes of a top-level vm or service that have no effect. from is the
-// definition that e refers to, or e itself.
+// unreadInService warns about attributes of a top-level vm or service that have no effect. The argument from
+// is the definition in <resources> that e refers to, or e itself.
 func (r *reader) unreadInService(e, from *etree.Element) {
 	for _, a := range e.Attr {
 		switch {

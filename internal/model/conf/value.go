@@ -40,9 +40,9 @@ func IsNo(s string) bool {
 // unitSeconds maps each duration unit to its length in seconds.
 var unitSeconds = map[byte]int64{'s': 1, 'm': 60, 'h': 3600, 'd': 24 * 3600, 'w': 7 * 24 * 3600, 'y': 365 * 24 * 3600}
 
-// Seconds parses a duration as rgmanager does: a sum of numbers with the units s, m, h, d, w
-// and y in either case. A final number without a unit is seconds. Any other character drops
-// the number before it, except that spaces and minus signs are skipped (docs/dev/rhcs/services.md, "Metadata").
+// Seconds parses a duration as rgmanager does: a sum of numbers with the units s, m, h, d, w and y, in upper
+// or lower case. A final number without a unit is seconds. Spaces and minus signs are skipped, and any other
+// character discards the number before it (docs/dev/rhcs/services.md, "Metadata").
 func Seconds(s string) int {
 	var sum, n int64
 	for _, c := range []byte(s) {
@@ -63,7 +63,8 @@ func Duration(s string) time.Duration { return time.Duration(Seconds(s)) * time.
 // which Seconds reads as one hour and 30 seconds.
 var plainDuration = regexp.MustCompile(`(?i)^ *(\d+ *|(\d+ *([smhdwy]|(sec|second|min|minute|hr|hour|day|week|year)s?) *)+)$`)
 
-// Address parses an IP address with an optional prefix length or IPv4 netmask. bits is -1 without one.
+// Address parses an IP address with an optional prefix length or IPv4 netmask. The result bits is the prefix
+// length, or -1 if s has only an address.
 func Address(s string) (ip netip.Addr, bits int, ok bool) {
 	text, length, prefixed := strings.Cut(s, "/")
 	ip, err := netip.ParseAddr(text)
@@ -106,8 +107,8 @@ func KindOf(contentType string, options []Option) Kind {
 	return Text
 }
 
-// Mismatch explains why an attribute's value is not of kind k. It returns "" if the value
-// fits or is empty. A secret is not quoted.
+// Mismatch explains why an attribute's value is not of kind k. It returns "" if the value fits or is empty.
+// The explanation never includes a secret value.
 func (k Kind) Mismatch(key, value string) string {
 	_, isBool := Bool(value)
 	isChoice := func(word string) bool { return strings.EqualFold(word, value) }

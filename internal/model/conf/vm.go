@@ -14,8 +14,8 @@ import (
 const DefaultURI = "qemu:///system"
 
 // Refusals returns one error for each unsupported or invalid attribute of the VM. Each error names the
-// attribute (docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes"). The errors from StartRefusals make a start fail,
-// and the others make a migration fail.
+// attribute (docs/dev/rhcs/rgmanager.md, "Virtual machines: attributes"). The errors from StartRefusals make
+// a start fail, and the others make a migration fail.
 func (vm *VM) Refusals() []error {
 	refusals := vm.StartRefusals()
 	_, migrate := vm.MigrateFlags()
