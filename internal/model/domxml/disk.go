@@ -58,7 +58,7 @@ type NVRAM struct {
 	Template string `xml:"template,attr"` // the initial content
 }
 
-// Present is true if an element exists.
+// Present is a boolean that XML decoding sets to true if its element exists.
 type Present bool
 
 // UnmarshalXML implements xml.Unmarshaler.

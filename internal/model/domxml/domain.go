@@ -9,7 +9,7 @@ import (
 )
 
 // Domain is the part of a libvirt definition that identifies the VM or refers to the host.
-// Every start parses it, so a field must accept whatever libvirt accepts.
+// Every VM start parses the definition into this type, so a field must accept whatever libvirt accepts.
 type Domain struct {
 	XMLName xml.Name `xml:"domain"`
 	ID      string   `xml:"id,attr"`   // set only in the live XML of a running domain
@@ -174,7 +174,7 @@ type tpm struct {
 	Backend struct {
 		Type       string   `xml:"type,attr"` // emulator, passthrough
 		Version    string   `xml:"version,attr"`
-		Source     *located `xml:"source"` // replaces libvirt's directory for the emulator's state
+		Source     *located `xml:"source"` // a custom location for the emulator's state, instead of libvirt's directory
 		Encryption struct {
 			Secret string `xml:"secret,attr"`
 		} `xml:"encryption"`

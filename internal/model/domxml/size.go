@@ -32,7 +32,9 @@ func SizeOf(definition string) cluster.Size {
 	for _, cell := range d.Cells {
 		numa += Memory(cell.Amount, cell.Unit)
 	}
-	if numa > 0 { // libvirt then adds the memory devices, which <memory> already includes
+	// With NUMA cells, libvirt computes the total as the cells plus the memory devices. The value of <memory>
+	// already includes those devices.
+	if numa > 0 {
 		for _, device := range d.Devices {
 			numa += Memory(device.Amount, device.Unit)
 		}

@@ -14,7 +14,8 @@ type Value struct {
 	element *etree.Element
 }
 
-// Attr returns an attribute of the value's element, or of an element at a path from there, such as "..".
+// Attr returns attribute key of the element at path, or "". The path is relative to the value's element: "."
+// is that element, and ".." is its parent.
 func (v Value) Attr(path, key string) string {
 	if e := v.element.FindElement(path); e != nil {
 		return e.SelectAttrValue(key, "")
@@ -22,17 +23,17 @@ func (v Value) Attr(path, key string) string {
 	return ""
 }
 
-// Has reports whether there is an element at a path from the value's element.
+// Has reports whether an element exists at path, which is relative to the value's element.
 func (v Value) Has(path string) bool { return v.element.FindElement(path) != nil }
 
-// Values returns all non-empty values in document order. For elements of other namespaces, such as
-// qemu:commandline, it returns only their paths, in foreign.
+// Values returns all non-empty values in document order. Elements of other XML namespaces, such as
+// qemu:commandline, yield no values; the second result lists their paths.
 func (d *Document) Values() (values []Value, foreign []string) {
 	var walk func(parent *etree.Element, prefix string)
 	walk = func(parent *etree.Element, prefix string) {
 		for _, e := range parent.ChildElements() {
 			place := prefix + e.FullTag()
-			if place == "metadata" { // libvirt does not interpret it
+			if place == "metadata" { // libvirt does not interpret <metadata>.
 				continue
 			}
 			if e.Space != "" || strings.HasPrefix(e.SelectAttrValue("xmlns", ""), "http://libvirt.org/schemas/domain/") {
