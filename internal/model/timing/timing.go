@@ -16,7 +16,8 @@ const (
 	Heartbeat = 3 * time.Second
 	// Feed is the interval at which cmand feeds the watchdog process.
 	Feed = time.Second
-	// BackupKill is how long after Timeouts.VMKill cmand kills the VMs itself.
+	// BackupKill is how long after Timeouts.VMKill cmand kills the VMs itself, in case the watchdog process
+	// has not.
 	BackupKill = 5 * time.Second
 	// PeerPoll is the minimum interval between reachability probes while the membership is stalled.
 	PeerPoll = time.Second
@@ -53,15 +54,15 @@ type Timeouts struct {
 	Sample     time.Duration // interval at which cmand reads knet's packet counters
 	Probe      time.Duration // a node that sends no packet for this long is unreachable
 	Membership time.Duration // corosync removes a dead node within this time
-	Confirm    time.Duration // a node must have left this long after its fence agent reported success
-	Join       time.Duration // a starting node aborts if a reachable node has not joined it by then
-	Rejoin     time.Duration // minimum pause before a node that withdrew starts corosync again
+	Confirm    time.Duration // a fenced node must have left the membership this long after its fence agent reported success
+	Join       time.Duration // a starting node gives up if it has not formed a membership with all reachable nodes in this time
+	Rejoin     time.Duration // minimum pause before a node that withdrew (see PeerSamples) starts corosync again
 
 	// The following are measured from the last time that a node received one of its own messages. Each
 	// comment states what happens, or has happened, at that time.
 
 	Stale        time.Duration // the node no longer reports its state as current
-	Withdraw     time.Duration // a node that blocks the membership stops its corosync
+	Withdraw     time.Duration // a node that keeps the others from forming a membership stops its corosync
 	LinkRecovery time.Duration // the other nodes have a working membership again
 	Lease        time.Duration // cmand stops feeding the watchdog process
 	StopServices time.Duration // cmand stops the local <service>s
@@ -71,8 +72,8 @@ type Timeouts struct {
 	// The following are measured from the moment at which the other nodes decide to fence a node.
 
 	FabricVMWait   time.Duration // a fabric-fenced node has killed its VMs
-	FabricServices time.Duration // that node has also stopped its <service>s, or reset itself
-	Watchdog       time.Duration // fence_watchdog waits this long, plus the timeout of the device
+	FabricServices time.Duration // a fabric-fenced node has stopped its <service>s, or reset itself
+	Watchdog       time.Duration // fence_watchdog waits this long, plus the timeout of the victim's watchdog device
 }
 
 // Derive computes the timeouts.
@@ -104,7 +105,8 @@ func corosyncTimeouts(s Settings) Timeouts {
 	t.Sample = max(s.Token/10, t.Ping)
 	t.Probe = 4 * t.Ping
 	t.Membership = s.Token + t.Consensus + s.Device + membershipMargin
-	// A longer wait delays only the next fence method, so two nodes wait as long as three.
+	// Use the longer consensus default of three nodes for every cluster size. The extra wait is harmless,
+	// because it delays only the next fence method.
 	t.Confirm = s.Token + cmp.Or(s.Consensus, DefaultConsensus(s.Token, 3)) + s.Device + membershipMargin
 	t.Stale = t.Membership + 2*Heartbeat
 
