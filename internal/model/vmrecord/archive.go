@@ -12,11 +12,11 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Replaced records are archived as KIND-NUMBER. Each kind has its own limit, so a guest that
-// writes to its TPM all the time cannot push out an older definition.
+// Replaced records are archived in files named KIND-NUMBER. The limit keptPerKind applies to each kind
+// separately, so that frequent writes of a guest to its TPM cannot evict an older definition.
 const (
 	kindDefinition = "definition" // replaced by a generation with another definition
-	kindMoved      = "moved"      // the last generation from one node
+	kindMoved      = "moved"      // the last generation before the record's holder changed
 	kindState      = "state"      // any other replaced generation
 	kindLocal      = "local"      // found in this node's libvirt, and different from the record
 	kindUnreadable = "unreadable" // a current file that this release could not read
@@ -31,7 +31,7 @@ type Copy struct {
 	Record
 }
 
-// Copies returns the readable copies of a record, newest first, and an error for the others.
+// Copies returns the readable copies of a record, newest first, and an error that lists the unreadable ones.
 func Copies(files Files, service string) ([]Copy, error) {
 	names, failed := files.List(service)
 	var copies []Copy
@@ -56,7 +56,8 @@ func splitID(id string) (kind string, number int) {
 	return kind, number
 }
 
-// archiveCurrent archives the current file before next replaces it. The caller must hold s.writing.
+// archiveCurrent archives the current file before the generation next replaces it. The caller must hold
+// s.writing.
 func (s *Store) archiveCurrent(service string, next Copy) error {
 	data, err := s.files.Read(service, Current)
 	if errors.Is(err, fs.ErrNotExist) {

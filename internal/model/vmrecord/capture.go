@@ -29,11 +29,12 @@ type NextRefresh int
 const (
 	Never      NextRefresh = iota // the node has no state of the VM
 	InNextRole                    // when the node's RecordRole changes, because the new role may require an action
-	Soon                          // the domain was in transition, or the record had not arrived
+	Soon                          // after a short delay, because the domain was in transition or the newest record had not arrived
 )
 
-// Refresh compares this node's libvirt with the record and does what the role of the node
-// allows. It returns the change to propose, or nil. A change can come with ErrIncomplete.
+// Refresh compares the VM's state in this node's libvirt with the record. Depending on the node's role, it
+// captures the state or removes an outdated local copy. It returns the change to propose, or nil. With
+// ErrIncomplete it can return both a change and an error.
 func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.RecordRole) (change *Change, next NextRefresh, err error) {
 	base := k.newest(&svc)
 	stored := base.Record
@@ -72,8 +73,8 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	return change, next, err
 }
 
-// capture records the state on the node that runs the VM, or ran it last. base is the stored
-// record, adapted to this node's definition file.
+// capture records the state on the node that runs the VM, or ran it last. The argument stored is the record
+// as it is in the store, and base is that record adapted to this node's XML file.
 func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.RecordRole, local Local, base Copy, stored Record) (*Change, error) {
 	arrived := role.Version.Holder != k.Store.local
 	incomplete := !base.Empty() || local.Transient && !base.Transient
@@ -94,7 +95,9 @@ func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.Reco
 	var unreadable error
 	if r.Unreadable = local.Unreadable != nil; r.Unreadable {
 		switch neverRead := r.NVRAM != nil && !r.NVRAM.Exists() || r.TPM != nil && !r.TPM.Exists(); {
-		case outdatedBase: // the record store may be on the same failing disk
+		// This node lacks the newest generation, perhaps because its record store is on the same failing
+		// disk. Do not propose a change that is based on an older one.
+		case outdatedBase:
 			return nil, local.Unreadable
 		case neverRead:
 			return nil, fmt.Errorf("%w: %w", ErrUnrecordable, local.Unreadable)
@@ -154,7 +157,8 @@ func (k Keeper) edited(svc conf.Service, local Local, base Copy) bool {
 	if installed, ok := k.installed(svc); ok && installed.Definition == local.Definition {
 		return false
 	}
-	// An edit that is already archived was made while the VM ran elsewhere, and stays ignored.
+	// If the edit is already archived, it was made while the VM ran elsewhere. It was ignored then, and must
+	// not take effect later.
 	_, ignoredAs, err := k.Store.localCopy(svc.FullName(), local)
 	return err == nil && ignoredAs == ""
 }

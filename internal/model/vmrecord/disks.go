@@ -11,7 +11,7 @@ import (
 type Disk struct {
 	Target  string   // such as vda
 	Source  string   // the image that receives the writes
-	Backing []string `json:",omitempty"` // its backing files, nearest first
+	Backing []string `json:",omitempty"` // the backing files of Source, nearest first
 	// Outdated is the image that the definition still names although the running VM has
 	// switched to Source, for example through a snapshot of a VM that was created from a file.
 	Outdated string `json:",omitempty"`
@@ -27,13 +27,13 @@ type Disk struct {
 // temporary reports whether the disk is in no definition. Disabling the VM detaches it.
 func (d Disk) temporary() bool { return d.Hotplugged && !d.Defined }
 
-// Resolver maps the name of an image to a canonical one, so that a symbolic link or a pool
-// volume (domxml.VolumePrefix) compares equal to its file.
+// Resolver maps the name of an image to a canonical one, so that a symbolic link or a pool volume
+// (domxml.VolumePrefix) compares equal to its file.
 type Resolver func(image string) string
 
-// RunningDisks returns the disks in the live XML of a domain. configured is the definition for its next
-// start, and previous are the disks in its last record. previous is needed to distinguish a running VM
-// that has switched to another image from an edit that takes effect at the next start.
+// RunningDisks returns the disks in the live XML of a domain. The argument configured is the definition for
+// the domain's next start, and previous holds the disks in its last record. The previous disks distinguish a
+// running VM that has switched to another image from an edit that takes effect at the next start.
 func RunningDisks(live, configured *domxml.Document, previous []Disk) []Disk {
 	named := map[string]string{}
 	for _, e := range configured.Disks {
@@ -81,7 +81,7 @@ func (d Disk) Difference() string {
 // recorded disks that matter to a different VM: they make ApplyDisks refuse its definition. Their XML is
 // omitted, so that ApplyDisks cannot attach them.
 func endangered(disks []Disk, definition string) (found []Disk) {
-	domain, _ := domxml.Parse(definition) // an invalid definition writes nothing
+	domain, _ := domxml.Parse(definition) // An invalid definition has no disks, so it endangers none.
 	for _, d := range disks {
 		if slices.ContainsFunc(domain.Disks, func(e domxml.Disk) bool { return e.Durable() && slices.Contains(d.Backing, e.Image()) }) {
 			found = append(found, Disk{Target: d.Target, Source: d.Source, Backing: d.Backing})

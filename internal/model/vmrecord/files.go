@@ -27,7 +27,7 @@ type Files interface {
 	Path(service, name string) string
 }
 
-// Directory implements Files with one subdirectory per service. Only the owner can read it.
+// Directory implements Files with one subdirectory per service. Only the owning user can read the files.
 type Directory struct {
 	root string
 	disk atomicfile.Disk

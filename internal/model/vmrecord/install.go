@@ -12,10 +12,10 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// Prepare installs a VM's record in libvirt and returns the record to start the VM with. It fails if this
-// node's stored version is older than newest. If newest is zero, the cluster does not replicate a record
-// of this VM. The start then uses definition, and a stored record supplies only the state that is newer
-// than this node's.
+// Prepare installs a VM's record in libvirt and returns the record to start the VM with. The argument newest
+// is the newest version in the cluster; Prepare fails if this node's stored version is older. A zero version
+// means that the cluster does not replicate a record of this VM. The start then uses the given definition,
+// and a stored record supplies only the state that is newer than this node's.
 func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.RecordVersion, definition string) (Record, error) {
 	name, c := svc.FullName(), k.newest(&svc)
 	if c.Version.Compare(newest) < 0 {
@@ -41,7 +41,8 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 	}
 	r := c.Record
 	local, err := k.Host.ReadState(ctx, svc, r)
-	if local.InTransition { // the domain can vanish before the start, which would then find no state
+	// A domain in transition can vanish before the start, which would then run without the recorded state.
+	if local.InTransition {
 		return r, errors.New("libvirt is still starting the VM or receiving a migration of it")
 	}
 	if err != nil || local.Running {
@@ -63,7 +64,7 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 		return r, err
 	}
 	if local.Exists && r.UUID != "" && !domxml.SameUUID(local.UUID, r.UUID) {
-		return r, nil // an unrelated VM has this name, and the start reports that
+		return r, nil // An unrelated VM has this name. The start itself reports the conflict.
 	}
 	if id, _, err := k.preserve(svc, local, r); err != nil {
 		return r, err
@@ -94,25 +95,29 @@ func (k Keeper) prepareOther(ctx context.Context, svc conf.Service, local Local,
 	}
 	var states []*State
 	if local.NVRAM.Exists() && k.Store.otherName(svc.FullName(), fingerprint{UUID: r.UUID}, cluster.RecordVersion{}) == "" {
-		states = append(states, local.NVRAM) // the default NVRAM path depends only on the VM's name
+		// The default NVRAM path depends only on the VM's name, so the new VM would otherwise inherit the old
+		// VM's UEFI variables.
+		states = append(states, local.NVRAM)
 	}
 	return k.Host.RemoveState(ctx, svc, states)
 }
 
-// variablesOfOther reports whether the local UEFI variables belong to an earlier VM with the same name.
-// That VM's record must be archived, and the VM must not have been renamed.
+// variablesOfOther reports whether the local UEFI variables belong to an earlier VM with the same name. It
+// reports true only if that VM has an archived record and has not been renamed.
 func (k Keeper) variablesOfOther(svc conf.Service, local Local, uuid string) bool {
 	if !local.NVRAM.Exists() {
 		return false
 	}
-	copies, _ := Copies(k.Store.files, svc.FullName()) // an unreadable copy only leaves the file in place
+	// Ignore the error: if a copy is unreadable, the only effect is that the variables file is not removed.
+	copies, _ := Copies(k.Store.files, svc.FullName())
 	return slices.ContainsFunc(copies, func(c Copy) bool {
 		renamed := k.Store.otherName(svc.FullName(), fingerprint{UUID: c.UUID}, cluster.RecordVersion{}) != ""
 		return !c.Version.IsZero() && !domxml.SameUUID(c.UUID, uuid) && !renamed && local.NVRAM.SameContent(c.NVRAM)
 	})
 }
 
-// ExplainStart adds the remedy to the error of a start that included a temporary disk.
+// ExplainStart extends err, the error of a failed start, with advice on how to start without a hot-plugged
+// disk. It returns err unchanged if the record has no temporary disk.
 func (r Record) ExplainStart(service string, err error) error {
 	i := slices.IndexFunc(r.Disks, Disk.temporary)
 	if i < 0 {
@@ -132,10 +137,11 @@ func (k Keeper) StartFailed(svc conf.Service, r Record) error {
 	return writeRecord(k.Store.files, svc.FullName(), installedFile, Encoded{Version: cluster.RecordVersion{Hash: Hash(payload)}, Payload: payload})
 }
 
-// installed returns the last generation that this node held, if cmand has not removed it yet.
+// installed returns the last generation that this node held or tried to start. It reports false once cmand
+// has removed that state from libvirt.
 func (k Keeper) installed(svc conf.Service) (Record, bool) {
 	if c, err := Read(k.Store.files, svc.FullName(), Current); err == nil && c.Version.Holder == k.Store.local {
-		return c.Record, true // the next generation has not been written yet
+		return c.Record, true // The stored generation names this node as holder, so no later one has replaced it.
 	}
 	c, err := Read(k.Store.files, svc.FullName(), installedFile)
 	return c.Record, err == nil
@@ -214,7 +220,8 @@ func (k Keeper) removeConflicts(ctx context.Context, svc conf.Service, local Loc
 	if !local.Exists || domxml.SameUUID(local.UUID, newest.UUID) {
 		return local, nil
 	}
-	copies, _ := Copies(k.Store.files, svc.FullName()) // an unreadable copy only leaves the domain in place
+	// Ignore the error: if a copy is unreadable, the only effect is that the domain is not removed.
+	copies, _ := Copies(k.Store.files, svc.FullName())
 	if !slices.ContainsFunc(copies, func(c Copy) bool { return !c.Version.IsZero() && domxml.SameUUID(c.UUID, local.UUID) }) {
 		return local, nil
 	}

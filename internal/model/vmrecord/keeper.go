@@ -15,10 +15,11 @@ type Host interface {
 	// ReadState returns what libvirt keeps for a VM. base is the newest record: it locates the
 	// state files of a domain that libvirt no longer knows, and supplies the disks of a stopped VM.
 	ReadState(ctx context.Context, svc conf.Service, base Record) (Local, error)
-	// InstallState writes the state files of a stopped VM. Its snapshots and checkpoints
-	// replace the existing ones as soon as the domain exists.
+	// InstallState writes the state files of a stopped VM. The snapshots and checkpoints of r replace the
+	// existing ones as soon as the domain exists.
 	InstallState(ctx context.Context, svc conf.Service, r Record) error
-	// DefinitionFile returns the VM's XML file, as set by xmlfile or found through path, if there is one.
+	// DefinitionFile returns the VM's XML file, which the xmlfile or path attribute locates. The result is
+	// zero if there is none.
 	DefinitionFile(ctx context.Context, svc conf.Service) (XMLFile, error)
 	// CompleteArrival adds the state that a manual migration does not transfer: the checkpoints and
 	// snapshots of r, and its persistent definition.
@@ -40,24 +41,25 @@ type Local struct {
 	Modified int64
 	// OtherName is the name of another domain that has the UUID of the base record.
 	OtherName string
-	// Unreadable is the error from reading the UEFI variables or the TPM state. If it is set, they appear
-	// to be missing.
+	// Unreadable is the error from reading the UEFI variables or the TPM state. If it is set, the unreadable
+	// state is reported as missing.
 	Unreadable error
 }
 
-// Keeper moves state between this node's libvirt and its store.
+// Keeper copies the state of VMs between this node's libvirt and its record store.
 type Keeper struct {
 	Host  Host
 	Store *Store
 	Conf  *conf.Config
-	// Legacy returns a definition that release 0.2.0 stored, and the time of its file.
+	// Legacy returns a definition that release 0.2.0 stored, and the modification time of its file.
 	Legacy func(svc *conf.Service) (definition string, modified int64)
 	Warn   func(text string, args ...any)
 }
 
 // Definition returns the definition that this node has stored for a VM, if any.
 func (k Keeper) Definition(svc *conf.Service) string {
-	if definition, _ := k.Legacy(svc); definition != "" { // the legacy file is removed whenever a record is stored
+	// A legacy file takes precedence. It is removed whenever a record is stored, so one that exists is newer.
+	if definition, _ := k.Legacy(svc); definition != "" {
 		return definition
 	}
 	return k.newest(svc).Definition
@@ -118,8 +120,8 @@ func (r Record) variablesFor(definition string) *State {
 }
 
 // orRecorded returns the recorded state if the VM has the device but its local files are missing, and
-// otherwise local. libvirt deletes the files after a migration, and a power failure can leave them empty.
-// If the paths differ, the VM uses a new store, which libvirt creates.
+// otherwise the local state. libvirt deletes the files after a migration, and a power failure can leave them
+// empty. If the two paths differ, the VM uses a new state file, which libvirt creates.
 func orRecorded(local, recorded *State) *State {
 	if local != nil && !local.Exists() && recorded.Exists() && local.Path == recorded.Path {
 		return recorded

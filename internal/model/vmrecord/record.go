@@ -33,7 +33,7 @@ const (
 var ErrUnrecordable = errors.New("cannot record the state of the VM")
 
 // ErrIncomplete marks a change that contains the last readable UEFI variables and TPM state instead of the
-// current ones. Other nodes can still start the VM, which they cannot after ErrUnrecordable.
+// current ones. Unlike ErrUnrecordable, it does not prevent other nodes from starting the VM.
 var ErrIncomplete = errors.New("the record has the last readable UEFI variables and TPM state")
 
 // Record is the state of one VM. The zero value is an empty record.
@@ -49,7 +49,8 @@ type Record struct {
 	// NVRAM and TPM are nil if the VM has no such device, or if its state is on a shared file system.
 	NVRAM *State `json:",omitempty"`
 	TPM   *State `json:",omitempty"`
-	// Unreadable is set if the holder could not read NVRAM or TPM, which may have changed since.
+	// Unreadable is set if the holder could not read the UEFI variables or the TPM state. NVRAM and TPM then
+	// hold the last readable state, which may be outdated.
 	Unreadable bool `json:",omitempty"`
 	Metadata
 }
@@ -96,7 +97,8 @@ func (s *State) Supersedes(recorded *State) bool {
 // String keeps the content out of logs and error messages.
 func (r Record) String() string { return "VM record " + r.UUID }
 
-// A new compressor allocates 800 KiB, and every refresh of a record needs one.
+// compressors reuses gzip writers, because a new one allocates 800 KiB and every refresh of a record needs
+// one.
 var compressors = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 
 // Encode returns the payload that is hashed, stored and sent. Equal records have equal payloads.

@@ -28,7 +28,8 @@ func (r Record) fingerprint() fingerprint {
 	return f
 }
 
-// matches compares UUIDs, or the first disks if f has no UUID.
+// matches reports whether two fingerprints identify the same VM. It compares the UUIDs, or the first disks if
+// f has no UUID.
 func (f fingerprint) matches(recorded fingerprint) bool {
 	if f.UUID != "" {
 		return domxml.SameUUID(f.UUID, recorded.UUID)
@@ -36,8 +37,8 @@ func (f fingerprint) matches(recorded fingerprint) bool {
 	return len(f.Images) > 0 && len(recorded.Images) > 0 && f.Images[0] == recorded.Images[0]
 }
 
-// otherName returns the name of the other service that has the latest record of the same VM. It returns ""
-// if no such record is newer than own.
+// otherName returns the name of the other service that has the latest record of the VM with fingerprint f. It
+// returns "" if no such record is newer than own, the version of this service's record.
 func (s *Store) otherName(service string, f fingerprint, own cluster.RecordVersion) (name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -74,7 +75,8 @@ func (k Keeper) inherited(ctx context.Context, svc conf.Service, own cluster.Rec
 	if err != nil {
 		return r, "", err
 	}
-	if local.NVRAM != nil && c.NVRAM != nil { // the default NVRAM path contains the VM's name
+	// The default NVRAM path contains the VM's name, so switch to the path for the new name.
+	if local.NVRAM != nil && c.NVRAM != nil {
 		c.NVRAM.Path = local.NVRAM.Path
 	}
 	r, err = c.ForFile(file, k.Store.local)

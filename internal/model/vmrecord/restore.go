@@ -24,7 +24,9 @@ func (k Keeper) Restore(svc *conf.Service, id string, forgetDisks bool) ([]byte,
 			return nil, err
 		}
 	}
-	return c.withoutIdentity().Encode() // the next start must overwrite the files, even on the same node
+	// Clear the file identities, so that the next start overwrites the state files even on the node from
+	// which they were recorded.
+	return c.withoutIdentity().Encode()
 }
 
 // checkRestorable verifies that a copy belongs to the VM and uses the disks in r.

@@ -65,7 +65,8 @@ func (k *KeyPair) Seal(payload []byte, publicKeys [][]byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return aead.Seal(sealed, make([]byte, aead.NonceSize()), payload, nil), nil // the key is used once
+	// A zero nonce is safe, because the key is used only once.
+	return aead.Seal(sealed, make([]byte, aead.NonceSize()), payload, nil), nil
 }
 
 // Open decrypts a payload that was sealed for this key pair.

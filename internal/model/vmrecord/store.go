@@ -29,13 +29,13 @@ type Store struct {
 	files Files
 	local cluster.NodeID
 
-	writing chan struct{} // held while files are written
+	writing chan struct{} // a mutex that is held while files are written
 
 	mu           sync.Mutex
-	stored       map[string]cluster.RecordVersion // on disk
+	stored       map[string]cluster.RecordVersion // the versions on disk, by service
 	fingerprints map[string]fingerprint           // fingerprints of the stored records
 	unsaved      map[string]Encoded               // received but not yet written; newer than stored
-	received     chan struct{}                    // closed and replaced by Receive
+	received     chan struct{}                    // closed and replaced by Receive, to wake Await
 }
 
 // Open reads the index of the store. The store is usable even if Open returns an error: it then lacks the
@@ -64,7 +64,7 @@ func (s *Store) Versions() map[string]cluster.RecordVersion {
 
 // Leftovers returns the services whose state this node has yet to remove from its libvirt.
 func (s *Store) Leftovers() []string {
-	services, _ := s.files.Services() // Open reports this error
+	services, _ := s.files.Services() // Ignore the error, because Open has already reported it.
 	return slices.DeleteFunc(services, func(service string) bool {
 		names, _ := s.files.List(service)
 		return !slices.Contains(names, installedFile)
@@ -146,8 +146,8 @@ func (s *Store) Flush(service string) (cluster.RecordVersion, error) {
 	return next.Version, nil
 }
 
-// BeginsFailing records the result of a Flush, and reports whether it is the first of consecutive
-// failures.
+// BeginsFailing records the result of a Flush. It reports true if this Flush failed and the previous one did
+// not.
 func (s *Store) BeginsFailing(service string, err error) bool {
 	if err == nil {
 		s.failing.Delete(service)
@@ -157,8 +157,8 @@ func (s *Store) BeginsFailing(service string, err error) bool {
 	return !repeated
 }
 
-// Load returns the newest generation; it is zero if there is none. The store forgets a
-// generation that it cannot read, so that it accepts the generation again.
+// Load returns the newest generation; it is zero if there is none. If the file is unreadable, the store drops
+// that generation from its index, so that it can receive the generation again from another node.
 func (s *Store) Load(service string) (Encoded, error) {
 	s.mu.Lock()
 	e, unsaved := s.unsaved[service]

@@ -16,8 +16,8 @@ const (
 	// maxFormer limits the length of FileState.Former, which grows because a backup tool can leave an
 	// overlay behind at every run.
 	maxFormer = 64
-	// fileTime is the timeout for reading the XML file during a refresh, which must succeed even without
-	// the file.
+	// fileTime is the timeout for reading the XML file during a refresh. After the timeout, the refresh
+	// continues without the file.
 	fileTime = 2 * time.Second
 )
 
@@ -65,7 +65,9 @@ func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
 	case r.UUID == "", domxml.SameUUID(domain.UUID, r.UUID):
 	case sameUUID && (hasUUID || maps.Equal(r.File.Named, seen.Named)):
 		r.File.Other = seen.Other
-	case hasUUID: // libvirt generates a different UUID on each node that defines a template
+	// The file has a UUID that differs from the record's. It can still describe the same VM, because libvirt
+	// generates a different UUID on each node that defines a VM from the same template.
+	case hasUUID:
 		elsewhere := foreign || c.File.Node == 0 && c.Version.Holder != node
 		replaced := !elsewhere && seen.UUID != ""
 		r.File.Other = replaced || !r.sharesDevice(domain)
@@ -97,8 +99,9 @@ func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
 	return r, nil
 }
 
-// against returns d with its flags recomputed for image, which another node's XML file has at the disk's
-// target. image is empty if the file lacks the disk. stale reports whether the file is outdated.
+// against returns d with Outdated, Hotplugged and Defined recomputed for the XML file of another node. The
+// argument image is what that file names for the disk's target, or "" if the file lacks the disk. The
+// argument stale is true if the file is outdated.
 func (d Disk) against(image string, stale bool) Disk {
 	temporary := d.temporary()
 	d.Outdated, d.Hotplugged, d.Defined = "", false, false
@@ -153,7 +156,9 @@ func (l *Local) followFile(base Record) {
 	if l.File = base.File; l.File.Node == 0 || !l.Running {
 		return
 	}
-	l.File.Other = l.File.Other && l.File.UUID != "" // a running VM cannot have been replaced
+	// A file without a UUID is only guessed to describe a different VM. Drop that guess while the VM runs,
+	// because a running VM cannot have been replaced.
+	l.File.Other = l.File.Other && l.File.UUID != ""
 	inUse := func(image string) bool {
 		return slices.ContainsFunc(l.Disks, func(d Disk) bool { return d.Source == image })
 	}
@@ -164,13 +169,16 @@ func (l *Local) followFile(base Record) {
 		}
 	}
 	former = slices.DeleteFunc(former, inUse)
-	if excess := len(former) - maxFormer; excess > 0 { // keep the oldest, which a never-updated file still names
+	// Drop entries from the middle. The oldest must stay, because an XML file that was never updated still
+	// names them.
+	if excess := len(former) - maxFormer; excess > 0 {
 		former = slices.Delete(former, maxFormer/2, maxFormer/2+excess)
 	}
 	l.File.Former, l.File.Detached = former, slices.DeleteFunc(slices.Clone(l.File.Detached), inUse)
 	l.Disks = slices.Clone(l.Disks)
 	for i, d := range l.Disks {
-		if image := l.File.Named[d.Target]; slices.Contains(former, image) { // an outdated XML file has been restored
+		// If the XML file names an image that the VM no longer uses, an outdated file has been restored.
+		if image := l.File.Named[d.Target]; slices.Contains(former, image) {
 			l.Disks[i].Outdated = image
 		}
 	}
