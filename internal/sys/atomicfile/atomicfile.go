@@ -66,8 +66,8 @@ func (d Disk) WriteFile(path string, text []byte, mode fs.FileMode) error {
 	return d.SyncFolder(filepath.Dir(path))
 }
 
-// Replace is like WriteFile, for a file that the program itself maintains. The file always gets mode and
-// is owned by the calling user, regardless of the old file.
+// Replace is like WriteFile, for a file that the program itself maintains. The file always gets the given
+// mode and is owned by the calling user, regardless of the old file.
 func (d Disk) Replace(path string, text []byte, mode fs.FileMode) error {
 	if err := d.replace(path, "", text, mode); err != nil {
 		return err
@@ -100,8 +100,8 @@ func (d Disk) Overwrite(path string, text []byte) error {
 // sector is the number of bytes that a disk writes atomically.
 const sector = 512
 
-// Stage durably writes text to path-update and returns that name. It replaces any earlier staged file. The
-// file at path is unchanged until Activate is called.
+// Stage durably writes text to the file path+"-update" and returns that name. It replaces any earlier staged
+// file. The file at path is unchanged until Activate is called.
 func (d Disk) Stage(path string, text []byte) (string, error) {
 	path = Follow(path)
 	err := d.replace(path+staged, path, text, newMode)
@@ -131,7 +131,8 @@ func (d Disk) Activate(path string, text []byte) error {
 func (d Disk) Discard(path string) error {
 	path = Follow(path)
 	if _, err := os.Lstat(path + staged); os.IsNotExist(err) {
-		return nil // on a read-only file system, Remove would fail with a different error
+		// Do not call Remove: on a read-only file system it fails even if the file does not exist.
+		return nil
 	}
 	if err := os.Remove(path + staged); err != nil && !os.IsNotExist(err) {
 		return fmt.Errorf("cannot discard staged configuration: %v", err)
@@ -139,8 +140,8 @@ func (d Disk) Discard(path string) error {
 	return d.SyncFolder(filepath.Dir(path))
 }
 
-// replace replaces the file at path with text, without syncing the directory. If the file like exists, its
-// mode and owner are used.
+// replace replaces the file at path with text, without syncing the directory. The argument like is the path
+// of a template file; if that file exists, the new file gets its mode and owner.
 func (d Disk) replace(path, like string, text []byte, mode fs.FileMode) error {
 	next, err := d.beside(path, like, text, mode)
 	if err != nil {

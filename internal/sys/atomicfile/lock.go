@@ -73,7 +73,7 @@ func inherited(f *os.File) bool {
 }
 
 func openLock(path string) (*os.File, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // so that a FIFO does not block
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // O_NONBLOCK keeps the open of a FIFO from blocking.
 	if errors.Is(err, os.ErrNotExist) {
 		return os.Open(filepath.Dir(path))
 	}

@@ -57,9 +57,10 @@ func keep(path string) error {
 		return err
 	}
 	if err := os.Link(path, link); err != nil {
-		return os.Rename(path, path+".old") // the file system has no hard links
+		return os.Rename(path, path+".old") // Assume that the file system has no hard links.
 	}
 	err = os.Rename(link, path+".old")
-	os.Remove(link) // rename leaves it after an error, or if both names were already the same file
+	// Rename leaves the temporary link in place after an error, or if both names were already the same file.
+	os.Remove(link)
 	return err
 }
