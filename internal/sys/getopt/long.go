@@ -46,7 +46,8 @@ func longOption(word string, rest *[]string, longs []Long) (Option, error) {
 	}
 	l := found[0]
 	for _, other := range found[1:] {
-		if other.Letter != l.Letter || other.Arg != l.Arg || l.Letter == 0 { // aliases are not ambiguous
+		// A prefix is not ambiguous if all matching names are aliases of the same short option.
+		if other.Letter != l.Letter || other.Arg != l.Arg || l.Letter == 0 {
 			words := fmt.Sprintf("option '--%s' is ambiguous; possibilities:", word)
 			for _, f := range found {
 				words += fmt.Sprintf(" '--%s'", f.Name)
