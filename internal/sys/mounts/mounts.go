@@ -20,7 +20,7 @@ type Mount struct {
 	ID, Parent int
 	Number     string   // device number, as major:minor
 	Root       string   // the directory of the file system that appears at Point
-	Groups     []string // peer groups, such as shared:1 or master:2
+	Groups     []string // mount propagation peer groups, such as shared:1 or master:2
 }
 
 // Has reports whether the mount has an option.
@@ -44,12 +44,13 @@ func Read(file string) (table Table, err error) {
 	return table, err
 }
 
-// Active returns the mounts of this process. root is empty except in tests.
+// Active returns the mounts of this process. The argument root is a path prefix that only tests set.
 func Active(root string) (Table, error) { return Read(root + "/proc/self/mountinfo") }
 
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
 
-// Fstab returns the entries of /etc/fstab, which need not exist. root is empty except in tests.
+// Fstab returns the entries of /etc/fstab, which need not exist. The argument root is a path prefix that only
+// tests set.
 func Fstab(root string) (table Table) {
 	text, _ := os.ReadFile(root + "/etc/fstab")
 	for line := range strings.Lines(string(text)) {
