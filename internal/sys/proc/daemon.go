@@ -54,8 +54,9 @@ func (d Daemon) PID() (int, error) {
 	return int(lock.Pid), nil
 }
 
-// Lock is called by the daemon itself. It takes the lock for the life of the process, and fails
-// if another instance is running. That process must not call PID, which would drop the lock.
+// Lock is called by the daemon itself. It takes the lock for the life of the process, and fails if another
+// instance is running. The daemon must not call PID afterwards, because closing any descriptor of the file
+// releases an fcntl lock.
 func (d Daemon) Lock() error {
 	fd, err := unix.Open(d.LockFile, unix.O_CREAT|unix.O_WRONLY|unix.O_CLOEXEC, 0o644)
 	if err != nil {
@@ -68,7 +69,7 @@ func (d Daemon) Lock() error {
 	return nil
 }
 
-// MemoryLog returns the log file to use if the disk of LogFile has failed.
+// MemoryLog returns the path of a log file under /run, for use if the disk of LogFile has failed.
 func (d Daemon) MemoryLog() string { return filepath.Join("/run/cluster", filepath.Base(d.LogFile)) }
 
 // UsableLog returns LogFile, or MemoryLog if the disk of LogFile is read-only, full or broken.
@@ -156,7 +157,8 @@ func (d Daemon) terminate(ctx context.Context, pid int) error {
 	})
 }
 
-// withProcess calls use with a pidfd, unless the process has exited.
+// withProcess calls the given function with a pidfd for process pid. It does nothing if the process has
+// exited.
 func (d Daemon) withProcess(pid int, use func(pidfd int) error) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err == unix.ESRCH {
@@ -206,7 +208,7 @@ func (c *Child) Stop(ctx context.Context) error {
 		return nil
 	}
 	select {
-	case <-c.done: // the PID may have been reused
+	case <-c.done: // The child has exited. Send no signal, because its PID may have been reused.
 		return nil
 	default:
 		return c.daemon.terminate(ctx, c.cmd.Process.Pid)
@@ -226,7 +228,8 @@ func (c *Child) LastLogLine(skip string) string {
 		return last
 	}
 	tail := make([]byte, 4096)
-	n, _ := f.ReadAt(tail, max(c.LogOffset, info.Size()-int64(len(tail)))) // a short log gives a short read
+	// Ignore the error: ReadAt returns io.EOF if the log is shorter than the buffer.
+	n, _ := f.ReadAt(tail, max(c.LogOffset, info.Size()-int64(len(tail))))
 	for line := range strings.Lines(string(tail[:n])) {
 		if skip == "" || !strings.Contains(line, skip) {
 			last = strings.TrimSpace(line)

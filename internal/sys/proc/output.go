@@ -66,7 +66,8 @@ func (o *output) copyPending(w io.Writer) error {
 // delay has passed.
 func finish(outputs []*output, delay time.Duration) (err error) {
 	for _, o := range outputs {
-		_ = o.from.SetReadDeadline(time.Now().Add(delay)) // it fails if the copy is complete
+		// Ignore the error, which only means that the copy has finished and closed the pipe.
+		_ = o.from.SetReadDeadline(time.Now().Add(delay))
 	}
 	for _, o := range outputs {
 		err = errors.Join(err, <-o.result)

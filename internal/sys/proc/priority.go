@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// SetScheduler applies a scheduling policy to all threads of this process. Later threads and
-// children inherit it, unless it has SCHED_FLAG_RESET_ON_FORK.
+// SetScheduler applies a scheduling policy to all threads of this process. Later threads and children inherit
+// the policy, unless attr has SCHED_FLAG_RESET_ON_FORK.
 func SetScheduler(attr unix.SchedAttr) error {
 	threads, err := os.ReadDir("/proc/self/task")
 	for _, thread := range threads {

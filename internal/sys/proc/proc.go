@@ -94,13 +94,13 @@ func (p *Process) Wait(ctx context.Context) error {
 	if err := p.Kill(); err != nil {
 		return fmt.Errorf("%w; %w", context.Cause(ctx), err)
 	}
-	if ExitCode(p.err) >= 0 { // it exited before the signal arrived
+	if ExitCode(p.err) >= 0 { // The child exited by itself before the signal arrived.
 		return p.err
 	}
 	return context.Cause(ctx)
 }
 
-// Kill kills the child and its descendants, and waits a bounded time for it. It does nothing
+// Kill kills the child and its descendants, and waits a bounded time for the child to exit. It does nothing
 // once the child has exited and its output has been read, because the PID may have been reused.
 func (p *Process) Kill() error {
 	select {

@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// KillTree kills a process group and its descendants, which su(1) may have moved to another
-// session. All are stopped first so that none can fork unnoticed.
+// KillTree kills a process group and its descendants, which su(1) may have moved to another session. It sends
+// SIGSTOP to all of them first, so that none can fork unnoticed.
 func KillTree(leader int) {
 	family := map[int]bool{}
 	for deadline, more := time.Now().Add(KillTimeout), true; more && time.Now().Before(deadline); {
@@ -42,15 +42,17 @@ func KillTree(leader int) {
 // status returns the fields of proc_pid_stat(5), beginning with the state.
 func status(pid int) ([]string, error) {
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:])) // the name may contain anything
+	// Split after the last parenthesis, because the command name before it may contain any character.
+	fields := strings.Fields(string(text[bytes.LastIndexByte(text, ')')+1:]))
 	if err == nil && len(fields) < 20 {
 		err = syscall.ESRCH
 	}
 	return fields, err
 }
 
-// Running reports whether the process that had pid at the given uptime, in seconds, is still
-// running. In case of doubt it returns true.
+// Running reports whether a process is still running. The process is identified by its PID and by at, a
+// system uptime in seconds at which it had that PID; this guards against PID reuse. In case of doubt, Running
+// returns true.
 func Running(pid int, at float64) bool {
 	fields, err := status(pid)
 	if err != nil {
@@ -59,7 +61,7 @@ func Running(pid int, at float64) bool {
 	if fields[0] == "Z" || fields[0] == "X" {
 		return false
 	}
-	const second = 100 // USER_HZ
+	const second = 100 // clock ticks per second (USER_HZ)
 	began, err := strconv.ParseFloat(fields[19], 64)
 	return err != nil || began <= math.Round(at*second)
 }
