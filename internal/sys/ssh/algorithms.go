@@ -8,7 +8,8 @@ import (
 	"golang.org/x/crypto/ssh"
 )
 
-// Ciphers in the order offered. AES-GCM is two to three times as fast as ChaCha20.
+// The ciphers, in the order in which they are offered. AES-GCM comes first, because it is two to three times
+// as fast as ChaCha20.
 var (
 	aeadCiphers = []string{ssh.CipherAES128GCM, ssh.CipherAES256GCM, ssh.CipherChaCha20Poly1305}
 	macCiphers  = []string{ssh.CipherAES128CTR, ssh.CipherAES192CTR, ssh.CipherAES256CTR}

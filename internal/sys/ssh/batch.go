@@ -17,15 +17,16 @@ type batchConn struct {
 	net.Conn
 
 	mu      sync.Mutex
-	open    int // calls of batch in progress
+	open    int // number of running calls of the batch method
 	pending []byte
-	timer   *time.Timer // sends pending if the writer blocks on its window or a key exchange
+	timer   *time.Timer // sends the pending data if the writer blocks on the SSH channel window or a key exchange
 	err     error
 }
 
 func newBatchConn(c net.Conn) *batchConn {
 	b := &batchConn{Conn: c}
-	b.mu.Lock() // the timer can fire before it is assigned
+	// Hold the lock, because the timer's function could otherwise run before b.timer is assigned.
+	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.timer = time.AfterFunc(batchDelay, func() {
 		b.mu.Lock()
@@ -35,7 +36,7 @@ func newBatchConn(c net.Conn) *batchConn {
 	return b
 }
 
-// batch collects the packets that write produces, and sends them.
+// batch calls write, buffers the packets that it produces, and then sends them together.
 func (b *batchConn) batch(write func()) error {
 	b.mu.Lock()
 	b.open++

@@ -97,8 +97,8 @@ func (d *Dialer) dial(ctx context.Context, s sshOptions) (*Conn, error) {
 	}
 }
 
-// turnedAway reports that the host closed the connection before its SSH banner. words is the text that it
-// sent instead, if any.
+// turnedAway reports that the host closed the connection before its SSH banner. The field words holds the
+// text that the host sent instead, if any.
 type turnedAway struct{ words string }
 
 func (t turnedAway) Error() string {
@@ -120,7 +120,8 @@ func (g *greeted) Read(b []byte) (int, error) {
 }
 
 func (d *Dialer) login(ctx context.Context, s sshOptions) (*Conn, error) {
-	raw, err := d.connect(ctx, s) // first, so that an unreachable host is reported before key errors
+	// Connect before loading keys, so that an unreachable host is reported in preference to key errors.
+	raw, err := d.connect(ctx, s)
 	if err != nil {
 		return nil, fmt.Errorf("cannot connect: %w", err)
 	}
@@ -165,7 +166,7 @@ func (d *Dialer) login(ctx context.Context, s sshOptions) (*Conn, error) {
 	return c, nil
 }
 
-// failure returns a descriptive error for a failed login over raw.
+// failure returns a descriptive error for a login that failed on the connection raw.
 func (s sshOptions) failure(raw net.Conn, err error) error {
 	if p, ok := raw.(*proxyConn); ok && p.stderr.String() != "" {
 		return fmt.Errorf("%w (%s: %s)", err, p.what, &p.stderr)
@@ -199,7 +200,7 @@ func (s sshOptions) signers() ([]ssh.Signer, error) {
 		switch {
 		case err == nil:
 			keys = append(keys, key)
-			if own := f + "-cert.pub"; exists(own) { // ssh also loads this file
+			if own := f + "-cert.pub"; exists(own) { // Like ssh, load the certificate that is next to the key.
 				certificates = append(certificates, own)
 			}
 		case errors.Is(err, os.ErrNotExist):

@@ -142,7 +142,7 @@ func wildcard(pattern, name string) bool {
 type knownHost struct {
 	sshOptions
 	keys     []knownKey
-	portless []knownKey // entries for the host name without its port; used if keys has no host key
+	portless []knownKey // entries for the host name without its port; used if the field keys has no host key
 }
 
 func (d *Dialer) knownHost(s sshOptions) (knownHost, error) {
@@ -168,7 +168,8 @@ const (
 	revoked
 )
 
-// judge looks up key and returns the verdict and the entry that decided it.
+// judge looks up a host key among the known_hosts entries. It returns the verdict and the entry that decided
+// it.
 func judge(keys []knownKey, key ssh.PublicKey) (v verdict, by knownKey) {
 	for _, k := range keys {
 		switch same := bytes.Equal(k.key.Marshal(), key.Marshal()); {
@@ -206,7 +207,7 @@ func (h knownHost) check(_ string, _ net.Addr, key ssh.PublicKey) error {
 		if authority >= 0 && cert.CertType == ssh.HostCert {
 			return h.certified(cert, lines[authority])
 		}
-		key = cert.Key // not signed by a trusted authority; like ssh, check the plain key
+		key = cert.Key // No trusted authority signed the certificate. Like ssh, check the plain key.
 	}
 	v, by := judge(h.keys, key)
 	if v == unknown {

@@ -17,7 +17,8 @@ import (
 )
 
 // hostKeyPolicy returns the host key algorithms to request and the callback that verifies the offered key.
-// As in OpenSSH, KnownHostsCommand runs once for each of the two, and its failure aborts the connection.
+// As in OpenSSH, KnownHostsCommand runs once to order the algorithms and once to verify the key. If the
+// command fails, the connection is aborted.
 func (d *Dialer) hostKeyPolicy(ctx context.Context, s sshOptions) ([]string, ssh.HostKeyCallback, error) {
 	files, err := d.knownHost(s)
 	if err != nil {
@@ -27,7 +28,9 @@ func (d *Dialer) hostKeyPolicy(ctx context.Context, s sshOptions) ([]string, ssh
 	var accepted []byte
 	return order.wanted(), func(host string, addr net.Addr, key ssh.PublicKey) error {
 		if bytes.Equal(accepted, key.Marshal()) {
-			return nil // rekeying during a long transfer; ctx is already done
+			// The host presents the accepted key again when a long transfer rekeys. Do not rerun the command,
+			// because the login's ctx is already done.
+			return nil
 		}
 		all, err := files.withCommand(ctx, key)
 		if err == nil {
@@ -40,7 +43,8 @@ func (d *Dialer) hostKeyPolicy(ctx context.Context, s sshOptions) ([]string, ssh
 	}, err
 }
 
-// withCommand adds the keys from KnownHostsCommand. offered is nil before the key exchange.
+// withCommand returns h with the keys from KnownHostsCommand added. The argument offered is the host's key,
+// or nil before the key exchange.
 func (h knownHost) withCommand(ctx context.Context, offered ssh.PublicKey) (knownHost, error) {
 	if h.hostsCommand == "none" {
 		return h, nil
@@ -53,7 +57,8 @@ func (h knownHost) withCommand(ctx context.Context, offered ssh.PublicKey) (know
 	return h, nil
 }
 
-// commandKeys runs the command without a shell (ssh_config(5), "TOKENS").
+// commandKeys runs KnownHostsCommand without a shell, after expanding its tokens (ssh_config(5), "TOKENS").
+// It returns the keys that the command prints for the host.
 func (s sshOptions) commandKeys(ctx context.Context, offered ssh.PublicKey) ([]knownKey, error) {
 	tokens := map[byte]string{'H': s.name, 'I': "ORDER", 'f': "NONE", 'K': "NONE", 't': "NONE"}
 	if offered != nil {
@@ -83,8 +88,8 @@ func (s sshOptions) commandKeys(ctx context.Context, offered ssh.PublicKey) ([]k
 	return keys, nil
 }
 
-// splitCommand splits a command line at blanks. Quotes group, and a backslash escapes
-// a quote, a backslash or an unquoted space.
+// splitCommand splits a command line at spaces and tabs. Text in quotes stays in one word. A backslash
+// escapes a quote, a backslash or an unquoted space.
 func splitCommand(line string) ([]string, error) {
 	var argv []string
 	var quote byte

@@ -26,7 +26,7 @@ const askTime = 15 * time.Second
 // its lines. For a single-valued keyword, the first value applies.
 type options map[string][]string
 
-// get returns the first value of key, or otherwise if there is none.
+// get returns the first value of key. If there is none, it returns the second argument.
 func (o options) get(key, otherwise string) string {
 	if v := o[key]; len(v) > 0 && v[0] != "" {
 		return v[0]
@@ -35,7 +35,7 @@ func (o options) get(key, otherwise string) string {
 }
 
 // options runs ssh -G to get the configuration for a host. If OpenSSH is not installed, it falls back to
-// read, which supports only part of the syntax.
+// Dialer.read, which supports only part of the syntax.
 func (d *Dialer) options(ctx context.Context, to Destination) (options, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, askTime, fmt.Errorf("timed out after %v", askTime))
 	defer cancel()
@@ -62,7 +62,7 @@ func (d *Dialer) options(ctx context.Context, to Destination) (options, error) {
 	said := strings.Join(strings.Split(strings.TrimSpace(stderr.String()), "\n"), "; ")
 	switch {
 	case errors.Is(err, exec.ErrNotFound), errors.Is(err, os.ErrNotExist),
-		err != nil && ctx.Err() == nil && strings.Contains(said, "usage:"): // a different ssh, without -G
+		err != nil && ctx.Err() == nil && strings.Contains(said, "usage:"): // The installed ssh does not support -G.
 		return d.read(to)
 	case ctx.Err() != nil:
 		return nil, fmt.Errorf("ssh -G %s: %w", to.Host, context.Cause(ctx))
@@ -194,7 +194,7 @@ func seconds(text string) (string, error) {
 			number, digits = number*10+int(c-'0'), true
 		case unit > 0 && digits && number*unit < 1<<31:
 			sum, number, digits = sum+number*unit, 0, false
-		case unit == 1 && sum > 0 && number == 0: // the appended "s", if the text already ended in a unit
+		case unit == 1 && sum > 0 && number == 0: // Skip the "s" that was appended above if the text already ended in a unit.
 		default:
 			return "", fmt.Errorf("%q is not a valid duration", text)
 		}

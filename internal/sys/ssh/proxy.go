@@ -59,7 +59,7 @@ func (d *Dialer) jumpArgs(s sshOptions) []string {
 // program.
 type proxyConn struct {
 	*net.UnixConn
-	what string // option that named the program
+	what string // the ssh option that named the program: ProxyCommand or ProxyJump
 
 	child  *proc.Process
 	stderr oneLine
@@ -94,6 +94,7 @@ func startProxy(what string, cmd *exec.Cmd) (net.Conn, error) {
 }
 
 func (p *proxyConn) Close() error {
-	killed := p.child.Kill() // kill first, while the proxy's descendants can still be found
+	// Kill the proxy before closing the socket. Once the proxy has exited, its descendants cannot be found.
+	killed := p.child.Kill()
 	return errors.Join(p.UnixConn.Close(), killed)
 }

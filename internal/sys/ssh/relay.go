@@ -17,8 +17,8 @@ import (
 )
 
 // If sshd does not forward sockets, `cmand relay SOCKET` connects an SSH session to the socket instead.
-// The relay first prints one of these lines, after any output of the login scripts. Different releases
-// exchange these lines during a rolling upgrade.
+// The relay first prints one of these lines, after any output of the login scripts. The lines must not
+// change, because different releases exchange them during a rolling upgrade.
 const (
 	relayConnected = "cmand-relay-1 connected\n"
 	relayRefused   = "cmand-relay-1 refused\n"
