@@ -61,8 +61,9 @@ func Wake(ch chan<- struct{}) {
 	}
 }
 
-// Aligned returns the time until the next multiple of period. Loops that poll at such times share one
-// wake-up, and wake-ups are most of the cost of polling in an idle process.
+// Aligned returns the time until the clock reaches the next multiple of period. Polling loops that sleep for
+// this time wake up together. That saves CPU time, because wake-ups are most of the cost of polling in an
+// idle process.
 func Aligned(period time.Duration) time.Duration {
 	return period - time.Duration(time.Now().UnixNano())%period
 }
