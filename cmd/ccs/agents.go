@@ -57,7 +57,8 @@ func (c *command) listFenceOptions(ctx context.Context, _ string) error {
 	}
 	all := wait.Map(names, 2*runtime.NumCPU(), func(name string) described {
 		m, err := c.fence.Metadata(ctx, name)
-		if err != nil { // not a fence agent, such as fence_node
+		if err != nil {
+			// A program without valid metadata, such as fence_node, is not a fence agent.
 			return described{}
 		}
 		d := described{name: name, about: m.About}
@@ -74,7 +75,8 @@ func (c *command) listFenceOptions(ctx context.Context, _ string) error {
 
 // listServiceOptions describes every resource type: service first, vm last.
 func (c *command) listServiceOptions(ctx context.Context, _ string) error {
-	agents, _, _ := resource.Known(ctx, c.agents) // if this fails, only the built-in types are listed
+	// If the installed agents cannot be read, only the built-in types are listed.
+	agents, _, _ := resource.Known(ctx, c.agents)
 	all := []described{describeGroup("service")}
 	for _, t := range agents.WithOCF(c.q.operands...) {
 		if t.Name != "service" && t.Name != "vm" {
@@ -94,8 +96,8 @@ func describeType(t *resource.Type) described {
 	return d
 }
 
-// describeGroup describes service or vm, adding the descriptions and extra attributes from
-// cluster.conf(5).
+// describeGroup describes the resource type "service" or "vm". It adds the descriptions and extra attributes
+// from cluster.conf(5).
 func describeGroup(name string) described {
 	d := describeType(builtIn().Find(name))
 	r := conf.Rules()[slices.IndexFunc(conf.Rules(), func(r conf.Rule) bool { return r.Element == name })]

@@ -72,8 +72,8 @@ func (c *command) save(ctx context.Context, l *live, file string) (err error) {
 	return err
 }
 
-// readStateScript prints "=" followed by the file $f, if that exists. It requires root, because other
-// users cannot check whether a record exists.
+// readStateScript prints "=" followed by the contents of the file $f in the state directory $s, if that file
+// exists. The script requires root, because other users cannot check whether a VM record exists.
 const readStateScript = `set -e; [ -w "$s" ] || { echo "permission denied; run the command as root" >&2; exit 1; }
 [ ! -e "$s/$f" ] || { printf =; cat "$s/$f"; }`
 
@@ -93,7 +93,7 @@ func (m *shellHost) readState(ctx context.Context, name string) ([]byte, error) 
 const writeStateScript = `set -e; mkdir -p "$s"; umask 077; d=$(dirname "$s/$f"); mkdir -p "$d"; t=$(mktemp "$d/.restore.XXXXXX"); trap 'rm -f "$t"' EXIT
 cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; sync "$t"; mv -f "$t" "$s/$f"; sync "$d" "$d/.." "$s"`
 
-// setAsideScript moves cluster.conf ($f) and the replicated state into a new directory, and prints the
+// setAsideScript moves cluster.conf ($f) and the replicated state in $s into a new directory, and prints the
 // directory's name. It moves $f first, so that a node cannot start from a partial restore.
 const setAsideScript = `set -e; o=
 for f in "$f" "$s/claim.json" "$s/intent.json" "$s/config" "$s/records" "$s/definitions" "$s/pending-metadata"; do
@@ -169,8 +169,9 @@ func (c *command) restore(ctx context.Context, file string) error {
 	return nil
 }
 
-// restorable returns the hosts if cmand is known to be stopped on all of them. Without -i, they must
-// also have no configuration or state, except from an earlier attempt with the same cluster.conf.
+// restorable connects to the nodes and returns them if a backup may be restored on all of them. cmand must be
+// known to be stopped on every node. Without -i, a node must also have no cluster state, and no cluster.conf
+// other than the one being restored (text), which an interrupted restore may have left.
 func (c *command) restorable(ctx context.Context, nodes []string, text string) (hosts []*shellHost, err error) {
 	c.dial(ctx, nodes...)
 	var problems []error

@@ -49,7 +49,8 @@ func (c *command) runSync(ctx context.Context, args []string) int {
 		case 'f':
 			file = opt.Arg
 		case 0:
-			name, _, _ := net.SplitHostPort(opt.Arg) // ignore the port, which RHCS used for ricci
+			// Ignore the port in NODE:PORT. RHCS used it to reach ricci, its remote management daemon.
+			name, _, _ := net.SplitHostPort(opt.Arg)
 			nodes = append(nodes, cmp.Or(name, opt.Arg))
 		}
 	}
@@ -63,8 +64,9 @@ func (c *command) runSync(ctx context.Context, args []string) int {
 	return 0
 }
 
-// copyFile copies a file unchanged to nodes and, unless only is set, to the nodes that the file lists.
-// The copy is a pending edit unless the whole cluster is known to be stopped.
+// copyFile copies a file unchanged to the given nodes. Unless the argument only is true, it also copies the
+// file to the nodes that the file lists. The copy is stored as a pending edit, which cmand does not use until
+// it is activated, unless the whole cluster is known to be stopped.
 func (c *command) copyFile(ctx context.Context, file string, nodes []string, only bool) error {
 	data, err := conf.ReadFile(file)
 	if err != nil {
@@ -101,8 +103,8 @@ func (c *command) copyFile(ctx context.Context, file string, nodes []string, onl
 	return nil
 }
 
-// listedNodes returns the nodes of a file and prints its warnings. It fails if cmand could
-// not start from the file.
+// listedNodes returns the node names in a cluster.conf and prints the warnings about that file. It fails if
+// cmand could not start from the file.
 func (c *command) listedNodes(file string, data []byte) ([]string, error) {
 	doc, err := conf.Parse(file, data)
 	if err != nil {

@@ -18,8 +18,8 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// edit modifies a configuration. arg is the argument of the option. said is the message to print after
-// the change has been written. An error rejects the change.
+// edit modifies a configuration. arg is the argument of the command-line option. The result named said is a
+// message to print after the change has been written. Returning an error rejects the change.
 type edit func(q request, root *etree.Element, arg string) (said string, err error)
 
 // changes returns an action that applies an edit.
@@ -72,7 +72,8 @@ func (c *command) rewrite(ctx context.Context, edit func(root *etree.Element) (s
 	return err
 }
 
-// lock blocks other editors of the configuration that load reads, until unlock is called.
+// lock locks the file given with -f, or else the host's cluster.conf. Other editors are blocked until unlock
+// is called.
 func (c *command) lock(ctx context.Context) (unlock func(), err error) {
 	if file, ok := c.q.asked["file"]; ok {
 		return atomicfile.Lock(ctx, file)
@@ -105,7 +106,8 @@ func (c *command) load(ctx context.Context) (*etree.Element, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, err
 	}
-	if err != nil { // the host has no cluster.conf
+	if err != nil {
+		// The host has no cluster.conf, so start from the skeleton configuration.
 		return empty("cluster"), nil
 	}
 	return c.understand(ctx, text)
@@ -151,8 +153,8 @@ func (c *command) understand(ctx context.Context, text string) (*etree.Element, 
 	return root, nil
 }
 
-// store writes a configuration to the file or the host. With --activate, it is sent to all nodes. before
-// is the previous text, which -b backs up.
+// store writes a configuration to the file given with -f, or else to the host. With --activate, a host's
+// configuration is sent to all nodes. The argument before is the previous text, which -b backs up.
 func (c *command) store(ctx context.Context, before string, root *etree.Element) error {
 	if err := c.check(ctx, root); err != nil {
 		return err
@@ -175,8 +177,8 @@ func (c *command) store(ctx context.Context, before string, root *etree.Element)
 	return c.send(ctx, c.hostName(), text, c.q.has("activate") && !c.q.has("sync"))
 }
 
-// check rejects a configuration that must not be written. Even with -i, it rejects malformed XML and a
-// version that no later version could follow.
+// check rejects a configuration that must not be written. -i skips only the schema validation: malformed XML
+// and a config_version that leaves no room for a later version are always rejected.
 func (c *command) check(ctx context.Context, root *etree.Element) error {
 	if err := conf.CheckVersion(get(root, "config_version")); err != nil {
 		return err
@@ -203,7 +205,8 @@ func (c *command) backup(text string) error {
 	dir := filepath.Join(c.home, ".ccs", "backup")
 	err := os.MkdirAll(dir, 0o700)
 	if err == nil {
-		err = os.Chmod(dir, 0o700) // the backups hold passwords, but have mode 0644 as in RHCS
+		// Keep the directory private: the backups hold passwords, but have mode 0644 as in RHCS.
+		err = os.Chmod(dir, 0o700)
 	}
 	if err != nil {
 		return fmt.Errorf("cannot back up the old configuration: %w", err)
@@ -239,7 +242,8 @@ func save(path, text string) error {
 				f.Close()
 				err = replace()
 				for _, closed := range []error{syscall.EBUSY, syscall.EACCES, syscall.EPERM, syscall.EROFS} {
-					if errors.Is(err, closed) { // the file is a mount point, or its directory is not writable
+					if errors.Is(err, closed) {
+						// The file is a mount point, or its directory is not writable, so write it in place.
 						return there()
 					}
 				}

@@ -8,7 +8,8 @@ import (
 	"github.com/beevik/etree"
 )
 
-// addMethod appends a fence method to a node, and makes <fence> the node's last child (docs/dev/rhcs/ccs.md, "Fencing").
+// addMethod appends a fence method to a node, and makes <fence> the node's last child
+// (docs/dev/rhcs/ccs.md, "Fencing").
 func addMethod(q request, root *etree.Element, method string) (string, error) {
 	name := q.operands[0]
 	n, err := node(root, name)
@@ -22,7 +23,8 @@ func addMethod(q request, root *etree.Element, method string) (string, error) {
 	if fence == nil {
 		fence = etree.NewElement("fence")
 	}
-	n.AddChild(fence) // moves an existing <fence> to the end
+	// If the node already has a <fence>, AddChild moves it to the end.
+	n.AddChild(fence)
 	set(fence.CreateElement("method"), "name", method)
 	return fmt.Sprintf("Method %s added to %s.", method, name), nil
 }
@@ -54,7 +56,8 @@ func removeFenceDevice(_ request, root *etree.Element, name string) (string, err
 	return removeNamed(child(root, "fencedevices"), "fencedevice", name, "Fence device '%s' does not exist in cluster.conf.")
 }
 
-// registering lists the fence agents that can fence a node only if it has registered by unfencing.
+// registering lists the fence agents that require unfencing: a node must first register with the device, or
+// the agent cannot fence it.
 var registering = []string{"fence_scsi", "fence_sanlock"}
 
 // addFenceInstance adds a device to a fence method. If the device's agent needs unfencing, a second

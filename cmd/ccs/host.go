@@ -24,16 +24,17 @@ type host interface {
 	lock(ctx context.Context) (unlock func(), err error)
 	// read returns the host's cluster.conf, or fs.ErrNotExist if there is none.
 	read(ctx context.Context) (string, error)
-	// stage writes the host's cluster.conf as a pending edit; see conf.IsPendingEdit. everywhere records
-	// that all other nodes receive the same edit.
+	// stage writes the host's cluster.conf as a pending edit, which cmand does not use until it is activated;
+	// see conf.IsPendingEdit. If the argument everywhere is true, stage records that all other nodes receive
+	// the same edit.
 	stage(ctx context.Context, text string, everywhere bool) error
 	// place writes the host's cluster.conf as the configuration for the next start of the cluster.
 	place(ctx context.Context, text string) error
-	// validate returns the findings of the host's cmand about text. If cmand is not running, it runs
-	// only the checks that need nothing but the text.
+	// validate asks the host's cmand to check the configuration text, and returns the problems found. If
+	// cmand is not running, validate runs only the checks that need nothing but the text.
 	validate(ctx context.Context, text string) conf.Faults
-	// push asks the host's cmand to activate text on all members or none, and returns the members that
-	// have it. It returns errDown if cmand is not running, and a *refused if cmand refuses.
+	// push asks the host's cmand to activate the configuration text on all members or none, and returns the
+	// members that accepted it. It returns errDown if cmand is not running, and a *refused if cmand refuses.
 	push(ctx context.Context, text string) (members []string, err error)
 	status(ctx context.Context) (cluster.Status, cluster.VoteTable, error)
 	// readKeys reads the host's corosync key from file. An empty name means the default file.
@@ -68,8 +69,10 @@ type shellHost struct {
 
 // Timeouts for operations on a host.
 const (
-	fileTime  = 30 * time.Second
-	powerTime = time.Hour // for start and stop; services stop one at a time, and cmand has its own deadlines
+	fileTime = 30 * time.Second
+	// powerTime limits starting and stopping cmand. It is long because services stop one at a time, and cmand
+	// enforces its own deadlines.
+	powerTime = time.Hour
 )
 
 func (m *shellHost) lock(ctx context.Context) (func(), error) { return m.hold(ctx, m.conf) }
@@ -91,12 +94,13 @@ func (m *shellHost) read(ctx context.Context) (string, error) {
 	return text, nil
 }
 
-// written is the first part of a script that replaces the file $f atomically with $n bytes of standard
-// input. It checks the length, because a broken connection truncates the input. An existing file keeps
-// its mode and owner. A new file is readable only by root and its group, because it holds passwords. The
-// script fails if the file no longer has the SHA-256 $w that was read: cmand or an editor that takes no
-// lock may have changed it. A pending edit that the command has not read (its SHA-256 is not $l) and
-// that no other node has is saved as $r.
+// written is the first part of a script that replaces the file $f atomically with $n bytes of standard input.
+// The script checks the length, because a broken connection truncates the input. An existing file keeps its
+// mode and owner. A new file is readable only by root and its group, because it holds passwords. $w is the
+// SHA-256 of the file when ccs read it from this host, or empty if ccs did not read it. The script fails if
+// the file has changed since then, because cmand and some editors take no lock. If $w is empty, the file may
+// hold a pending edit that exists only on this node, as recorded in the marker file $e. The script saves such
+// an edit as $r, unless its SHA-256 is $l, that of the file that ccs read last.
 const written = `set -e; umask 027; f=$(readlink -f "$f"); t=$(mktemp "$f.XXXXXX"); trap 'rm -f "$t"' EXIT
 if [ -e "$f" ]; then cp -p "$f" "$t"; else chmod 640 "$t"; fi
 cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; sync "$t"; sum=$(sha256sum <"$t")

@@ -17,7 +17,8 @@ func (c *command) valid(ctx context.Context, root *etree.Element) bool {
 
 // hostSchema returns the built-in schema, extended with the resource agents installed on the local host.
 func (c *command) hostSchema(ctx context.Context, root *etree.Element) grammar {
-	installed, _, _ := resource.Known(ctx, c.agents) // if this fails, only the built-in types are used
+	// If the installed agents cannot be read, only the built-in types are used.
+	installed, _, _ := resource.Known(ctx, c.agents)
 	var used []string
 	for _, e := range root.FindElements("rm/*//*") {
 		used = append(used, e.Tag)

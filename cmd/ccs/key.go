@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	keySize = 256 // bytes, as corosync-keygen writes
+	keySize = 256 // in bytes; the size that corosync-keygen writes
 	// defaultStateDir is cmand's state directory. It contains a config directory once cmand has run.
 	defaultStateDir = "/var/lib/cmand"
 )
@@ -43,7 +43,8 @@ type keyState struct {
 func (c *command) shareKey(ctx context.Context, nodes []string, text string) error {
 	doc, err := conf.Parse(defaultFile, []byte(text))
 	if err != nil {
-		return nil // cmand cannot start from this file, so it needs no key
+		// cmand cannot start from this file, so the nodes need no key yet.
+		return nil
 	}
 	config, _ := doc.Config()
 	if !config.Totem.SecAuth || len(config.Nodes) == 0 {
@@ -52,7 +53,8 @@ func (c *command) shareKey(ctx context.Context, nodes []string, text string) err
 	var states []keyState
 	for _, name := range nodes {
 		s, err := c.hosts[name].host.readKeys(ctx, config.KeyFile)
-		if err != nil { // not fatal, so that a non-root administrator can distribute the configuration
+		if err != nil {
+			// This error is not fatal, so that a non-root administrator can distribute the configuration.
 			c.warn("the corosync key was not distributed: %s: %v", name, err)
 			return nil
 		}
@@ -75,9 +77,9 @@ func (c *command) shareKey(ctx context.Context, nodes []string, text string) err
 	return nil
 }
 
-// keySource returns the state of the node that has the cluster's key. The key is empty in a cluster that
-// derives it from the cluster name. A new key is generated only if states covers the complete cluster
-// and no node has ever run.
+// keySource returns the state of the node whose key the other nodes should receive. The key is empty if the
+// cluster derives its key from the cluster name. keySource generates a new key only if no node has a key,
+// cmand has never run on any node, and the argument complete says that states covers all nodes.
 func keySource(states []keyState, complete bool) keyState {
 	for _, preferred := range []func(keyState) bool{
 		func(s keyState) bool { return s.running },
@@ -93,11 +95,12 @@ func keySource(states []keyState, complete bool) keyState {
 		return keyState{}
 	}
 	key := make([]byte, keySize)
-	rand.Read(key) // never fails
+	rand.Read(key) // crypto/rand.Read never returns an error
 	return keyState{keyPair: keyPair{active: string(key)}}
 }
 
-// readKeysScript prints three lines: both keys in base64, and "yes" if cmand has run.
+// readKeysScript prints three lines: the active key ($f) in base64, the pending key in base64, and "yes" if
+// cmand has ever run on the node.
 const readKeysScript = `set -e
 for k in "$f" "$f` + conf.PendingKeySuffix + `"; do [ ! -e "$k" ] || base64 -w 0 "$k"; echo; done
 [ ! -d "$s/config" ] || printf yes`

@@ -6,7 +6,8 @@ import (
 	"github.com/beevik/etree"
 )
 
-// entry prints one line of a list: a label and the element's attributes (docs/dev/rhcs/ccs.md, "Lists and their order").
+// entry prints one line of a list: a label and the element's attributes
+// (docs/dev/rhcs/ccs.md, "Lists and their order").
 func (c *command) entry(depth int, called string, e *etree.Element, withName bool) {
 	c.say("%s%s: %s", strings.Repeat("  ", depth), called, attrs(e, withName))
 }
@@ -23,8 +24,8 @@ func listFenceDevices(c *command, root *etree.Element) {
 	}
 }
 
-// listFenceInstances lists each node's fence methods and devices. If an operand names a node, it omits
-// only the first other node, so the filter is correct only in a two-node cluster.
+// listFenceInstances lists each node's fence methods and devices. If an operand names a node, the list omits
+// only the first node with a different name. The filter is therefore correct only in a two-node cluster.
 func listFenceInstances(c *command, root *etree.Element) {
 	nodes := children(child(root, "clusternodes"), "clusternode")
 	if len(c.q.operands) > 0 {

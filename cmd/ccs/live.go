@@ -28,7 +28,7 @@ func (c *command) shellOn(ctx context.Context, name string) (*shellHost, error) 
 	if m, ok := h.(*shellHost); ok && err == nil {
 		return m, nil
 	}
-	return nil, fmt.Errorf("cannot reach %s over SSH", name) // reach has printed the cause
+	return nil, fmt.Errorf("cannot reach %s over SSH", name) // command.reach has already printed the cause
 }
 
 // openLive reads the cluster's state and active configuration from the host that the options name.
@@ -68,7 +68,7 @@ func (l *live) act(ctx context.Context, a wire.Action) error {
 	return nil
 }
 
-// precheck validates a configuration, so that errors are found before any step toward activating it. It
+// precheck validates the configuration next, so that errors are found before the command changes anything. It
 // returns the warnings about the file.
 func (l *live) precheck(ctx context.Context, next []byte) (warnings []string, err error) {
 	answer, err := l.client.Check(ctx, next)

@@ -29,7 +29,7 @@ var usage string
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
-	home, _ := os.UserHomeDir() // needed only for -b
+	home, _ := os.UserHomeDir() // only -b needs the home directory
 	c := &command{stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.Folder, runDir: filepath.Dir(wire.Socket)}
 	c.host = c.connect
 	if filepath.Base(args[0]) == syncHelp.Name {
@@ -44,8 +44,8 @@ type command struct {
 	home           string
 	host           func(ctx context.Context, name string) (host, error)
 	q              request
-	was            []byte             // the file as load read it; nil if it was not read since the last write
-	hosts          map[string]reached // by name
+	was            []byte             // the -f file as last read; nil if it was not read since the last write
+	hosts          map[string]reached // connection results by host name
 	lastRead       string             // SHA-256 of the cluster.conf that was read last
 	warned         bool
 	fence          *fence.Fencer
@@ -53,7 +53,8 @@ type command struct {
 	runDir         string // cmand's runtime directory, the same on every node
 }
 
-// refusal is an error that makes the command print words on stdout and exit with status.
+// refusal is an error that makes the command print a message (words) on stdout and exit with the given
+// status.
 type refusal struct {
 	status int
 	words  string
@@ -66,7 +67,7 @@ func refuse(format string, args ...any) error {
 	return &refusal{1, fmt.Sprintf(format, args...) + "\n"}
 }
 
-// misused makes the command print the usage message and exit with status 2.
+// misused is the error that makes the command print the usage message and exit with status 2.
 var misused = &refusal{2, usage}
 
 // run performs the requested actions in the order of the actions table. Each action reads and writes the
@@ -76,7 +77,8 @@ func (c *command) run(ctx context.Context, args []string) int {
 	for _, a := range actions {
 		switch {
 		case err != nil || !c.q.has(a.name):
-		case a.name == "rmsubservice" && c.q.misuses(a.name): // RHCS exits with 1 here, not 2
+		case a.name == "rmsubservice" && c.q.misuses(a.name):
+			// For this action, RHCS exits with 1 instead of 2 after a usage error.
 			err = &refusal{1, usage}
 		case c.q.misuses(a.name):
 			err = misused

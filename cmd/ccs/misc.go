@@ -67,7 +67,8 @@ func removeLogging(q request, root *etree.Element, _ string) (string, error) {
 	return "", removeFirst(logging, "logging_daemon", q.operands, true, "Unable to find matching logger: ")
 }
 
-// user returns the uid and gid in the operands. option is used in the error message.
+// user returns the uid and gid in the operands. option is the name of the command-line option, for the error
+// message.
 func user(q request, option string) (uid, gid string, err error) {
 	given, err := pairs(q.operands)
 	for _, p := range given {

@@ -11,7 +11,8 @@ import (
 // isNumber reports whether s is not empty and consists only of digits.
 func isNumber(s string) bool { return s != "" && strings.Trim(s, "0123456789") == "" }
 
-// addNode appends a node. Its ID is the value of --nodeid, or else the lowest free ID (docs/dev/rhcs/ccs.md, "Nodes").
+// addNode appends a node. Its ID is the value of --nodeid, or else the lowest free ID
+// (docs/dev/rhcs/ccs.md, "Nodes").
 func addNode(q request, root *etree.Element, name string) (string, error) {
 	nodes := made(root, "clusternodes")
 	if named(nodes, "clusternode", name) != nil {
@@ -77,13 +78,14 @@ func removeAll(e *etree.Element, name string) {
 	}
 }
 
-// addCalled appends an element whose attribute key has the first operand as its value. The other
+// addCalled appends a child element to e, and sets the attribute named by key to the first operand. The other
 // operands are attribute=value pairs, which can override that value.
 func addCalled(e *etree.Element, name, key string, operands []string) error {
 	return add(e, name, append([]string{key + "=" + operands[0]}, operands[1:]...))
 }
 
-// add appends an element with the attributes in operands and in own. Those in own take precedence.
+// add appends a child element to e. Its attributes come from the attribute=value operands and from the
+// argument own, which takes precedence.
 func add(e *etree.Element, name string, operands []string, own ...pair) error {
 	given, err := pairs(operands)
 	if err != nil {

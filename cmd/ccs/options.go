@@ -96,7 +96,8 @@ var actions = []action{
 	{"exprm", true, changes(removeElement)},
 	{"getschema", false, (*command).getschema},
 	{"sync", false, (*command).sync},
-	// These actions are not in RHCS. Their names keep all abbreviations of other options unambiguous.
+	// The following actions are not in RHCS. Their names were chosen so that no abbreviation of an RHCS
+	// option becomes ambiguous.
 	{"releasevm", true, (*command).releaseVM},
 	{"retirenode", true, (*command).retireNode},
 	{"savecluster", true, (*command).saveCluster},

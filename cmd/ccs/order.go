@@ -77,7 +77,8 @@ func hashOf(s string) uint64 {
 	return x
 }
 
-// attrs formats the attributes of e for a list. The name comes first, and only if withName is set.
+// attrs formats the attributes of e for a list. The name attribute comes first if withName is set, and is
+// omitted otherwise.
 func attrs(e *etree.Element, withName bool) string {
 	var keys []string
 	for _, a := range sorted(e) {

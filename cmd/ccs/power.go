@@ -65,7 +65,8 @@ func (c *command) announceStopAll(ctx context.Context, h host) {
 	if !c.onTerminal() {
 		return
 	}
-	st, _, _ := h.status(ctx) // without cmand there is nothing to announce
+	// If cmand is not running, the status is empty and nothing is printed.
+	st, _, _ := h.status(ctx)
 	fmt.Fprint(c.stderr, st.StopAllNotice())
 }
 
@@ -89,23 +90,26 @@ func (c *command) stopall(ctx context.Context, _ string) error {
 	var announce sync.Once
 	return c.all(ctx, "Stopped", func(h host) error {
 		announce.Do(func() { c.announceStopAll(ctx, h) })
-		_ = h.leaveAll(ctx) // cmand may be down, and the stop is safe without it
+		// Ignore the error: cmand may be down, and stopping the node is safe even if this request fails.
+		_ = h.leaveAll(ctx)
 		return h.stop(ctx, c.lasting())
 	}, c.notStopped)
 }
 
-// allNodes lists the configuration's nodes. The schema does not apply, because cmand also
-// runs files that ccs would refuse to edit.
+// allNodes lists the configuration's nodes. It skips schema validation, because cmand accepts some files that
+// ccs would refuse to edit.
 func (c *command) allNodes(ctx context.Context) ([]string, error) {
 	text, _ := c.text(ctx)
 	if names := nodesOf(text); len(names) > 0 {
 		return names, nil
 	}
-	_, err := c.load(ctx) // reports what is wrong with the file
+	// No nodes were found. Load the file to get an error that says what is wrong with it.
+	_, err := c.load(ctx)
 	return nil, err
 }
 
-// all runs do on all nodes concurrently. It prints the results in Python 2 dict order, as RHCS did.
+// all calls the function do for every node concurrently. It prints the results in the iteration order of a
+// Python 2 dict, as RHCS did.
 func (c *command) all(ctx context.Context, done string, do func(host) error, failure func(name string, err error) error) error {
 	names, err := c.allNodes(ctx)
 	if err != nil {
@@ -161,7 +165,8 @@ func (c *command) status(ctx context.Context, _ string) error {
 	return nil
 }
 
-// statusTree returns the status in ricci's XML format. rm is the <rm> element of cluster.conf.
+// statusTree returns the status in the XML format of ricci, the remote management daemon of RHCS. rm is the
+// <rm> element of cluster.conf.
 func statusTree(st cluster.Status, ring cluster.VoteTable, rm *etree.Element) *etree.Element {
 	flag := strconv.FormatBool
 	root := in(&etree.NewDocument().Element, "cluster", "alias", st.Cluster.Name, "name", st.Cluster.Name, "cluster_version", "5", "majorVersion", "5",

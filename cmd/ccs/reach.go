@@ -66,8 +66,8 @@ func there(conn *ssh.Conn, conf, socket string) *shellHost {
 	}
 }
 
-// begin is the marker line that precedes a remote script's output. It is needed because the .bashrc of
-// some accounts prints a greeting.
+// begin is the marker line that precedes a remote script's output. The marker is needed because the .bashrc
+// of some accounts prints a greeting.
 const begin = "ccs-begins-here"
 
 // lockScript is the shell equivalent of atomicfile.Lock. It waits up to $s seconds to lock $f, prints
@@ -143,7 +143,7 @@ type unreachable struct{ error }
 // isHere reports whether name refers to the local host. It accepts localhost, the host name, a local
 // address, and any name that resolves to a local address, such as the clusternode name.
 func isHere(ctx context.Context, name string) bool {
-	own, _ := os.Hostname() // on failure, own is empty
+	own, _ := os.Hostname() // an empty result after an error is harmless
 	short, _, _ := strings.Cut(own, ".")
 	if name == "localhost" || strings.EqualFold(name, own) || strings.EqualFold(name, short) {
 		return true

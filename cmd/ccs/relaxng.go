@@ -39,7 +39,8 @@ func (r rule) relaxng(e *etree.Element, name string) {
 		key, required := strings.CutSuffix(key, "!")
 		parent := e
 		switch {
-		case key == r.primary: // either this attribute or ref is required
+		case key == r.primary:
+			// A resource needs either its primary attribute or a ref attribute.
 			parent = in(e, "choice")
 			refers := in(parent, "group")
 			in(refers, "attribute", "name", "ref")
@@ -74,7 +75,7 @@ func (r rule) relaxng(e *etree.Element, name string) {
 	}
 }
 
-// dataOf appends the pattern for an attribute's value to a.
+// dataOf appends the pattern for an attribute's value to the <attribute> element a.
 func dataOf(a *etree.Element, element, key, kind string) {
 	switch {
 	case element == "fencedevice" && key == "name":

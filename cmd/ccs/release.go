@@ -53,7 +53,8 @@ func (c *command) release(ctx context.Context, l *live, name string) error {
 	}
 	if _, err := l.push(ctx, string(next)); errors.As(err, new(*refused)) {
 		return thaw(err)
-	} else if err != nil { // the update may still take effect, and would stop an unfrozen VM
+	} else if err != nil {
+		// Leave the VM frozen: the update may still take effect, and it would stop an unfrozen VM.
 		return fmt.Errorf("%w; the VM stays frozen", err)
 	}
 	if owner == "" {
@@ -64,14 +65,15 @@ func (c *command) release(ctx context.Context, l *live, name string) error {
 	return nil
 }
 
-// persistScript defines the running domain $d if it is transient. Its XML can contain passwords.
+// persistScript makes the running libvirt domain $d persistent if it is transient. The domain's XML can
+// contain passwords, so it is passed through a pipe.
 const persistScript = `set -e; export LIBVIRT_DEFAULT_URI=qemu:///system; defined=$(virsh list --all --persistent --name)
 if ! printf '%s\n' "$defined" | grep -qxF -e "$d"; then
 	x=$(virsh dumpxml --inactive --security-info --domain "$d"); printf '%s\n' "$x" | virsh -q define /dev/stdin
 fi`
 
-// makePersistent ensures that a frozen VM's node keeps its definition, and returns that node.
-// The result is empty for a stopped VM.
+// makePersistent ensures that libvirt on a frozen VM's owner has a persistent definition of the VM, and
+// returns the owner's name. The name is empty if the VM is stopped or disabled.
 func (c *command) makePersistent(ctx context.Context, l *live, name string) (owner string, err error) {
 	st, _, err := l.status(ctx)
 	if err != nil {

@@ -31,9 +31,9 @@ func removeResource(q request, root *etree.Element, kind string) (string, error)
 	return "", removeFirst(all, kind, q.operands, true, fmt.Sprintf("Unable to find matching resource: %s, ", kind))
 }
 
-// removeFirst removes the first child with the given tag that has all the attributes in operands. With
-// no operands, nothing matches if needs is set; otherwise a child without attributes matches. missing is
-// the start of the error message if nothing matches.
+// removeFirst removes the first child with the given tag that has all the attributes in operands. If there
+// are no operands, a child without attributes matches, unless the argument needs is true. If nothing matches,
+// the error message begins with the argument missing.
 func removeFirst(e *etree.Element, name string, operands []string, needs bool, missing string) error {
 	wanted, err := pairs(operands)
 	if err != nil {

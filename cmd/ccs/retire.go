@@ -103,7 +103,8 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member) error
 		return fmt.Errorf("cannot drain it: %w; repeat this command, or run clusvcadm --undrain %s", err, m.Name)
 	}
 	c.say("Drained %s.", m.Name)
-	if l.state, l.votes, err = l.status(ctx); err == nil { // a drain can take long
+	// Check the votes again, because the membership may have changed during a long drain.
+	if l.state, l.votes, err = l.status(ctx); err == nil {
 		err = spareVotes(l.votes, m.ID)
 	}
 	if err != nil {
@@ -159,10 +160,12 @@ func (c *command) eraseNode(ctx context.Context, l *live, name string) error {
 	key := filepath.Join(filepath.Dir(h.conf), "authkey")
 	if filepath.Dir(theirs.KeyFile) == filepath.Dir(h.conf) {
 		key = theirs.KeyFile
-	} else if theirs.KeyFile != "" { // it may be on shared storage
+	} else if theirs.KeyFile != "" {
+		// A key file outside the configuration directory may be on shared storage, so keep it.
 		c.warn("the key file %s on %s is not erased", theirs.KeyFile, name)
 	}
-	if err := h.stop(ctx, true); err != nil { // a node that was down still starts cmand at boot
+	// Disable cmand, because a node that was down during its removal would start cmand at boot.
+	if err := h.stop(ctx, true); err != nil {
 		return fmt.Errorf("cannot disable cmand: %w", err)
 	}
 	names := fmt.Sprintf("s=%s; k=%s; r=%s; f=%s; ", ssh.Quote(h.stateDir), ssh.Quote(key), ssh.Quote(c.runDir), ssh.Quote(h.conf))

@@ -13,8 +13,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// send stores a configuration on one host as a pending edit. If activate is set, it activates the
-// configuration on all nodes instead, as sync does.
+// send stores a configuration on one host as a pending edit. If the argument activate is true, send activates
+// the configuration on all nodes instead, as --sync --activate does.
 func (c *command) send(ctx context.Context, name, text string, activate bool) error {
 	h, err := c.reach(ctx, name)
 	if err != nil {
@@ -96,20 +96,20 @@ func nodesOf(text string) []string {
 }
 
 // asked returns the nodes on which the cluster may be running: the target host, the given nodes, and the
-// nodes in the host's current file, which the new configuration may have dropped.
+// nodes in the host's current cluster.conf. The new configuration may have dropped some of the latter.
 func (c *command) asked(ctx context.Context, nodes []string) []string {
 	all := append([]string{c.hostName()}, nodes...)
 	if h, err := c.reach(ctx, c.hostName()); err == nil {
-		text, _ := h.read(ctx) // a missing file adds no nodes
+		text, _ := h.read(ctx) // a missing file contributes no nodes
 		all = append(all, nodesOf(text)...)
 	}
 	return once(all)
 }
 
-// activate activates text on all members or none. Nodes that are not members, such as new ones, receive
-// the file for their next start. If cmand is not running anywhere, all nodes receive the file that way,
-// but only after all were reached and have stored it as a pending edit. After a failure, it therefore
-// remains a pending edit.
+// activate activates the configuration text on all members or none. Nodes that are not members, such as new
+// ones, receive the file for their next start. If cmand is not running anywhere, all nodes must be reachable.
+// Every node then first stores the file as a pending edit, and only afterwards as the configuration for its
+// next start. A failure in the first step therefore leaves only pending edits.
 func (c *command) activate(ctx context.Context, nodes []string, text string) error {
 	var faults conf.Faults
 	var unreached error
@@ -123,24 +123,29 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 		faults = h.validate(ctx, text)
 		members, err := h.push(ctx, text)
 		if errors.Is(err, errDown) {
-			c.dial(ctx, asked...) // cmand may be running on another node
+			// cmand may be running on another node, so connect to the remaining ones in parallel.
+			c.dial(ctx, asked...)
 			continue
 		}
-		c.report(faults, false) // cmand's refusal lists the errors
+		// Print only the warnings, because a refusal from cmand already lists the errors.
+		c.report(faults, false)
 		if err == nil {
 			c.deliver(ctx, name, nodes, members, text)
 		}
 		return err
 	}
-	if unreached != nil { // the cluster may be running on an unreachable node
+	if unreached != nil {
+		// Do not treat the cluster as stopped: it may be running on an unreachable node.
 		return unreached
 	}
-	c.report(faults, true) // errors are not fatal here: scripts build a new cluster through incomplete files
+	// Print the errors but continue, because scripts build a new cluster step by step, and the intermediate
+	// files are incomplete.
+	c.report(faults, true)
 	return c.install(ctx, nodes, text, true)
 }
 
-// install distributes the key to nodes, which must already be connected, and stores text on them as a
-// pending edit. If stopped is set, text then becomes the configuration for the next start.
+// install distributes the corosync key to the nodes, which must already be connected, and stores text on them
+// as a pending edit. If the argument stopped is true, text then becomes the configuration for the next start.
 func (c *command) install(ctx context.Context, nodes []string, text string, stopped bool) error {
 	if err := c.shareKey(ctx, nodes, text); err != nil {
 		return err
@@ -160,12 +165,13 @@ func (c *command) install(ctx context.Context, nodes []string, text string, stop
 	return nil
 }
 
-// deliver copies text, and the key of the member named source, to the nodes that are not members. An
-// unreachable node gets the file when it rejoins.
+// deliver copies the configuration text to the nodes that are not members, together with the corosync key of
+// the member named by source. An unreachable node gets the file when it rejoins.
 func (c *command) deliver(ctx context.Context, source string, nodes, members []string, text string) {
 	configured := nodesOf(text)
 	for _, name := range nodes {
-		aliasOfMember := name == source && !slices.Contains(configured, name) // such as localhost
+		// The source may have been addressed by a name that is not in cluster.conf, such as localhost.
+		aliasOfMember := name == source && !slices.Contains(configured, name)
 		if aliasOfMember || slices.Contains(members, name) {
 			continue
 		}

@@ -110,8 +110,8 @@ func set(e *etree.Element, key, value string) {
 	e.Attr = append(e.Attr, etree.Attr{Key: key, Value: value})
 }
 
-// form is an XML output format. step is written before each node, once per nesting level, and line is
-// written after each node.
+// form is an XML output format. The field step is the indentation for one nesting level, and the field line
+// is written after each XML node.
 type form struct{ step, line string }
 
 var (
@@ -128,8 +128,9 @@ func (f form) write(e *etree.Element) string {
 	return b.String()
 }
 
-// An XML parser reads an unescaped carriage return as a newline, and unescaped whitespace in an
-// attribute value as a space.
+// escaper escapes text, and quoter escapes attribute values. They escape some whitespace because an XML
+// parser reads a literal carriage return as a newline, and literal whitespace in an attribute value as a
+// space.
 var (
 	escaper = strings.NewReplacer("&", "&amp;", "<", "&lt;", `"`, "&quot;", ">", "&gt;", "\r", "&#13;")
 	quoter  = strings.NewReplacer("&", "&amp;", "<", "&lt;", `"`, "&quot;", ">", "&gt;", "\r", "&#13;", "\n", "&#10;", "\t", "&#9;")
@@ -169,7 +170,8 @@ func (f form) element(b *strings.Builder, e *etree.Element, before string) {
 			f.node(b, c, inner)
 			continue
 		}
-		next := before // the indentation of e's end tag
+		// next is the indentation that follows this text. After the last child, it is that of e's end tag.
+		next := before
 		if i+1 < len(e.Child) {
 			next = inner
 			if _, isText := e.Child[i+1].(*etree.CharData); isText {
@@ -181,14 +183,15 @@ func (f form) element(b *strings.Builder, e *etree.Element, before string) {
 	b.WriteString(before + "</" + e.FullTag() + ">" + f.line)
 }
 
-// indentOnce returns text indented with inner. next is the indentation that will be written after it. If
-// text already has both from an earlier write, they are not added again, because the text would
-// otherwise grow with every round trip.
+// indentOnce returns text with the indentation inner in front. The argument next is the indentation that the
+// caller will write after the text. If text already has both from an earlier write, they are not duplicated,
+// because the text would otherwise grow with every round trip.
 func indentOnce(text, inner, next string) string {
 	rest, begins := strings.CutPrefix(text, inner)
 	rest, ends := strings.CutSuffix(rest, next)
 	switch {
-	case text == next: // only the indentation from an earlier write
+	case text == next:
+		// The text consists only of indentation from an earlier write.
 		return ""
 	case begins && ends:
 		return inner + rest
@@ -212,8 +215,8 @@ func fileText(e *etree.Element) string {
 	return b.String()
 }
 
-// removeNamed removes the element that named returns. If there is none, it returns a refusal. missing is
-// the format of that message, with one verb for value.
+// removeNamed removes the first child element with the given tag whose name attribute equals value. If there
+// is none, it returns a refusal. The argument missing is the format of that message, with one %s for value.
 func removeNamed(e *etree.Element, name, value, missing string) (said string, err error) {
 	c := named(e, name, value)
 	if c == nil {

@@ -13,7 +13,8 @@ import (
 
 // builtIn returns the resource types that need no installed agent.
 var builtIn = sync.OnceValue(func() resource.Agents {
-	agents, _ := resource.Shipped(cluster.Release318) // cannot fail: the data is embedded and tested
+	// Shipped cannot fail, because its data is embedded and tested.
+	agents, _ := resource.Shipped(cluster.Release318)
 	return agents
 })
 

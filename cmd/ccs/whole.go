@@ -80,7 +80,8 @@ func (c *command) createcluster(ctx context.Context, name string) error {
 		before = text
 	}
 	if root, err := parse(before); err == nil && root != nil {
-		before = asRead.write(root) // back up in the same format as other edits
+		// Reformat the old text, so that its backup has the same format as the backups of other edits.
+		before = asRead.write(root)
 	}
 	return c.store(ctx, before, empty(name))
 }
