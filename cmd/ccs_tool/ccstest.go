@@ -25,7 +25,8 @@ Options:
 // its own connection, as in RHCS 3.x.
 const testDescriptor = 1
 
-// test implements ccs_test, which old scripts use to query the configuration (docs/dev/rhcs/ccs_tool.md, "ccs_test").
+// test implements ccs_test, which old scripts use to query the configuration
+// (docs/dev/rhcs/ccs_tool.md, "ccs_test").
 func (c *command) test(ctx context.Context, argv0 string, args []string) int {
 	switch {
 	case slices.Contains(args, "-h"):
@@ -99,7 +100,8 @@ func (c *command) testGet(ctx context.Context, path string) int {
 	if err != nil {
 		return c.fail(bare("ccs_get failed: " + wire.SystemError(err)))
 	}
-	value, err := selectLite(root, path) // try the simple syntax first, as RHCS 3.x did
+	// Try the simple path syntax before full XPath, as RHCS 3.x did.
+	value, err := selectLite(root, path)
 	if err != nil {
 		value, err = selectFull(root, path)
 	}

@@ -34,7 +34,8 @@ func (c *command) create(q options) int {
 	if closed := f.Close(); err == nil {
 		err = closed
 	}
-	if err != nil { // RHCS ignored this error
+	if err != nil {
+		// Report the write error, although RHCS ignored it.
 		return c.fail(short("Error writing new config file " + q.config))
 	}
 	return 0

@@ -9,7 +9,8 @@ import (
 )
 
 // form holds the behavior that differs between RHCS releases
-// (docs/dev/rhcs/ccs_tool.md, "RHEL 5: differences in editing").
+// (docs/dev/rhcs/ccs_tool.md, "RHEL 5: differences in editing"). Each flag is true if the emulated release
+// behaves as described.
 type form struct {
 	release cluster.Release
 	usage   string
@@ -18,8 +19,8 @@ type form struct {
 	resources   bool // has the subcommands for services, resources and failover domains
 	distributes bool // runs an update after each edit, and has the upgrade subcommand
 	needsFence  bool // addnode requires a fence device
-	serialised  bool // create uses the same XML format as the editing subcommands
-	oneTooFew   bool // create omits the last node
+	serialised  bool // "create" uses the same XML format as the editing subcommands
+	oneTooFew   bool // "create" omits the last node
 	family      []subcommand
 }
 
@@ -49,9 +50,9 @@ type subcommand struct {
 	name    string
 	letters string // short options in getopt(3) syntax
 	long    []getopt.Long
-	numbers string // options whose argument must be a non-negative integer
+	numbers string // letters of the options whose argument must be a non-negative integer
 	least   int    // minimum number of operands
-	needs   string // required options
+	needs   string // letters of the required options
 	usage   string
 	run     func(*command, options) int
 	misused int // exit status after a usage error
@@ -108,7 +109,8 @@ func subcommands(f form) []subcommand {
 		all[0].needs = "f"
 	}
 	if f.release == cluster.Release3012 {
-		all[0].letters += "C" // left over from RHCS 2.x; -C prints the usage
+		// RHCS 3.0.12 addnode accepts -C, a leftover from RHCS 2.x, but only prints the usage for it.
+		all[0].letters += "C"
 	}
 	create := subcommand{"create", "2n:f:c:h?", longs("n:f:c:", "nodes:n fence:f configfile:c verbose:?"), "", 1, "", createUsage, (*command).create, 0}
 	if f.serialised {

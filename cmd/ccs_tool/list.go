@@ -36,14 +36,14 @@ func or(e conf.Element, key, otherwise string) string {
 	return otherwise
 }
 
-// integer returns an attribute as an integer, or 0 if it is not a number. otherwise is the default for a
-// missing attribute.
+// integer returns an attribute as an integer, or 0 if it is not a number. The argument otherwise is the
+// default for a missing attribute.
 func integer(e conf.Element, key, otherwise string) int {
 	return conf.Atoi(or(e, key, otherwise))
 }
 
-// properties prints the attributes of e on one line, except for those named in but. It prints nothing if
-// no attribute remains.
+// properties prints the attributes of e on one line, omitting those listed in the last argument. It prints
+// nothing if no attribute remains.
 func properties(w io.Writer, heading string, e conf.Element, but ...string) {
 	var words strings.Builder
 	for _, a := range e.Attrs() {
@@ -139,7 +139,8 @@ var lsFence = table("fencedevices/fencedevice", "Name             Agent", func(w
 })
 
 var lsService = serviceTable("service", func(w io.Writer, s conf.Element, _ options) {
-	serviceRow(w, s, "0") // RHCS shows 0 for a missing autostart, although such a service starts
+	// RHCS shows 0 for a missing autostart attribute, although such a service starts automatically.
+	serviceRow(w, s, "0")
 })
 
 // lsVM lists the VMs in the format of lsservice. -v adds their other attributes.

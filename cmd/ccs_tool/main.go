@@ -1,7 +1,8 @@
 // Ccs_tool edits cluster.conf, lists its contents, and activates it on all nodes. See ccs_tool(8).
 //
-// Requested output goes to stdout: lists, values and the main usage message. Error messages go to stderr
-// as `ccs_tool: ...`. So does a subcommand's usage message, which is printed after an invalid option.
+// Requested output goes to stdout: lists, values and the main usage message. Error messages go to stderr as
+// `ccs_tool: ...`. A subcommand's usage message, which is printed after an invalid option, also goes to
+// stderr.
 //
 // When invoked as ccs_config_validate, ccs_config_dump or ccs_test, it acts as that program
 // (validate.go, dump.go, ccstest.go).

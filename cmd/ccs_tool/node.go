@@ -13,8 +13,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// section returns the child of root with the given name, or an error if it is missing. in is "in " or
-// "", because some RHCS commands omit that word from the message.
+// section returns the child of root with the given name, or an error if it is missing. The last argument is
+// the word before the file name in that error. It is "in " or "", because some RHCS commands omit the word.
 func section(root conf.Element, name, file, in string) (conf.Element, error) {
 	e, ok := root.First(name)
 	if !ok {
@@ -76,7 +76,8 @@ func pairs(words []string) ([]conf.Attr, error) {
 	for _, word := range words {
 		key, value, ok := strings.Cut(word, "=")
 		switch {
-		case !ok, !conf.ValidName(key): // RHCS accepted invalid names and wrote malformed XML
+		case !ok, !conf.ValidName(key):
+			// Reject an invalid attribute name, although RHCS accepted it and wrote malformed XML.
 			return nil, refuse("option '%s' is not opt=value pair", word)
 		case key == "name":
 			return nil, refuse(`Can't use "name" as a fence argument name`)
@@ -136,7 +137,8 @@ func addNodeIDs(root conf.Element, q options, stderr io.Writer) error {
 	}
 	next := max(1, conf.Atoi(q.or('n', "1")))
 	for i, n := range nodes.All("clusternode") {
-		if used[i] != 0 { // keep the ID, but normalize a spelling such as 07
+		if used[i] != 0 {
+			// The node keeps its ID, but a spelling such as 07 is normalized.
 			n.Set("nodeid", strconv.Itoa(used[i]))
 			continue
 		}

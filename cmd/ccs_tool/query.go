@@ -71,8 +71,8 @@ func (c *command) query(ctx context.Context, args []string) int {
 	return 0
 }
 
-// running returns the root element of the active configuration. If cmand refuses the request, as it does
-// for a user without permission, running reads cluster.conf instead.
+// running returns the root element of the active configuration. If cmand refuses the request, as it does for
+// a user without permission, the result comes from the file cluster.conf instead.
 func (c *command) running(ctx context.Context) (conf.Element, error) {
 	running, err := c.client.Config(ctx, 0)
 	text := running.Text
@@ -139,7 +139,8 @@ func selectLite(root conf.Element, path string) (string, error) {
 		below, root = e.Elements(), e
 	}
 	last := steps[len(steps)-1]
-	// RHCS also treated other names with a predicate as child::*, if they sort after it.
+	// If the last step has a predicate, RHCS treated it as child::*[N] whenever the step sorts after the
+	// string "child::*", whatever its name.
 	if _, place, ok := strings.Cut(last, "["); ok && last > anyChild {
 		if e, ok := pick(below, anyChild+"["+place); ok {
 			return e.Name() + "=", nil

@@ -37,7 +37,7 @@ func (q options) file() string {
 	return q.config
 }
 
-// or returns the argument of an option, or otherwise if the option was not given.
+// or returns the argument of an option, or the default value (otherwise) if the option was not given.
 func (q options) or(letter byte, otherwise string) string {
 	if arg, ok := q.options[letter]; ok {
 		return arg
@@ -66,7 +66,8 @@ func (c *command) subcommand(ctx context.Context, s subcommand, args []string) i
 		if opt.Letter != 0 {
 			q.options[opt.Letter] = opt.Arg
 		}
-		if opt.Letter == '2' { // create -2 also sets the number of nodes
+		if opt.Letter == '2' {
+			// The option -2 of the create subcommand implies -n 2.
 			q.options['n'] = "2"
 		}
 	}
@@ -96,20 +97,21 @@ func number(letter byte, arg string) error {
 	if errors.Is(err, strconv.ErrSyntax) {
 		return short(fmt.Sprintf("argument to %c (%s) is not an integer", letter, arg))
 	}
-	if int32(n) < 0 { // also catches values that overflow into the sign bit
+	// The conversion to int32 also rejects large values that overflow into the sign bit.
+	if int32(n) < 0 {
 		return short(fmt.Sprintf("argument to %c cannot be negative", letter))
 	}
 	return nil
 }
 
-// refusal is an error in the most common format, which is followed by an empty line.
+// refusal is an error in the format of most RHCS messages: "ccs_tool: ..." followed by an empty line.
 type refusal string
 
 func (r refusal) Error() string { return string(r) }
 
 func refuse(format string, args ...any) error { return refusal(fmt.Sprintf(format, args...)) }
 
-// short is an error that is not followed by an empty line.
+// short is an error that is printed as "ccs_tool: ..." without an empty line after it.
 type short string
 
 func (s short) Error() string { return string(s) }
@@ -167,7 +169,7 @@ func (c *command) rewrite(q options, change change) int {
 	inPlace := q.config == q.output && q.config != "-"
 	var before []byte
 	if inPlace {
-		before, _ = conf.ReadFile(q.config) // c.open reports a read error
+		before, _ = conf.ReadFile(q.config) // command.open below reports any read error
 	}
 	draft, status := c.open(q.config)
 	if draft == nil {
@@ -198,7 +200,8 @@ func (c *command) open(path string) (*conf.Editor, int) {
 	if errors.Is(err, conf.ErrTooLarge) {
 		return nil, c.fail(short(err.Error()))
 	}
-	if errors.Is(err, syscall.EISDIR) { // libxml2 opens a directory and treats it as empty
+	if errors.Is(err, syscall.EISDIR) {
+		// Imitate libxml2, which RHCS used: it opens a directory and treats it as an empty file.
 		fmt.Fprintln(c.stderr, "I/O error : Is a directory")
 		text, err = nil, nil
 	}
@@ -235,7 +238,7 @@ func (c *command) save(draft *conf.Editor, path string) int {
 		return c.fail(refuse("Can't move old config file out of the way"))
 	}
 	if err != nil {
-		// libxml2 tries the name both as a URI and literally, and prints an error for each attempt.
+		// RHCS printed the error twice, because libxml2 tries the name both as a URI and literally.
 		words := wire.SystemError(err)
 		fmt.Fprintf(c.stderr, "I/O error : %s\nI/O error : %s\n", words, words)
 		return c.fail(short("Error writing new config file " + path))
@@ -243,9 +246,9 @@ func (c *command) save(draft *conf.Editor, path string) int {
 	return 0
 }
 
-// tell runs an update with the written file, if the emulated release did so. That happens if the file
-// was edited in place without -C, or if -F is given. A failure is printed but does not affect the exit
-// status (docs/dev/rhcs/ccs_tool.md, "RHEL 5: differences in editing").
+// tell activates the written file, as ccs_tool update does, if the emulated release did that after an edit.
+// Such a release activates the file if it was edited in place without -C, or if -F is given. A failure is
+// printed but does not affect the exit status (docs/dev/rhcs/ccs_tool.md, "RHEL 5: differences in editing").
 func (c *command) tell(q options) {
 	if !c.form.distributes || !q.has('F') && (q.has('C') || q.output != q.config) {
 		return

@@ -11,8 +11,8 @@ import (
 // thing describes a kind of element in <rm> that can be deleted by name
 // (docs/dev/rhcs/ccs_tool.md, "Services, resources, failover domains").
 type thing struct {
-	word    string // its name in error messages
-	parent  string // its section of <rm>; empty means <rm> itself
+	word    string // the name of this kind in error messages
+	parent  string // the child of <rm> that holds these elements; empty means <rm> itself
 	element string
 	key     string // the attribute that identifies an element
 	used    func(service conf.Element, name string) bool
@@ -67,8 +67,8 @@ func del(t thing) change {
 	}
 }
 
-// addService adds a service. If the service has a file system, its script and IP address are nested in
-// that.
+// addService adds a service. If the service has a file system, the script and the IP address are nested in
+// the <fs> element.
 func addService(root conf.Element, q options) error {
 	name := q.words[0]
 	rm, err := section(root, "rm", q.config, "in ")
@@ -103,7 +103,8 @@ func addService(root conf.Element, q options) error {
 	if err != nil {
 		return err
 	}
-	if _, ok := q.options['r']; !ok { // RHCS wrote relocate, although that is not the agent's default
+	if _, ok := q.options['r']; !ok {
+		// Without -r, RHCS wrote recovery="relocate", although that is not the service agent's default.
 		attrs = append(attrs, conf.Attr{Key: "recovery", Value: "relocate"})
 	}
 	inside := rm.Add("service", attrs...)
@@ -140,8 +141,8 @@ func serviceAttrs(rm conf.Element, q options) ([]conf.Attr, error) {
 	return attrs, nil
 }
 
-// addResource adds an element to <resources>. where is passed to section for the message about a missing
-// <rm>.
+// addResource adds an element to <resources>. The argument named where is "in " or "", the word before the
+// file name in the error about a missing <rm>.
 func addResource(root conf.Element, q options, t thing, where string, attrs ...conf.Attr) error {
 	rm, err := section(root, "rm", q.config, where)
 	if err != nil {

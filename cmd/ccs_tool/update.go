@@ -47,14 +47,16 @@ func (c *command) push(ctx context.Context, file string) string {
 	return c.send(ctx, file, path, text)
 }
 
-// send asks cmand to activate text on all nodes. Faults at a position in the text refer to it as file,
-// and messages about the whole text refer to it as path.
+// send asks cmand to activate the configuration text on all nodes. It returns an error message, or "" on
+// success. The argument file names the text in errors that have a position, and path names it in errors about
+// the whole text.
 func (c *command) send(ctx context.Context, file, path string, text []byte) string {
 	answer, err := c.client.Update(ctx, file, text)
 	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
 		return "cmand refused the request: " + refusal.Message
 	}
-	if err != nil { // RHCS had no such message, because it contacted each node itself
+	if err != nil {
+		// This message has no RHCS equivalent, because the RHCS tool contacted each node itself.
 		return fmt.Sprintf("No answer from the CCS daemon: %s\nThe update may or may not have been made.", wire.SystemError(err))
 	}
 	if c.verbose {
@@ -63,8 +65,8 @@ func (c *command) send(ctx context.Context, file, path string, text []byte) stri
 	return c.outcome(path, answer)
 }
 
-// rounds prints the members once for each phase that the update reached: storing the configuration, and
-// activating it.
+// rounds lists the members once for each phase that the update reached. The first phase stores the
+// configuration, and the second activates it.
 func (c *command) rounds(ctx context.Context, answer wire.UpdateAnswer) {
 	lost := wire.LostRace(answer.From, answer.To, 0)
 	rounds := 0
@@ -79,7 +81,8 @@ func (c *command) rounds(ctx context.Context, answer wire.UpdateAnswer) {
 		return
 	}
 	addresses := map[cluster.NodeID][]string{}
-	if m, err := c.client.Membership(ctx); err == nil { // on failure, only the names are printed
+	// If this request fails, the nodes are printed without their addresses.
+	if m, err := c.client.Membership(ctx); err == nil {
 		for _, v := range m.Nodes {
 			addresses[v.ID] = v.Addresses
 		}

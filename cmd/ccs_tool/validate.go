@@ -42,7 +42,7 @@ const (
 	unable    = 255
 )
 
-// notValid is a validation failure with its exit status. The message in words may be empty.
+// notValid is a validation failure with its exit status and its message (words), which may be empty.
 type notValid struct {
 	status int
 	words  string
@@ -138,7 +138,8 @@ func (v *validation) run(ctx context.Context) error {
 	}
 	v.say("Configuration stored in temporary file")
 	if !v.has('u') {
-		v.say("Updating relaxng schema") // only for compatibility: the schema is built in
+		// This message exists only for compatibility. The schema is built in and needs no update.
+		v.say("Updating relaxng schema")
 	}
 	v.say("Validating..")
 	err = v.judge(ctx, text)
@@ -157,7 +158,8 @@ func (v *validation) temporary() (*os.File, error) {
 		v.say("Creating temporary file: %s", f.Name())
 		return f, nil
 	}
-	existing := os.O_EXCL // another user could create a symlink at path at any time
+	// Use O_EXCL, because another user could create a symlink at path at any time.
+	existing := os.O_EXCL
 	if v.has('o') {
 		existing = os.O_TRUNC
 	}
@@ -215,7 +217,9 @@ func (v *validation) judge(ctx context.Context, text []byte) error {
 	}
 	faults, _ := confcheck.Remote.Check(ctx, confcheck.Proposal{Next: doc})
 	if !faults.Pushable() {
-		if active, err := v.c.inForce(ctx); err == nil { // without a running cluster, every fault is new
+		// Check again against the active configuration, because a fault that it already has may be tolerated.
+		// Without a running cluster, every fault counts as new.
+		if active, err := v.c.inForce(ctx); err == nil {
 			faults, _ = confcheck.Remote.Check(ctx, confcheck.Proposal{Next: doc, Active: active})
 		}
 	}

@@ -17,11 +17,12 @@ func selectFull(root conf.Element, path string) (value string, err error) {
 		return "", errInvalid
 	}
 	defer func() {
-		if recover() != nil { // the library panics on some function calls
+		if recover() != nil {
+			// The XPath library panics on some function calls. Report those as invalid expressions.
 			value, err = "", &badPath{path}
 		}
 	}()
-	// Without the parentheses, the library ignores any text after a complete path.
+	// Without the parentheses, the XPath library ignores any text after a complete path.
 	expr, err := xpath.Compile("(" + attributePlace.ReplaceAllString(path, "$1[position()=$2]") + ")")
 	if err != nil {
 		return "", &badPath{path}
@@ -53,12 +54,12 @@ func selectFull(root conf.Element, path string) (value string, err error) {
 	return "", errNoData
 }
 
-// attributePlace matches a positional predicate on attributes, such as @*[2]. The library supports it
-// only in the form [position()=2].
+// attributePlace matches a positional predicate on attributes, such as @*[2]. The XPath library supports such
+// a predicate only in the form [position()=2].
 var attributePlace = regexp.MustCompile(`((?:@|attribute::)(?:\*|[\w.-]+))\[\s*(\d+|last\(\))\s*\]`)
 
-// first returns the result that comes first in document order, or nil if there is none. The library uses
-// a different order for unions and for the preceding and ancestor axes.
+// first returns the result that comes first in document order, or nil if there is none. The XPath library
+// uses a different order for unions and for the preceding and ancestor axes.
 func first(found *xpath.NodeIterator) *navigator {
 	var n *navigator
 	for found.MoveNext() {
@@ -87,7 +88,8 @@ func tree(root conf.Element) *node {
 	return doc
 }
 
-// add appends e and its descendants to parent, numbered from order. It returns the next free number.
+// add appends e and its descendants to parent. It numbers them in document order, starting at the argument
+// order, and returns the next free number.
 func add(parent *node, e conf.Element, order int) int {
 	n := &node{name: e.Name(), attrs: e.Attrs(), parent: parent, place: len(parent.children), order: order}
 	parent.children = append(parent.children, n)
