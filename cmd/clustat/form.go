@@ -6,7 +6,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// form holds the behavior that differs between RHCS releases (docs/dev/rhcs/clustat.md, "Differences between versions").
+// form holds the behavior that differs between RHCS releases
+// (docs/dev/rhcs/clustat.md, "Differences between versions").
 type form struct {
 	release cluster.Release
 	usage   string // format string; its one argument is the program's name
@@ -19,8 +20,8 @@ type form struct {
 	needsStates    bool // text output fails if service states are unavailable
 }
 
-// formFor returns the form that RHCS_COMPAT selects. RHEL 5.3 added flags to -x, so "5" means 5.3 and
-// later, and "5.2" means the earlier releases.
+// formFor returns the form that RHCS_COMPAT selects. RHEL 5.3 added the service flags to the output of -x, so
+// "5" means 5.3 and later, and "5.2" means the earlier releases.
 func formFor(compat string) form {
 	f := formOf(cluster.ReleaseOf(compat))
 	f.xmlFlags = f.xmlFlags || compat == "5"

@@ -46,11 +46,12 @@ func fencingHint(st cluster.Status) string {
 	return ""
 }
 
-// maxIncidentHints limits the incident lines, so that a fault that affects all VMs does not scroll the
-// table off the screen.
+// maxIncidentHints limits the number of lines about incidents, so that a fault that affects all VMs does not
+// scroll the table off the screen.
 const maxIncidentHints = 10
 
-// incidentHint returns one line for each service that should be running but has an incident.
+// incidentHint returns one line for each selected service that has an incident, which means that the service
+// should run but is not known to be running completely.
 func incidentHint(st cluster.Status, opts options) string {
 	var lines []string
 	for _, s := range st.Services {

@@ -133,8 +133,8 @@ func wrap(line string, columns int) string {
 	return b.String() + line
 }
 
-// jsonEntry is one element of the output of --history --json (clustat(8), "History"). It has the same
-// compatibility guarantee as document.
+// jsonEntry is one element of the output of --history --json (clustat(8), "History"). As in the output of
+// --json, fields may be added, but none may change its name or meaning while schema is 1.
 type jsonEntry struct {
 	Began      float64        `json:"began"` // seconds since the epoch
 	Ended      float64        `json:"ended"`

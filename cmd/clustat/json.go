@@ -46,9 +46,10 @@ type jsonMember struct {
 	Master     bool           `json:"master"`
 	QuorumDisk bool           `json:"quorum_disk"`
 	Drained    bool           `json:"drained"`
-	Problem    string         `json:"problem"` // why its running manager cannot run services; may be empty
+	Problem    string         `json:"problem"` // why the node cannot run services although cmand runs; empty if it can
 
-	// ClockOffset is the node's clock minus that of most members, in ms. It is omitted if unknown.
+	// ClockOffset is how far the node's clock is ahead of the clocks of most members, in ms. It is omitted if
+	// unknown.
 	ClockOffset *int64            `json:"clock_offset,omitempty"`
 	Storage     *cluster.Storage  `json:"storage,omitempty"`
 	Capacity    *cluster.Capacity `json:"capacity,omitempty"`
@@ -59,13 +60,13 @@ type jsonService struct {
 	State          string            `json:"state"`
 	StateNumber    int               `json:"state_number"`
 	Flags          []string          `json:"flags"`
-	Owner          *string           `json:"owner"` // null if there is none
+	Owner          *string           `json:"owner"` // null if the service has no owner
 	OwnerID        cluster.NodeID    `json:"owner_id"`
-	LastOwner      *string           `json:"last_owner"` // null if there is none
+	LastOwner      *string           `json:"last_owner"` // null if the service has had no owner
 	LastOwnerID    cluster.NodeID    `json:"last_owner_id"`
 	Restarts       int               `json:"restarts"`
 	LastTransition int64             `json:"last_transition"` // seconds since the epoch; 0 means never
-	Seen           []string          `json:"seen"`            // split brain: the nodes where it is active
+	Seen           []string          `json:"seen"`            // the nodes that run the service in a split brain
 	Failure        *jsonFailure      `json:"failure,omitempty"`
 	Incident       *cluster.Incident `json:"incident,omitempty"`
 
@@ -75,7 +76,7 @@ type jsonService struct {
 	Size             cluster.Size   `json:"size,omitzero"`
 }
 
-// jsonNotReady is a node on which a VM could not start.
+// jsonNotReady is a node on which a VM would fail to start, with the reason.
 type jsonNotReady struct {
 	Node   string         `json:"node"`
 	NodeID cluster.NodeID `json:"node_id"`
@@ -111,10 +112,10 @@ func failureJSON(st cluster.Status, f *cluster.ResourceFailure) *jsonFailure {
 	return d
 }
 
-// jsonRecord is the replication status of a VM record.
+// jsonRecord is the replication status of a VM record, the cluster's copy of a VM's definition and state.
 type jsonRecord struct {
 	Generation uint64   `json:"generation"`
-	Holder     string   `json:"holder"` // empty if there is none
+	Holder     string   `json:"holder"` // the node on which to edit the VM; empty means any node
 	Behind     []string `json:"behind"`
 	Problem    string   `json:"problem"`
 }
@@ -152,7 +153,7 @@ func encode(w io.Writer, document any) {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	e.SetEscapeHTML(false)
-	e.Encode(document) // plain values always encode
+	e.Encode(document) // the document contains no value that can fail to encode
 }
 
 // renderJSON prints the complete status, which is the same for every user and every emulated release. -m

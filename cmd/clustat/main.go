@@ -1,14 +1,14 @@
 // Clustat shows the members and services of the cluster. See clustat(8).
 //
-// The requested output, the resource manager's refusals and the usage message go to stdout. These go to
-// stderr: option errors (`clustat: ...`), `Could not connect to CMAN: ...`, and warnings, such as for a
+// The requested output, the resource manager's refusals and the usage message go to stdout. Option errors
+// (`clustat: ...`), `Could not connect to CMAN: ...` and warnings go to stderr. An example of a warning is a
 // service that is active on several nodes.
 //
 // RHCS_COMPAT selects the RHEL release whose output is emulated (form.go).
 //
-// The exit status is normally 0, even after an invalid option. It is 1 if cmand cannot be reached, with
-// -Q if the cluster is inquorate, and with -m if the member is offline. With -s, it is the number of the
-// service's state if the service is not running. It is 255 if the member or service does not exist.
+// The exit status is normally 0, even after an invalid option. It is 1 if cmand cannot be reached, if -Q
+// finds the cluster inquorate, or if -m finds the member offline. With -s, the exit status is the number of
+// the service's state if the service is not running. It is 255 if the member or service does not exist.
 package main
 
 import (
@@ -47,7 +47,7 @@ type command struct {
 	now            func() time.Time
 	version        string
 	form           form
-	root           bool          // the configuration is shown to root only
+	root           bool          // the user is root; other users are not shown the configured node list
 	patience       time.Duration // timeout for requests to cmand
 }
 
@@ -61,7 +61,7 @@ type invocation struct {
 	operand     string // the first operand
 	watch, past bool
 	snmp        bool
-	ended       bool // parsing has already finished the command, as for -h
+	ended       bool // the command must exit after parsing, as for -h
 	exit        int  // the exit status if ended is set
 }
 

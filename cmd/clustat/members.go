@@ -16,12 +16,13 @@ type view struct {
 	complete bool // service states were received
 }
 
-// entry is a member with its display attributes. estranged means that it is not in cluster.conf.
+// entry is a member with its display attributes. The field estranged is true if the member is not in
+// cluster.conf.
 type entry struct {
 	cluster.Member
 	estranged  bool
 	quorumDisk bool
-	hidden     bool // not listed, but used to look up its name
+	hidden     bool // the entry is not printed, and serves only to look up the node's name
 }
 
 // newView selects and sorts the members and services to show. The nodes in cluster.conf come first, by
@@ -78,7 +79,8 @@ func configuredFirst(members []cluster.Member) []entry {
 	for _, m := range members {
 		switch {
 		case m.Configured:
-			// corosync may know the node under a name in different case. Both entries are then shown.
+			// corosync may know the node under a name that differs only in letter case. Both entries are then
+			// shown, and the configured one counts as online if corosync's is.
 			m.Online = m.Online || slices.ContainsFunc(members, func(o cluster.Member) bool {
 				return o.Known && o.Online && strings.EqualFold(o.Name, m.Name)
 			})
@@ -93,8 +95,8 @@ func configuredFirst(members []cluster.Member) []entry {
 	return append(in, out...)
 }
 
-// central reports whether a member is the event master of central processing. The resource managers are
-// then shown as RG-Master and RG-Worker.
+// central reports whether central processing is active, in which one member (the event master) makes all
+// placement decisions. The resource managers are then shown as RG-Master and RG-Worker.
 func (v view) central() bool {
 	return slices.ContainsFunc(v.entries, func(e entry) bool { return e.Master })
 }

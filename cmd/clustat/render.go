@@ -17,7 +17,7 @@ type options struct {
 	fast    bool
 	xml     bool
 	json    bool // takes precedence over xml
-	watch   bool // --watch, whose output may include warnings that RHCS did not print
+	watch   bool // --watch was given, so the output may include warnings that RHCS did not print
 	user    bool // the user is not root, so members are listed as corosync reports them
 	columns int
 	form    form
@@ -26,15 +26,16 @@ type options struct {
 // notFound is the exit status if the named member or service does not exist.
 const notFound = 255
 
-// render prints st and returns the exit status (docs/dev/rhcs/clustat.md, "Order of events and exit codes"). Dates use
-// the time zone of now.
+// render prints st and returns the exit status (docs/dev/rhcs/clustat.md, "Order of events and exit codes").
+// Dates use the time zone of the argument now.
 func render(w io.Writer, st cluster.Status, opts options, now time.Time) int {
 	st.Members = withDevice(st)
 	if opts.json {
 		return renderJSON(w, st, opts)
 	}
 	v := newView(st, opts)
-	if opts.xml { // refusals go to stderr instead, so that they do not precede the document
+	if opts.xml {
+		// The caller prints refusals on stderr, so that no text precedes the XML document.
 		return renderXML(w, st, v, opts, now.Location())
 	}
 	refusals(w, st, opts)
@@ -53,9 +54,9 @@ func refusals(w io.Writer, st cluster.Status, opts options) {
 	}
 }
 
-// alarms returns the warnings that an administrator must see but RHCS did not have, limited to what opts
-// selects. They cover maintenance mode, a cluster that is stopping, an outdated status, nodes that
-// cannot run services, and services that are active on several nodes.
+// alarms returns the important warnings that Fangnetz adds to the RHCS output, limited to the member or
+// service that opts selects. They cover maintenance mode, a cluster that is stopping, an outdated status,
+// nodes that cannot run services, and services that are active on several nodes.
 func alarms(st cluster.Status, opts options) []string {
 	var alarms []string
 	if notice := st.Manager.Maintenance.Notice(); notice != "" {

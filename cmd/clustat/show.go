@@ -25,7 +25,8 @@ func (c *command) ask() (cluster.Status, error) {
 	return wire.New("").Status(ctx)
 }
 
-// noAnswer prints why the request to cmand failed and returns the exit status (docs/dev/rhcs/clustat.md, "Messages").
+// noAnswer prints why the request to cmand failed and returns the exit status
+// (docs/dev/rhcs/clustat.md, "Messages").
 func (c *command) noAnswer(err error) int {
 	if errors.Is(err, context.DeadlineExceeded) {
 		fmt.Fprintln(c.stderr, "Timed out waiting for a response from Resource Group Manager")
@@ -35,9 +36,9 @@ func (c *command) noAnswer(err error) int {
 	return 1
 }
 
-// show prints st. If interval is not 0, it then prints a fresh status after every interval. After a
-// signal, it prints once more before it returns (docs/dev/rhcs/clustat.md, "Interval mode"). While cmand is unreachable,
-// it shows a cluster without members.
+// show prints st. If interval is not 0, it then prints a fresh status after every interval. After a signal,
+// it prints once more before it returns (docs/dev/rhcs/clustat.md, "Interval mode"). While cmand is
+// unreachable, the output shows a cluster without members.
 func (c *command) show(st cluster.Status, opts options, interval time.Duration) int {
 	term, err := openTerminal(c.stdout)
 	if err != nil {
@@ -124,7 +125,8 @@ func (c *command) watch(ctx context.Context, opts options) int {
 	status := 0
 	var last *cluster.Status
 	err = wire.New("").Watch(ctx, func(ev wire.Event) error {
-		if last == nil || !reflect.DeepEqual(ev.Status, *last) { // skip events with only migration progress
+		// Skip an event that reports only migration progress and leaves the status unchanged.
+		if last == nil || !reflect.DeepEqual(ev.Status, *last) {
 			last = &ev.Status
 			status = c.round(ev.Status, opts, clear)
 		}

@@ -28,7 +28,7 @@ const (
 // object is one value of the MIB.
 type object struct {
 	id    []uint64
-	kind  string // integer or string
+	kind  string // the SNMP type: "integer" or "string"
 	value any
 }
 
@@ -73,8 +73,8 @@ func (c *command) snmp(ctx context.Context) int {
 	}
 }
 
-// objects queries cmand and returns the MIB's values. If cmand does not respond, they show a stopped
-// cluster.
+// objects queries cmand and returns the MIB's values. If cmand does not respond, the values describe a
+// stopped cluster.
 func (c *command) objects(ctx context.Context) []object {
 	ctx, cancel := context.WithTimeout(ctx, c.patience)
 	defer cancel()
@@ -215,7 +215,7 @@ func formatOID(id []uint64) string {
 	return text
 }
 
-// printable replaces a control character, because snmpd reads one value per line.
+// printable replaces a control character with '?', because snmpd reads one value per line.
 func printable(c rune) rune {
 	if unicode.IsControl(c) {
 		return '?'

@@ -10,7 +10,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// renderXML prints the output of -x (docs/dev/rhcs/clustat.md, "XML output"). Unlike RHCS, it escapes attribute values.
+// renderXML prints the output of -x (docs/dev/rhcs/clustat.md, "XML output"). Unlike RHCS, it escapes
+// attribute values.
 func renderXML(w io.Writer, st cluster.Status, v view, opts options, zone *time.Location) int {
 	fmt.Fprint(w, "<?xml version=\"1.0\"?>\n<clustat version=\"4.1.1\">\n")
 	if opts.member == nil && opts.service == nil {
@@ -70,12 +71,13 @@ func xmlNodes(w io.Writer, v view, opts options) int {
 
 func xmlGroups(w io.Writer, v view, opts options, zone *time.Location) int {
 	shown, status := v.asked(opts)
-	if len(shown) == 0 { // RHCS exits with 0 here if the service does not exist
+	if len(shown) == 0 {
+		// With -x, RHCS exits with 0 if the service does not exist.
 		status = 0
 	}
 	fmt.Fprintln(w, "  <groups>")
 	for _, s := range shown {
-		flags := "  " // two spaces
+		flags := "  " // RHCS printed two spaces in place of the flags
 		if opts.form.xmlFlags {
 			flags = fmt.Sprintf(" flags=\"%d\" flags_str=\"%s\" ", uint32(s.Flags), strings.Join(s.Flags.Names(), " "))
 		}
