@@ -71,8 +71,8 @@ func (c *command) ask(ctx context.Context, q options) int {
 	return answer.Result.ExitStatus()
 }
 
-// known resolves a name that was typed without a type. It returns name, unless there is no such service
-// but a VM of the same name exists.
+// known resolves a service name that the user typed without a type prefix. name is that name with "service:"
+// added. known returns it unchanged, unless there is no such service but there is a VM of the same name.
 func known(services []cluster.Service, name string) string {
 	vm := "vm:" + strings.TrimPrefix(name, "service:")
 	found := false
@@ -104,8 +104,8 @@ func (c *command) status(ctx context.Context) (cluster.Status, error) {
 	return c.client.Status(ctx)
 }
 
-// noAnswer prints why a request got no response, and returns the exit status. The operation may still
-// continue in cmand.
+// noAnswer prints why a request got no response, and returns the exit status. cmand may have received the
+// request and may be carrying it out.
 func (c *command) noAnswer(err error) int {
 	switch {
 	case wire.Absent(err):

@@ -35,7 +35,7 @@ func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, n
 			fmt.Fprintf(f, "%.*s", columns-1, last)
 		}
 	}
-	// If watching fails, the moves are shown only at the end.
+	// If the event stream fails, the moves are shown only at the end.
 	stop := c.watch(ctx, func(ev wire.Event) { show(m.lines(ev), m.count()+m.progress(ev)) })
 	answer, err := c.client.Act(ctx, a)
 	stop()
@@ -44,7 +44,8 @@ func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, n
 		return c.noAnswer(err)
 	}
 	if st, err := c.status(ctx); err == nil {
-		show(m.lines(wire.Event{Status: st}), "") // changes since the last event
+		// Show the moves that finished after the last event.
+		show(m.lines(wire.Event{Status: st}), "")
 		if a.Verb == cluster.Drain {
 			show(m.stranded(st), "")
 		}
@@ -70,7 +71,7 @@ func (c *command) drained(a wire.Action, answer wire.Answer, name string) {
 	}
 }
 
-// running formats a number of services.
+// running formats a service count, such as "1 service".
 func running(n int) string {
 	switch n {
 	case 0:
@@ -84,9 +85,9 @@ func running(n int) string {
 // moves tracks the services that move from or to a node.
 type moves struct {
 	node   cluster.NodeID
-	back   bool // undrain: services move to the node
+	back   bool // true for an undrain, in which services move back to the node
 	before cluster.Status
-	total  int                       // services on the node at the beginning
+	total  int                       // number of services on the node at the beginning
 	owner  map[string]cluster.NodeID // the node on which each service last ran
 	size   map[string]uint64         // memory size of each VM whose migration was shown
 }
@@ -128,7 +129,7 @@ func (m *moves) lines(ev wire.Event) []string {
 	for _, s := range ev.Status.Services {
 		before := m.owner[s.Name]
 		if s.State != cluster.Started || s.Owner == before {
-			continue // still moving, or not moved
+			continue // the service is still moving, or has not moved
 		}
 		m.owner[s.Name] = s.Owner
 		switch {
@@ -145,7 +146,7 @@ func (m *moves) concerns(g cluster.Migration) bool {
 	return g.From == m.node || m.back && g.To == m.node
 }
 
-// count returns the "[n/total moved]" prefix for a drain. Unlike progress, it includes relocations, and
+// count returns the "[n/total moved]" prefix for a drain. Unlike moves.progress, it includes relocations, and
 // migrations that finish before their first progress report.
 func (m *moves) count() string {
 	if m.back || m.total == 0 {

@@ -28,7 +28,8 @@ func formOf(r cluster.Release) form {
 	f.usage = usage + usageFreeze + usageLock
 	if r == cluster.Release2 {
 		f.rootOnly, f.checksOnline = true, false
-		f.usage = strings.Replace(usage, "on another\n", "on another", 1) + usageLock // -Z and -U work but are unlisted
+		// In RHCS 2.x, -Z and -U work but the usage message does not list them.
+		f.usage = strings.Replace(usage, "on another\n", "on another", 1) + usageLock
 	}
 	return f
 }

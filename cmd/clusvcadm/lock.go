@@ -33,7 +33,9 @@ func (c *command) lock(ctx context.Context, verb cluster.Verb) int {
 		return 1
 	case answer.Result != cluster.Success:
 		fmt.Fprintln(c.stdout, failed)
-		if answer.Problem != "" { // even scripts must learn that the request may still take effect
+		// Print the reason even if stderr is not a terminal. It may say that the request can take effect
+		// later despite the failure, which a script needs to know.
+		if answer.Problem != "" {
 			fmt.Fprintln(c.stderr, answer.Problem)
 		}
 		return 1
@@ -42,7 +44,7 @@ func (c *command) lock(ctx context.Context, verb cluster.Verb) int {
 	return 0
 }
 
-// showLock prints whether services are locked. Any user may query that.
+// showLock prints whether services are locked. It does not require root.
 func (c *command) showLock(ctx context.Context) int {
 	m, ok := c.manager(ctx, false)
 	switch {
@@ -57,9 +59,9 @@ func (c *command) showLock(ctx context.Context) int {
 	return 0
 }
 
-// manager returns the resource manager's status. If that is unavailable, it prints why and returns
-// false. order is true for a command and false for a query, because RHCS reports a broken connection
-// differently for each.
+// manager returns the resource manager's status. If the status is unavailable, it prints why and returns
+// false. The argument order is true if the caller is about to change something, and false if it only queries.
+// RHCS reports a broken connection differently in the two cases.
 func (c *command) manager(ctx context.Context, order bool) (cluster.Manager, bool) {
 	st, err := c.status(ctx)
 	op, inNet := errors.AsType[*net.OpError](err)

@@ -1,8 +1,8 @@
 // Clusvcadm enables, disables, relocates, migrates, freezes and locks services. See clusvcadm(8).
 //
-// Progress, results and the usage message go to stdout, which -q silences. These go to stderr: option
-// errors (`clusvcadm: ...`), the loss of the connection before a response and, if stderr is a terminal,
-// the reason for a failure.
+// Progress, results and the usage message go to stdout, which -q silences. Option errors (`clusvcadm: ...`)
+// and the loss of the connection before a response are reported on stderr. If stderr is a terminal, the
+// reason for a failure is also printed there.
 //
 // RHCS_COMPAT selects the RHEL release whose behavior is emulated (form.go).
 //
@@ -50,7 +50,7 @@ type command struct {
 // options is the parsed command line.
 type options struct {
 	verb     cluster.Verb
-	service  string // full name
+	service  string // the service name with its type, as in vm:web
 	bare     bool   // the service name was given without a type
 	target   *string
 	byDomain bool

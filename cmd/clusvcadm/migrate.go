@@ -12,9 +12,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// follow shows the progress of the service's migration on a line below words, the unfinished progress
-// line. The returned function stops that and erases the extra line. follow does nothing if stdout is not
-// a terminal or an older release is emulated.
+// follow shows the progress of the service's migration on an extra line. The argument words is the unfinished
+// line that the caller has printed above it. The returned function stops the display and erases the extra
+// line. follow does nothing if stdout is not a terminal or an older release is emulated.
 func (c *command) follow(ctx context.Context, words, service string) (end func()) {
 	f, columns, ok := c.terminal()
 	if !ok || c.form.release != cluster.Release318 {
@@ -32,10 +32,11 @@ func (c *command) follow(ctx context.Context, words, service string) (end func()
 			}
 			fmt.Fprintf(f, "\r\x1b[K%.*s", columns-1, describe(m.Progress))
 		}
-	}) // if watching fails, only the progress display is lost
+	}) // if the event stream fails, only the progress display is lost
 	return func() {
 		stop()
-		if shown { // move the cursor back to the end of words
+		if shown {
+			// Erase the extra line and move the cursor back to the end of the caller's line.
 			fmt.Fprintf(f, "\r\x1b[K\x1b[A\x1b[%dG", len(words)%columns+1)
 		}
 	}
@@ -60,14 +61,15 @@ func (c *command) terminal() (f *os.File, columns int, ok bool) {
 		return nil, 0, false
 	}
 	columns, _, err := term.GetSize(int(f.Fd()))
-	if columns == 0 { // a serial console has no size
+	if columns == 0 {
+		// A serial console reports no size.
 		columns = 80
 	}
 	return f, columns, err == nil && columns >= 20
 }
 
-// describe formats a migration's percentage, rate and remaining time. The dirty rate is known only from
-// the second pass on.
+// describe formats a migration's percentage, transfer rate and remaining time. The rate at which the guest
+// dirties its memory is known only from the second copy pass on.
 func describe(p cluster.Progress) string {
 	const mib = 1 << 20
 	text := fmt.Sprintf("%3.0f %%, %.0f MiB/s", p.Percent(), p.Rate/mib)

@@ -37,7 +37,7 @@ func (c *command) rebalance(ctx context.Context, q options) int {
 		}
 	}
 	showMoves(st)
-	// If watching fails, the moves are shown only at the end.
+	// If the event stream fails, the moves are shown only at the end.
 	stop := c.watch(ctx, func(ev wire.Event) { showMoves(ev.Status) })
 	answer, err := c.client.Act(ctx, a)
 	stop()

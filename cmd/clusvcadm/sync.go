@@ -8,11 +8,11 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// syncVerb represents --sync in options.verb. It uses a separate request, not a wire.Action.
+// syncVerb represents --sync in options.verb. It is sent as a separate request, not as a wire.Action.
 const syncVerb cluster.Verb = "sync"
 
-// sync waits until all members have stored the current record of a VM. The cause of a failure
-// always goes to stderr, because backup scripts log it.
+// sync waits until all members have stored the current record of a VM: its definition, disk chain and TPM
+// state. The cause of a failure goes to stderr even if that is not a terminal, because backup scripts log it.
 func (c *command) sync(ctx context.Context, q options) int {
 	if q.dryRun || q.byDomain || q.target != nil {
 		fmt.Fprintln(c.stderr, "Cannot use '--sync' with '-m', '-n', '-F' or '--dry-run'")

@@ -7,9 +7,10 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// target returns the member that name refers to. A case-insensitive exact match wins, and keeps the name
-// as it was typed. Otherwise target picks the member with the longest common prefix and prints that
-// choice. It returns false for a tie, no match or the quorum device (docs/dev/rhcs/clusvcadm.md, "Member names").
+// target returns the member that name refers to. A case-insensitive exact match is preferred, and is returned
+// with the name as the user typed it. Otherwise the member with the longest common prefix is chosen, and that
+// choice is printed. The second result is false for a tie, no match or the quorum device
+// (docs/dev/rhcs/clusvcadm.md, "Member names").
 func (c *command) target(members []cluster.Member, name string) (cluster.Member, bool) {
 	for _, m := range members {
 		if m.ID != 0 && strings.EqualFold(m.Name, name) {

@@ -13,7 +13,8 @@ import (
 // try performs a dry run of the action. It prints the steps, each node's eligibility and the expected
 // result, and returns the exit status for that result.
 func (c *command) try(ctx context.Context, a wire.Action, st cluster.Status, words string) int {
-	ctx, cancel := context.WithTimeout(ctx, 4*c.patience) // includes the readiness check on all nodes
+	// Allow extra time, because a dry run includes the readiness check on all nodes.
+	ctx, cancel := context.WithTimeout(ctx, 4*c.patience)
 	defer cancel()
 	answer, err := c.client.Act(ctx, a)
 	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
@@ -43,7 +44,7 @@ func (c *command) try(ctx context.Context, a wire.Action, st cluster.Status, wor
 	return answer.Result.ExitStatus()
 }
 
-// candidates lists the nodes with their scores.
+// candidates prints the candidate nodes of a dry run with their placement scores.
 func candidates(c *command, st cluster.Status, t cluster.DryRun) {
 	if len(t.Candidates) == 0 {
 		return
