@@ -9,10 +9,10 @@ var operations = []string{"join", "leave", "kill", "expected", "votes", "version
 type form struct {
 	letters  string // short options in getopt(3) syntax
 	protocol string
-	votes    bool   // status shows this node's votes, and nodes -F has the votes, exp and state fields
-	groups   bool   // services prints a table of groups; also selects other RHCS 2.x behavior
-	fenced   bool   // nodes -f shows how each node was last fenced
-	daemon   string // the daemon's name in the error messages of join
+	votes    bool   // "status" shows this node's votes, and "nodes -F" has the votes, exp and state fields
+	groups   bool   // "services" prints a table of groups; this flag also selects other RHCS 2.x behavior
+	fenced   bool   // "nodes -f" shows how each node was last fenced
+	daemon   string // the daemon's name in the error messages of "join"
 }
 
 func formOf(r cluster.Release) form {

@@ -14,8 +14,8 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// join starts cmand, which joins this node to the cluster (docs/dev/rhcs/cman.md, "cman_tool join"). With -w it waits
-// until the node is a member, and with -q until the cluster has quorum.
+// join starts cmand, which joins this node to the cluster (docs/dev/rhcs/cman.md, "cman_tool join"). With -w
+// it waits until the node is a member, and with -q until the cluster has quorum.
 func (c *command) join(ctx context.Context, q options) int {
 	if problem := q.joinable(); problem != "" {
 		return c.die("%s", problem)
@@ -59,8 +59,8 @@ func (c *command) join(ctx context.Context, q options) int {
 	return c.die("%s daemon didn't start", c.form.daemon)
 }
 
-// connects is the number of attempts to reach cmand after starting it. They take 100 seconds, as in
-// RHCS.
+// connects is the number of attempts to reach cmand after starting it. Together the attempts take 100
+// seconds, as in RHCS.
 const connects = 500
 
 // joinable returns an error message if the options of join are invalid, and "" otherwise.
@@ -145,7 +145,7 @@ func (s starter) start(ctx context.Context) <-chan string {
 	if err := os.MkdirAll(filepath.Dir(s.log), 0o755); err == nil {
 		log, err = os.OpenFile(s.log, os.O_APPEND|os.O_CREATE|os.O_RDWR, 0o640)
 		if err == nil {
-			begin, _ = log.Seek(0, io.SeekEnd) // cannot fail on a regular file
+			begin, _ = log.Seek(0, io.SeekEnd) // Seek cannot fail on a regular file
 			cmd.Stdout, cmd.Stderr = log, log
 		}
 	}
@@ -157,7 +157,8 @@ func (s starter) start(ctx context.Context) <-chan string {
 		err := cmd.Wait()
 		said := ""
 		if log != nil {
-			text, _ := io.ReadAll(io.NewSectionReader(log, begin, 64<<10)) // a partial read is good enough
+			// Ignore a read error, because the text only serves to explain the failure.
+			text, _ := io.ReadAll(io.NewSectionReader(log, begin, 64<<10))
 			said = string(text)
 		}
 		failed <- reason(said, err)

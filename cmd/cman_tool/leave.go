@@ -18,8 +18,8 @@ import (
 // leave makes this node leave the cluster, after which cmand exits. cmand refuses while services run on
 // this node, unless force is given. The services are then stopped and started on other nodes.
 //
-// With -w, leave waits until cmand has exited. As in RHCS 3.x, -w also waits for the services: a refusal
-// is not printed, and the request is repeated
+// With -w, leave waits until cmand has exited. As in RHCS 3.x, -w also waits until no services run on this
+// node: leave repeats a refused request instead of printing the refusal
 // (docs/dev/rhcs/cman.md, "leave, kill, expected, votes, wait, version, debug").
 func (c *command) leave(ctx context.Context, q options) int {
 	if q.dryRun {
@@ -63,7 +63,8 @@ func (c *command) previewLeave(ctx context.Context) int {
 	return 0
 }
 
-// warnOfLeave prints which services the leave will stop, unless it is about to be refused.
+// warnOfLeave prints which services will stop when this node leaves. It prints nothing if cmand is going to
+// refuse the request.
 func (c *command) warnOfLeave(ctx context.Context, q options) {
 	st, err := c.client.Status(ctx)
 	busy := slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.Owner == st.Local })

@@ -1,8 +1,8 @@
 // Cman_tool shows and changes the cluster's membership and votes. It also makes this node join or leave,
 // waits for quorum, and activates a new cluster.conf. See cman_tool(8).
 //
-// The requested output and the usage message go to stdout. Errors go to stderr as `cman_tool: ...`, with
-// the program's name as it was invoked. As in RHCS, some are followed by an empty line.
+// The requested output and the usage message go to stdout. Errors go to stderr as `cman_tool: ...`, with the
+// program's name as it was invoked. As in RHCS, some errors are followed by an empty line.
 //
 // RHCS_COMPAT selects the RHEL release whose behavior is emulated (form.go).
 //
@@ -131,8 +131,8 @@ func (c *command) run(ctx context.Context, args []string) int {
 	return c.act(ctx, q)
 }
 
-// check returns an error message for an invalid option, or "" (docs/dev/rhcs/cman.md, "Messages of cman_tool"). names is
-// the number of earlier -n options.
+// check returns an error message for an invalid option, or "" for a valid one
+// (docs/dev/rhcs/cman.md, "Messages of cman_tool"). The argument names is the number of earlier -n options.
 func (f form) check(opt getopt.Option, names int) string {
 	switch letter := opt.Letter; {
 	case letter == 'f' && f.fenced:

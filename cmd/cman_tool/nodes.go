@@ -42,8 +42,8 @@ func (c *command) nodes(ctx context.Context, q options) int {
 }
 
 // renderFenced prints how a node was last fenced, and whether it is waiting to be fenced
-// (docs/dev/rhcs/cman.md, "cman_tool nodes"). As in fence_tool, the method is an agent, "external" for fence_node, or
-// "override" for an administrator's confirmation.
+// (docs/dev/rhcs/cman.md, "cman_tool nodes"). As in fence_tool, the method is an agent, "external" for
+// fence_node, or "override" for an administrator's confirmation.
 func renderFenced(w io.Writer, n cluster.Voter, st cluster.Status, past []cluster.Entry, zone *time.Location) {
 	last := -1
 	for i, e := range past {
@@ -59,8 +59,8 @@ func renderFenced(w io.Writer, n cluster.Voter, st cluster.Status, past []cluste
 	}
 }
 
-// renderNodes prints the table of nodes. It calls more after each row, to print further lines about that
-// node.
+// renderNodes prints the table of nodes. After each row, it calls the function more, which prints further
+// lines about that node.
 func renderNodes(w io.Writer, m cluster.VoteTable, addresses bool, more func(cluster.Voter), zone *time.Location) {
 	fmt.Fprintln(w, "Node  Sts   Inc   Joined               Name")
 	for _, n := range m.Nodes {

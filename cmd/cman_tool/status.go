@@ -23,7 +23,7 @@ func (c *command) status(ctx context.Context) int {
 const (
 	portCman      = "0 "
 	portRgmanager = "177 "
-	portQdiskd    = "178 " // since RHEL 6
+	portQdiskd    = "178 " // shown only for RHEL 6 and later
 )
 
 func renderStatus(w io.Writer, m cluster.VoteTable, f form) {
@@ -70,7 +70,8 @@ func renderStatus(w io.Writer, m cluster.VoteTable, f form) {
 		blocked = "Activity blocked"
 	}
 	line("Quorum: %d %s", m.Quorum, blocked)
-	ports, subsystems := portCman, 3 // members, configuration, fencing
+	// Three subsystems are always active: membership, configuration and fencing.
+	ports, subsystems := portCman, 3
 	if m.Manager {
 		ports, subsystems = portCman+portRgmanager, 4
 	}

@@ -19,10 +19,10 @@ func (c *command) showVersion(ctx context.Context) int {
 	return 0
 }
 
-// reload implements version -r. Like ccs_tool update, it activates this node's cluster.conf on all
-// members, but it prints cman_tool's messages
-// (docs/dev/rhcs/cman.md, "leave, kill, expected, votes, wait, version, debug"). cmand validates and distributes in one
-// step, so -D, -S and -z have no effect.
+// reload implements version -r. Like ccs_tool update, it activates this node's cluster.conf on all members,
+// but it prints cman_tool's messages
+// (docs/dev/rhcs/cman.md, "leave, kill, expected, votes, wait, version, debug"). cmand validates and
+// distributes in one step, so -D, -S and -z have no effect.
 func (c *command) reload(ctx context.Context, q options) int {
 	say := func(words string) {
 		if q.has('d') {
@@ -79,9 +79,10 @@ func (c *command) push(ctx context.Context, text []byte, say func(string)) int {
 	return 0
 }
 
-// setVersion implements version -r N of RHCS 2.x. There, ccs_tool update distributed the file, and this
-// command announced its version to all nodes. In Fangnetz the update does both, so setVersion succeeds
-// at once if version N is active. Otherwise it activates cluster.conf if that has version N.
+// setVersion implements "version -r N" of RHCS 2.x. In that release, ccs_tool update distributed the file,
+// and this command announced the new version to all nodes. In Fangnetz, ccs_tool update does both, so
+// setVersion succeeds at once if version N is active. Otherwise it activates cluster.conf if the file has
+// version N.
 func (c *command) setVersion(ctx context.Context, q options, say func(string)) int {
 	if problem := number('r', q.options['r']); problem != "" {
 		return c.die("%s", problem)

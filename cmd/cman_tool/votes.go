@@ -34,7 +34,7 @@ func (c *command) votes(ctx context.Context, q options) int {
 	if len(q.names) > 0 {
 		name = q.names[len(q.names)-1]
 	}
-	n, err := 0, error(syscall.EINVAL) // the error if -v is missing
+	n, err := 0, error(syscall.EINVAL) // EINVAL is reported if -v is missing
 	if q.has('v') {
 		n, err = count(q.options['v'])
 	}

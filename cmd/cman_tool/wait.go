@@ -41,7 +41,7 @@ func (c *command) late() int {
 	return 2
 }
 
-// await is like wait, but uses the deadline of ctx instead of -t.
+// await is like command.wait, but uses the deadline of ctx instead of -t.
 func (c *command) await(ctx context.Context, q options) int {
 	err := c.client.Watch(ctx, func(ev wire.Event) error {
 		if q.has('q') && ev.Status.Quorate || !q.has('q') && ev.Status.Member(ev.Status.Local).Online {
