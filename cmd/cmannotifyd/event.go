@@ -10,7 +10,7 @@ import (
 
 // event is one change in the cluster that scripts are notified of.
 type event struct {
-	cman        string            // CMAN_NOTIFICATION for the cman-notify.d scripts; empty skips them
+	cman        string            // CMAN_NOTIFICATION for the cman-notify.d scripts; if empty, they do not run
 	kind        string            // ALERT for the alert.d scripts
 	text        string            // a one-sentence description
 	environment map[string]string // further variables for the alert.d scripts, without the prefix ALERT_
@@ -38,7 +38,9 @@ func compare(before, now cluster.Status) []event {
 		}
 		all = append(all, ev)
 	}
-	state := stateChange // cman's scripts run only once per membership change
+	// Only the first quorum or node event carries stateChange, so that the cman-notify.d scripts run once per
+	// membership change.
+	state := stateChange
 	ring := func(kind, text string, pairs ...string) {
 		add(state, kind, text, pairs...)
 		state = ""

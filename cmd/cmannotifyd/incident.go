@@ -9,15 +9,16 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// incidentDelay is how long an incident, or its resolution, must last before it is reported. Every
-// ordinary failover and cluster start briefly opens incidents.
+// incidentDelay is how long an incident, or its resolution, must last before it is reported. A service has an
+// incident while it should run but is not known to be running completely. The delay is needed because every
+// ordinary failover and cluster start causes brief incidents.
 const incidentDelay = 30 * time.Second
 
 // incidents turns the incidents in the status into events. It is safe for concurrent use.
 type incidents struct {
 	mu        sync.Mutex
 	monitored bool
-	open      map[string]*incident // by service
+	open      map[string]*incident // keyed by service name
 }
 
 type incident struct {
@@ -26,7 +27,8 @@ type incident struct {
 	reported         cluster.IncidentKind // the kind that the last event reported
 }
 
-// observe records a status. Services are not monitored without quorum or in maintenance mode.
+// observe updates the tracked incidents from a status. Monitoring pauses while the cluster is inquorate or in
+// maintenance mode.
 func (in *incidents) observe(st cluster.Status, now time.Time) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -42,7 +44,9 @@ func (in *incidents) observe(st cluster.Status, now time.Time) {
 				in.open[s.Name] = &incident{}
 			}
 		} else if known != nil && known.reported != "" && inTransition(s.State) {
-			current[s.Name] = known.Incident // a new attempt does not resolve the incident yet
+			// The service is in transition, as during a new start attempt. Keep the reported incident open
+			// until the outcome is known.
+			current[s.Name] = known.Incident
 		}
 	}
 	for name, i := range in.open {

@@ -28,7 +28,7 @@ func scripts(dir string) ([]string, error) {
 	var all []string
 	for _, e := range entries { // ReadDir sorts by name
 		path := filepath.Join(dir, e.Name())
-		info, statErr := os.Stat(path) // follows symlinks
+		info, statErr := os.Stat(path) // Stat follows symlinks, so a link to a script counts
 		if statErr != nil || !info.Mode().IsRegular() || info.Mode()&0o111 == 0 ||
 			slices.ContainsFunc(leftovers, func(end string) bool { return strings.HasSuffix(e.Name(), end) }) {
 			continue
