@@ -2,7 +2,7 @@
 // fence_ack_manual(8).
 //
 // The warning, the usage and the success message go to stdout. Errors go to stderr as `fence_ack_manual:
-// ...`. So does the prompt, which appears only if stdin is a terminal.
+// ...`. The prompt also goes to stderr, and appears only if stdin is a terminal.
 //
 // The exit status is 0 if cmand accepted the confirmation. It is 1 if cmand did not, or if the user did
 // not answer `absolutely`.
