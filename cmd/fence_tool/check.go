@@ -143,7 +143,7 @@ func renderCheck(w io.Writer, a wire.RehearsalAnswer, l options) int {
 }
 
 // jsonRun is the result for one device in the output of --json (fence_check(8), "JSON"). As in clustat,
-// fields may be added, but none may change while schema is 1.
+// fields may be added, but none may change its name or meaning while the document's schema field is 1.
 type jsonRun struct {
 	Node   string `json:"node"`   // the node that the device fences
 	From   string `json:"from"`   // the member that queried the device
@@ -167,5 +167,5 @@ func renderJSON(w io.Writer, a wire.RehearsalAnswer) {
 	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	e.SetEscapeHTML(false)
-	e.Encode(document) // plain values always encode
+	e.Encode(document) // the document contains no value that can fail to encode
 }

@@ -30,7 +30,8 @@ func (c *command) group(ctx context.Context, args []string) int {
 		case i == 0 && (word == "ls" || word == "dump"):
 			operation = word
 		case i == 1 && operation == "dump" && word == "fence":
-		case i > 0 && operation == "ls": // the level and name of a group, which are ignored
+		case i > 0 && operation == "ls":
+			// "ls" accepts the level and name of a group as operands, and ignores them.
 		default:
 			return c.die("unknown option %s\n", word)
 		}
@@ -39,7 +40,7 @@ func (c *command) group(ctx context.Context, args []string) int {
 	case operation == "dump":
 		return c.dump(ctx)
 	case !c.old:
-		c.ls(ctx, l.has('n')) // prints nothing if cmand is not running
+		c.ls(ctx, l.has('n')) // command.ls prints nothing if cmand is not running
 		if st, err := c.client.Status(ctx); err == nil {
 			fmt.Fprint(c.stdout, dlm.List(ctx, st))
 		}

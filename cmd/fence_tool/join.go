@@ -12,8 +12,8 @@ import (
 // sayEvery is the interval between progress messages while waiting, in seconds.
 const sayEvery = 10
 
-// join only waits, because cmand joins the fence domain by itself. The options select what to wait for
-// (docs/dev/rhcs/cman.md, "fence_tool").
+// join implements "fence_tool join". It only waits, because cmand joins the fence domain by itself. The
+// options select what to wait for (docs/dev/rhcs/cman.md, "fence_tool").
 func (c *command) join(ctx context.Context, l options) int {
 	reached := func() (bool, bool) {
 		_, err := c.client.Status(ctx)
@@ -49,7 +49,7 @@ func (c *command) join(ctx context.Context, l options) int {
 	return 0
 }
 
-// oldJoin is join as in RHCS 2.x, which prints its progress messages on stdout.
+// oldJoin implements "fence_tool join" of RHCS 2.x, which prints its progress messages on stdout.
 func (c *command) oldJoin(ctx context.Context, l options) int {
 	st, err := c.client.Status(ctx)
 	if err != nil {
@@ -92,9 +92,9 @@ func everybody(st cluster.Status) bool {
 // inDomain reports whether this node is a member of the fence domain.
 func inDomain(st cluster.Status) bool { return st.FenceDomain().Members.Has(st.Local) }
 
-// wait calls ask once a second until it reports done, for up to limit seconds; -1 means no limit. It
-// calls say every sayEvery seconds. It returns at once with lost set if ask reports that its query
-// failed.
+// wait calls the function ask once a second until its first result is true, for up to limit seconds. A limit
+// of -1 means no limit. wait calls the function say every sayEvery seconds. If the second result of ask is
+// false, which means that its query failed, wait returns at once with lost set to true.
 func (c *command) wait(ctx context.Context, limit int, ask func() (done, asked bool), say func()) (done, lost bool) {
 	for i := 0; ; i++ {
 		done, asked := ask()

@@ -48,7 +48,7 @@ func run(args []string, stdout, stderr io.Writer) int {
 	return getopt.Run(helpFor(filepath.Base(args[0])), args, stdout, stderr, c.run)
 }
 
-// command is one run of one of the programs.
+// command is one run of fence_tool, fence_node, fence_check or group_tool.
 type command struct {
 	argv0          string // the program's name as it was invoked
 	name           string // the base name of argv0
@@ -84,8 +84,8 @@ type options struct {
 
 func (l options) has(letter byte) bool { return l.times[letter] > 0 }
 
-// seconds returns an option's integer argument, or otherwise if there is none. For a timeout, -1 means
-// no limit.
+// seconds returns an option's integer argument, or the default value (otherwise) if there is none. For a
+// timeout, -1 means no limit.
 func (l options) seconds(letter byte, otherwise int) int {
 	if n, err := strconv.Atoi(l.args[letter]); err == nil {
 		return n
@@ -93,8 +93,8 @@ func (l options) seconds(letter byte, otherwise int) int {
 	return otherwise
 }
 
-// parse parses a command line. numbers lists the options that take an integer. ok is false if the
-// program must exit with status, which happens after an invalid option, -h or -V.
+// parse parses a command line. The argument numbers lists the letters of the options that take an integer.
+// After an invalid option, -h or -V, ok is false and the program must exit with the returned status.
 func (c *command) parse(args []string, letters, numbers, usage string, long ...string) (l options, status int, ok bool) {
 	l = options{args: map[byte]string{}, times: map[byte]int{}, long: map[string]bool{}}
 	for opt, err := range getopt.Parse(args, letters, long...) {

@@ -150,7 +150,8 @@ func (c *command) oldResult(a wire.FenceAnswer) int {
 	return 0
 }
 
-// fail is like die, but uses the program's name as it was invoked.
+// fail is like command.die, but prefixes the message with the program's name as it was invoked, including any
+// directory.
 func (c *command) fail(format string, args ...any) int {
 	fmt.Fprintf(c.stderr, "%s: %s\n", c.argv0, fmt.Sprintf(format, args...))
 	return 1
