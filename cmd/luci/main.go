@@ -1,12 +1,12 @@
 // Luci is the cluster's web interface. It shows the cluster in a browser and offers the operations of
 // clusvcadm. See luci(8).
 //
-// It runs as two processes. `luci` serves the pages and is unprivileged. `luci login` runs as root and
-// provides two services to it: it checks passwords with PAM, and it connects to cmand as the user who
-// logged in.
+// Luci runs as two processes. `luci` serves the pages and is unprivileged. `luci login` runs as root and does
+// two things for the unprivileged process: it checks passwords with PAM, and it connects to cmand as the user
+// who logged in.
 //
-// Both stay in the foreground and log to standard error. The exit status is 0 after SIGTERM or SIGINT, 1
-// if the process cannot serve, and 64 for a usage error.
+// Both processes stay in the foreground and log to standard error. The exit status is 0 after SIGTERM or
+// SIGINT, 1 if the process cannot serve, and 64 for a usage error.
 package main
 
 import (
