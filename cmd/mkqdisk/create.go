@@ -47,7 +47,7 @@ func (c command) create(path, label string) error {
 	case !errors.Is(err, qdisk.ErrNoHeader):
 		return err
 	}
-	host, _ := os.Hostname() // only informational, so it may be empty
+	host, _ := os.Hostname() // the host name is only informational, so it may be empty
 	return device.Format(qdisk.Header{Label: label, Host: host, Created: time.Now().Unix()}, func(id cluster.NodeID) {
 		fmt.Fprintf(c.stdout, "Initializing status block for node %d...\n", id)
 	})

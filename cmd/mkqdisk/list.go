@@ -55,7 +55,8 @@ func printBlocks(w io.Writer, c qdisk.Contents) {
 
 func ctime(seconds int64) string { return time.Unix(seconds, 0).Format(time.ANSIC) }
 
-// printable replaces control characters, because a guest may have written the text.
+// printable replaces control characters with '?'. Text from a disk header is untrusted, because a VM with
+// access to the disk may have written it.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) {
