@@ -10,8 +10,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// The priority levels of an event script without a priority, and of the default script
-// (docs/dev/rhcs/rgmanager.md, "Central processing").
+// usualLevel is the priority level of an event script that sets no priority. defaultLevel is the level of the
+// default script (docs/dev/rhcs/rgmanager.md, "Central processing").
 const (
 	usualLevel   = 99
 	defaultLevel = 100
@@ -22,7 +22,7 @@ type event struct {
 	name   string
 	level  int
 	about  string // describes the events that trigger the script
-	script string // its location: a file or inline
+	script string // the script's location as printed: a file name, or "Inline script."
 }
 
 const anyEvent = "(Any event)"

@@ -7,9 +7,9 @@
 //
 // RHCS_COMPAT selects the RHEL release whose output is emulated (form.go).
 //
-// The exit status is 0 on success. It is also 0 if the resource does not exist or, except for delta, if
-// the file cannot be read. It is 255 if an agent failed to start or stop, 1, 2 or 6 if a status check
-// failed, and 1 for a usage error.
+// The exit status is 0 on success. It is also 0 if the resource does not exist or, except in delta mode, if
+// the file cannot be read. It is 255 if an agent failed to start or stop a resource. A failed status check
+// gives 1, 2 or 6, and a usage error gives 1.
 package main
 
 import (
@@ -26,7 +26,8 @@ import (
 	"fangnetz/internal/sys/getopt"
 )
 
-// agentDir is a variable so that tests can ignore the agents that are installed on the host.
+// agentDir is the default directory of the resource agents. It is a variable so that tests can ignore the
+// agents that are installed on the host.
 var agentDir = resource.Folder
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
@@ -64,8 +65,8 @@ const deltaUsage = `	delta <configfile1> <configfile2>
 
 `
 
-// run parses the agent directories, of which only the last is used, and then runs the mode that follows
-// them.
+// run parses the arguments, which are any number of agent directories followed by a mode (rules, test, noop
+// or delta), and runs that mode. Only the last directory is used.
 func (c *command) run(ctx context.Context, args []string) int {
 	for ; len(args) > 0; args = args[1:] {
 		mode, rest := args[0], args[1:]

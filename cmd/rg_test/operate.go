@@ -12,8 +12,8 @@ import (
 // failed is the exit status if an agent's operation failed.
 const failed = 255
 
-// operate runs an operation on every occurrence of a resource in the tree, including its descendants.
-// words holds the operation, the resource's type and its name.
+// operate runs an operation on every occurrence of a resource in the tree, including its descendants. The
+// argument words holds the operation, the resource's type and its name.
 func (c *command) operate(ctx context.Context, tree *resource.Tree, words []string, noop bool) int {
 	verb, typ, name := words[0], words[1], words[2]
 	c.agents = c.agents.WithOCF(typ)
@@ -101,7 +101,8 @@ func (c *command) status(ctx context.Context, runner *resource.Runner, places []
 
 // runner returns a Runner that runs the agents or, if noop is set, only prints the calls.
 func (c *command) runner(noop bool) (*resource.Runner, error) {
-	journal, err := resource.OpenJournal("") // in memory only; cmand is not involved
+	// An empty path keeps the journal in memory, separate from that of cmand.
+	journal, err := resource.OpenJournal("")
 	if err != nil {
 		return nil, err
 	}
@@ -149,7 +150,8 @@ func (c *command) transition(old, next *resource.Tree) {
 			fmt.Fprintf(c.stdout, "[noop] %s was added, but I am not initializing it\n", p.Resource.FullName())
 			continue
 		}
-		if added { // a new service is initialized by stopping it
+		if added {
+			// The resource manager initializes a new service by stopping it.
 			show("stop", p)
 			continue
 		}
@@ -164,9 +166,9 @@ func (c *command) transition(old, next *resource.Tree) {
 	}
 }
 
-// some walks a tree and calls do for each entry for which needed is true. It uses RHCS's unusual order,
-// in which a changed file system is stopped before the script that uses it. do returns true if it has
-// also handled the entry's descendants.
+// some walks the tree from p and calls the function do for each entry that the function needed selects. do
+// returns true if it has also handled the entry's descendants. The walk uses RHCS's unusual order, in which a
+// changed file system is stopped before the script that uses it.
 func (c *command) some(p *resource.Place, word string, needed, do func(*resource.Place) bool) {
 	if needed(p) {
 		fmt.Fprintf(c.stdout, "Node %s - %s\n", p.Resource.FullName(), word)

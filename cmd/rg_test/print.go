@@ -73,7 +73,8 @@ func (c *command) places(places []*resource.Place, indent string) {
 		}
 		state := ""
 		if c.form.states {
-			state = " (S0)" // always stopped, because cmand is not queried
+			// S0 means stopped. rg_test does not query cmand, so it shows every entry as stopped.
+			state = " (S0)"
 		}
 		fmt.Fprintf(c.stdout, "%s%s%s%s {\n", indent, p.Resource.Type.Name, bracket(flags), state)
 		for _, v := range p.Resource.Values {

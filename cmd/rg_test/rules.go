@@ -99,7 +99,8 @@ func levels(child resource.ChildType) string {
 	return text + "] "
 }
 
-// flagsOf returns the parameter's flags that both the rules and the resource list print first.
+// flagsOf returns those of the flags primary, unique and required that the parameter has. Both the rules
+// listing and the resource listing print these before any other flag.
 func flagsOf(p resource.Parameter) []string {
 	var flags []string
 	for _, f := range []struct {

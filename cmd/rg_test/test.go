@@ -13,7 +13,8 @@ import (
 
 // parse parses the file that args[0] names. On failure, it prints the error and returns false.
 func (c *command) parse(args []string) (*conf.Editor, bool) {
-	file, shown, missing := "", "(null)", "NULL" // how RHCS and libxml2 print a missing file name
+	// If no file is named, RHCS printed "(null)" as the file name, and libxml2 printed "NULL".
+	file, shown, missing := "", "(null)", "NULL"
 	if len(args) > 0 {
 		file, shown, missing = args[0], args[0], args[0]
 	}
