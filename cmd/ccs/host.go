@@ -24,7 +24,7 @@ type host interface {
 	lock(ctx context.Context) (unlock func(), err error)
 	// read returns the host's cluster.conf, or fs.ErrNotExist if there is none.
 	read(ctx context.Context) (string, error)
-	// stage writes the host's cluster.conf as a pending edit, which cmand does not use until it is activated;
+	// stage writes the host's cluster.conf and marks it as a pending edit, one that has not been activated;
 	// see conf.IsPendingEdit. If the argument everywhere is true, stage records that all other nodes receive
 	// the same edit.
 	stage(ctx context.Context, text string, everywhere bool) error
