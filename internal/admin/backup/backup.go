@@ -28,7 +28,7 @@ const (
 	// IntentFile and RecordFile have the same names in the archive and in cmand's state directory.
 	IntentFile = "intent.json"
 
-	maxEntry  = 16 << 20 // bytes; above the limits of cluster.conf and of a record
+	maxEntry  = 16 << 20 // bytes per archive entry; exceeds the size limits of cluster.conf and of a VM record
 	maxBackup = 1 << 30  // bytes, uncompressed
 )
 
@@ -41,14 +41,14 @@ func RecordFile(service string) string {
 type Backup struct {
 	Created time.Time
 	Config  []byte
-	Intent  []byte            // nil if the node has stored none
+	Intent  []byte            // content of IntentFile, the stored administrative state; nil if the node has no such file
 	Records map[string][]byte // record files, by service name
 }
 
 type manifest struct {
 	Format  int       `json:"format"`
 	Created time.Time `json:"created"`
-	Files   []string  `json:"files"` // the other entries, sorted
+	Files   []string  `json:"files"` // sorted names of all archive entries except the manifest
 }
 
 // Encode returns the archive. It refuses content that ReadBackup would reject.
@@ -85,8 +85,8 @@ func (b Backup) Encode() ([]byte, error) {
 	return archive.Bytes(), nil
 }
 
-// ReadBackup reads and verifies an archive. No path in the archive reaches the caller: a record
-// is accepted only under the name that belongs to a VM of the archive's cluster.conf.
+// ReadBackup reads and verifies an archive. It never returns a path taken from the archive: it accepts a VM
+// record only at the path that RecordFile returns for a VM in the archive's cluster.conf.
 func ReadBackup(r io.Reader) (Backup, error) {
 	m, files, err := unpack(r)
 	if err != nil {
@@ -120,7 +120,8 @@ func ReadBackup(r io.Reader) (Backup, error) {
 	return b, nil
 }
 
-// unpack reads the archive to its end, where gzip verifies the checksum.
+// unpack returns the manifest and the other entries of an archive. It reads the archive to its end, so that
+// gzip verifies the checksum.
 func unpack(r io.Reader) (m manifest, files map[string][]byte, err error) {
 	packed, err := gzip.NewReader(r)
 	if err != nil {
@@ -185,7 +186,7 @@ func isSparse(h *tar.Header) bool {
 	return false
 }
 
-// recordBytes presents one record file to package vmrecord, which only reads it.
+// recordBytes is a read-only vmrecord.Files that holds a single record file in memory.
 type recordBytes struct {
 	vmrecord.Files
 	data []byte
@@ -194,8 +195,9 @@ type recordBytes struct {
 func (r recordBytes) Read(string, string) ([]byte, error) { return r.data, nil }
 func (recordBytes) Path(service, _ string) string         { return RecordFile(service) }
 
-// RestoredIntent returns the intent file for the nodes of a rebuilt cluster, or nil. cmand applies
-// it at its first start, with or without remember_state. Maintenance mode is not restored.
+// RestoredIntent returns the content of IntentFile for the nodes of a rebuilt cluster, or nil if the backup
+// has none. cmand applies the file at its first start, whether or not remember_state is set. Maintenance mode
+// is not restored.
 func (b Backup) RestoredIntent(clusterName string) ([]byte, error) {
 	if b.Intent == nil {
 		return nil, nil

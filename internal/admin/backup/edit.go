@@ -39,7 +39,8 @@ func WithoutNode(text []byte, name string) ([]byte, error) {
 			return errors.New("it is the last node")
 		}
 		nodes, _ := root.First("clusternodes")
-		for _, n := range c.Nodes { // write out implicit node IDs, which would otherwise shift
+		// Make implicit node IDs explicit; otherwise removing a node would renumber the nodes after it.
+		for _, n := range c.Nodes {
 			if e, found := nodes.Find("clusternode", "name", n.Name); found && c.ImplicitIDs {
 				e.Set("nodeid", n.ID.String())
 			}
@@ -93,8 +94,8 @@ func usedDevices(nodes conf.Element) (names []string) {
 	return names
 }
 
-// adjustQuorum sets two_node if exactly two equal nodes remain without a quorum device. Otherwise
-// it leaves the expected votes to their default, the sum of all votes.
+// adjustQuorum sets two_node if exactly two nodes with one vote each remain and there is no quorum device.
+// Otherwise it resets the expected votes to their default, the sum of all votes.
 func adjustQuorum(root conf.Element, c *conf.Config, removed string) {
 	remaining := slices.DeleteFunc(slices.Clone(c.Nodes), func(n conf.Node) bool { return n.Name == removed })
 	pair := len(remaining) == 2 && remaining[0].Votes == 1 && remaining[1].Votes == 1
