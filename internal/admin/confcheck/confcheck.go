@@ -1,5 +1,5 @@
-// Package confcheck decides whether a cluster.conf may be activated and what the
-// administrator should know first.
+// Package confcheck decides whether a cluster.conf may be activated, and collects the warnings that the
+// administrator should read before activating it.
 //
 // cmand runs [Host.Check] for every update. The commands and luci get the same findings
 // from cmand through [Host.Ask]. Starting cmand does not use this package, so a stricter
@@ -21,8 +21,8 @@ type Proposal struct {
 	Next   *conf.Document
 	Active *conf.Document  // nil if the cluster is not running
 	Status *cluster.Status // nil if it is not known
-	// Applying is set for an update and unset for a check. A check does not run programs
-	// that only the unapplied file names.
+	// Applying is true if Next is being activated, and false if it is only being checked. A mere check does
+	// not run fence agents outside the agent directories unless the active configuration uses them.
 	Applying bool
 }
 
@@ -51,7 +51,8 @@ func (h *Host) Check(ctx context.Context, p Proposal) (findings, effects conf.Fa
 	}
 	for _, faults := range []conf.Faults{findings, effects} {
 		for i := range faults {
-			for _, s := range secrets { // an agent's message may quote a password
+			// Redact the messages, because an agent's message may quote a password.
+			for _, s := range secrets {
 				faults[i].Message = s.Redact(faults[i].Message)
 			}
 		}
@@ -68,7 +69,7 @@ func resources(ctx context.Context, directory string, p Proposal) (conf.Faults, 
 	if err != nil {
 		return conf.Faults{{File: doc.File(), Severity: conf.Warning, Message: err.Error()}}, agents
 	}
-	reported := map[[2]int]bool{} // positions at which package conf has a finding
+	reported := map[[2]int]bool{} // line and column of each finding that package conf reports
 	for _, f := range doc.Check() {
 		reported[[2]int{f.Line, f.Column}] = true
 	}

@@ -27,14 +27,15 @@ type Host struct {
 	Addresses func() ([]net.Addr, error)
 	Resolve   func(ctx context.Context, name string) ([]string, error)
 	Group     func(name string) (*user.Group, error)
-	Defined   func(ctx context.Context, vm string) (bool, error) // asks libvirt; nil: not checked
+	// Defined reports whether libvirt has a definition of the VM. If it is nil, that check is skipped.
+	Defined   func(ctx context.Context, vm string) (bool, error)
 	Fence     *fence.Fencer
 	Key       string // the corosync key file, if cluster.conf names none
-	Home      string // contains root's SSH keys; empty: not checked
+	Home      string // directory that contains root's SSH keys; "" skips their check
 	Autostart string // libvirt's autostart directory
 	Resources string // directory of the resource agents
-	Root      string // root directory under which the OCF agents are installed; empty: not checked
-	Watchdog  string // watchdog device; empty: not checked
+	Root      string // root directory under which the OCF agents are installed; "" skips their check
+	Watchdog  string // path of the watchdog device; "" skips its check
 }
 
 // Remote is the Host of a caller that cannot inspect the node, such as ccs on a workstation.
@@ -62,7 +63,8 @@ func rootsHome() string {
 // resolveTime is the total timeout for all name lookups.
 const resolveTime = 2 * time.Second
 
-// findings reports what c needs and the host lacks. now is the active configuration, or nil.
+// findings reports what the proposed configuration c needs and the host lacks. The argument now is the active
+// configuration, or nil.
 func (h *Host) findings(ctx context.Context, p Proposal, c, now *conf.Config) conf.Faults {
 	doc := p.Next
 	faults := h.fencing(ctx, p, c, now)
@@ -131,7 +133,8 @@ func (h *Host) undefined(ctx context.Context, p Proposal, c, now *conf.Config) (
 	return faults
 }
 
-// unmanagedDomains returns the domains outside cluster.conf, and whether every node has reported its own.
+// unmanagedDomains returns the names of the libvirt domains that are not in cluster.conf, and whether every
+// node has reported its domains.
 func unmanagedDomains(st *cluster.Status) (names map[string]bool, complete bool) {
 	if st == nil {
 		return nil, false
@@ -228,10 +231,12 @@ func (h *Host) names(ctx context.Context, doc *conf.Document, c, now *conf.Confi
 		switch {
 		case l.err != nil && notFound && dns.IsNotFound:
 			say(wanted, "%q does not resolve on this host; add it to /etc/hosts on every node", l.name)
-		case l.err != nil: // during an update every member tries again, with a longer timeout
+		case l.err != nil:
+			// A warning suffices, because an update makes every member retry with a longer timeout.
 			say(conf.Warning, "%q could not be resolved within %v; add it to /etc/hosts on every node", l.name, resolveTime)
 		case loopback >= 0 && len(c.Nodes) > 1:
-			if len(l.found) > 1 { // corosync may get one of the other addresses
+			if len(l.found) > 1 {
+				// The name has other addresses, and corosync may use one of them.
 				wanted = conf.Warning
 			}
 			say(wanted, "%q resolves to the loopback address %s: expected its address on the cluster network", l.name, l.found[loopback])
@@ -251,7 +256,7 @@ func (h *Host) names(ctx context.Context, doc *conf.Document, c, now *conf.Confi
 }
 
 // taken reports services that use a node's address. Stopping such a service would remove the address and
-// disconnect the node. owners maps each address to a node name.
+// disconnect the node. The argument owners maps each address to a node name.
 func taken(doc *conf.Document, c, now *conf.Config, owners map[string]string) (faults conf.Faults) {
 	seen := map[string]bool{}
 	for _, svc := range c.Services {
