@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// ceph checks that the VMs on RBD can take over their images from a dead node.
+// ceph checks that, after a failover, VMs with Ceph RBD disks can take over the image locks of the dead node.
 func ceph(ctx context.Context, h *host, say *notes) error {
 	onRBD := func(d domxml.Disk) bool { return d.Source.Protocol == "rbd" && d.Writable() }
 	var disks []domxml.Disk
@@ -28,7 +28,8 @@ func ceph(ctx context.Context, h *host, say *notes) error {
 	for _, d := range disks {
 		l := h.survey.Locate(ctx, d)
 		for _, t := range l.Targets {
-			if c, ok := storage.CephClientOf(t); ok && l.Err == nil { // the readiness check reports the error
+			// A disk that cannot be located is skipped, because vmReadiness reports that error.
+			if c, ok := storage.CephClientOf(t); ok && l.Err == nil {
 				clients[c.Monitors+c.Config+" "+c.User] = c
 			}
 		}

@@ -25,10 +25,10 @@ type comparison struct {
 	subject  string
 	severity string
 	command  string
-	differs  string // message if nodes have different values
-	missing  string // message if the nodes %[2]s have the item and the nodes %[3]s do not
-	shared   string // message if several nodes, %[2]s, have the item
-	hidden   bool   // values are not shown
+	differs  string // message used if the nodes have different values
+	missing  string // message used if the nodes in %[2]s have the item and those in %[3]s do not
+	shared   string // message used if several nodes, listed in %[2]s, have the same item
+	hidden   bool   // the message names the nodes but omits their values
 }
 
 var comparisons = []comparison{
@@ -56,7 +56,8 @@ var comparisons = []comparison{
 		missing: "an iSCSI session with %[1]s exists on %[2]s but not on %[3]s"},
 }
 
-// askew is how far a node's clock may differ from the majority. cmand's own warning uses the same limit.
+// askew is the largest tolerated difference between a node's clock and the clocks of the majority. cmand's own
+// clock warning uses the same limit.
 const askew = 5 * time.Second
 
 // Compare returns the findings that come from comparing the nodes with each other, and from the status of the

@@ -44,7 +44,7 @@ func configuration(_ context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// modes checks the permissions of the files that an administrator wrote.
+// modes reports unsafe file permissions, such as those of cluster.conf and of root's SSH keys.
 func modes(_ context.Context, h *host, say *notes) error {
 	for _, exposed := range h.Conf.Exposed(h.path(h.File), h.path(h.Home)) {
 		say.warn("ls -l "+h.File+" ~/.ssh", "%s", exposed)

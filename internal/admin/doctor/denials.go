@@ -17,8 +17,8 @@ var (
 	attribute = regexp.MustCompile(`\b(operation|profile|name|scontext|tcontext|tclass|comm)=("[^"]*"|\S+)`)
 )
 
-// denialLog returns a day's kernel log and audit records. The kernel log has no denials while
-// auditd runs.
+// denialLog returns the recent kernel log and audit records, going back about a day. Both are needed, because
+// denials do not appear in the kernel log while auditd runs.
 func denialLog(ctx context.Context, h *host) (string, error) {
 	log := []string{"dmesg"}
 	if h.exists("/run/systemd/system") {
@@ -28,7 +28,8 @@ func denialLog(ctx context.Context, h *host) (string, error) {
 	if errors.Is(err, exec.ErrNotFound) {
 		return "", fmt.Errorf("%s is not installed", log[0])
 	}
-	audit, _ := h.Run(ctx, "ausearch", "--input-logs", "--raw", "-m", "avc,user_avc", "-ts", "yesterday") // fails if nothing matches
+	// The error is ignored, because ausearch fails if no record matches.
+	audit, _ := h.Run(ctx, "ausearch", "--input-logs", "--raw", "-m", "avc,user_avc", "-ts", "yesterday")
 	return kernel + "\n" + audit, err
 }
 

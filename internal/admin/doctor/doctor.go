@@ -40,13 +40,14 @@ type Host struct {
 	Root string // prefix of all paths that are read; "/" except in tests
 	Conf *conf.Config
 	Node *conf.Node // the local node
-	File string     // path of cluster.conf; relative to Root, like all paths
+	File string     // path of cluster.conf; Root is prepended to it, as to all paths
 	// Release is the version of cmand.
 	Release string
-	// cmand's directories, and the file of the corosync authentication key.
+	// RunDir and StateDir are cmand's directories. KeyFile holds the corosync authentication key.
 	RunDir, StateDir, KeyFile string
 	Home                      string // root's home directory, which holds its SSH keys
-	// SamplePeers is set if the other nodes are examined too; see peers.
+	// SamplePeers limits the network checks to a few other nodes; see Host.peers. It is set if all nodes are
+	// examined at once.
 	SamplePeers bool
 
 	// Run runs a command and returns its output. It returns exec.ErrNotFound if the command is not installed.
@@ -54,7 +55,7 @@ type Host struct {
 	// Lookup and Reverse resolve names and addresses as cmand does.
 	Lookup  func(ctx context.Context, name string) ([]netip.Addr, error)
 	Reverse func(ctx context.Context, addr string) ([]string, error)
-	// Status asks the local cmand. It may be nil.
+	// Status returns the cluster status from the local cmand. The field may be nil.
 	Status func(ctx context.Context) (cluster.Status, error)
 	// Login logs in to another node as a migration does.
 	Login func(ctx context.Context, node string) error
@@ -63,14 +64,15 @@ type Host struct {
 	Definition func(svc conf.Service) (string, error)
 	// ActiveText is the last cluster.conf that was active on this node, if any.
 	ActiveText []byte
-	// XMLFile returns the file from which this node creates a VM, if any. It may be nil.
+	// XMLFile returns the file from which this node creates a VM, if any. The field may be nil.
 	XMLFile func(svc conf.Service) (path, text string)
-	// DiskDifferences describes the disks that a VM last ran on and that its definition lacks. It may be nil.
+	// DiskDifferences describes the disks that a VM used in its last run but that its definition lacks. The
+	// field may be nil.
 	DiskDifferences func(svc conf.Service) []string
 	// Readiness checks whether VMs can start on this node.
 	Readiness func(ctx context.Context, req readiness.Request) readiness.Report
 	// LockManager returns the name of libvirt's disk lock manager. LibvirtGuests reports whether
-	// libvirt-guests is enabled, and where. Both read the files under the directory etc.
+	// libvirt-guests is enabled, and where. The argument etc is the path of the /etc directory to read.
 	LockManager   func(etc string) (string, error)
 	LibvirtGuests func(etc string) (on bool, where string)
 	// Metadata asks a fence agent for its metadata.
@@ -93,7 +95,8 @@ func checks() []check {
 		{"fence agents", agents}, {"fence methods", fenceMethods}, {"power button", powerButton}, {"watchdog", watchdog}, {"services", services}, {"resources", resources}, {"disk space", space},
 		{"libvirt", libvirt}, {"locks", locks}, {"autostart", autostart}, {"processors", processors}, {"disks", disks}, {"denials", denials},
 		{"iscsi", iscsi}, {"multipath", multipath}, {"lvm", volumeGroups}, {"dlm", lockManager}, {"gfs2", gfs2}, {"ceph", ceph}, {"drbd", replicas}, {"uplinks", uplinks},
-		{"readiness", vmReadiness}, // last, because its findings can fill the list
+		// The readiness check is last, because its findings alone can reach maxFindings.
+		{"readiness", vmReadiness},
 	}
 }
 
@@ -129,7 +132,8 @@ func examine(ctx context.Context, given Host, all []check, limit time.Duration) 
 		var err error
 		select {
 		case err = <-ends[i]:
-		case <-ctx.Done(): // the check may hang in the kernel, so it is abandoned
+		case <-ctx.Done():
+			// The check may hang in the kernel, so it is abandoned after a grace period.
 			select {
 			case err = <-ends[i]:
 			case <-time.After(limit / 20): // grace period for checks that honor ctx

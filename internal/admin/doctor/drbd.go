@@ -8,8 +8,8 @@ import (
 	"fangnetz/internal/host/drbd"
 )
 
-// drbdProtected matches the settings that make a node suspend writes until its lost peer is unable to take
-// over. `drbdsetup show` omits the defaults, dont-care and off.
+// drbdProtected matches the DRBD settings that make a node suspend writes until a disconnected peer is unable
+// to take over. `drbdsetup show` omits the defaults, which are "fencing dont-care" and "quorum off".
 var drbdProtected = regexp.MustCompile(`(?m)^\s*(fencing\s+resource-|quorum\s+(majority|all|[2-9]))`)
 
 // replicas reports DRBD resources whose copies can diverge unnoticed (drbd.conf(5)).

@@ -39,11 +39,11 @@ func firewall(ctx context.Context, h *host, say *notes) error {
 	for link, own := range addressNames(*h.Node) {
 		here, err := h.locate(ctx, own)
 		if err != nil {
-			continue // the names check reports this
+			continue // the "names" check reports the lookup error
 		}
 		d := all.with(here)
 		if d == nil {
-			continue // the links check reports this
+			continue // the "links" check reports that no interface has the address
 		}
 		port := cmp.Or(h.Conf.Port, 5405)
 		if link > 0 {
@@ -128,7 +128,8 @@ func parseRules(text string) (ruleset, error) {
 			rules = append(rules, o.Chain)
 		}
 	}
-	for _, o := range all.Objects { // second pass: a chain may be listed after its rules
+	// Rules are attached in a second pass, because nft may list a chain after its rules.
+	for _, o := range all.Objects {
 		if o.Rule == nil {
 			continue
 		}

@@ -18,7 +18,7 @@ type device struct {
 	MTU    int      `json:"mtu"`
 	Flags  []string `json:"flags"`
 	Info   struct {
-		Kind string          `json:"info_kind"` // bridge, bond, vlan, ...; empty: hardware
+		Kind string          `json:"info_kind"` // such as bridge, bond or vlan; empty for a physical interface
 		Data json.RawMessage `json:"info_data"`
 	} `json:"linkinfo"`
 	Addresses []struct {
@@ -80,7 +80,8 @@ func (all interfaces) ports(master string) (ports []device) {
 // below returns the lowest device under d, normally a physical interface or a bond. It follows a bridge to
 // its uplink port and a VLAN to its parent.
 func (all interfaces) below(d device) device {
-	for range all { // bounded, in case of a cycle
+	// The number of iterations is bounded in case the devices form a cycle.
+	for range all {
 		var next *device
 		switch d.Info.Kind {
 		case "bridge":

@@ -27,7 +27,8 @@ func libvirt(ctx context.Context, h *host, say *notes) error {
 		return nil
 	}
 	if ctx.Err() != nil {
-		return err // libvirtd may just be busy: after a start it probes the capabilities of each QEMU binary
+		// A timeout is not a fault: a newly started libvirtd is busy probing each QEMU binary.
+		return err
 	}
 	if err != nil {
 		say.fault(readiness.RestartLibvirt(h.Root), "libvirtd is not responding, so no VM can start on this node: %v", err)

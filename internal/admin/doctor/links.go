@@ -13,8 +13,8 @@ var bondModes = []string{"balance-rr", "active-backup", "balance-xor", "802.3ad"
 
 const secondLink = "man cluster.conf # add an altname, or bond two interfaces with mode=active-backup miimon=100"
 
-// redundancy reports single points of failure in the cluster network. A node needs either a bond of two
-// interfaces that are up, or a second link.
+// redundancy reports single points of failure in the cluster network. A node needs a bond of two interfaces
+// that are up, a team device, or a second corosync link. The ports of a team device are not checked.
 func redundancy(ctx context.Context, h *host, say *notes) error {
 	if len(h.Conf.Nodes) < 2 {
 		return nil
@@ -27,7 +27,7 @@ func redundancy(ctx context.Context, h *host, say *notes) error {
 	for _, name := range addressNames(*h.Node) {
 		at, err := h.locate(ctx, name)
 		if err != nil {
-			continue // the names check reports this
+			continue // the "names" check reports the lookup error
 		}
 		d := all.with(at)
 		switch {

@@ -34,14 +34,16 @@ func volumeGroups(ctx context.Context, h *host, say *notes) error {
 	for _, g := range all {
 		shared := g.LockType == "sanlock" || g.LockType == "dlm"
 		switch {
-		case g.Group == "": // a disk in no group
+		case g.Group == "": // the disk belongs to no volume group
 		case shared && !h.runs("lvmlockd"):
 			fix := "lvmconf --enable-cluster; service clvmd start"
 			if g.LockType == "sanlock" {
 				fix = "systemctl enable --now lvmlockd lvmlocks; vgchange --lock-start " + g.Group
 			}
 			say.fault(fix, "volume group %s is shared (%s), but lvmlockd is not running, so this node cannot activate its volumes", g.Group, g.LockType)
-		case !shared && g.SystemID == "": // identify the group by UUID and disk: cloned hosts have the same UUID on separate disks
+		case !shared && g.SystemID == "":
+			// Identify the group by both UUID and disk, because cloned hosts have the same UUID on separate
+			// disks.
 			if id := h.survey.DeviceID(ctx, g.Device); id != "" && !strings.Contains(id, "QEMU") {
 				say.fact("volume group", g.GroupUUID+" on "+id, g.Group)
 			}
@@ -50,8 +52,8 @@ func volumeGroups(ctx context.Context, h *host, say *notes) error {
 	return unusableGroups(ctx, h, say, all)
 }
 
-// unusableGroups reports shared groups that belong to another cluster, and devices of this cluster's groups
-// that LVM's devices file hides. visible lists the devices that LVM uses.
+// unusableGroups reports shared volume groups that belong to another cluster, and devices of this cluster's
+// groups that are missing from LVM's devices file. The argument visible lists the devices that LVM uses.
 func unusableGroups(ctx context.Context, h *host, say *notes, visible []lvm.PhysicalVolume) error {
 	hasDevicesFile := h.exists("/etc/lvm/devices/system.devices")
 	if !hasDevicesFile && !slices.ContainsFunc(visible, func(p lvm.PhysicalVolume) bool { return p.LockType == "dlm" }) {
@@ -62,7 +64,8 @@ func unusableGroups(ctx context.Context, h *host, say *notes, visible []lvm.Phys
 	for _, d := range devices {
 		hidden := !slices.ContainsFunc(visible, func(p lvm.PhysicalVolume) bool { return p.Device == d.Device })
 		switch foreign := d.Cluster != "" && d.Cluster != h.Conf.Name; {
-		case hidden && !foreign: // Debian has no link named lvmdevices
+		case hidden && !foreign:
+			// The suggested command is "lvm lvmdevices", because Debian installs no lvmdevices executable.
 			say.warn("lvm lvmdevices --adddev "+d.Device, "LVM's devices file does not list %s, so this node cannot use the shared volume group %s", d.Device, d.Group)
 		case foreign && !hidden && !reported[d.Group]:
 			reported[d.Group] = true

@@ -16,7 +16,7 @@ import (
 
 const (
 	slowName = time.Second      // warning threshold for resolving a name that is not in /etc/hosts
-	slowAddr = 3 * time.Second  // the same threshold for the reverse lookup of an address
+	slowAddr = 3 * time.Second  // warning threshold for the reverse lookup of an address not in /etc/hosts
 	nameTime = 20 * time.Second // total timeout of all lookups
 )
 
@@ -50,12 +50,14 @@ func (h *host) name(ctx context.Context, say *notes, name string) {
 	case err != nil:
 		say.fault(hosts, "cannot resolve %s to a usable address: %v; add the name to /etc/hosts on every node", name, err)
 		return
-	case took > slowName && !h.listed(name): // for a name in /etc/hosts, the delay only means a busy host
+	case took > slowName && !h.listed(name):
+		// Names in /etc/hosts are exempt, because their lookup is slow only if the host is busy.
 		say.warn(hosts, "name resolution took %v for %s; add the name to /etc/hosts on every node", took.Round(100*time.Millisecond), name)
 	}
 	say.fact("address", name, at.String())
 	began = time.Now()
-	wait.Call(ctx, func(ctx context.Context) ([]string, error) { // a resolver may ignore ctx
+	// wait.Call enforces the timeout even if the resolver ignores ctx.
+	wait.Call(ctx, func(ctx context.Context) ([]string, error) {
 		return h.Reverse(ctx, at.String()) // only the duration matters, not the result
 	})
 	if took := time.Since(began); took > slowAddr && !h.listed(at.String()) {

@@ -32,11 +32,11 @@ func packets(ctx context.Context, h *host, say *notes) error {
 	for link, name := range addressNames(*h.Node) {
 		at, err := h.locate(ctx, name)
 		if err != nil {
-			continue // the names check reports this
+			continue // the "names" check reports the lookup error
 		}
 		d := all.with(at)
 		if d == nil {
-			continue // the links check reports this
+			continue // the "links" check reports that no interface has the address
 		}
 		say.fact("mtu", fmt.Sprintf("link %d", link), strconv.Itoa(d.MTU))
 		if h.Conf.Totem.NetMTU > d.MTU {
@@ -57,7 +57,7 @@ func packets(ctx context.Context, h *host, say *notes) error {
 func (h *host) ping(ctx context.Context, say *notes, name string, mtu int) {
 	to, err := h.locate(ctx, name)
 	if err != nil {
-		return // the names check reports this
+		return // the "names" check reports the lookup error
 	}
 	send := func(size int) error {
 		_, err := h.Run(ctx, "ping", "-n", "-q", "-c", "3", "-i", "0.3", "-w", "4", "-M", "do", "-s", strconv.Itoa(size-headers(to)), to.String())

@@ -6,8 +6,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// sampledPeers is the number of nodes that one node contacts while all nodes are examined at once.
-// All pairs would be quadratic, and would exceed the ten simultaneous logins that sshd allows by default.
+// sampledPeers is the number of nodes that one node contacts while all nodes are examined at once. Testing
+// every pair of nodes would take a quadratic number of connections, and would exceed the ten simultaneous
+// logins that sshd allows by default.
 const sampledPeers = 4
 
 // peers returns the nodes that this node logs in to and pings. With SamplePeers, it returns only the next few

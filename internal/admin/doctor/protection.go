@@ -12,10 +12,11 @@ var riskRemedies = map[cluster.RiskKind]string{
 	cluster.RiskFencing: "fence_check --all -v",
 }
 
-// Protection turns the protection report, and the capacity in a status, into findings.
+// Protection returns findings about services that would not survive a node failure, anti-affinity violations
+// and lack of memory. The argument ask fetches cmand's protection report, which lists such services.
 func Protection(ctx context.Context, st cluster.Status, ask func(context.Context) (cluster.Protection, error)) (found []cluster.Finding) {
 	if !st.Quorate {
-		return nil // the quorum check reports that
+		return nil // the "quorum" check reports the missing quorum
 	}
 	warn := func(check, node, command, text string) {
 		found = append(found, cluster.Finding{Severity: cluster.FoundWarning, Node: node, Check: check, Text: text, Command: command})

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// quorum reports a running cmand without quorum. The checks also run before cmand is first
-// started, so a missing answer is not a finding.
+// quorum reports a running cmand without quorum. It reports nothing if cmand does not answer, because the
+// doctor may be run before cmand has ever been started.
 func quorum(ctx context.Context, h *host, say *notes) error {
 	if h.Status == nil {
 		return nil

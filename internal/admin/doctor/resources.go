@@ -22,7 +22,7 @@ var units = map[string][]string{
 func resources(ctx context.Context, h *host, say *notes) error {
 	text, err := conf.ReadFile(h.path(h.File))
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the cluster.conf check reports this
+		return nil // the "cluster.conf" check reports the missing file
 	}
 	if err != nil {
 		return err

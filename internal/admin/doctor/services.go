@@ -103,7 +103,7 @@ func powerButton(_ context.Context, h *host, say *notes) error {
 
 // A file system is low on space if its free space is below both of these limits.
 const (
-	littleShare = 20 // divisor: one twentieth of the size
+	littleShare = 20 // divisor of the file system size, so the limit is 5%
 	littleSpace = 256 << 20
 )
 
@@ -113,7 +113,7 @@ func space(ctx context.Context, h *host, say *notes) error {
 		say.problem(*p, nil)
 	}
 	var errs error
-	seen := map[Space]bool{} // directories on the same file system have equal values
+	seen := map[Space]bool{} // file systems already checked, identified by their measurements
 	for _, dir := range []string{filepath.Dir(h.File), h.StateDir, h.RunDir, "/var/log/cluster", "/var/lib/libvirt", "/var/log"} {
 		s, err := h.Space(h.path(dir))
 		if errors.Is(err, fs.ErrNotExist) {

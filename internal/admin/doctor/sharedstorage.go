@@ -18,7 +18,8 @@ import (
 // lockManager reports storage that is not ready, and lockspaces that are blocked.
 func lockManager(ctx context.Context, h *host, say *notes) error {
 	if h.Status != nil {
-		st, _ := h.Status(ctx) // the quorum check reports a cmand that does not answer
+		// The error is ignored: if cmand does not answer, there is no storage state to report.
+		st, _ := h.Status(ctx)
 		for _, m := range st.Members {
 			switch s := m.Storage; {
 			case !m.Local || s == nil:
@@ -60,7 +61,8 @@ func gfs2(ctx context.Context, h *host, say *notes) error {
 	}
 	checked := map[string]bool{}
 	for _, m := range mounts {
-		if checked[m.Point] || !h.exists(m.Device) { // an inactive volume is checked on the nodes that use it
+		// A missing device, such as an inactive logical volume, is left to the nodes that use it.
+		if checked[m.Point] || !h.exists(m.Device) {
 			continue
 		}
 		checked[m.Point] = true

@@ -14,12 +14,13 @@ const minSeries = 4
 // Series is a finding together with the similar findings about other nodes, devices or VMs.
 type Series struct {
 	cluster.Finding
-	// Others has one entry per similar finding: the words that differ, followed by its nodes if those differ
-	// too.
+	// Others has one entry per similar finding. An entry lists the words in which that finding differs from
+	// the embedded Finding, followed by its nodes if it concerns different nodes.
 	Others []string
 }
 
-// Condense turns the result of Merge into series. It keeps the order of their first findings.
+// Condense groups similar findings in the result of Merge into a Series each. The series are in the order of
+// their first findings.
 func Condense(merged []cluster.Finding) (all []Series) {
 	texts, commands := make([][]string, len(merged)), make([][]string, len(merged))
 	for i, f := range merged {

@@ -54,7 +54,8 @@ func multipath(ctx context.Context, h *host, say *notes) error {
 	loose := map[string][]string{} // disks that are in no map, by WWID
 	for _, dir := range h.glob("/sys/block/sd*") {
 		id := h.read(dir, "device/wwid")
-		if strings.HasPrefix(id, "naa.") && len(h.glob(dir+"/holders/*")) == 0 { // other kinds of ID are not always unique
+		// Only NAA identifiers are compared, because other kinds of WWID are not always unique.
+		if strings.HasPrefix(id, "naa.") && len(h.glob(dir+"/holders/*")) == 0 {
 			loose[id] = append(loose[id], filepath.Base(dir))
 		}
 	}
@@ -84,7 +85,7 @@ func multipath(ctx context.Context, h *host, say *notes) error {
 			}
 		}
 		switch {
-		case len(paths) == 0: // not a map in a known form
+		case len(paths) == 0: // the line is not in a known multipath status format
 		case failed == len(paths):
 			say.fault("multipath -ll "+name, "all paths to the disk %s have failed", name)
 		case failed > 0:

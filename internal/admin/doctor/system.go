@@ -23,7 +23,8 @@ const maxOutput = 8 << 20
 func Command(ctx context.Context, argv ...string) (string, error) {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C")
-	cmd.WaitDelay = 10 * time.Second // also applies after a normal exit
+	// WaitDelay limits the wait for the output pipes to close, after a kill or a normal exit.
+	cmd.WaitDelay = 10 * time.Second
 	out, complaint := proc.Head(maxOutput), proc.Head(4<<10)
 	cmd.Stdout, cmd.Stderr = out, complaint
 	err := proc.Run(ctx, cmd)
@@ -56,7 +57,7 @@ func (h *Host) exists(parts ...string) bool {
 
 // glob returns the paths that match pattern, without the Root prefix.
 func (h *Host) glob(pattern string) []string {
-	found, _ := filepath.Glob(h.path(pattern)) // the patterns are constant
+	found, _ := filepath.Glob(h.path(pattern)) // Glob fails only if the pattern is malformed
 	for i := range found {
 		found[i] = "/" + strings.TrimPrefix(strings.TrimPrefix(found[i], filepath.Clean(h.Root)), "/")
 	}

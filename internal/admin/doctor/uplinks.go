@@ -7,9 +7,9 @@ import (
 	"fangnetz/internal/host/readiness"
 )
 
-// uplinks applies the probe of a VM's bridge to all bridges of the node.
+// uplinks reports the bridges on this node that have lost their uplink, whether or not a VM uses them.
 func uplinks(_ context.Context, h *host, say *notes) error {
-	devices, _ := h.links() // the links check reports the error
+	devices, _ := h.links() // the "links" check reports the error
 	var all readiness.Links
 	for _, d := range devices {
 		all = append(all, readiness.Link{Name: d.Name, Kind: d.Info.Kind, Master: d.Master, Up: slices.Contains(d.Flags, "UP"), Carrier: d.up()})

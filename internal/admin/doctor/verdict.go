@@ -11,7 +11,7 @@ type packet struct {
 	device   string // the input or output interface
 	from, to netip.Addr
 	port     int
-	first    bool // an outgoing packet that is not a reply; otherwise an incoming packet
+	first    bool // true for an outgoing packet that is not a reply; false for an incoming packet
 }
 
 func (p packet) hook() string {
@@ -78,7 +78,9 @@ func (r ruleset) through(c *chain, p packet, depth int) outcome {
 					if word == "goto" && out&passes != 0 && fits != no {
 						out = passes | accepts // goto does not return: the policy or a calling chain decides
 					}
-				default: // limit, vmap, xt and others may do anything
+				default:
+					// Other statements, such as limit, vmap and xt, are not evaluated and might accept the
+					// packet.
 					fits, out = min(fits, maybe), out|accepts
 				}
 			}
@@ -202,7 +204,7 @@ func equal(mine, right any) answer {
 
 func text(mine any, right string) answer {
 	if right == "" || right[0] == '@' || right[len(right)-1] == '*' {
-		return maybe // a named set, or a pattern
+		return maybe // named sets and wildcard patterns are not evaluated
 	}
 	switch mine := mine.(type) {
 	case string:

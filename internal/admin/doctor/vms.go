@@ -16,11 +16,11 @@ import (
 type vm struct {
 	conf.Service
 	domain domxml.Domain // empty if the definition cannot be read
-	alone  bool          // no other node may run it
+	alone  bool          // true if this is the only node that may run the VM
 }
 
-// readMachines reads the definitions of all VMs that may run on this node. Errors are
-// left to the readiness check.
+// readMachines reads the definitions of all VMs that may run on this node. It ignores errors, because
+// vmReadiness reports them.
 func readMachines(ctx context.Context, h Host) []vm {
 	var all []vm
 	for _, svc := range readiness.VMsOf(h.Conf, h.Node.ID) {
@@ -58,7 +58,8 @@ func vmReadiness(ctx context.Context, h *host, say *notes) error {
 	}
 	nfs(h, say, report.Uses)
 	var problems []readiness.Problem
-	services := map[readiness.Problem][]string{} // keyed by severity and text only, because other fields differ between VMs
+	// The keys hold only the severity and the text, because the other fields differ between VMs.
+	services := map[readiness.Problem][]string{}
 	for _, svc := range vms {
 		for _, p := range report.Problems[svc.FullName()] {
 			key := readiness.Problem{Severity: p.Severity, Text: p.Text}
@@ -96,7 +97,8 @@ var effects = map[cluster.Severity]struct{ severity, text string }{
 	cluster.StartBlocker:        {cluster.FoundError, " cannot start on this node"},
 	cluster.MigrationBlocker:    {cluster.FoundAdvice, " cannot be live-migrated"},
 	readiness.RelocationBlocker: {cluster.FoundAdvice, " cannot be relocated"},
-	cluster.Unchecked:           {cluster.FoundAdvice, ""}, // only advice, because a warning could never be cleared
+	// Unchecked is only advice, because an administrator could never clear such a warning.
+	cluster.Unchecked: {cluster.FoundAdvice, ""},
 }
 
 // maxNamed is the maximum number of VMs that a finding names.
