@@ -38,7 +38,7 @@ func (w *World) setMemory(_ string, a *args) error {
 	if match == nil {
 		return fmt.Errorf("%q is not a size: expected a whole number followed by M, G or T", a.words["SIZE"])
 	}
-	n, _ := strconv.Atoi(match[1]) // at most six digits
+	n, _ := strconv.Atoi(match[1]) // cannot fail: memorySize matches at most six digits
 	size := cluster.Size{Memory: cluster.MiB(n) << (10 * strings.Index("MGT", match[2]))}
 	subject := a.words["SUBJECT"]
 	if node := w.m.Conf().NodeByName(subject); node != nil {
@@ -90,7 +90,8 @@ func (w *World) capacity(*args) string {
 	return b.String()
 }
 
-// protection treats injected start and fence failures as the results of the real checks.
+// protection returns the report of the services that would not survive a node failure. Injected start and
+// fence failures stand in for the readiness and fence checks of a real cluster.
 func (w *World) protection(*args) string {
 	m := w.twin()
 	if m == nil {

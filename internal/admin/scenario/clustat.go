@@ -7,7 +7,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Clustat formats a status as clustat prints it in 80 columns, without the date (docs/dev/rhcs/clustat.md, "Text output").
+// Clustat formats a status as clustat prints it in 80 columns, without the date
+// (docs/dev/rhcs/clustat.md, "Text output").
 func Clustat(st cluster.Status) string {
 	var b strings.Builder
 	quorum := "Inquorate"

@@ -17,7 +17,7 @@ type verb struct {
 	text             string // the kind of inline text that may follow the command; empty if it takes none
 	run              func(w *World, v string, a *args) error
 	answer           func(w *World, a *args) string // set instead of run for a query, which changes nothing
-	silent           bool                           // a setup command, which prints nothing in manual mode
+	silent           bool                           // true for a setup command, which prints nothing unless World.Auto is set
 }
 
 // verbs lists all commands except otherVerbs, in the order of the manual.
@@ -27,8 +27,8 @@ var verbs = slices.Concat(
 	}, nodeVerbs, quorumVerbs, serviceVerbs, operationVerbs, requestVerbs, capacityVerbs, healthVerbs, questionVerbs)
 
 // Do executes one command and returns its output: one action per line, or the answer to a query. Log lines,
-// history entries and probes are omitted unless the command is prefixed with `verbose`. text is the inline
-// text below the command, for the few commands that take one.
+// history entries and probes are omitted unless the command is prefixed with `verbose`. The argument text is
+// the inline text below the command, for the few commands that take one.
 func (w *World) Do(c Command, text string) (string, error) {
 	w.actions, w.steps = nil, 0
 	all := c.Verb == "verbose" && len(c.Args) > 0
@@ -160,7 +160,7 @@ func typed(words []string) (Command, error) {
 	const form = "-e|-d|-s|-r|-M|-R|-Z|-U|-c SERVICE [-m NODE], -e SERVICE -F, -l, -u, -S, --maintenance on|off, --rebalance, --drain NODE or --undrain NODE"
 	var c Command
 	var more []string
-	var overriding string // the first cluster-wide action overrides all other valid options
+	var overriding string // the first cluster-wide option, which overrides all other valid options
 	for opt, err := range getopt.Parse(words, "lSue:M:d:r:n:c:m:FR:s:Z:U:q", "drain:", "undrain:", "maintenance:", "rebalance") {
 		if err != nil {
 			return c, fmt.Errorf("%v; expected %s", err, form)
@@ -337,7 +337,8 @@ func (w *World) fenceNode(_ string, a *args) error {
 		return fmt.Errorf("no other node is up")
 	}
 	w.requests++
-	if !w.reached.Has(id) && !w.lies(id) { // the node is already outside the membership, so no view change follows
+	// A node that is already outside the corosync membership is powered off without a view change.
+	if !w.reached.Has(id) && !w.lies(id) {
 		w.powerOff(id)
 	}
 	w.step(rgmanager.Fenced{Victim: id, At: w.now,

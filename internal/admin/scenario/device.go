@@ -77,7 +77,7 @@ func (w *World) confirmStores() {
 	}
 }
 
-// loadEpochs gives a cluster that is forming the latest epoch that its members have stored.
+// loadEpochs sets the epochs of an inquorate manager to the latest ones that any member has stored.
 func (w *World) loadEpochs() {
 	for _, id := range w.up {
 		if e := w.epochs[id]; !w.m.Quorate && e.Latest() > w.m.Latest() {

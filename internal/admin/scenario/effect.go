@@ -18,13 +18,15 @@ func (w *World) carryOut(a rgmanager.Action) {
 		return
 	}
 	word, _, _ := strings.Cut(a.String(), " ")
-	if name := service(a); name != "" { // cancel the service's earlier operation on this node
+	// A new operation on a service cancels any held operation on that service on the same node.
+	if name := service(a); name != "" {
 		w.stuckActions = slices.DeleteFunc(w.stuckActions, func(b rgmanager.Action) bool { return b.Node() == a.Node() && service(b) == name })
 	}
 	switch a := a.(type) {
 	case rgmanager.Fence:
 		w.fences = append(w.fences, a)
-	case rgmanager.PowerOn: // a fenced node stays off until the scenario starts it
+	case rgmanager.PowerOn:
+		// Report success, but leave the fenced node off until the scenario starts it.
 		w.step(rgmanager.PoweredOn{Op: a.Op})
 	case rgmanager.StopFencing:
 		w.fences = slices.DeleteFunc(w.fences, func(f rgmanager.Fence) bool { return f.Op == a.Op })
@@ -61,13 +63,14 @@ func service(a rgmanager.Action) string {
 	return ""
 }
 
-// end completes an action and passes its result to the manager.
+// end completes an action on the simulated host and passes its result to the manager.
 func (w *World) end(a rgmanager.Action) {
 	w.now += 10
 	h := w.hosts.Host(a.Node())
 	switch a := a.(type) {
 	case rgmanager.Probe:
-		if !w.m.Roster.IsZero() && w.m.AwaitsInventory(a.On) { // a node counts as up to date only after this report
+		// The manager treats a member as up to date only after it has reported its VM records.
+		if !w.m.Roster.IsZero() && w.m.AwaitsInventory(a.On) {
 			w.step(rgmanager.RecordsReported{Node: a.On, Key: []byte(a.On.String())})
 		}
 		w.reportHealth(a.On)
@@ -96,7 +99,8 @@ func (w *World) end(a rgmanager.Action) {
 		}
 		w.done(a.Op, a.On, err)
 	case rgmanager.Stop:
-		w.done(a.Op, a.On, cmp.Or(h.How("stop", a.Service).Do(nil), h.Stop(a.Service))) // can fail even if the service is not running
+		// An injected stop failure applies even if the service is not running.
+		w.done(a.Op, a.On, cmp.Or(h.How("stop", a.Service).Do(nil), h.Stop(a.Service)))
 	case rgmanager.Migrate:
 		var to *simhost.Host
 		if w.reached.Has(a.To) {
@@ -163,9 +167,9 @@ func (w *World) definition(h *simhost.Host, name string) rgmanager.Definition {
 	return rgmanager.Definition{XML: h.DefinitionOf(name)}
 }
 
-// fenced completes the pending fence attempt against victim. A nonempty why is the agent's error. Otherwise
-// the agent reports success and, unless a false success was injected, fences the node. If the victim was
-// still in the corosync membership, a view change follows.
+// fenced completes the pending fence attempt against victim. If the argument why is not empty, the agent fails
+// with that error. Otherwise the agent reports success and, unless a false success was injected, fences the
+// node. If the victim was still in the corosync membership, a view change follows.
 func (w *World) fenced(victim cluster.NodeID, why string) error {
 	for _, a := range w.fences {
 		if a.Victim != victim {
@@ -184,10 +188,13 @@ func (w *World) fenced(victim cluster.NodeID, why string) error {
 		switch {
 		case why != "":
 		case !w.lies(victim) && a.Fabric:
-			w.evict(victim) // fabric fencing: the node's services cannot write to storage
+			// Fabric fencing cuts the node off from storage, so its services count as stopped.
+			w.evict(victim)
 		case !w.lies(victim):
 			w.powerOff(victim)
-		case !was: // the cluster cannot detect the false success
+		case !was:
+			// The victim was already unreachable, so the cluster cannot detect the false success. Mark its
+			// services as unknown to the cluster, which exempts them from the invariant checks.
 			for _, r := range w.hosts.Host(victim).Runs {
 				r.ByHand = true
 			}
@@ -243,8 +250,8 @@ func (w *World) lastTry(f rgmanager.Fence) bool {
 	return f.Method+1 >= len(w.m.Conf().NodeByID(f.Victim).Fence) && !slices.ContainsFunc(w.up, func(id cluster.NodeID) bool { return id > f.On })
 }
 
-// settle completes fence attempts and expires timers until nothing is pending, apart from retries of fencing
-// or searches that keep failing.
+// settle completes fence attempts and expires timers until nothing is pending. It returns early if fencing, or
+// a search for a service, keeps failing and would be retried forever.
 func (w *World) settle() {
 	failed, timersLeft := false, 10*len(w.m.Conf().Nodes)
 	for w.broken == nil && timersLeft > 0 {

@@ -32,7 +32,7 @@ func (m misfit) Error() string { return string(m) }
 
 var formField = regexp.MustCompile(`\[[^\]]*\]|\S+`)
 
-// parseArgs parses words according to form. An error names the offending word.
+// parseArgs parses a command's arguments according to its form; see args. An error names the offending word.
 func (w *World) parseArgs(form string, words []string) (*args, error) {
 	a := &args{words: map[string]string{}, number: map[string]int{}, node: map[string]cluster.NodeID{}, given: map[string]bool{}}
 	var options []string
@@ -101,7 +101,8 @@ func (w *World) option(a *args, options, words []string) (int, error) {
 	return 0, unfit
 }
 
-// value parses word as the value of the placeholder kind, and stores it in a.
+// value parses the argument word as the value of a placeholder, such as NODE, and stores the result in the
+// args. The argument kind names the placeholder, and key is the map key for the result.
 func (w *World) value(a *args, kind, key, word string) error {
 	switch kind {
 	case "NODE":

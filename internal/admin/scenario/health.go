@@ -68,7 +68,8 @@ func (w *World) resume(a rgmanager.Resume) {
 	}
 }
 
-// wait stores a timer for elapse. Unless the scenario has used the backoff command, no retry is made and each
+// wait stores a timer for World.elapse to expire. Unless the scenario has used the backoff command, retry
+// timers are dropped and the timer that ends a crash loop expires at once. No retry is then made, and each
 // crash counts as the first.
 func (w *World) wait(a rgmanager.Wait) {
 	switch {

@@ -106,14 +106,15 @@ func (w *World) request(v string, a *args) error {
 
 // handBack simulates a request that is handled by a node other than the service's owner. An RHCS node
 // forwarded such a request to the owner, using the internal result Forward. cmand never needs to forward a
-// request, so handBack produces that reply itself.
+// request, so handBack itself produces the Forward reply.
 func (w *World) handBack(r rgmanager.Request) error {
 	twin := w.twin()
 	if w.broken != nil {
 		return w.broken
 	}
 	for _, a := range twin.Step(r) {
-		if _, refused := a.(rgmanager.Reply); refused { // the request is refused before it would be forwarded
+		// If the manager refuses the request, send that refusal instead of the Forward reply.
+		if _, refused := a.(rgmanager.Reply); refused {
 			w.step(r)
 			return nil
 		}
@@ -173,8 +174,8 @@ func (w *World) partial(_ string, a *args) error {
 	return nil
 }
 
-// sight makes a node check whether it runs a service, and report the result if the manager does not expect
-// it.
+// sight makes a node check whether it runs a service. The node reports the result only if it differs from what
+// the manager expects.
 func (w *World) sight(_ string, a *args) error {
 	name, id := a.services[0], a.nodes[0]
 	runs := w.hosts.Host(id).Runs[name] != nil

@@ -36,7 +36,7 @@ type World struct {
 	unclean bool
 	left    []cluster.Departure
 
-	backoff bool // see World.wait
+	backoff bool // set by the backoff command, which enables retry timers; see World.wait
 
 	deviceDown bool
 	confirmed  map[cluster.NodeID]rgmanager.IntentStored
@@ -44,8 +44,8 @@ type World struct {
 	diskStamp  cluster.Stamp
 	epochs     map[cluster.NodeID]epoch.Epochs // the epochs that each node has stored
 
-	hosts        *simhost.World  // Run.ByHand marks services that the cluster does not know about yet
-	defined      bool            // the scenario specifies where VMs are defined; otherwise all nodes define them
+	hosts        *simhost.World  // the simulated hosts; Run.ByHand marks services unknown to the cluster
+	defined      bool            // true if the scenario says where VMs are defined; else all nodes define them
 	known        map[string]bool // the services of all configurations so far
 	stuck        map[string]bool // types of operation that hang, such as "start"
 	stuckActions []rgmanager.Action
@@ -58,9 +58,9 @@ type World struct {
 
 	actions  []rgmanager.Action // actions of the latest command
 	requests int
-	depth    int   // nested calls of act
+	depth    int   // nesting depth of World.act calls
 	steps    int   // number of events of the latest command
-	begun    bool  // an event has been processed
+	begun    bool  // true once the first event has been processed
 	broken   error // the violated invariant, if any
 }
 
@@ -93,7 +93,7 @@ func New(config string) (*World, error) {
 	return w, nil
 }
 
-// know remembers the names of the configured services.
+// know adds the names of the configured services to w.known.
 func (w *World) know() {
 	for _, s := range w.m.Conf().Services {
 		w.known[s.FullName()] = true
@@ -151,7 +151,8 @@ func (w *World) tick() {
 	if w.now-w.ticked > 600_000 {
 		step = 20_000
 	}
-	w.ticked = max(w.ticked, w.now-20_000*step) // limits the number of ticks when years pass
+	// Send at most 20,000 readings, even if the scenario advances the time by years.
+	w.ticked = max(w.ticked, w.now-20_000*step)
 	for {
 		w.ticked = min(w.ticked+step, w.now)
 		for _, id := range w.up {
@@ -192,7 +193,7 @@ func (w *World) twin() *rgmanager.Manager {
 	return nil
 }
 
-// compare verifies that twin produces the same actions and the same state for ev as the manager did.
+// compare verifies that the copy twin produces the same actions and the same state for ev as the manager did.
 func (w *World) compare(ev rgmanager.Event, twin *rgmanager.Manager, actions []rgmanager.Action) {
 	if others := twin.Step(ev); !reflect.DeepEqual(actions, others) {
 		w.broken = fmt.Errorf("after %s a replica from a snapshot differs: %v, not %v", ev, others, actions)
@@ -249,7 +250,8 @@ func (w *World) repeatView() {
 		w.step(rgmanager.DiskEpoch{Ring: ev.Ring, Epoch: w.diskStamp.Epoch, Missed: w.diskStamp.Missed})
 		w.repeatView()
 	}
-	if len(w.up) == 0 && w.broken == nil { // no replica is left, so the replicated state is lost
+	// When no member is left, no replica is left, so the replicated state is lost.
+	if len(w.up) == 0 && w.broken == nil {
 		w.m, w.broken = rgmanager.New(w.config)
 	}
 }
