@@ -8,10 +8,11 @@ import (
 )
 
 // Agents simulates the resource agents of a host, for package daemon. Each <service> is a single unit that is
-// running, stopped, or left partly started by a failed agent (see Anyway).
+// running, stopped, or left partly started by a failed agent (see the Outcome [Anyway]).
 type Agents struct{ *Host }
 
-// Settle does nothing, because nothing else starts services.
+// Settle does nothing. On a real host it stops resources that were started outside the cluster, such as at
+// boot.
 func (a Agents) Settle(context.Context, string) error { return nil }
 
 // Running returns the services that are fully or partly started, excluding VMs.
@@ -27,7 +28,8 @@ func (a Agents) Running() []string {
 	return names
 }
 
-// Whole reports whether both the start and the stop of a service are set to succeed.
+// Whole reports whether a service counts as completely started. In the simulation, that means that no failure
+// is injected for its start or its stop.
 func (a Agents) Whole(name string) bool {
 	a.w.Lock()
 	defer a.w.Unlock()

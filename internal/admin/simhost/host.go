@@ -14,13 +14,14 @@ import (
 type World struct {
 	sync.Mutex
 
-	// Begins is called before a service starts running on a host, even if it already runs elsewhere. Ends is
-	// called when a service exits or is stopped.
+	// The hook Begins is called before a service starts running on a host, even if the service already runs
+	// elsewhere. The hook Ends is called when a service exits or is stopped.
 	Begins func(h *Host, name string, r *Run)
 	Ends   func(h *Host, name string)
 	// Reaches reports whether one host can migrate a VM to another.
 	Reaches func(from, to *Host) bool
-	// Takes simulates the duration of a start, a stop or half a migration. If it is nil, they take no time.
+	// Takes is a hook that blocks for the duration of a start, a stop or half a migration. If it is nil, these
+	// operations take no time.
 	Takes func()
 	// Now returns the current time, on the scale of Host.MutedUntil and Run.Since.
 	Now func() int64
@@ -44,7 +45,7 @@ type Host struct {
 	MutedUntil int64 // libvirtd does not respond until this time
 	Boots      int   // boot counter; the caller that boots the host increments it
 
-	broken map[string][]string // for each need, the VMs for which it is broken
+	broken map[string][]string // the VMs for which each host resource is broken; see the variable needs
 	w      *World
 	watch  func(cluster.VMEvent)
 }
@@ -54,7 +55,7 @@ type Run struct {
 	Since       int64 // time at which it began to run on this host
 	ByHand      bool  // started manually, without the cluster's knowledge
 	Health      cluster.Health
-	Plain, Deep int // numbers of plain and deep status checks so far
+	Plain, Deep int // numbers of ordinary and of deep status checks so far
 }
 
 // NewWorld returns a World without hosts. By default, all hosts can reach each other and the time is 0.

@@ -138,7 +138,8 @@ func (h *Host) stalls(verb, name string) bool {
 	return h.How(verb, name) == Stalls
 }
 
-// Migrate moves a VM to another host instantly. here reports whether the VM is known to have stayed on h.
+// Migrate moves a VM to another host instantly. The result here is true if the VM is known to have stayed on
+// the source host.
 func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
 	h.w.Lock()
 	defer h.w.Unlock()
@@ -207,7 +208,8 @@ func (h *Host) check(name string, deep bool) (cluster.Health, error) {
 	return cluster.Health{Detail: m.State + ", " + m.Reason}, nil
 }
 
-// Start starts a service. Either the host must have a definition of it, or the argument with must supply one.
+// Start starts a service. The second argument is the service's definition. It may be empty only if the host
+// already has a definition.
 func (h *Host) Start(name, with string) error {
 	h.w.Lock()
 	defer h.w.Unlock()

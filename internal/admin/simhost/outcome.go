@@ -13,18 +13,18 @@ type Outcome string
 // The outcomes of an operation. The default is Works.
 const (
 	Works   Outcome = ""
-	Cleanly Outcome = "cleanly" // has no effect and reports failure
-	Anyway  Outcome = "anyway"  // takes effect but reports failure
-	Lost    Outcome = "lost"    // a migration has no effect and cannot tell where the VM is
-	Lies    Outcome = "lies"    // has no effect but reports success
+	Cleanly Outcome = "cleanly" // the operation has no effect and reports failure
+	Anyway  Outcome = "anyway"  // the operation takes effect but reports failure
+	Lost    Outcome = "lost"    // a migration has no effect, fails, and leaves the VM's location unknown
+	Lies    Outcome = "lies"    // the operation has no effect but reports success
 	Stalls  Outcome = "stalls"  // a migration hangs halfway until it is aborted
 )
 
 // ErrTold is the error of an operation with an injected failure.
 var ErrTold = errors.New("injected failure")
 
-// Do calls work if the outcome makes the operation take effect, and returns the error that the operation
-// reports. work may be nil.
+// Do calls the function work if the outcome makes the operation take effect, and returns the error that the
+// operation reports. The function may be nil.
 func (o Outcome) Do(work func()) error {
 	if work != nil && (o == Works || o == Anyway) {
 		work()
@@ -41,8 +41,8 @@ type operation struct {
 	on         cluster.NodeID
 }
 
-// Tell sets the outcome of later operations on one host. If on is 0, it applies to all hosts that have no
-// injected failure of their own.
+// Tell sets the outcome of later operations on the host whose ID is the argument on. With ID 0, the outcome
+// applies to all hosts that have no injected failure of their own.
 func (w *World) Tell(verb, name string, on cluster.NodeID, how Outcome) {
 	w.Lock()
 	defer w.Unlock()

@@ -17,7 +17,7 @@ func (h *Host) WriteTPM(name string) {
 	h.TPM[name] = h.w.tpmWrites
 }
 
-// RecordedTPM returns the number in the TPM of a record; 0 for a blank TPM.
+// RecordedTPM returns the number that WriteTPM stored in the TPM state of a record, or 0 if the TPM is blank.
 func RecordedTPM(r vmrecord.Record) int {
 	if !r.TPM.Exists() {
 		return 0
@@ -48,12 +48,12 @@ func (h Hypervisor) InstallState(_ context.Context, svc conf.Service, r vmrecord
 	return h.onState("install", svc.FullName(), func() { h.TPM[svc.FullName()] = RecordedTPM(r) })
 }
 
-// DefinitionFile implements vmrecord.Host. Fake VMs are persistent.
+// DefinitionFile implements vmrecord.Host. It returns no file, because simulated VMs are defined in libvirt.
 func (h Hypervisor) DefinitionFile(context.Context, conf.Service) (vmrecord.XMLFile, error) {
 	return vmrecord.XMLFile{}, nil
 }
 
-// CompleteArrival implements vmrecord.Host. Fake VMs have no snapshots.
+// CompleteArrival implements vmrecord.Host. It does nothing, because simulated VMs have no snapshots.
 func (h Hypervisor) CompleteArrival(context.Context, conf.Service, vmrecord.Record) error { return nil }
 
 // RemoveState implements vmrecord.Host.
