@@ -1,5 +1,5 @@
-// Package support builds the support archive of `cmand report`. Each node collects a fixed list of
-// files and command outputs, and removes secrets before the data leaves it.
+// Package support builds the support archive of `cmand report`. Each node collects a fixed list of files and
+// command outputs, and removes secrets before the data leaves the node.
 package support
 
 import (
@@ -65,7 +65,7 @@ func (h Host) Collect(ctx context.Context) Files {
 	for name, lines := range commands {
 		add(name, func() string { return transcript(ctx, lines) })
 	}
-	entries, _ := os.ReadDir(h.LogDir) // missing until the first start
+	entries, _ := os.ReadDir(h.LogDir) // the directory does not exist until cmand has been started
 	for _, e := range entries {
 		recentLog := strings.HasSuffix(strings.TrimSuffix(e.Name(), ".1"), ".log")
 		if recentLog && e.Type().IsRegular() {
@@ -106,7 +106,8 @@ func readTail(path string) string {
 		return fmt.Sprintf("[%v]\n", err)
 	}
 	defer f.Close()
-	skipped, _ := f.Seek(-maxFileSize, io.SeekEnd) // fails for a shorter file, which is read from its start
+	// Seek fails if the file is shorter than maxFileSize; the file is then read from its start.
+	skipped, _ := f.Seek(-maxFileSize, io.SeekEnd)
 	data, err := io.ReadAll(f)
 	if err != nil {
 		return fmt.Sprintf("[%v]\n", err)
@@ -114,7 +115,8 @@ func readTail(path string) string {
 	return wholeLines(string(data), skipped > 0)
 }
 
-// wholeLines drops the partial first line of truncated text, where half a password would not be recognized.
+// wholeLines drops the partial first line of truncated text. That line could begin with the end of a password,
+// which redact would not recognize.
 func wholeLines(text string, truncated bool) string {
 	if !truncated {
 		return text

@@ -14,8 +14,8 @@ var (
 	privateKey         = regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(?:-----END [A-Z ]*PRIVATE KEY-----|\z)`)
 )
 
-// readConfigs returns the redacted cluster.conf, and the secrets of all its stored versions:
-// logs can be older than a password change.
+// readConfigs returns the redacted cluster.conf and the secrets of all its stored versions. The old secrets
+// are needed because logs may predate a password change.
 func (h Host) readConfigs() (config string, secrets []*conf.Secrets) {
 	config = "[omitted: the file cannot be read or parsed, so its passwords cannot be removed; run ccs_tool check]\n"
 	stored, _ := filepath.Glob(filepath.Join(h.StateDir, "config", "*.conf"))
