@@ -20,7 +20,7 @@ import (
 // limits caps the resources that callers may use in cmand.
 type limits struct {
 	all      int // connections in total
-	reserved int // part of the total that only root may use
+	reserved int // number of connections, out of the total, that only root may use
 	user     int // connections per unprivileged user
 	watchers int // event streams per unprivileged user
 	requests int // requests served concurrently per unprivileged user
@@ -76,8 +76,8 @@ type userConns struct {
 	slots          chan struct{} // semaphore for requests being served
 }
 
-// refusalCount counts the refusals that have not been logged yet. said is the time of the last log
-// message.
+// refusalCount counts a user's refusals that have not been logged yet. The field said is the time of the last
+// log message.
 type refusalCount struct {
 	n    int
 	said time.Time
@@ -118,7 +118,7 @@ func (d *connLimiter) Accept() (net.Conn, error) {
 	}
 }
 
-// Close closes the inner listener too.
+// Close stops the limiter and closes the listener that it wraps.
 func (d *connLimiter) Close() error {
 	d.close.Do(func() { close(d.closed) })
 	return d.Listener.Close()
@@ -227,7 +227,7 @@ func (d *connLimiter) refuse(c net.Conn, cred *caller) {
 		}
 		ask = ask[:len(ask)+n]
 	}
-	text, _ := json.Marshal(&wire.Refusal{Code: wire.TooMany, Message: words}) // two strings always encode
+	text, _ := json.Marshal(&wire.Refusal{Code: wire.TooMany, Message: words}) // encoding two strings cannot fail
 	fmt.Fprintf(c, "HTTP/1.1 %d %s\r\nContent-Type: application/json\r\nConnection: close\r\nContent-Length: %d\r\n\r\n%s",
 		http.StatusServiceUnavailable, http.StatusText(http.StatusServiceUnavailable), len(text), text)
 }
@@ -272,9 +272,9 @@ func (d *connLimiter) due(now time.Time) map[uint32]int {
 	return due
 }
 
-// acquire waits until the user has a free request slot. The caller must call leave after serving the
-// request. Root and requests that need more than wire.Look do not wait. An event stream over the user's
-// limit is refused at once.
+// acquire waits until the user has a free request slot. The caller must call the returned function after
+// serving the request. Requests from root, and requests that need more than read-only permission (wire.Look),
+// do not wait. An event stream over the user's limit is refused at once.
 func (d *connLimiter) acquire(ctx context.Context, q route) (leave func(), err error) {
 	cred, ok := ctx.Value(peerKey{}).(*caller)
 	if !ok || cred.Uid == 0 || q.right > wire.Look {

@@ -16,7 +16,7 @@ func inspecting[T any](serve func(T, *http.Request) (any, error)) func(wire.Back
 	}
 }
 
-// serveProtection returns the protection report.
+// serveProtection reports which services would not survive the failure of a node.
 //
 //	> GET /v1/protection
 //	< 200 {"services":2,"risks":[{"node":"node2","kind":"memory","services":["vm:db"],"cause":"..."}]}

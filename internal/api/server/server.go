@@ -33,7 +33,7 @@ type Server struct {
 	// logged.
 	Log *slog.Logger
 
-	bodyTimeout time.Duration // for reading a whole request body; 0 means 30 s
+	bodyTimeout time.Duration // timeout for reading a whole request body; 0 means 30 s
 	limits      limits        // the zero value means defaultLimits
 }
 
@@ -102,8 +102,8 @@ func (s *Server) handler(door *connLimiter) http.Handler {
 }
 
 func (s *Server) answer(w http.ResponseWriter, r *http.Request, q route) (any, error) {
-	// A server-wide read timeout would also cancel a long-running Act. This deadline is cleared as soon
-	// as the body has been read.
+	// A server-wide read timeout would cancel long-running requests such as Backend.Act. Set a deadline for
+	// the body instead, and clear it as soon as the body has been read.
 	limit := cmp.Or(s.bodyTimeout, 30*time.Second)
 	rc := http.NewResponseController(w)
 	// Without a body, nothing would clear the deadline, and its expiry would cancel the request.

@@ -65,7 +65,8 @@ func (l *Listener) open() error {
 	if err != nil {
 		return err
 	}
-	u.SetUnlinkOnClose(false) // by then, the path may belong to another listener
+	// When u is closed, the path may already belong to another listener, so u must not unlink it.
+	u.SetUnlinkOnClose(false)
 	file, err := os.Lstat(l.path)
 	if err == nil {
 		err = os.Chmod(l.path, 0o666)
