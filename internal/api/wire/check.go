@@ -16,8 +16,8 @@ type Checker interface {
 // CheckAnswer is the result of validating a cluster.conf. An error in either list
 // blocks an update.
 type CheckAnswer struct {
-	Findings []Finding `json:"findings,omitempty"` // about the file, on this node
-	Effects  []Finding `json:"effects,omitempty"`  // about replacing the active configuration with it
+	Findings []Finding `json:"findings,omitempty"` // problems of the file itself, as checked on this node
+	Effects  []Finding `json:"effects,omitempty"`  // consequences of activating the file
 }
 
 // Finding is one error, warning or piece of advice about a cluster.conf.

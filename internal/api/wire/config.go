@@ -14,15 +14,15 @@ type ConfigBackend interface {
 	Config(ctx context.Context, version int) (ConfigText, error)
 	// ConfigHistory lists the configurations that have been active on this node, oldest first.
 	ConfigHistory(ctx context.Context) ([]ConfigEntry, error)
-	// Objections returns the reasons why an update to text, which must be valid, would be refused. They
-	// are based on this node's current view of the cluster.
+	// Objections returns the reasons why cmand would refuse to activate the given cluster.conf, which must be
+	// valid. The reasons are based on this node's current view of the cluster.
 	Objections(ctx context.Context, text []byte) ([]string, error)
 }
 
 // ConfigText is a whole cluster.conf.
 type ConfigText struct {
 	Version int    `json:"version"`
-	Text    []byte `json:"text"` // in any encoding
+	Text    []byte `json:"text"` // raw bytes of the file, in any character encoding
 }
 
 // ConfigEntry describes the active configuration or an earlier one.
@@ -48,7 +48,7 @@ func (c *Client) Config(ctx context.Context, version int) (ConfigText, error) {
 	return askWithin[ConfigText](ctx, c, queryTime, "GET", path, nil)
 }
 
-// Objections returns the reasons why an update to text would be refused.
+// Objections returns the reasons why cmand would refuse to activate the given cluster.conf.
 func (c *Client) Objections(ctx context.Context, text []byte) ([]string, error) {
 	return askWithin[[]string](ctx, c, time.Minute, "POST", ConfigPath, text)
 }

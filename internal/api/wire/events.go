@@ -12,7 +12,7 @@ import (
 // Event is one line of the status stream that [Client.Watch] reads.
 type Event struct {
 	Status     cluster.Status      `json:"status"`
-	Migrations []cluster.Migration `json:"migrations,omitempty"` // in progress, sorted by service
+	Migrations []cluster.Migration `json:"migrations,omitempty"` // migrations in progress, sorted by service
 
 	line func() ([]byte, error) // caches the encoding for all copies; nil unless Shared was called
 }

@@ -7,7 +7,8 @@ import (
 
 // FenceBackend is the part of [Backend] that runs fence agents at an administrator's request.
 type FenceBackend interface {
-	// Fence runs the fence agents for one node on the local node, and returns when they have finished.
+	// Fence runs the fence agents for the node named in q, and returns when they have finished. The agents run
+	// on the local node.
 	Fence(ctx context.Context, q FenceRequest) (FenceAnswer, error)
 	// Rehearse tests fencing by querying the status of every fence device of every node.
 	Rehearse(ctx context.Context, q Rehearsal) (RehearsalAnswer, error)
@@ -81,11 +82,11 @@ func Untested(runs []FenceRun) bool {
 type Rehearsal struct {
 	All   bool `json:"all,omitempty"`   // query from every member, not only from this node
 	Force bool `json:"force,omitempty"` // run even if another rehearsal is in progress on this node
-	// Sample restricts All: the devices of each node are queried by two other members.
+	// Sample applies only with All. Each node's devices are then queried by two other members, not by all.
 	Sample bool `json:"sample,omitempty"`
 }
 
-// NotMember is the problem of a node in RehearsalAnswer.Silent that is not a member.
+// NotMember is the NodeProblem.Problem in RehearsalAnswer.Silent for a node that is not a member.
 const NotMember = "the node is not a member"
 
 // RehearsalAnswer is the response to a Rehearsal.

@@ -37,7 +37,8 @@ func (c *Client) send(ctx context.Context, method, path string, body []byte) (*a
 	if c.browser != "" {
 		head += BrowserHeader + ": " + c.browser + "\r\n"
 	}
-	_, unsent := conn.Write(append([]byte(head+"\r\n"), body...)) // cmand may refuse without reading it all
+	// A write error counts only if there is no response: cmand may refuse a request before reading all of it.
+	_, unsent := conn.Write(append([]byte(head+"\r\n"), body...))
 	limit := &io.LimitedReader{R: interruptible{ctx, conn}, N: maxHead}
 	r := bufio.NewReader(limit)
 	code, err := readHead(r)

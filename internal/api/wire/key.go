@@ -13,7 +13,7 @@ type KeyBackend interface {
 
 // Genkey is the request for a new corosync authentication key.
 type Genkey struct {
-	Force bool `json:"force,omitempty"` // proceed even if nodes are offline; they need a copy of the file
+	Force bool `json:"force,omitempty"` // proceed even if nodes are offline; copy the key file to them later
 }
 
 // GenkeyAnswer is the response to a successful Genkey request.

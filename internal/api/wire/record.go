@@ -15,7 +15,7 @@ type RecordBackend interface {
 type RestoreRecord struct {
 	Service     string `json:"service"`
 	Copy        string `json:"copy"`                   // an ID printed by `cmand record list`
-	ForgetDisks bool   `json:"forget_disks,omitempty"` // trust the disk list in the restored definition
+	ForgetDisks bool   `json:"forget_disks,omitempty"` // use the restored definition's disks, even if the VM last used others
 }
 
 // SyncRecord calls [RecordBackend.SyncRecord].

@@ -9,9 +9,11 @@ import (
 type Right int
 
 const (
-	Look      Right = iota // read status, membership and history, which hold no secrets; any local user
-	Operate                // operate services; members of the group "cluster"
-	Configure              // cluster.conf with its passwords, votes, membership, fencing; root and admin_group
+	Look    Right = iota // any local user may read status, membership and history, which hold no secrets
+	Operate              // members of the group "cluster" may operate services
+	// Configure allows root and the admin_group to read and change cluster.conf, including its passwords, to
+	// change votes and membership, and to fence nodes.
+	Configure
 )
 
 // RightAnswer holds the caller's permission level: "look", "operate" or "configure".

@@ -29,7 +29,8 @@ type StorageRequest struct {
 // DLMFenceRequest is the request that DLM's fence program sends.
 type DLMFenceRequest struct {
 	Node cluster.NodeID `json:"node"`
-	// Peer is set instead of Node by DRBD's handler, which waits until that node is fenced or has left.
+	// Peer is set instead of Node by DRBD's fence-peer handler, which waits until the peer node has been
+	// fenced or has left.
 	Peer cluster.NodeID `json:"peer,omitempty"`
 }
 

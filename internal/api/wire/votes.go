@@ -43,7 +43,7 @@ type NodeRequest struct {
 	Node string `json:"node"`
 }
 
-// voteTime is the timeout for requests sent with post, such as vote and membership changes.
+// voteTime is the timeout for requests sent with Client.post, such as vote and membership changes.
 const voteTime = 30 * time.Second
 
 // SetExpected sets the expected votes to n on all nodes.

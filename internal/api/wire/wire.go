@@ -79,8 +79,8 @@ type Backend interface {
 	// AbortMigration aborts the migration of a VM and does not wait until it has stopped. The client
 	// that requested the migration receives the outcome.
 	AbortMigration(ctx context.Context, service string) error
-	// Update makes text the configuration of all nodes. file is the caller's name for the text, for use
-	// in error messages.
+	// Update activates the given cluster.conf on all nodes. The argument file is the caller's name for it, for
+	// use in error messages.
 	Update(ctx context.Context, file string, text []byte) (UpdateAnswer, error)
 	ConfigBackend
 	// AckFence accepts the administrator's confirmation that node is down, and completes the pending
@@ -108,7 +108,7 @@ type Action struct {
 // Answer is the response to an Action.
 type Answer struct {
 	Result cluster.Result `json:"result"`
-	Owner  cluster.NodeID `json:"owner,omitempty"` // after enable or relocate; 0 if there is no owner
+	Owner  cluster.NodeID `json:"owner,omitempty"` // the service's owner after enable or relocate; 0 if it has none
 	// Problem gives details about Result, if there are any.
 	Problem string          `json:"problem,omitempty"`
 	DryRun  *cluster.DryRun `json:"trial,omitempty"` // set only for a dry run
@@ -124,7 +124,7 @@ const (
 	NotWaiting     Code = "not waiting"  // the node is not waiting to be fenced
 	NoQuorum       Code = "no quorum"    // the node is inquorate
 	Invalid        Code = "invalid"      // the number or the node is not valid for this request
-	Busy           Code = "busy"         // conflicts with an operation in progress or a running service
+	Busy           Code = "busy"         // the request conflicts with a running operation or service
 	Unsupported    Code = "unsupported"  // this cluster does not have the feature
 	TooMany        Code = "crowded"      // too many connections or watchers, per user or in total
 	BadRequest     Code = "bad request"  // the request is malformed, unknown or too large
