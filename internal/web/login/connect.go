@@ -54,7 +54,7 @@ func (who *identity) dial(path string) (int, error) {
 		return -1, err
 	}
 	for deadline := time.Now().Add(dialTime); ; time.Sleep(10 * time.Millisecond) {
-		// EAGAIN: the queue of the socket is full.
+		// Retry on EAGAIN, which means that the socket's listen queue is full.
 		err = unix.Connect(fd, &unix.SockaddrUnix{Name: path})
 		if !errors.Is(err, unix.EAGAIN) || time.Now().After(deadline) {
 			break

@@ -51,7 +51,7 @@ type answer struct {
 // Server answers luci's web server.
 type Server struct {
 	Service string // PAM service: the name of a file in /etc/pam.d
-	ConfDir string // instead of /etc/pam.d; for tests
+	ConfDir string // directory to use instead of /etc/pam.d; set by tests
 	Cmand   string // path of cmand's socket
 	Client  uint32 // UID that may send requests, in addition to root
 	Log     *slog.Logger
@@ -65,7 +65,8 @@ func (s *Server) Serve(l *net.UnixListener) error {
 		switch {
 		case errors.Is(err, net.ErrClosed):
 			return nil
-		case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE): // keep running, so that existing logins survive
+		case errors.Is(err, unix.EMFILE), errors.Is(err, unix.ENFILE):
+			// File descriptors have run out. Keep serving, so that the existing logins survive.
 			s.Log.Warn("cannot accept a login connection", "err", err)
 			time.Sleep(time.Second)
 			continue

@@ -21,7 +21,7 @@ var ErrRefused = errors.New("incorrect user name or password")
 type Session struct {
 	User string
 	conn *net.UnixConn
-	mu   sync.Mutex // one request at a time
+	mu   sync.Mutex // serializes requests
 	due  int        // number of outstanding answers, including those to requests that timed out
 }
 
