@@ -46,10 +46,10 @@ type action struct {
 	Means string // help text of the verb
 	Node  string
 	Next  string // URL to redirect to afterwards
-	List  bool   // the form came from the VMs page
+	List  bool   // true if the form came from the VM list page
 }
 
-// formAction builds the action that the form requests for service, which is one of the services it names.
+// formAction builds the action that the submitted form requests for one service. A form may name several.
 func (q *request) formAction(p picture, service string) (action, error) {
 	verb, node := cluster.Verb(q.FormValue("verb")), q.FormValue("node")
 	o := verb.Info()
@@ -69,7 +69,8 @@ func (q *request) formAction(p picture, service string) (action, error) {
 		if verb == cluster.Migrate && node == "" {
 			ctx, cancel := context.WithTimeout(q.Context(), 2*pulse)
 			defer cancel()
-			candidates, err := q.site.feed.cmand.Candidates(ctx, service) // the cached ratings can be out of date
+			// Query cmand directly, because the node ratings cached by feed.suits can be out of date.
+			candidates, err := q.site.feed.cmand.Candidates(ctx, service)
 			if err != nil {
 				return action{}, problem{http.StatusBadGateway, explain(err)}
 			}
@@ -82,7 +83,8 @@ func (q *request) formAction(p picture, service string) (action, error) {
 		w.Service, w.Next = service, link("/service", "name", service)
 		w.What += " " + service
 		if w.List = q.FormValue("list") != ""; w.List {
-			w.Next, w.ByDomain = "/vms", verb == cluster.Enable && node == "" // otherwise all VMs would start on luci's node
+			// Let the failover domain choose the node; otherwise all enabled VMs would start on luci's node.
+			w.Next, w.ByDomain = "/vms", verb == cluster.Enable && node == ""
 		}
 	}
 	if o.Scope == cluster.NodeScope || o.Target && node != "" {
@@ -125,7 +127,7 @@ func (p picture) migrationTarget(s cluster.Service, candidates []cluster.Candida
 	}).Node
 }
 
-// Title returns What with its first letter in uppercase.
+// Title returns the field What with its first letter in uppercase.
 func (w action) Title() string { return strings.ToUpper(w.What[:1]) + w.What[1:] }
 
 // previewTime is the timeout of a dry run, which includes the readiness check on all nodes.
@@ -281,8 +283,8 @@ func (q *request) fence() error {
 	})
 }
 
-// typed returns an error unless the user has typed name to confirm an irreversible action. name is that of a
-// node or of the cluster.
+// typed returns an error unless the user has confirmed an irreversible action by typing the given name, which
+// is that of a node or of the cluster.
 func (q *request) typed(name string) error {
 	if typed := strings.TrimSpace(q.PostFormValue("typed")); typed != name {
 		return problem{http.StatusBadRequest, fmt.Sprintf("Nothing was changed because you typed %q. To confirm, type the name %s.", typed, name)}

@@ -75,7 +75,7 @@ func banners(p picture, now time.Time) []banner {
 		switch f := s.Failure; {
 		case s.State == cluster.Failed:
 			add(to, "%s failed to stop and may still be running on %s. Stop it manually, then disable it.", s.Name, p.NodeName(s.LastOwner))
-		case p.waitsFor(s) != "": // the fencing banner of its node covers it
+		case p.waitsFor(s) != "": // the fencing banner of the last owner already covers this service
 		case s.Incident != nil:
 			add(to, "%s.", s.Incident.Describe(s.Name))
 		case f != nil && s.State == cluster.Started:
@@ -89,7 +89,7 @@ func banners(p picture, now time.Time) []banner {
 		to := link("/node", "name", m.Name)
 		switch {
 		case m.QuorumDevice:
-		case st.AwaitsFencing(m.ID): // the fencing banner above covers it
+		case st.AwaitsFencing(m.ID): // the fencing banner above already covers this node
 		case !m.Online && m.Configured:
 			add(to, "%s is offline.", m.Name)
 		case m.Problem != "":

@@ -41,10 +41,10 @@ type column struct {
 	Fenced  bool   // the node is waiting to be fenced
 }
 
-// list caches the rendered service list of a large cluster, for all pages that show the same picture.
+// list caches the rendered service list of a large cluster, for all pages that show the same status snapshot.
 type list struct {
 	mu    sync.Mutex
-	heard time.Time // time of the picture that html was rendered from
+	heard time.Time // picture.heard of the status snapshot that html was rendered from
 	html  template.HTML
 }
 
@@ -82,8 +82,8 @@ func hasWords(words []string, fields ...any) bool {
 	})
 }
 
-// board builds the board for the services that match a filter. It calls suits only if the matrix fits on a
-// screen.
+// board builds the board for the services that match a filter. The function suits returns each node's
+// eligibility for each service, and is called only if the matrix fits on a screen.
 func (p picture) board(filter string, suits func() map[string][]cluster.Candidate) board {
 	b := board{picture: p, Columns: p.columns(), Filter: filter}
 	words := strings.Fields(strings.ToLower(filter))
@@ -209,8 +209,8 @@ type suits struct {
 	after time.Time
 }
 
-// share limits a repeated query to about 1/share of cmand's time: the pause after it is share times its
-// duration.
+// share limits the load that a repeated query puts on cmand. The pause after a query is this many times the
+// query's duration, so cmand spends about 5% of its time on it.
 const share = 20
 
 // suits returns the rated candidate nodes of each service. It refreshes the cache after each change, but may

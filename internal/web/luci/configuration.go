@@ -21,7 +21,7 @@ type section struct {
 	Branches     []branch
 }
 
-// pushed is a configuration version that is or was active.
+// pushed describes a configuration version that is or was active.
 type pushed struct {
 	wire.ConfigEntry
 	By string // the user who activated it, if the history records that
@@ -85,9 +85,9 @@ func (q *request) configuration() error {
 	return q.show("configuration", "Configuration", false, p, page)
 }
 
-// texts is the data of the XML editor page.
+// texts holds the template data of the XML editor page.
 type texts struct {
-	Text   string // with passwords masked
+	Text   string // the draft's XML, with passwords masked
 	Seen   string // digest of the draft that the page was rendered from
 	Faults conf.Faults
 	Said   string
@@ -154,7 +154,7 @@ func (q *request) write() error {
 	return nil
 }
 
-// review shows the draft's changes, errors and warnings before it is pushed.
+// review shows the draft's changes, errors and warnings before the user activates (pushes) it.
 func (q *request) review() error {
 	_, r, err := q.reviewed()
 	if err != nil {

@@ -21,7 +21,7 @@ type failures struct {
 
 const (
 	maxDelay = 5 * time.Minute
-	// forget is how long after the last failure a counter is reset.
+	// forget is the time after the last failure at which a failure counter is reset.
 	forget       = time.Hour
 	maxAddresses = 100_000
 )
@@ -41,8 +41,9 @@ func keys(address, user string) map[string]int {
 	return map[string]int{from: 10, from + " " + user: 0}
 }
 
-// begin returns how much longer a login must wait, or 0 if it may be checked. In that case the login counts
-// as failed until succeed is called, so that concurrent attempts cannot bypass the delay.
+// begin returns how much longer a login must wait, or 0 if its password may be checked. After a result of 0,
+// the login counts as failed until delays.succeed is called, so that concurrent attempts cannot bypass the
+// delay.
 func (d *delays) begin(address, user string) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()

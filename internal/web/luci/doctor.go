@@ -9,9 +9,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// examination holds the doctor's findings for all nodes, most severe first.
+// examination holds the findings of package doctor's checks on all nodes, most severe first.
 type examination struct {
-	At    time.Time // zero if the doctor has not run
+	At    time.Time // time of the checks; zero if they have not run
 	Found []cluster.Finding
 }
 

@@ -9,7 +9,8 @@ import (
 // Limits on open connections. Each one uses about 100 KB, even before a login.
 const (
 	maxConnections = 2000
-	maxFromNetwork = maxStreams + 100 // behind a proxy, all requests come from one address
+	// maxFromNetwork must exceed maxStreams, because behind a proxy all requests come from one address.
+	maxFromNetwork = maxStreams + 100
 )
 
 // door is a listener that limits the open connections, in total and per network. It closes excess connections
@@ -61,7 +62,7 @@ func (d *door) leave(from string) {
 	}
 }
 
-// visitor is a connection that counts against the door's limits until it is closed.
+// visitor is a connection that counts against the limits of its listener (type door) until it is closed.
 type visitor struct {
 	net.Conn
 	leave func()

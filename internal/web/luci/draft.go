@@ -16,7 +16,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// draft holds the configuration changes that an administrator has not pushed yet. Each session has its own.
+// draft holds the configuration changes that an administrator has not yet pushed, that is, activated on the
+// cluster. Each session has its own draft.
 type draft struct {
 	base   int      // the active version that the draft is based on
 	before []byte   // text of the base version
@@ -70,7 +71,8 @@ func (q *request) draft() (draft, error) {
 	return d, nil
 }
 
-// merge applies the changes between base and mine to theirs.
+// merge performs a three-way merge: it applies the changes from the text base to the text mine onto the text
+// theirs.
 func merge(base, mine, theirs []byte) (merged []byte, conflicts []string, err error) {
 	var three [3]*conf.Editor
 	for i, text := range [][]byte{base, mine, theirs} {
@@ -96,7 +98,7 @@ type review struct {
 	Errors     conf.Faults // faults that block the push
 	Warnings   conf.Faults
 	Said       []string
-	Seen       string // identifies the reviewed draft, so that push can detect a later change
+	Seen       string // identifies the reviewed draft, so that request.push can detect a later change
 	text       []byte // the text to push, with its new version number
 }
 
@@ -113,8 +115,8 @@ func (r review) Changed() bool { return len(r.Changes) > 0 }
 // Pushable reports whether the draft has changes and no errors.
 func (r review) Pushable() bool { return len(r.Errors) == 0 && r.Changed() }
 
-// review lists a draft's changes and the errors that are cheap to find, for the banner on
-// every page. reviewed adds the full validation.
+// review lists a draft's changes and the errors that are cheap to find, for the draft summary on the
+// configuration pages. The method request.reviewed adds the full validation.
 func (p picture) review(d draft, types resource.Agents) (review, error) {
 	r := review{Base: d.base, Next: d.base + 1, Said: d.said, Seen: fmt.Sprintf("%d-%x", d.base, digest(d.text))}
 	if !d.changed() {

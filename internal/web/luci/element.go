@@ -15,15 +15,14 @@ import (
 // branch is a cluster.conf element with its descendants, prepared for display.
 type branch struct {
 	Tag, Name string
-	Place     string // path of the element; see place
+	Place     string // path of the element; see the function place
 	Says      string // summary of its attributes, without secrets
 	Plain     bool   // the element has no attributes and only groups its children
 	Children  []branch
 }
 
-// place returns the path of element e, given its parent and the parent's path, above. An example is
-// rm/service=files/fs=data. If siblings have the same tag and name, the later ones get a comma and their
-// position appended.
+// place returns the path of element e, such as rm/service=files/fs=data. The argument above is the path of the
+// parent. If siblings have the same tag and name, the later ones get a comma and their position appended.
 func place(parent conf.Element, above string, e conf.Element) string {
 	step, n := e.Name(), 0
 	id := identity(e)
@@ -50,7 +49,7 @@ func word(tag string) string {
 		"method": "fence method", "vm": "VM", "altname": "redundant link", "ip": "IP address", "fs": "file system"}[tag], tag)
 }
 
-// find returns the element at a path; see place.
+// find returns the element at a path, in the format that the function place returns.
 func find(root conf.Element, place string) (conf.Element, error) {
 	e := root
 	for step := range strings.SplitSeq(place, "/") {
@@ -70,8 +69,8 @@ func find(root conf.Element, place string) (conf.Element, error) {
 	return e, nil
 }
 
-// branches returns the children of the element e, whose path is at. A <fence> child is replaced by its own
-// children.
+// branches returns the children of the element e. The argument at is the path of e. A <fence> child is
+// replaced by its own children.
 func branches(e conf.Element, at string, secrets *conf.Secrets) (all []branch) {
 	for _, c := range e.Elements() {
 		b := branch{Tag: c.Name(), Name: identity(c), Place: place(e, at, c), Plain: len(c.Attrs()) == 0}
@@ -92,7 +91,7 @@ func branches(e conf.Element, at string, secrets *conf.Secrets) (all []branch) {
 	return all
 }
 
-// edit applies change to the draft and saves the result in the session.
+// edit applies the function change to the draft and saves the result in the session.
 func (q *request) edit(change func(root conf.Element) error) error {
 	d, err := q.draft()
 	if err != nil {
@@ -125,7 +124,9 @@ func (q *request) drafted() (draft, conf.Element, error) {
 
 // form is the data of an element's edit page.
 type form struct {
-	At, New, In string // the element's path; the tag of a child to add; the wrapper element of that child
+	// At is the element's path. When a child is being added, New is the child's tag, and In is the tag of the
+	// wrapper element that will contain it, if any.
+	At, New, In string
 	Tag, Name   string
 	Meaning     string
 	Choose      bool // the user must first choose the fence agent or device
@@ -133,7 +134,7 @@ type form struct {
 	Rare        []field
 	Children    []branch
 	Additions   []addition
-	Unmanaged   []unmanagedGuest // offered for a new VM
+	Unmanaged   []unmanagedGuest // unmanaged guests, offered as choices when a VM is added
 	Above       string           // path of the parent element
 	Draft       review
 }
@@ -255,7 +256,8 @@ func (q *request) save() error {
 	if next == "" {
 		next = q.PostFormValue("above")
 	}
-	if next == "" || len(q.site.agents.additions(q.Context(), tag)) == 0 { // no new element that could take children
+	// Return to the overview unless a new element was added that can have children.
+	if next == "" || len(q.site.agents.additions(q.Context(), tag)) == 0 {
 		q.redirect("/configuration")
 		return nil
 	}
@@ -263,7 +265,8 @@ func (q *request) save() error {
 	return nil
 }
 
-// reach returns the element at a path, like find, but creates missing unnamed elements along the path.
+// reach returns the element at a path, like the function find, but creates missing unnamed elements along the
+// path.
 func reach(root conf.Element, place string) (conf.Element, error) {
 	e := root
 	for step := range strings.SplitSeq(place, "/") {

@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// The history stores its reasons as text, and clustat prints them as they are. This file
-// shortens them for the pages. An unknown text is shown unchanged.
+// A history entry stores its reason as text, which clustat prints unchanged. The functions in this file
+// shorten such reasons for luci's pages. A reason in an unknown format is shown unchanged.
 
 // keepsPlacement reports whether an entry left its service running where it was.
 func keepsPlacement(e cluster.Entry) bool {
@@ -40,8 +40,8 @@ func (p picture) why(past []cluster.Entry) string {
 	return words
 }
 
-// foundRunning reports whether a start adopted a service that was already running. The node ratings in the
-// entry's reason then had no effect.
+// foundRunning reports whether a start adopted a service that was already running. In that case, the node
+// eligibility scores listed in the entry's reason played no part in the placement.
 func (p picture) foundRunning(e cluster.Entry) bool {
 	isStart := e.What == "start" || e.What == string(cluster.Enable)
 	return isStart && e.Result == cluster.Success && strings.HasSuffix("; "+e.Reason, "; found on "+p.NodeName(e.To))

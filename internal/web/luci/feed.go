@@ -27,7 +27,7 @@ type feed struct {
 	err     error         // why cmand is currently unreachable, or nil
 	changed chan struct{} // closed at the next change
 	changes uint64        // number of changes so far
-	// protection is nil while cmand gives no report.
+	// protection lists the services that would not survive a node failure. It is nil if cmand gave no report.
 	protection *cluster.Protection
 	usage      measurement
 
@@ -63,7 +63,8 @@ func (f *feed) run(ctx context.Context) {
 	wg.Wait()
 }
 
-// check polls the status, because a hung cmand keeps its streams open. The response also updates Status.Age.
+// check polls the status to detect a hung cmand, whose event stream would stay open. The response also updates
+// Status.Age.
 func (f *feed) check(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 2*patience)
 	defer cancel()
@@ -101,11 +102,11 @@ type picture struct {
 	Seen  uint64 // value of feed.changes at the time of the snapshot
 
 	Protection *cluster.Protection
-	usage      measurement // see withUsage
+	usage      measurement // load of the nodes; set only by feed.withUsage
 }
 
-// now returns the latest picture, and a channel that is closed when there is a newer one. If there is no
-// picture yet, it waits briefly for one.
+// now returns the latest status snapshot, and a channel that is closed when there is a newer one. If there is
+// no snapshot yet, it waits briefly for one.
 func (f *feed) now(ctx context.Context) (picture, <-chan struct{}) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()

@@ -49,7 +49,8 @@ func (a *agents) resources(ctx context.Context) resource.Agents {
 	// The result is shared, so canceling the current request must not abort the query.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*patience)
 	defer cancel()
-	a.types, _, _ = resource.Known(ctx, resource.Folder) // after an error, this host's agents are left out
+	// The error is ignored: Known then returns the built-in definitions without this host's agents.
+	a.types, _, _ = resource.Known(ctx, resource.Folder)
 	a.asked = time.Now()
 	return a.types
 }
@@ -142,7 +143,8 @@ func ruled(root conf.Element, tag string) (all []field) {
 	return all
 }
 
-// names returns the identities of the elements with the given tag under the path place.
+// names returns the identities of the child elements that have the given tag. The argument place is the path
+// of their parent.
 func names(root conf.Element, place, tag string) (all []string) {
 	for step := range strings.SplitSeq(place, "/") {
 		next, ok := root.First(step)
@@ -191,7 +193,8 @@ func (a *agents) ofFenceAgent(ctx context.Context, agent string, value func(stri
 	return all
 }
 
-// ofResource returns the fields of a resource type. The ref field refers to a shared resource instead.
+// ofResource returns the fields of a resource type: its parameters, and the field "ref", which refers to a
+// shared resource instead of setting the parameters.
 func ofResource(root conf.Element, t *resource.Type) []field {
 	all := []field{{Name: "ref", Meaning: "Name of a shared resource to use instead of the other attributes.", Choices: names(root, "rm/resources", t.Name), Main: true}}
 	for _, p := range t.Parameters {

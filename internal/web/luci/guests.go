@@ -14,7 +14,7 @@ import (
 // guestLine is a row of the VMs page.
 type guestLine struct {
 	ID, Name     string
-	Service      string // empty: the guest is unmanaged
+	Service      string // empty if the guest is not managed by the cluster
 	State, Class string
 	Node, Note   string
 	Use          use

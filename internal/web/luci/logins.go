@@ -51,7 +51,8 @@ func loginListener(path string, uid int) (*net.UnixListener, error) {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return nil, err
 	}
-	os.Remove(path) // a stale socket; if it cannot be removed, ListenUnix reports the error
+	// Remove any stale socket. If that fails, ListenUnix reports the error.
+	os.Remove(path)
 	l, err := net.ListenUnix("unixpacket", &net.UnixAddr{Name: path, Net: "unixpacket"})
 	if err != nil {
 		return nil, err

@@ -15,8 +15,8 @@ var (
 )
 
 // masker hides passwords from the user who edits a configuration. The placeholder ***N*** replaces the Nth
-// attribute value that is or contains a password. A number keeps its value for the whole session, even if
-// another configuration is activated.
+// attribute value that is or contains a password. Each N stands for the same value for the whole session, even
+// if another configuration is activated.
 type masker struct {
 	values []string // distinct values, including their quotes
 }
@@ -38,7 +38,7 @@ func (m *masker) mask(text string) string {
 	})
 }
 
-// unmask puts the secrets back.
+// unmask replaces the placeholders in text with the secrets that they stand for.
 func (m *masker) unmask(text string) (string, error) {
 	var wrong error
 	text = placeholder.ReplaceAllStringFunc(text, func(one string) string {

@@ -52,7 +52,7 @@ type view struct {
 	Page    any
 }
 
-// Drafted returns the data for the draft template.
+// Drafted returns the data for the template named "draft".
 func (v view) Drafted(r review) any {
 	return struct {
 		Token string
@@ -67,8 +67,8 @@ type entry struct {
 	Wrong      int // number of problems to show next to the item
 }
 
-// menu returns the menu items that the user may see. An item is marked as current if its path is here or a
-// parent of here.
+// menu returns the menu items that the user may see. The argument here is the path of the current page. An
+// item is marked as current if its path equals that path or is a parent of it.
 func menu(here string, right wire.Right, wrong []banner) []entry {
 	all := []entry{{Path: "/", Name: "Status"}, {Path: "/vms", Name: "VMs"}, {Path: "/history", Name: "History"}, {Path: "/fencing", Name: "Fencing"}}
 	if right >= wire.Operate {
@@ -88,8 +88,8 @@ func menu(here string, right wire.Right, wrong []banner) []entry {
 	return all
 }
 
-// show renders the template name inside the common layout. page is the data that is specific to that
-// template.
+// show renders the named template inside the common layout. The argument page is the data that is specific to
+// that template.
 func (q *request) show(name, title string, live bool, p picture, page any) error {
 	right := q.session.may(q.Context(), q.site.now())
 	v := view{picture: p, Title: title, User: q.session.user, Token: q.session.token, Live: live, Page: page,
@@ -108,11 +108,12 @@ func (q *request) show(name, title string, live bool, p picture, page any) error
 		v.Recent = &v.Tasks[0]
 	}
 	v.Busy = slices.ContainsFunc(v.Tasks, func(t task) bool { return t.Ended.IsZero() })
-	v.Live = (live || v.Busy) && q.Method == http.MethodGet // a reload would lose the form data of a POST
+	// Only GET pages reload themselves, because a reload would lose the form data of a POST.
+	v.Live = (live || v.Busy) && q.Method == http.MethodGet
 	return render(q.w, name, v)
 }
 
-// shown is how long every page shows the result of a finished task.
+// shown is the time for which the result of a finished task stays visible on all pages.
 const shown = 2 * time.Minute
 
 // render writes a complete page. If the template fails, it writes nothing and returns the error.
@@ -247,5 +248,5 @@ func (p picture) migration(service string) *cluster.Migration {
 	return nil
 }
 
-// formLineBreaks changes a value as a browser does when it submits a form.
+// formLineBreaks converts all line breaks to CRLF, as a browser does when it submits a form.
 var formLineBreaks = strings.NewReplacer("\r\n", "\r\n", "\r", "\r\n", "\n", "\r\n")

@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// followProtection keeps the protection report current until ctx is done, so that no page waits for it.
+// followProtection keeps feed.protection up to date until ctx is done, so that no page has to wait for it.
 func (f *feed) followProtection(ctx context.Context) {
 	for ctx.Err() == nil {
 		_, changed := f.now(ctx)
@@ -40,8 +40,8 @@ func (f *feed) fetchProtection(ctx context.Context) {
 	}
 }
 
-// Healthy reports whether there is nothing to warn of, no service is in transition, and every
-// started service is known to be protected.
+// Healthy reports whether there is nothing to warn of, no service is in transition, and every started service
+// is known to survive the failure of any one node.
 func (v view) Healthy() bool {
 	unsettled := func(s cluster.Service) bool {
 		return s.State != cluster.Started && s.State != cluster.Disabled && s.State != cluster.Stopped

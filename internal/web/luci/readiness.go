@@ -6,7 +6,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// maxFailoverBanners keeps a problem that all VMs share from filling every page.
+// maxFailoverBanners limits the banners about VMs without a failover target, so that a problem that all VMs
+// share does not fill the page.
 const maxFailoverBanners = 3
 
 // failoverBanners warns of VMs that no other node could start. A VM whose other nodes

@@ -45,7 +45,8 @@ func Serve(ctx context.Context, o Options, log *slog.Logger) error {
 	hs := &http.Server{
 		Handler: s.handler(), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 16 << 10,
 		TLSConfig: &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{cert}},
-		ErrorLog:  slog.NewLogLogger(log.Handler(), slog.LevelDebug), // debug level, because every aborted connection is logged
+		// ErrorLog uses the debug level, because net/http logs every aborted connection.
+		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}
 	s.tasks.Go(func() { f.run(ctx) })
 	failed := make(chan error, 2)
@@ -64,7 +65,7 @@ func Serve(ctx context.Context, o Options, log *slog.Logger) error {
 		name, _ = os.Hostname()
 	}
 	log.Info("Point your web browser to https://" + net.JoinHostPort(name, strconv.Itoa(l.Addr().(*net.TCPAddr).Port)) + " (or equivalent) to access luci")
-	_, _ = daemon.SdNotify(false, daemon.SdNotifyReady) // systemctl start waits for it
+	_, _ = daemon.SdNotify(false, daemon.SdNotifyReady) // systemctl start waits for this notification
 	select {
 	case err := <-failed:
 		return err

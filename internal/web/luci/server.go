@@ -25,7 +25,7 @@ var assets embed.FS
 const (
 	maxForm    = 64 << 10
 	maxConfig  = 16 << 20
-	maxName    = 256 // length of a user name; the names of failed logins are kept in memory
+	maxName    = 256 // user name length; limited because the names of failed logins stay in memory
 	maxStreams = 500
 	maxHis     = 10 // event streams per session
 	replyTime  = 30 * time.Second
@@ -130,7 +130,7 @@ func (s *site) guard(next http.Handler) http.Handler {
 	})
 }
 
-// page wraps a handler that requires a login. It redirects other users to the login page.
+// page wraps a handler that requires a login. It redirects users who are not logged in to the login page.
 func (s *site) page(show func(*request) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		found := s.sessions.of(r, r.Header.Get("Luci-Refresh") == "" && r.Header.Get("Sec-Fetch-Dest") != "image")
@@ -168,7 +168,7 @@ func (s *site) askLogin(w http.ResponseWriter, r *http.Request) {
 func (s *site) showLogin(w http.ResponseWriter, status int, to, problem string) {
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(status)
-	host, _ := os.Hostname() // not a secret: the certificate contains it too
+	host, _ := os.Hostname() // the host name is no secret, because the TLS certificate contains it
 	render(w, "login", struct{ Host, To, Problem string }{host, to, problem})
 }
 
@@ -251,7 +251,7 @@ func (s *site) events(w http.ResponseWriter, r *http.Request) {
 	seen := r.FormValue("seen") // the change count at which the page was rendered
 	for s.sessions.of(r, false) == found {
 		p, changed := s.feed.now(r.Context())
-		said := ": \n\n" // an empty comment serves as a keep-alive
+		said := ": \n\n" // an empty comment line of the event stream serves as a keep-alive
 		if now := fmt.Sprint(p.Seen); now != seen {
 			seen, said = now, "data: changed\n\n"
 		}
@@ -273,7 +273,8 @@ func (s *site) events(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// enter counts an event stream of a session until leave is called. It reports false if a limit is reached.
+// enter counts an event stream of a session until the returned function is called. It reports false if a limit
+// is reached.
 func (s *site) enter(one *session) (leave func(), ok bool) {
 	one.mu.Lock()
 	defer one.mu.Unlock()

@@ -22,7 +22,7 @@ const (
 // cookieName has the __Host- prefix, so browsers do not share the cookie with other hosts or over plain HTTP.
 const cookieName = "__Host-luci"
 
-// account is the connection to luci-login of a logged-in user.
+// account is a logged-in user's connection to luci-login.
 type account interface {
 	Dial(ctx context.Context) (net.Conn, error) // connects to cmand as the user
 	Close() error
@@ -41,7 +41,7 @@ type session struct {
 	used     time.Time
 	streams  int
 	right    wire.Right
-	asked    time.Time // when right was last fetched
+	asked    time.Time // time at which the field right was last fetched from cmand
 	tasks    []*task   // oldest first
 	examined examination
 	draft    draft
@@ -74,18 +74,20 @@ func (s *sessions) add(user, address string, a account) (string, bool) {
 			oldest = id
 		}
 	}
-	if his >= maxForUser { // evict the least recently used, so that a script that never logs out locks nobody out
+	if his >= maxForUser {
+		// Evict the user's least recently used session, so that a script that never logs out cannot lock
+		// anybody out.
 		s.all[oldest].account.Close()
 		delete(s.all, oldest)
 	}
-	id := rand.Text() // 130 bits
+	id := rand.Text() // the ID has 130 random bits
 	now := s.now()
 	s.all[id] = &session{user: user, address: address, token: rand.Text(), account: a, cmand: wire.Over(a.Dial).For(address), began: now, used: now}
 	return id, true
 }
 
-// of returns the session of a request, or nil. byHand means that the user caused the request. Automatic
-// requests do not keep a session alive.
+// of returns the session of a request, or nil. The argument byHand is true if the user caused the request, and
+// false for an automatic request, which does not keep the session alive.
 func (s *sessions) of(r *http.Request, byHand bool) *session {
 	c, err := r.Cookie(cookieName)
 	if err != nil {
@@ -101,7 +103,7 @@ func (s *sessions) of(r *http.Request, byHand bool) *session {
 	return found
 }
 
-// end logs the session of a request out.
+// end logs out the session to which a request belongs.
 func (s *sessions) end(r *http.Request) {
 	c, err := r.Cookie(cookieName)
 	if err != nil {
@@ -126,8 +128,8 @@ func (s *sessions) expire() {
 	}
 }
 
-// may returns the user's access level, so that pages offer only permitted actions. cmand itself enforces it.
-// If cmand does not respond, may returns the last known level.
+// may returns the user's permission level, so that pages offer only permitted actions. cmand itself enforces
+// the permissions. If cmand does not respond, the result is the last known level.
 func (s *session) may(ctx context.Context, now time.Time) wire.Right {
 	s.mu.Lock()
 	right, fresh := s.right, now.Sub(s.asked) < time.Minute

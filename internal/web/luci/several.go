@@ -43,7 +43,8 @@ func (b batch) what(n int) action {
 	return w
 }
 
-// trySeveral previews a batch. Its button confirms only the actions that would succeed.
+// trySeveral shows the dry run of a batch. The page's confirmation button submits only the actions that would
+// succeed.
 func (q *request) trySeveral(p picture) error {
 	b, err := q.formBatch(p)
 	if err != nil {

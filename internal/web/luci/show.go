@@ -16,13 +16,13 @@ import (
 type row struct {
 	cluster.Service
 	Node      string // the owner, or else the last owner
-	Runs      bool   // Node is the current owner
+	Runs      bool   // true if the field Node is the current owner
 	Class     string // CSS class: good, busy, off or bad
 	Migration *cluster.Migration
 	Waits     string // the node that must be fenced before the service can start, if any
 }
 
-// rows returns a row for each service that want accepts.
+// rows returns a row for each service for which the function want returns true.
 func (p picture) rows(want func(cluster.Service) bool) []row {
 	var all []row
 	for _, s := range p.Status.Services {
@@ -83,12 +83,12 @@ func (q *request) service() error {
 		Silent   bool     // the history is unavailable
 		Why      string   // reason for the current placement
 		Advice   []string // what an administrator must do, if anything
-		Place    string   // path in the configuration
+		Place    string   // path of the service's element in cluster.conf
 	}{r, q.parts(r), offered(s), view{}.Verdicts(q.site.feed.suits(q.Context())[s.Name]),
 		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, p.why(own), p.advice(s), serviceAt(s.Name)})
 }
 
-// serviceAt returns the path of a service's element in the configuration; see place.
+// serviceAt returns the path of a service's element in the configuration; see the function place.
 func serviceAt(full string) string {
 	tag, name, _ := strings.Cut(full, ":")
 	return "rm/" + tag + "=" + url.PathEscape(name)
@@ -158,7 +158,7 @@ func (q *request) node() error {
 		Waiting  []row // services that wait for this node to be fenced
 		Past     []cluster.Entry
 		IfGone   string // URL that simulates this node going down, or coming up if it is offline
-		Place    string // path in the configuration
+		Place    string // path of the node's element in cluster.conf
 	}{columns[slices.IndexFunc(columns, func(c column) bool { return c.ID == m.ID })], voter, err != nil, p.rows(func(s cluster.Service) bool { return s.Owner == m.ID }),
 		p.rows(func(s cluster.Service) bool { return s.LastOwner == m.ID && p.waitsFor(s) != "" }),
 		latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.From != m.ID && e.To != m.ID }), 10), "/whatif?" + gone.Encode(), "clusternodes/clusternode=" + url.PathEscape(m.Name)})

@@ -29,7 +29,8 @@ func (q *request) shutdownGuide() error {
 	down := p.err != nil
 	stopping := underWay || p.Status.Manager.Stopping && !down
 	st := p.Status
-	if ended && down { // the last status may be older than the last service stop
+	if ended && down {
+		// The last status from cmand may predate the stop of the last services, so correct it.
 		st.Manager.Stopping = true
 		st.Services = slices.DeleteFunc(slices.Clone(st.Services), func(s cluster.Service) bool { return s.Flags&cluster.Frozen == 0 })
 	}

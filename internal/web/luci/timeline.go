@@ -13,7 +13,7 @@ import (
 type stay struct {
 	Service  string
 	Node     cluster.NodeID
-	From, To int64 // milliseconds since the epoch
+	From, To int64 // Unix time in milliseconds
 }
 
 // mishap is a failed operation on a service.
@@ -23,9 +23,9 @@ type mishap struct {
 	Words   string
 }
 
-// stays derives from the history, oldest entry first, where each service ran between from and now. It also
-// returns the failed operations. Before its first entry, a service is assumed to have run on that entry's
-// source node.
+// stays returns the periods during which each service ran on each node, and the failed operations. The
+// argument past is the history, oldest entry first; the arguments from and now bound the time range. Before
+// its first entry, a service is assumed to have run on that entry's source node.
 func (p picture) stays(past []cluster.Entry, from, now int64) (all []stay, wrong []mishap) {
 	open := map[string]*stay{}
 	leave := func(service string, at int64) {

@@ -21,8 +21,8 @@ type measurement struct {
 	err   error
 }
 
-// withUsage is like feed.now, but adds the load and requests a new measurement. No page waits for that
-// measurement. Its result reloads the open pages, which then request the next one.
+// withUsage is like feed.now, but adds the latest measured load and requests a new measurement. No page waits
+// for the new measurement. When it arrives, the open pages reload and thereby request the next one.
 func (f *feed) withUsage(ctx context.Context) picture {
 	wait.Wake(f.usageWanted)
 	p, _ := f.now(ctx)
@@ -52,8 +52,8 @@ func (f *feed) followUsage(ctx context.Context) {
 	}
 }
 
-// use holds the formatted CPU and memory load, relative to the size. Without a measurement it shows only the
-// size.
+// use holds the formatted CPU and memory load of a VM or node, relative to its number of CPUs and its memory
+// size. Without a measurement, it holds only those totals.
 type use struct {
 	CPU, Memory string
 	Measured    bool

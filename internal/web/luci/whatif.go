@@ -32,7 +32,7 @@ func (q *request) whatIf() error {
 		return err
 	}
 	p, _ := q.site.feed.now(q.Context())
-	asked := q.FormValue("asked") != "" // also parses the form, for q.Form below
+	asked := q.FormValue("asked") != "" // FormValue parses the form, which q.Form below relies on
 	page := struct {
 		Up     []string // the nodes that are selected as up
 		Asked  bool
@@ -63,7 +63,7 @@ func (q *request) whatIf() error {
 	then.Status = st
 	for _, s := range p.Status.Services {
 		after, err := then.find(s.Name)
-		if err != nil { // not in the simulated configuration
+		if err != nil { // the service is not in the simulated configuration
 			continue
 		}
 		page.Fates = append(page.Fates, fate{s.Name, p.where(s), then.where(after)})
@@ -105,8 +105,9 @@ func standingOrders(st cluster.Status) (orders []scenario.Command) {
 	return orders
 }
 
-// play simulates the cluster, starting from the status now. It starts and stops nodes until exactly those in
-// up are online. It returns the resulting status, and the steps taken with their reasons.
+// play simulates the cluster, starting from the given status. It starts and stops nodes until exactly those
+// listed in the argument up are online. It returns the resulting status, and the steps taken with their
+// reasons.
 func play(config string, now cluster.Status, up []string) (cluster.Status, []string, error) {
 	w, err := scenario.New(config)
 	if err != nil {
