@@ -37,7 +37,7 @@ func capacity(st cluster.Status, tell teller) {
 	}
 }
 
-// protection exports the protection report. Without quorum there is none.
+// protection exports the services that would not survive a node failure. Without quorum, it exports nothing.
 func (e *exporter) protection(ctx context.Context, tell teller) error {
 	report, err := e.cmand.Protection(ctx)
 	if errors.Is(err, &wire.Refusal{Code: wire.NoQuorum}) {

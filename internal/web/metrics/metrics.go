@@ -23,10 +23,10 @@ import (
 // scrapeTime is the total timeout for the queries of one scrape.
 const scrapeTime = 5 * time.Second
 
-// exporter is a Prometheus collector for the cluster state, as this node's cmand sees it. The names that
-// begin with ha_cluster match those of ha_cluster_exporter, so that its dashboards work
-// (docs/dev/rhcs/monitoring.md, "ha_cluster_exporter"). Location constraints are not exported, because that would need read
-// access to cluster.conf, which contains passwords.
+// exporter is a Prometheus collector for the cluster state, as this node's cmand sees it. The metric names
+// that begin with ha_cluster match those of ha_cluster_exporter, so that its dashboards work
+// (docs/dev/rhcs/monitoring.md, "ha_cluster_exporter"). Location constraints are not exported, because that
+// would need read access to cluster.conf, which contains passwords.
 type exporter struct{ cmand *wire.Client }
 
 // metric describes one metric: its name, labels and type.
