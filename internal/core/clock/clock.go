@@ -43,8 +43,8 @@ type Node struct {
 	Stamp Time `json:",omitempty"`
 }
 
-// NewNode calibrates the clock of a node that has sent its first timestamp. The argument others lists the
-// known clocks, in the order of the node IDs.
+// NewNode calibrates the clock of a node that has sent its first timestamp. `others` lists the known
+// clocks, in the order of the node IDs.
 func (s *Shared) NewNode(at Time, others []*Node) *Node {
 	if s.Now == 0 {
 		s.Now = at
@@ -52,9 +52,8 @@ func (s *Shared) NewNode(at Time, others []*Node) *Node {
 	return &Node{Base: commonBase(at-s.Now, others)}
 }
 
-// Observe advances cluster time by a timestamp, and updates the sender's offset and the shift. The argument
-// all lists every known clock in the order of the node IDs. The argument members lists the clocks of the
-// cluster members.
+// Observe advances cluster time by a timestamp, and updates the sender's offset and the shift. `all` lists
+// every known clock in the order of the node IDs. `members` lists the clocks of the cluster members.
 //
 // Messages that corosync held back during a membership change arrive with old timestamps. Such timestamps
 // still follow each other at regular intervals, which distinguishes them from those of a clock that was set

@@ -46,8 +46,8 @@ type Tracker struct {
 	Stale Check `json:",omitzero"`
 }
 
-// Begin starts a new epoch, if the cluster numbers its quorums. The argument latest is the highest epoch that
-// a member has stored. The new epoch is higher than that.
+// Begin starts a new epoch, if the cluster numbers its quorums. The new epoch is higher than `latest`, the
+// highest epoch that a member has stored.
 func (t *Tracker) Begin(v View, latest uint64) {
 	if Numbered(v.Conf) {
 		t.Promised = max(t.Latest(), latest) + 1
@@ -100,9 +100,9 @@ func (t *Tracker) StoreFailed(v View, id cluster.NodeID) {
 	}
 }
 
-// changeMissed records that some node has missed a change. It begins a new epoch and stores it in Missed, so
-// that a node with an older epoch counts as out of date. It does nothing without a quorum disk, or if the
-// stamp already requires the latest epoch.
+// changeMissed records that some node has missed a change. It begins a new epoch and stores that epoch in
+// Missed, so that a node with an older epoch counts as out of date. changeMissed does nothing without a
+// quorum disk, or if the stamp already requires the latest epoch.
 func (t *Tracker) changeMissed(v View) {
 	if v.StampsDisk() && t.Stamp().Needed() < t.Latest() {
 		t.Promised = t.Latest() + 1

@@ -5,8 +5,8 @@ import "fangnetz/internal/model/cluster"
 // The rules in this file decide which nodes are on the roster, and how much of the durable state each one has
 // (its Holding).
 
-// setRoster recomputes the roster, and begins an epoch if the roster has changed. The argument failed is a
-// node that could not store a change, or 0.
+// setRoster recomputes the roster, and begins an epoch if the roster has changed. `failed` is a node that
+// could not store a change, or 0.
 func (t *Tracker) setRoster(v View, failed cluster.NodeID) {
 	var next Roster
 	if v.keepsRoster() {
@@ -55,9 +55,9 @@ func (t *Tracker) hasAllRecords(v View, n Node) bool {
 }
 
 // joinStored reports whether the existing nodes have stored the roster that includes the newly joined
-// members. Until then, one of them could restart alone, believing that no other node has the state. Each join
-// begins a revision of the intent, which a node confirms only after it has stored the roster. With a quorum
-// disk, the result is always true.
+// members. Until then, an existing node could restart alone, believing that no other node has the state.
+// Each join begins a revision of the intent. A node confirms that revision only after storing the roster.
+// With a quorum disk, the result is always true.
 func (t *Tracker) joinStored(v View) bool {
 	unconfirmed := func(n Node) bool { return t.Roster.Of(n.ID) == Complete && n.Online && !n.HasIntent }
 	return !v.ProvesByRoster() || !v.any(unconfirmed)

@@ -28,7 +28,7 @@ const (
 )
 
 // Prove decides whether the members may form a quorum, and records the nodes that they must wait for in
-// Stale.Awaited. The argument latest is the highest epoch that a member has stored.
+// Stale.Awaited. `latest` is the highest epoch that a member has stored.
 func (t *Tracker) Prove(v View, latest uint64) Verdict {
 	absent := v.absent()
 	couldRunAlone := v.Conf.CouldFormQuorum(absent) || t.Roster.Shrinks && slices.ContainsFunc(absent, t.Roster.Has)
@@ -77,8 +77,8 @@ func (t *Tracker) Override(v View) { t.Stale.Overridden = !v.Quorate && v.keepsR
 // form a quorum, so they do not need the vote of the quorum device.
 func (t *Tracker) Outdated(v View) bool { return len(t.Stale.Awaited) > 0 && !t.awaitsProof(v) }
 
-// ViewChanges clears the parts of Tracker.Stale that a membership change makes obsolete. v is the view before
-// the change. The arguments ring, quorate and members describe the view after it.
+// ViewChanges clears the parts of Tracker.Stale that a membership change makes obsolete. v is the view
+// before the change. `ring`, `quorate` and `members` describe the view after it.
 func (t *Tracker) ViewChanges(v View, ring cluster.RingID, quorate bool, members cluster.NodeIDs) {
 	returned := slices.ContainsFunc(members, t.Stale.Awaited.Has)
 	gaveUpVote := v.Conf.Arbiter != nil && t.Outdated(v) && !quorate

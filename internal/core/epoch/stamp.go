@@ -2,8 +2,9 @@ package epoch
 
 import "fangnetz/internal/model/cluster"
 
-// AwaitsDisk reports whether the quorum disk must be read: either before a quorum can form, or
-// until the quorum has found its own stamp there.
+// AwaitsDisk reports whether a read of the quorum disk is outstanding. Before a quorum forms, the read
+// proves that the members' state is current. Afterwards, the read confirms that the quorum's stamp is on
+// the disk.
 func (t *Tracker) AwaitsDisk(v View) bool { return t.awaitsProof(v) || t.stampPending(v) }
 
 func (t *Tracker) awaitsProof(v View) bool {
@@ -14,8 +15,8 @@ func (t *Tracker) stampPending(v View) bool {
 	return v.StampsDisk() && t.DiskStamped < t.Stamp().Needed()
 }
 
-// DiskRead handles the stamp that a member has read from the quorum disk. The argument ring identifies the
-// corosync membership at the time of the read. A stamp from another membership is ignored.
+// DiskRead handles the stamp that a member has read from the quorum disk. `ring` identifies the corosync
+// membership at the time of the read. A read made in another membership is ignored.
 func (t *Tracker) DiskRead(v View, ring cluster.RingID, stamp cluster.Stamp) {
 	switch {
 	case !t.AwaitsDisk(v) || ring != v.Ring:

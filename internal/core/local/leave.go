@@ -11,9 +11,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Leave starts a graceful departure: this node's services are stopped, so that other nodes start them. The
-// argument host is true if the host is shutting down. The configured shutdown policy then decides what
-// happens to the services.
+// Leave starts a graceful departure: this node's services are stopped, so that other nodes start them.
+// `host` is true if the host is shutting down. The configured shutdown policy then decides what happens to
+// the services.
 func (c *Core) Leave(now time.Time, host bool) []Effect {
 	c.begin(now)
 	c.leaving, c.host = true, host

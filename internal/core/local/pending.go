@@ -16,8 +16,8 @@ type pendingRequest struct {
 	ordered bool // corosync has delivered the event
 }
 
-// Request starts an administrator's request. The function event builds the event for the ID that the Reply
-// will carry. The result ok is false if there is no manager.
+// Request starts an administrator's request. The given callback builds the event for the ID that the Reply
+// will carry. `ok` is false if there is no manager.
 //
 // A stalled corosync delivers queued messages later, perhaps after minutes. Request therefore first
 // multicasts only the request's ID (an echo), and the event only when the echo has been delivered. Until then

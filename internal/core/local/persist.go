@@ -62,9 +62,9 @@ func (c *Core) persisted(end rgmanager.Done) {
 	}
 }
 
-// defers reports whether an effect must wait for a Persist. If this node crashed before the write, it would
-// not know of its current quorum. Until the write has finished, no other node may rely on this node's events,
-// and this node may start nothing. Heartbeats and stops need not wait.
+// defers reports whether an effect must wait for a Persist. If this node crashed before the write, the node
+// would have no record of its current quorum. So until the write has finished, no other node may rely on
+// this node's events, and this node may start nothing. Heartbeats and stops need not wait.
 func (c *Core) defers(e Effect) bool {
 	if c.persisting == 0 {
 		return false

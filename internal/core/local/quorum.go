@@ -19,7 +19,7 @@ func (c *Core) watchQuorum(v cluster.View) {
 	}
 }
 
-// Expect multicasts that a user has changed corosync's expected votes. The argument by names the user.
+// Expect multicasts that a user has changed corosync's expected votes. `by` names the user.
 func (c *Core) Expect(now time.Time, votes int, by string) []Effect {
 	c.begin(now)
 	c.multicast(rgmanager.Expected{From: c.local, At: c.stamp(), By: by, Votes: votes})

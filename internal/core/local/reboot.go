@@ -7,9 +7,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// rebootGrace delays the recovery of a VM that was destroyed through libvirt. fence_virtd
-// reboots a guest by destroying it and creating it again a second later. Recovering it in
-// between would start it on two hosts.
+// rebootGrace delays the recovery of a VM that was destroyed through libvirt. fence_virtd reboots a guest
+// by destroying it and creating it again a second later. A recovery in between would start the VM on two
+// hosts.
 const rebootGrace = 5 * time.Second
 
 // noteDestroyed updates a VM's grace period from a libvirt event. Only a destroyed VM gets one.
@@ -24,9 +24,9 @@ func (c *Core) noteDestroyed(service string, vm cluster.VM) {
 	}
 }
 
-// awaitReboot reports whether a VM is in its grace period, and if so schedules a status check for the end of
-// that period. The argument state is the libvirt state that a status check found. The check can precede
-// libvirt's event, and then finds a destroyed transient VM only as "undefined".
+// awaitReboot reports whether a VM is in its grace period, and if so schedules a status check for the end
+// of that period. `state` is the libvirt state that a status check found. The check can precede libvirt's
+// event, and then finds a destroyed transient VM only as "undefined".
 func (c *Core) awaitReboot(service, state string) bool {
 	end, known := c.checks.graceEnd[service]
 	if mayBeDestroyed := state == "undefined" || strings.HasPrefix(state, "shut off, destroyed"); mayBeDestroyed && !known {

@@ -57,7 +57,7 @@ func newPeers(c *conf.Config, local cluster.NodeID, inRing, heard cluster.NodeID
 
 // inTheWay reports whether this node may be keeping the others from forming a membership: one node is
 // unreachable, and another is reachable but not a member. In corosync's Totem protocol all members must
-// reach each other. A node that reaches only some of them makes them restart the protocol forever.
+// reach each other. A node that reaches only some members makes the others restart the protocol forever.
 func (p peers) inTheWay() bool { return len(p.unheard) > 0 && len(p.outside) > 0 }
 
 // patience returns how long a node that blocks the others (see inTheWay) stays stalled before it stops its
@@ -81,10 +81,10 @@ func (p peers) patience(c *conf.Config, local cluster.NodeID) time.Duration {
 // LeaveRing is the effect that stops this node's corosync, so that the other nodes can form a membership.
 type LeaveRing struct{}
 
-// Peers processes a probe of the cluster network: the argument inRing lists the other nodes in this node's
-// corosync membership, and the argument heard lists the reachable nodes. Call it every second while the node
-// is stalled, and once afterwards. It logs the unreachable nodes, and emits LeaveRing if this node keeps the
-// others from forming a membership.
+// Peers processes a probe of the cluster network: `inRing` lists the other nodes in this node's corosync
+// membership, and `heard` lists the reachable nodes. Call Peers every second while the node is stalled, and
+// once afterwards. Peers logs the unreachable nodes, and emits LeaveRing if this node keeps the others from
+// forming a membership.
 func (c *Core) Peers(now time.Time, inRing, heard cluster.NodeIDs) []Effect {
 	c.begin(now)
 	stalled := c.Stalled(now)

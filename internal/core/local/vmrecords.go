@@ -29,10 +29,10 @@ type Refreshed struct {
 }
 
 // NeedsRecord returns the VM record that should have arrived before the task is executed. The caller waits
-// for it for a limited time. The version is zero if the task needs none.
+// for the record for a limited time. The version is zero if the task needs none.
 func (t *Task) NeedsRecord() (service string, version cluster.RecordVersion) {
-	// Do not wait for a lost record, because the wait would occupy one of the concurrent starts and delay
-	// other VMs.
+	// If no member has the record, waiting is pointless. The waiting task would also count against the
+	// limit of concurrent starts, and so delay other VMs.
 	if t.recordLost {
 		return "", cluster.RecordVersion{}
 	}
@@ -45,9 +45,9 @@ func (t *Task) NeedsRecord() (service string, version cluster.RecordVersion) {
 	return "", cluster.RecordVersion{}
 }
 
-// These constants limit the number of concurrent refreshes. A refresh counts against them until its change
-// has been delivered, which keeps the corosync channel free for heartbeats. The higher limit applies if an
-// operation waits for the refresh.
+// These constants limit the number of concurrent refreshes. A refresh counts against the limits until its
+// change has been delivered, so that the limits keep the corosync channel free for heartbeats. The higher
+// limit applies if an operation waits for the refresh.
 const (
 	maxRefreshes        = 2
 	maxAwaitedRefreshes = 8
@@ -92,8 +92,8 @@ func (c *Core) touch(name string) *watchedVM {
 	return vm
 }
 
-// followRecords reacts to applied events. The argument loaded is true if the manager is new, as after a
-// snapshot, so that this node may have missed events.
+// followRecords reacts to applied events. `loaded` is true if the manager is new, as after a snapshot, so
+// that this node may have missed events.
 func (c *Core) followRecords(events []rgmanager.Event, loaded bool) {
 	m := c.replica.Manager()
 	for _, ev := range events {
@@ -124,7 +124,8 @@ func (c *Core) followRecords(events []rgmanager.Event, loaded bool) {
 			c.touch(name) // a stored definition becomes the first record
 		}
 		for name, version := range c.records.stored {
-			if version.Holder == c.local { // a transient VM leaves files that no listing shows
+			// libvirt does not list a stopped transient VM, but the VM's files may remain on this node.
+			if version.Holder == c.local {
 				c.touch(name)
 			}
 		}
@@ -229,8 +230,7 @@ func (c *Core) releaseWaiters(name string, task *Task, err error) {
 	}
 }
 
-// afterRefresh calls the callback in its second argument once the current state of the named VMs has been
-// multicast.
+// afterRefresh runs the given callback once the current state of the named VMs has been multicast.
 func (c *Core) afterRefresh(names []string, then func(failed map[string]error)) {
 	w := &refreshWaiter{pending: map[string]*Task{}, failed: map[string]error{}, then: then}
 	for _, name := range names {
@@ -259,8 +259,8 @@ func (c *Core) checkRecords(listed map[string]cluster.VM) {
 	c.refreshRecords()
 }
 
-// requestMissingRecords retries the records that this node has not confirmed: it stores them, or requests
-// them again.
+// requestMissingRecords retries the VM records that this node has not reported as stored. The task that it
+// starts writes the records that have arrived to disk, and requests the others again.
 func (c *Core) requestMissingRecords() {
 	if m := c.replica.Manager(); m != nil && m.Quorate && c.records.storing == 0 {
 		c.storeRecords(rgmanager.StoreRecords{On: c.local, Records: m.RecordsMissingOn(c.local)})

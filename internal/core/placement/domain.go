@@ -28,9 +28,9 @@ type Domain struct {
 	nodes []domainNode
 }
 
-// domainNode is a node that a failover domain lists. The field member is false if the listed name differs in
-// case from the node's name. As in RHCS, such a node counts as an available domain member when other nodes
-// are scored, but is itself scored as outside the domain.
+// domainNode is a node that a failover domain lists. `member` is false if the listed name differs in case
+// from the node's name. As in RHCS, such a node counts as an available domain member when other nodes are
+// scored, but is itself scored as outside the domain.
 type domainNode struct {
 	id       cluster.NodeID
 	priority int

@@ -63,8 +63,7 @@ type Verdict struct {
 func (v Verdict) Allowed() bool { return v.Score != Illegal && v.Rival == "" }
 
 // Fit applies all filters to one node: node state, exclusive services, failover domain, hung health probes,
-// and room (free memory and strict anti-affinity). The argument online lists the nodes that the caller
-// chooses from.
+// and room (free memory and strict anti-affinity). `online` lists the nodes that the caller chooses from.
 func Fit(s Service, n Node, online cluster.NodeIDs) Verdict {
 	v := Verdict{Node: n.ID, Rival: n.Rival}
 	if online.Has(n.ID) {

@@ -201,7 +201,7 @@ func (r *Replica) warn(format string, args ...any) {
 	r.out.Warn = append(r.out.Warn, fmt.Sprintf(format, args...))
 }
 
-// extendDigest adds a delivery to the digest. For a view, from is 0.
+// extendDigest adds a delivery to the digest. For a view, `from` is 0.
 func (r *Replica) extendDigest(from cluster.NodeID, data []byte) {
 	h := sha256.New()
 	h.Write(r.digest[:])

@@ -113,8 +113,8 @@ var upgradePaths = map[int]string{
 	10: "from release 0.3 goes through 0.4: upgrade all nodes to 0.4 first",
 }
 
-// upgradeAdvice returns the remedy for releases that cannot share a cluster. The argument older is the newest
-// protocol version that the older release supports.
+// upgradeAdvice returns the remedy for releases that cannot share a cluster. `older` is the newest protocol
+// version that the older release supports.
 func upgradeAdvice(older int) string {
 	if path, known := upgradePaths[older]; known {
 		return "a rolling upgrade " + path + ", or upgrade all nodes at the same time"
@@ -184,9 +184,9 @@ func (v *viewChange) compatible(members cluster.NodeIDs) compatibleSet {
 	return best
 }
 
-// mustWait reports whether a cluster is forming from incompatible releases, and the set p that would
-// continue has no quorum by itself. All members then wait for the next view. Otherwise the excluded cmands
-// would exit permanently, and too few nodes would remain for a quorum.
+// mustWait reports whether a cluster is forming from incompatible releases, and p, the set of members that
+// would continue, has no quorum by itself. All members then wait for the next view. Otherwise the excluded
+// cmands would exit permanently, and too few nodes would remain for a quorum.
 func (v *viewChange) mustWait(p compatibleSet, codec *Codec) bool {
 	if len(p.members) == len(v.hellos) {
 		return false

@@ -12,7 +12,7 @@ import (
 )
 
 // ViewChangeTimeout is how long the members wait for a hello before they continue without its sender. They
-// wait three times as long if they have all just started; see Replica.Timeout. It is shorter than
+// wait three times as long if they have all just started; see Replica.Timeout. The timeout is shorter than
 // rgmanager.GraceTime, so that a hung daemon delays the cluster no longer than a dead one.
 const ViewChangeTimeout = 10 * time.Second
 
@@ -63,10 +63,10 @@ func (r *Replica) enter(v cluster.View) {
 	r.send(Message{Hello: h})
 }
 
-// keepsQuorum reports whether this node had quorum without interruption between two views. That requires
-// quorum in the first view, and one of two conditions. Either no other membership formed in between, which
-// the next ring sequence number proves. Or so many nodes stayed with this one that the rest had no quorum.
-// Otherwise the other nodes may have made decisions without this one.
+// keepsQuorum reports whether this node had quorum without interruption between two views. The first view
+// must have quorum, and one of two conditions must hold: the ring sequence number proves that no other
+// membership formed in between, or so many nodes stayed with this node that the rest had no quorum. If
+// neither holds, the other nodes may have made decisions without this node.
 func (r *Replica) keepsQuorum(before, v cluster.View) bool {
 	if v.Ring.Seq <= before.Ring.Seq+ringStep {
 		return before.Quorate && (r.manager == nil || r.manager.Quorate)
@@ -139,9 +139,9 @@ func (r *Replica) ViewChange() string {
 	return r.change.key
 }
 
-// Timeout proposes to end the view change with this key without the members that have sent no hello. Call it
-// after each ViewChangeTimeout. If all members that answered have just started, the others may be a running
-// cluster that hangs, so it waits for the third timeout.
+// Timeout proposes to end the view change that `key` identifies, without the members that have sent no
+// hello. Call it after each ViewChangeTimeout. If all members that answered have just started, the others
+// may be a running cluster that hangs, so Timeout proposes nothing until the third call.
 func (r *Replica) Timeout(key string) Output {
 	r.out = Output{}
 	if r.change == nil || r.change.key != key {
@@ -226,7 +226,7 @@ func (v *viewChange) newestIntent() (newest rgmanager.Intent, coldStart bool) {
 	return newest, coldStart
 }
 
-// greatest returns the greatest value that the function number returns for any hello.
+// greatest returns the greatest value that the given function returns for any hello.
 func (v *viewChange) greatest(number func(hello) uint64) uint64 {
 	var most uint64
 	for _, h := range v.hellos {

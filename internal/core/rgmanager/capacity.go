@@ -114,8 +114,8 @@ func (m *Manager) lacksMemory(s *service, id cluster.NodeID) bool {
 // different architectures agree.
 const fullLoad = 1_000_000
 
-// load returns the memory utilization of a node, scaled to fullLoad, after the additional memory in the
-// argument more is allocated. That amount may be negative.
+// load returns the memory utilization of a node, scaled to fullLoad, after allocating the given additional
+// memory. The amount may be negative.
 func load(c *cluster.Capacity, more cluster.MiB) int64 {
 	if c == nil {
 		return fullLoad

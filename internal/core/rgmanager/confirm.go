@@ -58,8 +58,9 @@ func (m *Manager) outlived(id cluster.NodeID) {
 	}
 }
 
-// stillInRing handles a victim that is still in the corosync membership when ringTimer expires. The
-// reported success must be false, so it records a failure and tries the next method.
+// stillInRing handles a victim that is still in the corosync membership when ringTimer expires. The victim
+// is evidently still running although the fence agent reported success. stillInRing therefore records the
+// attempt as failed and tries the next fence method.
 func (m *Manager) stillInRing(id cluster.NodeID) {
 	n := m.node(id)
 	if n.State != fenceClaimed || !n.Online {

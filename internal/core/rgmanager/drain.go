@@ -193,9 +193,9 @@ func (m *Manager) unmanagedGuests(id cluster.NodeID) (warnings []string) {
 	return warnings
 }
 
-// remains lists the outstanding services of a drain or undrain whose moves have all ended, one line each. The
-// result failed lists the services that may still run on the drained node, or whose move has failed. The
-// result later lists the services that will return to the undrained node later, which is not a failure.
+// remains lists the outstanding services of a drain or undrain whose moves have all ended, one line each.
+// `failed` lists the services that may still run on the drained node, or whose move has failed. `later`
+// lists the services that will return to the undrained node later, which is not a failure.
 func (m *Manager) remains(id cluster.NodeID) (failed, later []string) {
 	n := m.node(id)
 	for _, s := range m.order {

@@ -34,8 +34,7 @@ func transitional(st cluster.State) bool {
 }
 
 // unaccounted reports whether a service needs a search (a job of kind look): the service may be running
-// somewhere, and no start will search for it. The argument blocked is true if no service can start at
-// present.
+// somewhere, and no start will search for it. `blocked` is true if no service can start at present.
 func (m *Manager) unaccounted(s *service, blocked bool) bool {
 	if s.State != cluster.Uninitialized {
 		return s.State == cluster.Stopped && s.removed && len(s.MayRun) > 0
@@ -46,9 +45,10 @@ func (m *Manager) unaccounted(s *service, blocked bool) bool {
 	return len(s.MayRun) > 0 && (s.removed || held || unmeasured || m.unwanted(s))
 }
 
-// consider starts a stopped service. If the state of the service is unknown, for example because its job was
-// abandoned when a node went down, it searches for the service instead. If Manager.blockers returns any
-// nodes, consider does nothing; it is called again when those nodes have answered or are fenced.
+// consider starts a stopped service. If the state of the service is unknown, for example because its job
+// was abandoned when a node went down, `consider` searches for the service instead. If Manager.blockers
+// returns any nodes, `consider` does nothing, and is called again when those nodes have answered or are
+// fenced.
 func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	if !m.Quorate || s.Job != nil || len(s.DuplicateOn) > 1 || len(m.blockers(s, 0)) > 0 {
 		return

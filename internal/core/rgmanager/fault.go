@@ -9,9 +9,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A started VM can stop working while its node stays a member. By default, this is only reported in the
-// status. With fault_timeout, the VM is moved once its owner has been unhealthy, and another node healthy,
-// for that long. If all nodes have the same fault, nothing is done.
+// A started VM can stop working while its node stays a member. By default, such a fault is only reported in
+// the status. With fault_timeout, the VM is moved once its owner has been unhealthy for the whole timeout
+// while another node was healthy. If all nodes have the same fault, nothing is done.
 
 var whyOwnerUnfit = reason.Define("owner-unfit", "fault_timeout expired on {0}: {1}")
 

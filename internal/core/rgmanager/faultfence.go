@@ -11,8 +11,8 @@ import (
 )
 
 // With fault_fencing, a node is fenced if it can neither run nor stop a VM. The node is first marked as
-// "condemned": it accepts no services, and its other VMs migrate away as in a host shutdown. It is then
-// evicted from the membership and fenced like any lost node.
+// "condemned": it accepts no services, and its other VMs migrate away as in a host shutdown. The node is
+// then evicted from the membership and fenced like any lost node.
 
 var (
 	whyCondemned     = reason.Define("condemned", "about to be fenced by fault_fencing")

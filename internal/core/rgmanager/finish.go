@@ -109,8 +109,8 @@ func (m *Manager) abandon(s *service, r cluster.Result) {
 	}
 }
 
-// refuse answers a request that needs no job, and records it in the history. Despite the name, result may
-// be a success. why is an optional explanation of result.
+// refuse answers a request that needs no job, and records it in the history. Despite the name, the result
+// may be a success. `why` optionally explains the result.
 func (m *Manager) refuse(r *Request, result cluster.Result, owner cluster.NodeID, why string) {
 	m.do(Reply{On: r.From, ID: r.ID, Result: result, Owner: owner, Problem: why})
 	m.record(cluster.Entry{Service: r.Service, What: string(r.Verb), By: r.By, From: owner, To: r.Target, Result: result, Reason: why})

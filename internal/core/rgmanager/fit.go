@@ -11,8 +11,8 @@ func (m *Manager) toPlace(s *service) placement.Service {
 	return placement.Service{Domain: s.domain, Owner: s.Owner, Grouped: s.group != nil, Constrained: m.constrained(s)}
 }
 
-// nodeFacts returns the facts about a node that are needed to place a service. The function occupies decides
-// which services count as being on the node for the exclusive rule.
+// nodeFacts returns the facts about a node that are needed to place a service. `occupies` decides which
+// services count as being on the node for the exclusive rule.
 func (m *Manager) nodeFacts(s *service, id cluster.NodeID, occupies func(*service, cluster.NodeID) bool) placement.Node {
 	return placement.Node{ID: id, Unavailable: m.unavailable(id), Rival: m.rival(s, id, occupies),
 		AwaitsLibvirt: m.awaitsLibvirt(s, id), Fitness: m.fitness(s, id), NoRoom: m.noRoom(s, id)}
@@ -37,14 +37,14 @@ func (f facts) Fitness(id cluster.NodeID) placement.Fitness { return f.m.fitness
 func (f facts) Peers(id cluster.NodeID) int                 { return len(f.s.peersOn(id)) }
 func (f facts) Memory(id cluster.NodeID) int64              { return f.m.loadWith(f.s, id) }
 
-// fit applies all placement filters to one node. The argument online is the set of nodes that the caller
-// chooses from, usually Manager.eligible.
+// fit applies all placement filters to one node. `online` is the set of nodes that the caller chooses from,
+// usually Manager.eligible.
 func (m *Manager) fit(s *service, id cluster.NodeID, online cluster.NodeIDs) placement.Verdict {
 	return m.fitBeside(s, id, online, (*service).takes)
 }
 
-// fitBeside is like Manager.fit, but the function occupies decides which services count as being on the node
-// for the exclusive rule.
+// fitBeside is like Manager.fit, but `occupies` decides which services count as being on the node for the
+// exclusive rule.
 func (m *Manager) fitBeside(s *service, id cluster.NodeID, online cluster.NodeIDs, occupies func(*service, cluster.NodeID) bool) placement.Verdict {
 	return placement.Fit(m.toPlace(s), m.nodeFacts(s, id, occupies), online)
 }

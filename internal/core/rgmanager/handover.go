@@ -14,8 +14,9 @@ import (
 // new service waits until the old one has stopped, or the update is rejected.
 
 // handover returns an error message if configuration c moves a resource unsafely, or "" if it does not.
-// Moving a resource out of a service that may be running is safe only if c removes that service, that
-// service is not frozen, and the receiving service is not running and so can wait.
+// Moving a resource out of a service that may be running is safe only under three conditions: c removes the
+// old service, the old service is not frozen, and the receiving service is not running and can therefore
+// wait.
 func (m *Manager) handover(c *conf.Config) string {
 	holder := map[string]*conf.Service{}
 	for _, s := range m.order {

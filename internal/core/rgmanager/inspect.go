@@ -51,8 +51,8 @@ func (m *Manager) TimerPending(id Op) bool {
 	return w != nil && w.Op == id
 }
 
-// BestTarget returns the node to which a service would be moved, excluding the nodes in the argument without.
-// It returns false if no node may run the service.
+// BestTarget returns the node to which a service would be moved, excluding the given nodes. It returns
+// false if no node may run the service.
 func (m *Manager) BestTarget(name string, without cluster.NodeIDs) (cluster.NodeID, bool) {
 	s := m.Services[name]
 	if s == nil {

@@ -8,8 +8,8 @@ import (
 )
 
 // Intent holds the administrators' persistent settings, such as which services are disabled or frozen.
-// Every member of a quorum stores it on disk, and a newly formed quorum adopts the newest one among its
-// members.
+// Every member of a quorum stores the Intent on disk, and a newly formed quorum adopts the newest Intent
+// among its members.
 type Intent struct {
 	Revision Revision
 	Locked   bool            `json:",omitempty"`
@@ -45,7 +45,7 @@ type Revision struct {
 	Serial Time
 }
 
-// Compare returns a negative number if r is older than other, a positive number if it is newer, and 0 if
+// Compare returns a negative number if r is older than `other`, a positive number if it is newer, and 0 if
 // they are equal.
 func (r Revision) Compare(other Revision) int {
 	return cmp.Or(cmp.Compare(r.Epoch, other.Epoch), cmp.Compare(r.Serial, other.Serial))
@@ -149,8 +149,8 @@ func (m *Manager) intentStored(ev IntentStored) {
 }
 
 // Durable reports whether revision r cannot be lost: every later quorum will include, or wait for, a node
-// that has stored it. Where votes cannot guarantee that, as with two_node or a quorum device, all members
-// must have stored it too.
+// that has stored r. With two_node or a quorum device, votes alone cannot give that guarantee, so all
+// members must have stored r as well.
 func (m *Manager) Durable(r Revision) bool {
 	has := func(n *node) bool { return n.Stored.Compare(r) >= 0 }
 	byVotes := m.tally(m.conf, m.online()).Enough()

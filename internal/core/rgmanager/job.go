@@ -88,8 +88,8 @@ type job struct {
 	Node cluster.NodeID
 
 	// Awaiting lists the queried nodes that have not answered yet. RunningOn lists those that run the
-	// service, and Unknown those that could not determine that. All three are only used in the phases finding
-	// and settling.
+	// service, and Unknown those that could not tell whether they run it. All three are only used in the
+	// phases finding and settling.
 	Awaiting, RunningOn, Unknown cluster.NodeIDs
 	// Rounds counts how often the source and target of a migration were queried. It is only used in the phase
 	// settling.

@@ -120,7 +120,7 @@ func (l Lifecycle) victim() bool {
 // clears the fields that only the old state uses.
 //
 // A transition that lifecycleMoves does not list is still made, because a panic would crash every cmand at
-// once. Manager.Lifecycle reports it to scenarios and simulations.
+// once. Manager.Lifecycle reports such a transition to scenarios and simulations.
 func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
 	n := m.node(id)
 	from := n.State

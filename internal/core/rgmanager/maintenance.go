@@ -14,8 +14,8 @@ import (
 // watchdog fencing and clean_start assume the opposite, and a partition during the switch
 // can leave the two sides in different modes. One rule keeps ownership exclusive anyway:
 //
-//	A node disarms itself only after all members of a quorum have stored it in Disarmed,
-//	and it stays in that set until it has confirmed that it is armed, or is down.
+//	A node disarms itself only after all members of a quorum have stored a Disarmed set that includes the
+//	node. The node stays in the set until it confirms that it is armed again, or until it is down.
 //
 // A disarmed node is one that does not stop its services when it is isolated. Every later quorum knows from
 // Disarmed which nodes those may be. The quorum starts no service while the set is not empty, and accepts
@@ -263,9 +263,9 @@ func (m *Manager) switchTimedOut() {
 	m.interruptSwitch("timed out waiting for the disk or libvirt of " + m.names(late))
 }
 
-// maintenanceForbids reports whether a configuration update must wait until maintenance mode ends. That
-// applies if the update changes services or nodes, because it could stop a service or add a node that is
-// not in Disarmed.
+// maintenanceForbids reports whether a configuration update must wait until maintenance mode ends. An
+// update must wait if it changes services or nodes, because such a change could stop a service or add a
+// node that is not in Disarmed.
 func (m *Manager) maintenanceForbids(next *conf.Config) bool {
 	if !m.paused() {
 		return false

@@ -22,8 +22,8 @@ type Manager struct {
 
 	// conf is the parsed state.Config, plus the services in state.Removed.
 	conf *conf.Config
-	// order lists the services in cluster.conf order, and the field ranked lists them by priority. The fields
-	// dependent and exclusive list the services with depend= and exclusive=.
+	// order lists the services in cluster.conf order, and `ranked` lists them by priority. `dependent` and
+	// `exclusive` list the services with depend= and exclusive=.
 	order, ranked, dependent, exclusive []*service
 	groups                              []*group
 	// ids caches the sorted keys of state.Nodes. nil means that it must be rebuilt.
@@ -120,7 +120,7 @@ func (m *Manager) index() {
 	m.rank()
 }
 
-// filter returns a new list of the elements for which the function keep returns true.
+// filter returns a new list of the elements that satisfy the predicate.
 func filter[S ~[]E, E any](list S, keep func(E) bool) S {
 	return slices.DeleteFunc(slices.Clone(list), func(e E) bool { return !keep(e) })
 }

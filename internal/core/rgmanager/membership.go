@@ -174,10 +174,10 @@ func (m *Manager) lacksOwnQuorum() bool {
 	return true
 }
 
-// KeepsQuorum reports whether a subset of a quorate corosync membership still has quorum. The argument ring
-// is the whole membership, and the argument rest is the subset. The quorum device is not counted for a proper
-// subset, because it may have voted for the other nodes. If the votes of the whole membership were not enough
-// for quorum either, the votes of the subset are not checked.
+// KeepsQuorum reports whether a subset of a quorate corosync membership still has quorum. `ring` is the
+// whole membership, and `rest` is the subset. The quorum device is not counted for a proper subset, because
+// the device may have voted for the other nodes. If the votes of the whole membership were not enough for
+// quorum either, the votes of the subset are not checked.
 func (m *Manager) KeepsQuorum(ring, rest cluster.NodeIDs) bool {
 	kept, had := m.conf.Tally(rest, ring, m.ExpectedByHand), m.conf.Tally(ring, ring, m.ExpectedByHand)
 	return m.Quorate && (kept.EnoughWithoutDevice() || len(rest) == len(ring) || !had.Enough())
@@ -186,7 +186,7 @@ func (m *Manager) KeepsQuorum(ring, rest cluster.NodeIDs) bool {
 // establish marks the current epoch as established once enough members have stored it. A node that has
 // answered its probe has stored the epoch, because its daemon sends no event before that write
 // (local.Persist) is durable. Every later quorum includes one of these members and therefore gets a higher
-// epoch. If their votes are not enough for quorum, all online nodes must have stored the epoch.
+// epoch. If the members' votes are not enough for quorum, all online nodes must have stored the epoch.
 func (m *Manager) establish() {
 	heard, online := m.nodesWhere((*node).answers), m.online()
 	if m.tally(m.conf, heard).Enough() || len(heard) == len(online) {
@@ -204,8 +204,8 @@ func (m *Manager) trustedOff(id cluster.NodeID) bool {
 // node has reported what it runs, has been fenced, or is trusted through clean_start
 // (docs/dev/rhcs/rgmanager.md, "Daemon life cycle, quorum, fencing").
 //
-// The argument unclean is set in a two-node cluster if the members did not shut down cleanly. Such a node
-// does not fence its peer: the peer may have fenced it, and the two would fence each other forever. It waits
+// `unclean` is set in a two-node cluster if the members did not shut down cleanly. Such a node does not
+// fence its peer: the peer may have fenced it, and the two would fence each other forever. The node waits
 // until the peer joins or an administrator acknowledges that the peer is off.
 func (m *Manager) form(unclean bool) {
 	m.state.Formed = true
@@ -248,10 +248,10 @@ func (m *Manager) form(unclean bool) {
 	}
 }
 
-// forgetQuorum aborts all work after quorum is lost. If the argument stop is set, every member immediately
-// stops the services that it may be running. The argument is not set in maintenance mode, or if a new quorum
-// already exists. A stop in progress on a leaving node may finish normally, because that node waits for
-// nothing else.
+// forgetQuorum aborts all work after quorum is lost. If `stop` is set, every member immediately stops the
+// services that it may be running. The flag is not set in maintenance mode, or if a new quorum already
+// exists. A stop in progress on a leaving node may finish normally, because that node waits for nothing
+// else.
 func (m *Manager) forgetQuorum(stop bool) {
 	if u := m.Update; u != nil && u.Active { // the update is already active on some nodes
 		for _, id := range u.Waiting {
@@ -312,9 +312,9 @@ func (m *Manager) quorumLost(id cluster.NodeID) {
 }
 
 // reassignWork moves the timers, power-ons and fencing operations of departed members to remaining members.
-// Timers restart from zero on the member with the lowest node ID. The argument left lists the nodes whose
-// cmand has left. It includes nodes where a new cmand has already joined, because the new process knows
-// nothing of that work.
+// Timers restart from zero on the member with the lowest node ID. `left` lists the nodes whose cmand has
+// left. The list includes nodes where a new cmand has already joined, because the new process knows nothing
+// of that work.
 func (m *Manager) reassignWork(left cluster.NodeIDs) {
 	by := m.lowestMember()
 	continues := func(id cluster.NodeID) bool {

@@ -46,9 +46,9 @@ type pendingMigration struct {
 	From, To cluster.NodeID
 }
 
-// migrationResolved clears the pending migration of a service if its source is the given node. It is called
-// when that node is down or has no migration in progress. Earlier answers of the target are stale, so the
-// target must be asked again.
+// migrationResolved clears the pending migration of a service if its source is the given node. The function
+// is called when the source is down or has no migration in progress. Earlier answers of the target are
+// stale, so the target must be asked again.
 func (m *Manager) migrationResolved(s *service, from cluster.NodeID) {
 	if s.PendingMigration == nil || s.PendingMigration.From != from {
 		return

@@ -21,10 +21,10 @@ func (m *Manager) done(ev Done) {
 	}
 }
 
-// jobDone handles the result of the operation that a job is waiting for, and starts the job's next phase. An
-// error never leads directly to another start, because it must first be certain that the service is not
-// running. A failed start is therefore followed by a Stop (the phase cleaning), and a failed stop leads to
-// Manager.stopFailed.
+// jobDone handles the result of the operation that a job is waiting for, and starts the job's next phase.
+// An error never leads directly to another start, because the manager must first be certain that the
+// service is not running. A failed start is therefore followed by a Stop (the phase cleaning), and a failed
+// stop leads to Manager.stopFailed.
 func (m *Manager) jobDone(s *service, ev Done) { m.endOperation(s, ev, reason.Literal(ev.Error)) }
 
 // interrupt fails the operation that a job waits for.
@@ -190,8 +190,8 @@ func (m *Manager) adopt(s *service, id cluster.NodeID) {
 	}
 }
 
-// resumeJob continues a job whose operation was interrupted when the node's cmand died. The argument runs
-// says whether the service is running on that node.
+// resumeJob continues a job whose operation was interrupted when the node's cmand died. `runs` is true if
+// the service is running on that node.
 func (m *Manager) resumeJob(s *service, runs bool) {
 	j := s.Job
 	switch j.Phase {

@@ -51,7 +51,7 @@ func (m *Manager) startable(s *service) bool {
 }
 
 // rival returns the name of the first service that conflicts with s on a node because one of the two is
-// exclusive, or "" if there is none. The function taken reports whether a service occupies a node.
+// exclusive, or "" if there is none. `taken` reports whether a service occupies a node.
 func (m *Manager) rival(s *service, id cluster.NodeID, taken func(*service, cluster.NodeID) bool) string {
 	rivals := m.exclusive
 	if s.conf.Exclusive > 0 {

@@ -67,9 +67,9 @@ func (m *Manager) beginReboot(id cluster.NodeID) {
 	}
 }
 
-// poweredOff drops the pending power-on unless the agent ran only the power-off step. It does not wait
-// until the fencing is confirmed: a device that is wired to the wrong host has powered off that host, which
-// needs the power-on too.
+// poweredOff drops the pending power-on unless the agent ran only the power-off step. The power-on does not
+// depend on confirmed fencing: a miswired device has powered off the wrong host, and that host must be
+// powered on again.
 func (m *Manager) poweredOff(ev Fenced) {
 	if !ev.LeftOff {
 		m.dropReboots(func(r *reboot) bool { return r.Off == ev.Op })

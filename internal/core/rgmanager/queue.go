@@ -107,8 +107,8 @@ func (m *Manager) dispatchQueue() {
 	}
 }
 
-// takeWaiter finds the first waiter that can leave the queue, and removes it from its line. The search begins
-// at the queue position in the argument from.
+// takeWaiter finds the first waiter that can leave the queue, and removes it from its line. The search
+// begins at the given queue position.
 func (m *Manager) takeWaiter(lines []*line, from int, willing cluster.NodeIDs) (waiter, bool) {
 	type head struct {
 		waiter

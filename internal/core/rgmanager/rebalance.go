@@ -55,7 +55,7 @@ type improvement struct {
 	service   *service
 	target    cluster.NodeID
 	separated int             // how many fewer anti-affinity peers the target has than the source
-	score     placement.Score // the target's domain score; set only if the field separated is not 0
+	score     placement.Score // the target's domain score; set only if `separated` is not 0
 	relief    int64           // how much the higher load of the two nodes falls
 }
 

@@ -62,7 +62,8 @@ func (m *Manager) risksAfter(move improvement) []cluster.Risk {
 	return report.Risks
 }
 
-// newRisks returns the risks that affect a service which had no risk of their kind before.
+// newRisks returns the risks in `after` that affect a service which has no risk of the same kind in
+// `before`.
 func newRisks(before, after []cluster.Risk) []cluster.Risk {
 	known := map[cluster.RiskKind]map[string]bool{}
 	for _, r := range before {

@@ -11,8 +11,8 @@ import (
 
 // reconfigure activates a new configuration
 // (docs/dev/rhcs/rgmanager.md, "Configuration changes while running"). Existing services are not touched. A
-// new service starts once every node has reported that it does not run it. A removed service is stopped. If
-// it is frozen, it keeps running unmanaged instead.
+// new service starts once every node has reported that the service is not running there. A removed service
+// is stopped. A removed service that is frozen keeps running unmanaged instead.
 func (m *Manager) reconfigure(text string) {
 	old, removed := m.conf, m.removedServices()
 	if err := m.load(text); err != nil {

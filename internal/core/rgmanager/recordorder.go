@@ -19,8 +19,8 @@ type branch struct {
 }
 
 // quorumTerm returns the lowest term that the current quorum may give a generation. A term is the most
-// significant part of a record's version. Its upper 32 bits are the epoch. If quorums have no epochs, the
-// lower 32 bits are the time in seconds, as in a Revision.
+// significant part of a record's version. The term's upper 32 bits are the epoch. If quorums have no
+// epochs, the lower 32 bits are the time in seconds, as in a Revision.
 func (m *Manager) quorumTerm() uint64 {
 	term := m.Latest() << 32
 	if !epoch.Numbered(m.conf) {
@@ -38,8 +38,9 @@ func (m *Manager) isWork(ev RecordChanged) bool {
 }
 
 // unreportedVoters returns the online nodes whose records a VM must wait for before it starts. Each joining
-// node sends an inventory, which lists its stored records. The newest record is certain to be known only once
-// nodes that form a quorum have sent theirs, and a node can vote before it has done so.
+// node sends an inventory, which lists its stored records. The newest record is known for certain only when
+// the nodes that have sent an inventory form a quorum. Quorum alone is not enough, because a node can vote
+// before sending its inventory.
 func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
 	if s.conf.VM == nil || s.Owner != 0 || len(m.RecordKeys) == 0 {
 		return nil
@@ -97,8 +98,9 @@ func (m *Manager) warnDiverged(name, losers string, lost, kept cluster.RecordVer
 }
 
 // inventoryReported handles the records of a joining node. The holder of a record is the node where the VM
-// last ran or was edited. A holder that lacks the latest generation, which it created itself, has been rolled
-// back to older state, so its libvirt definition stops being authoritative.
+// last ran or was edited. The holder created the latest generation of the record, so a holder that lacks
+// this generation has been rolled back to older state. The holder's libvirt definition then stops being
+// authoritative.
 func (m *Manager) inventoryReported(ev RecordsReported) {
 	before := mapValues(m.VMRecords, func(r vmRecord) cluster.RecordVersion { return r.Version })
 	for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {

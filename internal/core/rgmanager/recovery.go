@@ -54,7 +54,7 @@ func (m *Manager) failed(s *service, on cluster.NodeID, f *cluster.ResourceFailu
 }
 
 // shownFailure returns the latest failure of a service, with its time converted for display. It returns nil
-// if there was no failure at or after the time in the argument since.
+// if there was no failure at or after the given time.
 func (m *Manager) shownFailure(s *service, since Time) *cluster.ResourceFailure {
 	if s == nil || s.Failure == nil || s.Failure.At < since {
 		return nil

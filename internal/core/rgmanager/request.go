@@ -281,8 +281,8 @@ func (m *Manager) planEnable(r Request, s *service) (*job, cluster.Result) {
 	return nil, cluster.AlreadyRunning
 }
 
-// found reports whether s is a VM that is already started on a node other than the one that would enable it
-// (the argument by). RHCS checked for that first, regardless of the failover domain.
+// found reports whether s is a VM that is already started on a node other than `by`, the node that would
+// enable the VM. RHCS checked this case first, regardless of the failover domain.
 func found(s *service, by cluster.NodeID) bool {
 	return s.conf.VM != nil && s.State == cluster.Started && s.Owner != by
 }

@@ -57,8 +57,8 @@ func (m *Manager) possibleRivals() cluster.NodeIDs {
 	return nil
 }
 
-// mayBeStale reports whether the members must wait for absent nodes instead of forming a quorum. The argument
-// latest is the highest epoch that a member has stored.
+// mayBeStale reports whether the members must wait for absent nodes instead of forming a quorum. `latest`
+// is the highest epoch that a member has stored.
 func (m *Manager) mayBeStale(latest uint64) bool {
 	verdict := m.Tracker.Prove(m.epochView(), latest)
 	switch verdict {

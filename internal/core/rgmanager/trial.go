@@ -13,8 +13,8 @@ import (
 const maxSteps = 100_000
 
 // Try performs a dry run of a request. It returns the result, the node that would then run the service, and
-// the operations that would be performed. The manager itself does not change. A Start or Migrate fails if the
-// reported problems predict a failure, or if the function refuse returns a reason.
+// the operations that would be performed. The manager itself does not change. A Start or Migrate fails if
+// the reported problems predict a failure, or if the `refuse` callback returns a reason.
 func (m *Manager) Try(r Request, refuse func(Action) string) (cluster.Result, cluster.NodeID, cluster.DryRun) {
 	return m.TryInTurn(refuse)(r)
 }
@@ -104,7 +104,8 @@ func (t *trial) take(actions []Action) {
 				t.warnOfDefect(start)
 			}
 			t.todo = append(t.todo, a)
-		case Fence: // a dry run fences nodes when it ends maintenance mode
+		case Fence:
+			// Ending maintenance mode can fence nodes. The dry run only lists that step.
 			t.Steps = append(t.Steps, t.m.Named(a.String()))
 		case Find, Probe:
 			t.todo = append(t.todo, a)

@@ -15,11 +15,11 @@ const unfencePause = 10 * time.Second
 // fabric-fencing it.
 const contestedPause = 3 * time.Second
 
-// admit probes a member and, if it has an <unfence> section, tells it to unfence itself once per boot of its
-// host (docs/dev/rhcs/fencing-quorum.md, "Unfencing"). The node gets no services until both have succeeded. A
-// node that was fabric-fenced and has not rebooted since must not run anything, because its VMs would write
-// stale data after unfencing. A node may not know that it was fenced, so a restart of cmand does not unfence
-// it. Only a reboot or fence_node -U does.
+// admit probes a member and, if it has an <unfence> section, tells it to unfence itself once per boot of
+// its host (docs/dev/rhcs/fencing-quorum.md, "Unfencing"). The node gets no services until the probe and
+// the unfencing have succeeded. A node that was fabric-fenced and has not rebooted since must not run
+// anything, because its VMs would write stale data after unfencing. A node may not know that it was fenced,
+// so a restart of cmand does not unfence the node. Only a reboot or fence_node -U does.
 func (m *Manager) admit(id cluster.NodeID) {
 	n := m.node(id)
 	switch {

@@ -75,9 +75,9 @@ func (m *Manager) proposed(ev Proposed) {
 }
 
 // rejectReason returns why a configuration cannot be activated in the current state, or "" if it can. A
-// removed node must be known to run nothing, because no member could query or fence it afterwards. The
-// online nodes must keep quorum. The members that store the file must also have quorum on their own, so
-// that every later quorum includes one of them and learns of the new version.
+// removed node must be known to run nothing, because no member could query or fence that node afterwards.
+// The online nodes must keep quorum. The members that store the file must also have quorum on their own, so
+// that every later quorum includes one of those members and learns of the new version.
 func (m *Manager) rejectReason(c *conf.Config) string {
 	if m.maintenanceForbids(c) {
 		return "Nodes and services cannot be changed in maintenance mode. Run clusvcadm --maintenance off first."

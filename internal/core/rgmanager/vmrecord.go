@@ -63,8 +63,9 @@ func (m *Manager) holder(name string) cluster.NodeID {
 }
 
 // RecordRole returns what a node may do with the record of a VM. It returns false while the record cannot
-// change. That is the case without quorum, and until this node and every member that may run the VM have
-// reported their records. For the record's holder, it is also the case while the VM starts on another node.
+// change. A record cannot change without quorum, or before this node and every member that may run the VM
+// have reported their records. The record's holder also cannot change the record while the VM starts on
+// another node.
 func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole, bool) {
 	s := m.Services[name]
 	if s == nil || !m.Quorate {

@@ -1,9 +1,9 @@
 package rgmanager
 
 // A job that finishes can trigger other jobs: for dependent services, for the next queued request, or for a
-// move that had to wait. They are not started immediately, because a job often finishes in the middle of
-// another decision. They are added to a work list, which Step runs once that decision is complete. As a
-// result, Manager.begin never finishes a job, and Manager.finish never begins one.
+// move that had to wait. These follow-up jobs are not started immediately, because a job often finishes in
+// the middle of another decision. They are added to a work list, which Step runs once that decision is
+// complete. As a result, Manager.begin never finishes a job, and Manager.finish never begins one.
 
 // later defers work until the current decision of this step is complete.
 func (m *Manager) later(do func()) { m.work = append(m.work, do) }
@@ -30,9 +30,9 @@ func (m *Manager) laterFor(s *service, do func(*service)) {
 // finishStep runs the deferred work in FIFO order, and then the checks that follow every event. It repeats
 // both until no work is left.
 //
-// No decision should trigger itself. If one did, all nodes would hang on the same event. The list is
-// therefore dropped after far more work than a valid step can produce, and the next event continues from
-// the state reached by then.
+// No decision should trigger itself. If one did, all nodes would hang on the same event. finishStep
+// therefore drops the work list after far more work than a valid step can produce. The next event continues
+// from the state reached so far.
 func (m *Manager) finishStep() {
 	limit := 1000 + 20*len(m.Services)
 	for {
