@@ -18,9 +18,10 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// backoff is the path of a file that counts how many times in a row this node prevented the other nodes from
-// forming a membership. Its modification time is the time of the last failure, and a reboot removes it. Each
-// attempt to rejoin disrupts the membership of the other nodes, so the delay grows with each failure.
+// backoff is the path of a file that counts how many times in a row this node prevented the other nodes
+// from forming a membership. The file's modification time is the time of the last failure. A reboot removes
+// the file. Each attempt to rejoin disrupts the membership of the other nodes, so the delay grows with each
+// failure.
 type backoff string
 
 // maxBackoff limits the doubling of the delay.
@@ -68,9 +69,9 @@ func (b backoff) joined(err error, log *slog.Logger) {
 	}
 }
 
-// wait blocks until the next join attempt is due. The argument first is the delay after one failure; the
-// delay doubles with each failure. An offset by node ID keeps two nodes that cannot reach each other from
-// trying at the same time.
+// wait blocks until the next join attempt is due. `first` is the delay after one failure; the delay doubles
+// with each failure. An offset by node ID keeps two nodes that cannot reach each other from trying at the
+// same time.
 func (b backoff) wait(ctx context.Context, local cluster.NodeID, first time.Duration, log *slog.Logger) error {
 	n, since := b.count()
 	if n == 0 {

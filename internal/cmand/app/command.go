@@ -86,9 +86,9 @@ type usageError struct{ error }
 // configError is a mistake in cluster.conf or in the corosync authentication key.
 type configError struct{ error }
 
-// exitStatus returns the exit status for err (sysexits.h). Status 78 means that a restart would not help. The
-// status is never 2, which Go uses for a crash, because systemd must restart cmand after a crash. It restarts
-// cmand for every status that RestartPreventExitStatus does not list.
+// exitStatus returns the exit status for err (sysexits.h). Status 78 means that a restart would not help.
+// The status is never 2, which Go uses for a crash, because systemd must restart cmand after a crash.
+// systemd restarts cmand for every status that RestartPreventExitStatus does not list.
 func exitStatus(err error) int {
 	const usage, config = 64, 78
 	switch {
@@ -121,10 +121,10 @@ const (
 	hungTime = 20 * time.Second
 )
 
-// serve runs the daemon until it exits or a signal stops it. The first signal makes it leave the cluster
-// cleanly. A second signal stops it immediately and leaves its VMs running. During a systemd restart, the
-// first signal already has that effect, because the next cmand takes over the VMs. If the shutdown hangs,
-// serve logs that and returns as it would after a second signal.
+// serve runs the daemon until it exits or a signal stops it. The first signal makes the daemon leave the
+// cluster cleanly. A second signal stops the daemon immediately and leaves the VMs running. During a
+// systemd restart, the first signal acts like the second, because the next cmand takes over the VMs. If the
+// shutdown hangs, serve logs the hang and returns as after a second signal.
 func serve(p paths, logs *rhcsLog) error {
 	log := logs.logger()
 	signals := make(chan os.Signal, 2)
@@ -182,7 +182,7 @@ func serve(p paths, logs *rhcsLog) error {
 type ending struct {
 	paths
 	log     *slog.Logger
-	running context.Context // canceled by the function in the field kill
+	running context.Context // canceled by calling `kill`
 	giveUp  func()          // aborts startup
 	kill    func()          // stops the daemon immediately and leaves the VMs running
 

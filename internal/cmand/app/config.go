@@ -14,8 +14,8 @@ import (
 //
 // Callers set inForce if the cluster kept running without this cmand: corosync still runs on this host, or
 // this node left so that the other nodes could form a membership. The file may then contain a partial edit,
-// or one that no administrator has activated yet. Only this node would use the edit, so it could lose its
-// membership, or be fenced because its cmand cannot start.
+// or an edit that no administrator has activated yet. Only this node would use the edit, and could
+// therefore lose its membership, or be fenced because cmand fails to start.
 //
 // A config_version that no update could increase is refused, unless the same text was active before.
 func configuration(p paths, inForce bool, log *slog.Logger) ([]byte, error) {

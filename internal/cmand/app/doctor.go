@@ -22,8 +22,9 @@ import (
 )
 
 // visit is one run of `cmand doctor`, which reports current and latent problems of the nodes. It prints the
-// findings on standard output, most severe first, each with a command that fixes it. The exit status is 0 if
-// there is at most advice, 1 if there are warnings or errors or no check could run, and 64 for a usage error.
+// findings on standard output, most severe first. A finding may suggest a command, which often only helps
+// to diagnose the problem. The exit status is 0 if there is at most advice, 1 if there are warnings or
+// errors or no check could run, and 64 for a usage error.
 type visit struct {
 	paths    paths
 	client   *wire.Client
@@ -105,8 +106,7 @@ func (v *visit) look(ctx context.Context) error {
 	return nil
 }
 
-// beside runs the argument do, a check of the fence devices, in the background. The returned function waits
-// for its findings.
+// beside runs a fence device check in the background. The returned function waits for the check's findings.
 func (v *visit) beside(do func(other *visit)) func() []cluster.Finding {
 	other := &visit{paths: v.paths, client: v.client, local: v.local}
 	done := make(chan struct{})

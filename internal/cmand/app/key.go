@@ -43,9 +43,9 @@ func inUse(p paths, c *conf.Config) string {
 	return file
 }
 
-// startRing starts corosync and joins the cluster. It tries a pending key first, which succeeds if all other
-// nodes are stopped or use the same key. If the other nodes use a different key, which must be the old one,
-// this node falls back to the old key and the new key stays pending.
+// startRing starts corosync and joins the cluster. A pending key is tried first, and works if all other
+// nodes are stopped or use the same key. If the other nodes use a different key, they must still have the
+// old one. This node then falls back to the old key, and the new key stays pending.
 func startRing(ctx context.Context, p paths, c *conf.Config, o corosync.Options, log *slog.Logger) (*corosync.Corosync, error) {
 	file := keyFile(p, c)
 	waits := exists(pendingKey(file))

@@ -50,7 +50,7 @@ type sink struct {
 	lost  int // number of dropped lines that have not been reported yet
 	ended bool
 
-	more chan struct{} // wakes sink.run when the field queue or ended changes
+	more chan struct{} // wakes sink.run when `queue` or `ended` changes
 	done chan struct{} // closed when the sink has been flushed and the queue is empty
 }
 

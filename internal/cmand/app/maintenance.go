@@ -9,8 +9,8 @@ import (
 )
 
 // disarmedFile returns the path of a file that exists while maintenance mode has disarmed this node's
-// watchdog. A restarted cmand needs this state before it has quorum. A reboot removes the file. That is
-// harmless, because a reboot also stops this node's services.
+// watchdog. A restarted cmand needs to know the mode before it has quorum. A reboot removes the file.
+// Losing the file is harmless, because a reboot also stops this node's services.
 func disarmedFile(p paths) string { return filepath.Join(p.runDir, "maintenance") }
 
 func isDisarmed(file string) bool {
@@ -35,7 +35,7 @@ func (g *watchdogProcess) setDisarmed(disarmed bool) error {
 	return err
 }
 
-// send configures the watchdog process for the current mode. If next is nil, it repeats the last
+// send configures the watchdog process for the current mode. If `next` is nil, it repeats the last
 // configuration.
 func (g *watchdogProcess) send(ctx context.Context, next *watchdog.Config) (watchdog.Armed, error) {
 	g.sending.Lock()

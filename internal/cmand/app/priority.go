@@ -21,9 +21,10 @@ const (
 	priorityInterval = 10 * time.Second
 )
 
-// keepPriority keeps cmand at corosync's nice value unless corosync runs with real-time scheduling, so that a
-// busy corosync cannot starve cmand. Agents and services must not inherit that value, so the kernel resets it
-// on fork. The kernel also resets it for new threads, so keepPriority sets it again periodically.
+// keepPriority keeps cmand at corosync's nice value unless corosync runs with real-time scheduling, so that
+// a busy corosync cannot starve cmand. Agents and services must not inherit the nice value, so keepPriority
+// asks the kernel to reset it on fork. The reset also affects new threads, so keepPriority sets the nice
+// value again periodically.
 func keepPriority(ctx context.Context, log *slog.Logger) {
 	if corosync.RealTime() {
 		return

@@ -105,8 +105,8 @@ func collectReport(ctx context.Context, p paths, localOnly bool, progress io.Wri
 	return all
 }
 
-// reportNodes returns the names of this node and of the other nodes. The result local is valid even if err is
-// not nil.
+// reportNodes returns the names of this node and of the other nodes. This node's name is valid even if err
+// is not nil.
 func reportNodes(ctx context.Context, p paths) (local string, peers []string, err error) {
 	if status, err := wire.New(p.socket).Status(ctx); err == nil && len(status.Members) > 0 {
 		for _, n := range status.Members {

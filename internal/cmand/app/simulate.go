@@ -80,8 +80,8 @@ func (s *simulation) askSizes(c *cli.Context) (err error) {
 	return err
 }
 
-// run executes all commands. The argument named is true if --config was given. If it is false and the default
-// file is missing, the script must begin with a configuration.
+// run executes all commands. `named` is true if --config was given. Without --config, if the default file
+// is missing, the script must begin with a configuration.
 func (s *simulation) run(named bool) error {
 	name := s.script
 	if name != "" {

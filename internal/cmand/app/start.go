@@ -152,7 +152,7 @@ func (b *beginning) prepare() error {
 }
 
 // join starts corosync and joins the cluster. A single-node cluster needs no corosync. A hung corosync is
-// killed if the function idle reports that nothing runs on this node.
+// killed if `idle` reports that nothing runs on this node.
 func (b *beginning) join(ctx context.Context, idle func() bool) (channel, error) {
 	if len(b.conf.Nodes) == 1 {
 		return corosync.NewSingleNode(b.me.ID), nil
@@ -175,7 +175,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	if ring, ok := n.channel.(*corosync.Corosync); ok {
 		key = newRingKey(ring, keyFile(p, b.conf))
 	}
-	// The function running returns the settings for a corosync that is already running.
+	// This closure builds the corosync settings that a reload would apply for configuration c.
 	running := func(c *conf.Config) corosync.RingConfig {
 		set := ringConfig(p, c, me)
 		set.KeyFile = key.source(p, c)

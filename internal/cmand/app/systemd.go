@@ -169,9 +169,9 @@ var stateOfRelease = stateWord + replica.Spoken().String()
 
 const stateWord = "state "
 
-// mayFollow returns an error if the next cmand could not take over from this one, because it could not start
-// or its release is incompatible with the other nodes. The argument common holds the protocol versions that
-// all nodes support.
+// mayFollow returns an error if the next cmand could not take over from this one: either the new cmand
+// could not start, or its release is incompatible with the other nodes. `common` holds the protocol
+// versions that all nodes support.
 func mayFollow(ctx context.Context, p paths, common replica.Versions, log *slog.Logger) error {
 	text, err := configuration(p, true, log)
 	if err != nil {

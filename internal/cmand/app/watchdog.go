@@ -37,7 +37,7 @@ type watchdogProcess struct {
 	log      *slog.Logger
 
 	disarmedFile string
-	sending      sync.Mutex // guards the field config, and orders the requests
+	sending      sync.Mutex // guards `config`, and orders the requests
 	config       watchdog.Config
 
 	mu       sync.Mutex

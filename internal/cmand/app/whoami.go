@@ -129,9 +129,8 @@ func (s self) whoAmI(ctx context.Context, c *conf.Config) (*conf.Node, error) {
 	return me, nil
 }
 
-// gather calls the function ask concurrently for each element of the slice about, and returns the answers. It
-// returns early once the optional function enough returns true for an answer. Queries that exceed the timeout
-// are abandoned.
+// gather runs one query per input concurrently, and returns the answers. It returns early once an answer
+// satisfies the optional predicate `enough`. Queries that exceed the timeout are abandoned.
 func gather[Q, A any](ctx context.Context, within time.Duration, about []Q, ask func(context.Context, Q) A, enough func(A) bool) (answers []A) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()

@@ -139,8 +139,8 @@ func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
 	d.monitor.YieldFenceDevices()
 }
 
-// askMember sends a question to a member and waits for the answer, for at most limit plus answerTime. The
-// function put wraps the question in an aside. A failure is returned in answer.Problem.
+// askMember sends a question to a member and waits for the answer, for at most limit plus answerTime. `put`
+// wraps the question in an aside. A failure is returned in answer.Problem.
 func (l *link) askMember(ctx context.Context, on cluster.NodeID, limit time.Duration, put func(*question) aside) answer {
 	a := awaited{on, make(chan answer, 1)}
 	key := ""

@@ -70,8 +70,8 @@ func (h *configHistory) keepConfig(files *sync.WaitGroup) {
 	})
 }
 
-// keepEdit saves an administrator's unactivated edit of cluster.conf before the argument text replaces the
-// file.
+// keepEdit saves an administrator's unactivated edit of cluster.conf before the file is overwritten with
+// the given text.
 func (s *stateFiles) keepEdit(text []byte) {
 	edit := conf.LostEdit(s.o.Config, text)
 	if edit == nil {

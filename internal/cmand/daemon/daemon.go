@@ -74,8 +74,8 @@ type Hypervisor interface {
 	Watch(ctx context.Context, f func(cluster.VMEvent)) error
 }
 
-// Services runs this node's <service>s (package resource), which it identifies by their full names. The text
-// parameters hold the active cluster.conf. An error never proves that a service is not running.
+// Services runs this node's <service>s (package resource), which it identifies by their full names. In
+// every method, `text` is the active cluster.conf. An error never proves that a service is not running.
 type Services interface {
 	// Settle stops resources that may have been started outside the cluster, such as at boot. This initial
 	// stop runs only once, and skips the services that the method Running lists.
@@ -125,13 +125,13 @@ type Options struct {
 	// SetDisarmed disarms or arms the watchdog, and records that for Self.Disarmed. It may be nil.
 	SetDisarmed func(disarmed bool) error
 	// Reconfigure is called when a new configuration becomes active on this node, or when an administrator
-	// sets the expected votes. If the argument expected is 0, the votes of c apply.
+	// sets the expected votes. If `expected` is 0, the votes of c apply.
 	Reconfigure func(ctx context.Context, c *conf.Config, expected int) error
 	// Validate checks a new configuration on this host. If it is nil, only package conf checks it.
 	Validate Validator
 	// Objections returns the reasons why this host cannot accept a new cluster.conf, such as changes that
 	// the running corosync cannot apply, or services that could not start again. Every member is asked
-	// before any of them activates the file. It may be nil.
+	// before any of them activates the file. Objections may be nil.
 	Objections func(ctx context.Context, next *conf.Document) []string
 	// Quorum reads and changes corosync's votes. If it is nil, the displayed votes are computed from
 	// cluster.conf.
@@ -196,7 +196,7 @@ type Daemon struct {
 	watchers      map[chan struct{}]bool       // channels that are signaled when the status may have changed
 	migrations    map[string]cluster.Migration // migrations in progress, by service
 	shown         *wire.Event                  // the latest event that was built for the watchers
-	stale         bool                         // whether the field shown is out of date
+	stale         bool                         // whether `shown` is out of date
 
 	resized    chan struct{} // signaled when the size of a VM or of this node may have changed
 	protection protectionCache
@@ -265,7 +265,7 @@ func (d *Daemon) Shutdown() { d.leaveOnce.Do(func() { d.leave <- true }) }
 
 // Run runs the daemon until ctx is canceled, the daemon has left (local.ErrLeft), leaving has timed out
 // (local.ErrOverdue), or a fatal error occurs, such as the loss of corosync. After a fatal error outside
-// maintenance mode, it stops this node's services before it returns, because other nodes will take them
+// maintenance mode, Run stops this node's services before returning, because other nodes will take them
 // over.
 func (d *Daemon) Run(ctx context.Context) error {
 	inner, cancel := context.WithCancel(ctx)

@@ -114,8 +114,8 @@ func done(err error) rgmanager.Done {
 	return rgmanager.Done{}
 }
 
-// ended converts the error of an operation on a service to its result. Unlike the function done, it also
-// records which resource has failed.
+// ended converts the error of an operation on a service to its result. Unlike `done`, it also records which
+// resource has failed.
 func ended(err error, service, operation string) rgmanager.Done {
 	ev := done(err)
 	ev.Failure = cluster.FailureOf(err, service, operation)

@@ -101,8 +101,8 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 
 // survives waits until a node that was reported as fenced goes offline, for at most the time that corosync
 // needs to detect a dead node. The agent's report is not enough, because callers such as DRBD rely on the
-// node being off. The first result is true if the node is still online. The second is true if its cmand has
-// restarted since the given incarnation.
+// node being off. The first result is true if the node is still online. The second is true if the node's
+// cmand has restarted since the given incarnation.
 func (f *fenceCommands) survives(ctx context.Context, c *conf.Config, id cluster.NodeID, incarnation uint64) (there, back bool) {
 	for end := time.Now().Add(c.RingTimeout() + time.Second); ; {
 		there = false
@@ -122,8 +122,8 @@ func (f *fenceCommands) survives(ctx context.Context, c *conf.Config, id cluster
 // nothing until it has detected the loss.
 const toldTime = 2 * time.Minute
 
-// tellFenced reports to the cluster that an agent has succeeded. The cluster accepts that once the node is
-// offline, and does not fence it again. The argument incarnation identifies the run of the node's cmand
+// tellFenced reports to the cluster that an agent has succeeded. The cluster accepts the report once the
+// node is offline, and does not fence the node again. `incarnation` identifies the run of the node's cmand
 // before the agent ran.
 func (f *fenceCommands) tellFenced(ctx context.Context, node conf.Node, by string, method int, incarnation uint64) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, toldTime, errLate)
@@ -157,8 +157,8 @@ func (f *fenceCommands) AckFence(ctx context.Context, name string) error {
 	return f.acknowledge(ctx, name, server.Caller(ctx), "")
 }
 
-// acknowledge multicasts a local user's confirmation that a node is off. The argument by names the user, and
-// the argument how is appended to the user's name in the history.
+// acknowledge multicasts a local user's confirmation that a node is off. `by` names the user, and `how` is
+// appended to the user's name in the history.
 func (f *fenceCommands) acknowledge(ctx context.Context, name, by, how string) error {
 	_, node, err := f.node(ctx, name)
 	if err != nil {

@@ -33,9 +33,9 @@ func samplers(members cluster.NodeIDs, victim cluster.NodeID) []cluster.NodeID {
 	return slices.Concat(others[next:], others[:next])[:min(sampleSize, len(others))]
 }
 
-// sample queries the devices of each node from the members that the function samplers selects. No device and
-// no member handles two of these queries at once. It returns the runs and the problems, both keyed by the
-// member that ran the query.
+// sample queries the devices of each node from the members that `samplers` selects. No device and no member
+// handles two of these queries at once. It returns the runs and the problems, both keyed by the member that
+// ran the query.
 func (f *fenceCommands) sample(ctx context.Context, c *conf.Config, members cluster.NodeIDs) (map[cluster.NodeID][]wire.FenceRun, map[cluster.NodeID]string) {
 	end := time.Now().Add(sampleTime)
 	waiting, cancel := context.WithDeadline(ctx, end.Add(-minQueryTime))

@@ -20,7 +20,7 @@ import (
 )
 
 // Keyring stores the corosync authentication key on this node. A new key is stored by all members or by
-// none. It is then pending until the online switch (keyswitch.go), or else until all nodes have been
+// none. A stored key is pending until the online switch (keyswitch.go), or else until all nodes have been
 // stopped.
 type Keyring interface {
 	// File returns the path of the key file that persists across restarts.
@@ -194,8 +194,8 @@ func (r *keyRotation) Genkey(ctx context.Context, g wire.Genkey) (wire.GenkeyAns
 	return a, nil
 }
 
-// lead runs a key change as its initiator. If the key is stored but not activated, the result postponed gives
-// the reason.
+// lead runs a key change as its initiator. If the key is stored but not activated, `postponed` gives the
+// reason.
 func (r *keyRotation) lead(ctx context.Context, members cluster.NodeIDs) (postponed string, err error) {
 	key := make([]byte, keySize)
 	rand.Read(key) // crypto/rand.Read never fails

@@ -94,8 +94,8 @@ func (h *healthChecks) recheckAfter(ctx context.Context, failed rgmanager.Action
 	}
 }
 
-// CheckMigration returns an error if a node certainly cannot take over a running VM. The argument live is the
-// XML definition of the running VM. The node is asked only if it has reported a problem for the VM, so an
+// CheckMigration returns an error if a node certainly cannot take over a running VM. `live` is the XML
+// definition of the running VM. The node is asked only if it has reported a problem for the VM, so an
 // ordinary migration is not delayed. If the node does not answer, the migration proceeds.
 func (h *healthChecks) CheckMigration(ctx context.Context, service, node, live string) error {
 	_, target, err := h.node(ctx, node)

@@ -72,9 +72,9 @@ func openHistory(path string, secrets *conf.Secrets, log *slog.Logger) *history 
 // stale is the age in milliseconds above which history.add corrects the time of an entry.
 const stale = 5000
 
-// add records an entry that has just ended, without waiting for the disk. The manager's time is that of the
-// latest message, and a membership change carries no time. The entry for such a change could thus look hours
-// old, so an outdated time is replaced with the current time.
+// add records an entry that has just ended, without waiting for the disk. An outdated timestamp is replaced
+// with the current time. The manager takes its time from the latest message, and a membership change
+// carries no timestamp, so the entry for such a change could otherwise look hours old.
 func (h *history) add(e cluster.Entry) {
 	if now := h.now(); e.Ended < now-stale {
 		if e.Began == e.Ended {

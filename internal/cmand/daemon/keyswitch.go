@@ -36,8 +36,8 @@ type keyChange struct {
 	confirmed chan struct{} // signaled by the step keyKeep; nil until the step keyLoad; has capacity 1
 }
 
-// switchKey activates a key that all members have stored. If that is not safe, the key stays stored, and the
-// result postponed gives the reason. After an error, maintenance mode is still on.
+// switchKey activates a key that all members have stored. If activation is not safe, the key stays stored,
+// and `postponed` gives the reason. After an error, maintenance mode is still on.
 func (r *keyRotation) switchKey(ctx context.Context, s keyStep, members cluster.NodeIDs) (postponed string, err error) {
 	st, err := r.status(ctx)
 	if err != nil {

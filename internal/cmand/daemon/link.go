@@ -69,8 +69,7 @@ func (l *link) ActiveConfig(ctx context.Context) (c *conf.Config, err error) {
 }
 
 // managerCopy returns a copy of the manager, for computations that would delay the loop. It returns nil if
-// there is no manager. If there is one, the callback passed as the second argument runs on the event loop at
-// the moment of the copy.
+// there is no manager. Otherwise the given callback runs on the event loop at the moment of the copy.
 func (l *link) managerCopy(ctx context.Context, also func()) (*rgmanager.Manager, error) {
 	var state []byte
 	var err error

@@ -36,8 +36,8 @@ type meter struct {
 	readers   atomic.Int32
 }
 
-// measure returns the sizes of this node and of the services for which the function wanted returns true. It
-// returns within measureTimeout, and omits the sizes that it could not read.
+// measure returns the sizes of this node and of the services that the given predicate selects. It returns
+// within measureTimeout, and omits the sizes that it could not read.
 func (m *meter) measure(ctx context.Context, k vmrecord.Keeper, wanted func(service string) bool) rgmanager.Measurement {
 	ctx, cancel := context.WithTimeout(ctx, measureTimeout)
 	defer cancel()

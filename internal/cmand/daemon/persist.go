@@ -32,7 +32,7 @@ type stateFiles struct {
 	writing        chan struct{} // semaphore for writing cluster.conf and then the record
 	recording      chan struct{} // semaphore for writing the record
 	record         Record        // the quorum record; guarded by the semaphore above
-	recorded       bool          // whether the field record is on disk; guarded by the same semaphore
+	recorded       bool          // whether `record` is on disk; guarded by the same semaphore
 }
 
 // writeInOrder runs the write f, and stops waiting for it after limit. Writes run one at a time and in

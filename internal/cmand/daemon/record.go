@@ -20,8 +20,8 @@ import (
 )
 
 // Record is the quorum state that a node needs after a crash. It is stored in claim.json in the state
-// directory, and determines which node may form a cluster (replica.Claim). It is durable before the node
-// acts in a new quorum.
+// directory, and determines which node may form a cluster (replica.Claim). The record is durable before the
+// node acts in a new quorum.
 type Record struct {
 	Cluster      string          // name of the cluster to which Epochs, Version and Members belong
 	epoch.Epochs                 // epochs of this node's latest quorums; zero if there was none
@@ -63,8 +63,8 @@ func (r Record) Unclean(host string) bool { return !r.Clean && r.Host != "" && r
 // record belongs to another cluster.
 //
 // If c is older than the version that was active in the recorded quorum, the node may claim no established
-// epoch, and the second result is a warning. Such a file comes from a backup or from an update that could not
-// be written. The node must not present it to the others as the latest.
+// epoch, and the second result is a warning. Such a file comes from a backup or from an update that could
+// not be written. The node must not present that file to the others as the latest.
 func (r Record) Claim(c *conf.Config) (claimed epoch.Epochs, why string) {
 	switch {
 	case r.Latest() == 0 || c == nil || c.Name != r.Cluster:
@@ -163,9 +163,9 @@ func (s *stateFiles) remember(change func(*Record)) error {
 	return nil
 }
 
-// begun records that cmand is running. Without that mark the next start cannot detect a power failure. In a
-// two-node cluster, one node may then fence the other needlessly or wait for it, but no VM runs on both. A
-// failed write is therefore only logged. Keeping the node out of the cluster would get it fenced, with
+// begun records that cmand is running. A failed write is only logged. Without the record, the next start
+// cannot detect a power failure. In a two-node cluster, one node may then needlessly fence or wait for the
+// other, but no VM runs on both. Refusing to join would be worse: this node would be fenced, with
 // everything that runs on it.
 func (s *stateFiles) begun(ctx context.Context) {
 	err := inTime(ctx, persistTime, func(context.Context) error {

@@ -105,8 +105,8 @@ func (f *fenceCommands) rehearseFor(ctx context.Context, q rehearseQuestion) {
 	f.broadcastAside(ctx, aside{Answer: &answer})
 }
 
-// rehearse runs the function queries. Unless force is set, it refuses while other queries are running on this
-// node.
+// rehearse runs the given fence device queries. Unless `force` is set, it refuses while other queries are
+// running on this node.
 func (f *fenceCommands) rehearse(force bool, queries func()) error {
 	if f.runner == nil {
 		return errNoRunner

@@ -29,8 +29,8 @@ const lockTime = 4 * time.Second
 // unsure is the message for a request that was multicast but not answered.
 const unsure = "the request may still take effect; check with clustat"
 
-// request multicasts an event and waits for the manager's Reply. The function event builds the event for the
-// ID that the Reply will carry. If ctx is canceled, the request is withdrawn if possible, and the error
+// request multicasts an event and waits for the manager's Reply. The given callback builds the event for
+// the ID that the Reply will carry. If ctx is canceled, the request is withdrawn if possible, and the error
 // states whether it was withdrawn.
 func (l *link) request(ctx context.Context, event func(id string) rgmanager.Event) (reply, error) {
 	ch := make(chan reply, 1)
@@ -151,7 +151,7 @@ func (l *link) node(ctx context.Context, name string) (c *conf.Config, node conf
 	return c, node, nil
 }
 
-// suggestNodes returns a message suffix that lists the nodes whose names the argument name abbreviates.
+// suggestNodes returns a message suffix that lists the nodes for which the given name is an abbreviation.
 func suggestNodes(nodes []conf.Node, name string) string {
 	var matches []string
 	for _, n := range nodes {

@@ -46,7 +46,8 @@ func (d *Daemon) status() cluster.Status {
 	return st
 }
 
-// mixedReleases reports whether a member runs an older release. It runs on the loop.
+// mixedReleases reports whether the newest protocol version that all members support is older than this
+// release's newest version. It runs on the event loop.
 func (l *link) mixedReleases() bool {
 	protocol := l.core.CommonVersions().Newest
 	return protocol != 0 && protocol < rgmanager.NewestProtocol

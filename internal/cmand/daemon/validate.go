@@ -11,8 +11,8 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Validator checks the configuration next as a replacement for the active one; see package confcheck. The
-// argument applying is true for an update, and false if the file is only being checked.
+// Validator checks a new configuration as a replacement for the active one; see package confcheck.
+// `applying` is true for an update, and false if the file is only being checked.
 type Validator func(ctx context.Context, next, active *conf.Document, st *cluster.Status, applying bool) (findings, effects conf.Faults)
 
 // verdict is a Validator's result, and the configuration that was active then.

@@ -38,7 +38,7 @@ type recordSyncer struct {
 	executor    *Executor
 	definitions *definitions
 	redefined   func(service string) // called when a VM's definition or disks have changed
-	checked     sync.Map             // by service, a hash of the definition and disks at the last call of the field redefined
+	checked     sync.Map             // by service, a hash of the definition and disks at the last call of `redefined`
 }
 
 // openRecords opens the record store and connects it to the executor and to o.Self.

@@ -15,8 +15,8 @@ func (d *Daemon) feed(ctx context.Context) {
 	if d.o.Watchdog == nil {
 		return
 	}
-	// The variable unfed counts iterations and not time, because a clock would include the time in which this
-	// process was paused.
+	// `unfed` counts iterations and not time, because a clock would include the time in which this process
+	// was paused.
 	for unfed := 0; ; {
 		var well bool
 		var machines []string
