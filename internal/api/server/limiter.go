@@ -76,8 +76,8 @@ type userConns struct {
 	slots          chan struct{} // semaphore for requests being served
 }
 
-// refusalCount counts a user's refusals that have not been logged yet. The field said is the time of the last
-// log message.
+// refusalCount counts a user's refusals that have not been logged yet. `said` is the time of the last log
+// message.
 type refusalCount struct {
 	n    int
 	said time.Time

@@ -151,7 +151,7 @@ func (s *Server) rightOf(p *caller) wire.Right {
 	return RightOf(p.Uid, p.groups, admins)
 }
 
-// body wraps a request body and calls the function in its field ended when a read reaches EOF.
+// body wraps a request body and calls `ended` when a read reaches EOF.
 type body struct {
 	io.ReadCloser
 	ended func()

@@ -12,9 +12,9 @@ import (
 // operators is the group whose members may operate services.
 const operators = "cluster"
 
-// RightOf returns the permission level of a user whose process has the given groups. The argument admins is
-// the value of <cman admin_group>: the group that may configure in addition to root, or "" for none. The group
-// file is read on every call. A group that does not exist has no members.
+// RightOf returns the permission level of a user whose process has the given groups. `admins` is the value
+// of <cman admin_group>: the group that may configure in addition to root, or "" for none. The group file
+// is read on every call. A group that does not exist has no members.
 func RightOf(uid uint32, groups []uint32, admins string) wire.Right {
 	return rightOf(uid, func(group string) bool {
 		g, err := user.LookupGroup(group)

@@ -37,7 +37,7 @@ func New(path string) *Client {
 	return Over(func(ctx context.Context) (net.Conn, error) { return dial(ctx, path) })
 }
 
-// Over returns a client that uses the function dial to connect, for example to the cmand of another node.
+// Over returns a client that connects through the given dialer, for example to the cmand of another node.
 func Over(dial func(ctx context.Context) (net.Conn, error)) *Client { return &Client{dial: dial} }
 
 // For sets the address of the browser on whose behalf the requests are made, and returns c. The history
@@ -110,7 +110,7 @@ func (c *Client) AbortMigration(ctx context.Context, service string) error {
 	return c.post(ctx, AbortPath, ServiceRequest{service})
 }
 
-// Update asks cmand to activate a new cluster.conf. The argument file is its name in error messages.
+// Update asks cmand to activate a new cluster.conf. `file` is the name to show in error messages.
 func (c *Client) Update(ctx context.Context, file string, text []byte) (UpdateAnswer, error) {
 	if len(text) > MaxConfig {
 		return UpdateAnswer{}, &Refusal{BadRequest, fmt.Sprintf("%s is larger than %d bytes", file, MaxConfig)}
@@ -127,7 +127,7 @@ func (c *Client) AckFence(ctx context.Context, node string) error {
 // queryTime is the timeout for requests that cmand answers from its own state.
 const queryTime = 10 * time.Second
 
-// askWithin calls the function ask with a timeout.
+// askWithin is like `ask`, but with a timeout.
 func askWithin[T any](ctx context.Context, c *Client, limit time.Duration, method, path string, body any) (T, error) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

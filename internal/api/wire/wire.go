@@ -79,8 +79,7 @@ type Backend interface {
 	// AbortMigration aborts the migration of a VM and does not wait until it has stopped. The client
 	// that requested the migration receives the outcome.
 	AbortMigration(ctx context.Context, service string) error
-	// Update activates the given cluster.conf on all nodes. The argument file is the caller's name for it, for
-	// use in error messages.
+	// Update activates the given cluster.conf on all nodes. `file` is the name to show in error messages.
 	Update(ctx context.Context, file string, text []byte) (UpdateAnswer, error)
 	ConfigBackend
 	// AckFence accepts the administrator's confirmation that node is down, and completes the pending
