@@ -33,8 +33,8 @@ func (o Options) note(text string) {
 	}
 }
 
-// locate resolves the addresses of all nodes. The result trouble is a message for the administrator that
-// describes any failed lookup or MTU conflict and its consequence.
+// locate resolves the addresses of all nodes. `trouble` is a message for the administrator that describes any
+// failed lookup or MTU conflict and its consequence.
 func (c *Corosync) locate(ctx context.Context, s RingConfig) (at Addresses, failed map[string]error, trouble string) {
 	at, failed = locate(ctx, c.resolve, s.names(), c.addresses(), len(s.Nodes) == 1)
 	var said []string
@@ -202,9 +202,9 @@ func (s RingConfig) onlyLocal(at Addresses) Addresses {
 }
 
 // checkNoneDropped guards a reload while some nodes have no address. It returns an error if a node in
-// corosync's current list would be dropped because its address is unknown. It also deletes from the address
-// map (at) the nodes that are not in that list yet. Such a node must not be added to an incomplete list,
-// because it may be in a membership with nodes that the list lacks.
+// corosync's current list would be dropped because its address is unknown. It also deletes from `at` the
+// nodes that are not in that list yet. A new node must not be added to an incomplete list, because the new
+// node may be in a membership with nodes that the list lacks.
 func (c *Corosync) checkNoneDropped(s RingConfig, at Addresses, failed map[string]error) error {
 	if len(s.locate(at).nodes) == len(s.Nodes) {
 		return nil

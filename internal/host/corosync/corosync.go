@@ -106,8 +106,8 @@ type Corosync struct {
 // different authentication key, unless a majority has this node's key.
 func Start(ctx context.Context, o Options) (*Corosync, error) { return startCorosync(ctx, o, false) }
 
-// startCorosync implements Start. If the argument alone is true, corosync.conf lists only this node until all
-// names resolve.
+// startCorosync implements Start. If `alone` is true, corosync.conf lists only this node until all names
+// resolve.
 func startCorosync(ctx context.Context, o Options, alone bool) (*Corosync, error) {
 	o.RunDir = cmp.Or(o.RunDir, "/run/cluster")
 	o.LogFile = cmp.Or(o.LogFile, "/var/log/cluster/corosync.log")
@@ -277,15 +277,16 @@ func (c *Corosync) connect(ctx context.Context) error {
 
 // awaitPeers waits until a newly started corosync has formed a membership with all reachable nodes.
 //
-// A reachable node may stay outside this node's membership. Its own membership then includes nodes that
-// this node does not list, or it does not list this node, or large packets are being lost. That is an
-// error: with a cluster.conf that differs from the cluster's, this node might be quorate by itself and
-// fence a member of the real cluster. If some names do not resolve, the cause may be this node's
-// incomplete list. startCorosync then restarts corosync with only this node, which waits for the names
-// without quorum.
+// A reachable peer can fail to join for three reasons: the peer's membership includes nodes that this node
+// does not list, the peer does not list this node, or large packets are being lost. awaitPeers then fails,
+// because a node whose cluster.conf differs from the cluster's might be quorate by itself and fence a member
+// of the real cluster.
 //
-// Calls to corosync block while it synchronizes, so a timer enforces the deadline by calling the function
-// abort.
+// Unresolved names can cause this failure by leaving the local node list incomplete. In that case
+// startCorosync restarts corosync with only this node listed, and the node waits without quorum until the
+// names resolve.
+//
+// Calls to corosync block while it synchronizes, so a timer enforces the deadline by calling `abort`.
 func (c *Corosync) awaitPeers(ctx context.Context, abort context.CancelCauseFunc) error {
 	set := c.opts.Ring
 	if set.transport() != "knet" {
@@ -355,8 +356,8 @@ func (c *Corosync) incomplete() bool {
 	return len(c.applied.locate(c.at).nodes) < len(c.applied.Nodes)
 }
 
-// retry calls f at growing intervals until it succeeds or ctx ends. The function passing reports whether an
-// error is transient; retry returns any other error immediately.
+// retry calls f at growing intervals until it succeeds or ctx ends. `passing` reports whether an error is
+// transient; retry returns any other error immediately.
 func retry(ctx context.Context, f func() error, passing func(error) bool) error {
 	for wait := time.Millisecond; ; wait = min(2*wait, 50*time.Millisecond) {
 		err := f()

@@ -16,8 +16,8 @@ import (
 func (o Options) pending() string { return o.conf() + "-pending" }
 
 // write writes corosync.conf, and the authentication key if there is no key file. It never replaces a key,
-// because a different key would disconnect this node at the next reload, whichever node triggers it. The
-// result changed is true if the running corosync may not have loaded this corosync.conf.
+// because a different key would disconnect this node at the next reload, whichever node triggers it.
+// `changed` is true if the running corosync may not have loaded this corosync.conf.
 func (o Options) write(conf []byte) (changed bool, err error) {
 	if _, err := os.Stat(o.key()); errors.Is(err, os.ErrNotExist) {
 		if err := o.writeKey(); err != nil {

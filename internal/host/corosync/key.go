@@ -13,9 +13,9 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// KeyError means that configured nodes send packets with a different corosync authentication key, and that
-// this node's membership has no majority of the votes or its key is new. If this node continued, it might
-// be quorate by itself and fence a member of the real cluster.
+// KeyError means that configured nodes send packets with a different corosync authentication key. The error
+// is returned only if this node's membership has no majority of the votes, or this node's key is new. If this
+// node continued, it might be quorate by itself and fence a member of the real cluster.
 type KeyError struct {
 	Address  netip.Addr // address of one such node
 	Outvoted bool       // those nodes hold at least half of all votes, so waiting cannot help
@@ -72,9 +72,9 @@ func (o Options) unread(from int64) map[netip.Addr]bool {
 	return senders
 }
 
-// otherKey returns a *KeyError if a node outside this node's membership uses a different key. The argument
-// nodes holds the status of each configured node, in order. A membership with a majority of the votes is the
-// real cluster, so otherKey returns nil for it unless Options.NewKey is set.
+// otherKey returns a *KeyError if a node outside this node's membership uses a different key. `nodes` holds
+// the status of each configured node, in order. A membership with a majority of the votes is the real
+// cluster, so otherKey returns nil in such a membership unless Options.NewKey is set.
 func (c *Corosync) otherKey(nodes []peerStatus) *KeyError {
 	set, at, senders := c.opts.Ring, c.addresses(), c.opts.unread(c.child.LogOffset)
 	var other *KeyError

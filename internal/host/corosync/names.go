@@ -34,16 +34,16 @@ const (
 	unknownTime = 6 * time.Second
 )
 
-// Locate returns the addresses that corosync would use for nodes with these names. The argument known holds
-// their previous addresses.
+// Locate returns the addresses that corosync would use for nodes with these names. `known` holds the nodes'
+// previous addresses.
 func Locate(ctx context.Context, names []string, known Addresses) Addresses {
 	at, _ := locate(ctx, lookup, names, known, false)
 	return at
 }
 
-// locate resolves all names concurrently. If a lookup fails, times out or yields no usable address, the map
-// failed holds the reason, and the map found holds the name's previous address, if the map known has one. The
-// argument alone means that the cluster has a single node.
+// locate resolves all names concurrently. If a lookup fails, times out or yields no usable address, `failed`
+// holds the reason, and `found` holds the name's previous address from `known`, if any. `alone` means that
+// the cluster has a single node.
 func locate(ctx context.Context, resolve resolver, names []string, known Addresses, alone bool) (found Addresses, failed map[string]error) {
 	ctx, cancel := context.WithTimeout(ctx, unknownTime)
 	defer cancel()
@@ -112,10 +112,10 @@ func locate(ctx context.Context, resolve resolver, names []string, known Address
 	return found, failed
 }
 
-// nearest returns the candidate (from the slice all) that shares the longest prefix with one of the other
-// nodes' addresses, or the first such candidate on a tie. A host's own name may resolve to all of its
-// addresses, including that of a container bridge (nss-myhostname(8)), whereas the other nodes know only the
-// correct one.
+// nearest returns the candidate address that shares the longest prefix with one of the other nodes'
+// addresses, or the first such candidate on a tie. A host's own name may resolve to all of its addresses,
+// including that of a container bridge (nss-myhostname(8)), whereas the other nodes know only the correct
+// one.
 func nearest(all, others []netip.Addr) netip.Addr {
 	common := func(a netip.Addr) (most int) {
 		for _, o := range others {
@@ -132,10 +132,10 @@ func nearest(all, others []netip.Addr) netip.Addr {
 	return slices.MaxFunc(all, func(a, b netip.Addr) int { return cmp.Compare(common(a), common(b)) })
 }
 
-// usable filters and sorts the addresses found for name. If the previous address (last) is still among
-// them, it returns only that one. Otherwise IPv4 comes before IPv6. Loopback addresses are excluded unless
-// the cluster has a single node (alone): Debian's installer maps a host's own name to 127.0.1.1, which
-// other nodes cannot reach.
+// usable filters and sorts the addresses found for name. If the previous address is still among them, only
+// that address is returned. Otherwise IPv4 comes before IPv6. Loopback addresses are excluded unless the
+// cluster has a single node: Debian's installer maps a host's own name to 127.0.1.1, which other nodes cannot
+// reach.
 func usable(name string, found []netip.Addr, last netip.Addr, alone bool) ([]netip.Addr, error) {
 	var all []netip.Addr
 	for _, a := range found {

@@ -18,10 +18,11 @@ func (e *SplitRingError) Error() string {
 		"that the network passes large packets (totem netmtu), and that all nodes reach each other in both directions", e.Node)
 }
 
-// Peers lists the other nodes that are in this node's membership (inRing), and those that are reachable in
-// both directions (heard): a link is up, and a packet arrives within timing.Timeouts.Probe. Both ends of a
-// one-way link therefore see the same fault, whichever of them corosync excludes. Transports other than knet
-// do not report reachability, so with them the two lists are equal.
+// Peers lists the other nodes that are in this node's membership (`inRing`), and those that are reachable in
+// both directions (`heard`). A node is reachable if a link is up and a packet arrives within
+// timing.Timeouts.Probe. Both ends of a one-way link therefore see the same fault, whichever of them corosync
+// excludes. Transports other than knet do not report reachability, so with those transports the two lists are
+// equal.
 func (c *Corosync) Peers(ctx context.Context) (inRing, heard cluster.NodeIDs, err error) {
 	set := c.ringConfig()
 	look := func() ([]peerStatus, error) {

@@ -35,7 +35,7 @@ func (q *queue[T]) end() {
 }
 
 // run sends the queued items to q.out. It closes q.out and returns when q.end has been called and the queue
-// is empty, or when the channel stop is closed.
+// is empty, or when `stop` is closed.
 func (q *queue[T]) run(stop <-chan struct{}) {
 	defer close(q.out)
 	for {

@@ -8,9 +8,9 @@ import (
 	"path/filepath"
 )
 
-// corosync stores the sequence number of every new membership, and exits if that write fails. It therefore
-// gets a state directory in memory. cmand copies the number to and from the disk, because the number must
-// keep growing across reboots. Neither corosync nor cmand calls fsync on the file.
+// corosync stores the sequence number of every new membership, and exits if that write fails. corosync
+// therefore gets a state directory in memory. cmand copies the number to and from the disk, because the
+// number must keep growing across reboots. Neither corosync nor cmand calls fsync on the file.
 
 // diskStateDir is corosync's default state directory.
 const diskStateDir = "/var/lib/corosync"

@@ -40,13 +40,13 @@ type (
 // the same order. votequorum's quorum states ("verdicts") reach each node independently. Each stream is
 // ordered, and ring sequence numbers increase along both.
 //
-// A ring change waits for the quorum state of the same ring, and all later events wait behind it. If the
-// state of a later ring arrives instead, corosync abandoned the earlier ring before deciding its quorum.
-// That change is then merged into the later one, on all nodes that moved to the later ring.
+// A ring change waits for the quorum state of the same ring, and all later events wait behind the change. If
+// the state of a later ring arrives instead, corosync abandoned the earlier ring before deciding its quorum.
+// The earlier ring change is then merged into the later one, on all nodes that moved to the later ring.
 //
-// A quorum change within one ring has no position in the event order. It is therefore multicast, and takes
-// effect when that frame is delivered. With a quorum device, the first quorum state of a ring is multicast
-// too (verdict.go).
+// A quorum change within one ring has no position in the event order. Such a change is therefore multicast,
+// and takes effect when its frame is delivered. With a quorum device, the first quorum state of a ring is
+// multicast too (verdict.go).
 type sequencer struct {
 	local     process
 	out       func(cluster.Delivery)

@@ -6,9 +6,9 @@ import (
 )
 
 // A verdict is votequorum's decision on whether a membership is quorate. votequorum counts a quorum device
-// only on the nodes that hold its vote, so members can get different verdicts. The replicated state needs
-// the same verdict everywhere. A membership therefore counts the device if any member holds its vote, and
-// the first verdict that is multicast in it applies to all members.
+// only on the nodes that hold the device's vote, so members can get different verdicts. The replicated state
+// needs the same verdict everywhere. A membership therefore counts the device if any member holds the
+// device's vote. The first verdict that is multicast in the membership applies to all members.
 
 // votePoll is how often a node without quorum checks whether another member holds the quorum device's vote.
 const votePoll = time.Second
@@ -65,8 +65,8 @@ func (c *Corosync) multicastVerdicts(ctx context.Context) {
 }
 
 // agreedVerdict returns the common verdict for the ring at the head of s.events, given this node's own
-// verdict. The result known is false until a member's verdict arrives. The result overtaken is true if a
-// later ring replaced this one before any verdict arrived.
+// verdict. `known` is false until a member's verdict arrives. `overtaken` is true if a later ring replaced
+// this one before any verdict arrived.
 func (s *sequencer) agreedVerdict(local quorumState) (quorate, known, overtaken bool) {
 	if s.announced != local.ring {
 		if s.announce == nil || !s.announce(local) {

@@ -75,8 +75,8 @@ func (c *Corosync) Kill(ctx context.Context, node cluster.NodeID) error {
 	return nil
 }
 
-// Reaches reports whether a node is in this node's membership (inRing) and whether it is reachable (heard). A
-// node is reachable if a packet arrives from it on any link within four knet ping intervals
+// Reaches reports whether a node is in this node's membership (`inRing`) and whether the node is reachable
+// (`heard`). A node is reachable if a packet arrives from it on any link within four knet ping intervals
 // (timing.Timeouts.Probe), so the call takes that long for an unreachable node. With transports other than
 // knet, the two results are equal. Both are false for a node that is not configured.
 func (c *Corosync) Reaches(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error) {
@@ -114,8 +114,8 @@ func (c *Corosync) reaches(ctx context.Context, node cluster.NodeID, countPast b
 // queryTimeout is the timeout for a query to corosync.
 const queryTimeout = 30 * time.Second
 
-// answer runs one corosync query at a time, with a timeout of queryTimeout, because the libraries would
-// wait forever. A query that times out keeps running in the background. Later queries wait for it to
+// answer runs one corosync query at a time, with a timeout of queryTimeout, because the libraries would wait
+// forever. A query that times out keeps running in the background. Later queries wait for that query to
 // finish, each until its own timeout.
 func answer[T any](ctx context.Context, c *Corosync, ask func() (T, error)) (value T, err error) {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)

@@ -16,8 +16,8 @@ import (
 // corosyncConf generates corosync.conf for s with the given addresses. As corosync's parser requires, each
 // key and each closing brace is on its own line (corosync.conf(5)). hostname is the name of this host.
 //
-// Nodes without an address are omitted, but their votes are still expected. Otherwise this membership and
-// another one that contains those nodes could both be quorate.
+// Nodes without an address are omitted, but their votes still count toward the expected votes. Otherwise this
+// membership and another one that contains those nodes could both be quorate.
 func (s RingConfig) corosyncConf(at Addresses, hostname, keyFile, logging string) ([]byte, error) {
 	if err := s.check(); err != nil {
 		return nil, err
@@ -123,7 +123,7 @@ func (b *sections) link(s RingConfig, link int, six bool) {
 	b.line("\t}")
 }
 
-// quorum writes the votequorum settings. The argument whole is true if the node list includes all nodes.
+// quorum writes the votequorum settings. `whole` is true if the node list includes all nodes.
 func (b *sections) quorum(s RingConfig, whole bool) {
 	b.line("quorum {")
 	b.line("\tprovider: corosync_votequorum")

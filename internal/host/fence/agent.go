@@ -45,8 +45,8 @@ func (e *AgentError) Unwrap() error { return e.Cause }
 // folders returns the search path for agents, in the format of $PATH.
 func (f *Fencer) folders() string { return cmp.Or(f.Path, os.Getenv("PATH")+":/usr/sbin:/sbin") }
 
-// run runs the fence agent of the device line l once. The timeout is agent_timeout (two minutes if that is
-// 0) plus the agent's own delays. The agent's standard output goes to the writer out, unless that is nil.
+// run runs the fence agent of the device line l once. The timeout is agent_timeout (two minutes if that is 0)
+// plus the agent's own delays. The agent's standard output goes to `out`, unless `out` is nil.
 //
 // Many fence devices accept only one login at a time, so run first waits for any other run on the same
 // fencedevice. The other run may hang, so this wait is limited to the same timeout.
@@ -80,8 +80,8 @@ func (f *Fencer) turn(ctx context.Context, key any) (done func()) {
 	}
 }
 
-// execute runs an agent with the given standard input, and kills it when ctx is canceled. The secrets in
-// the argument hide are redacted from the error.
+// execute runs an agent with the given standard input, and kills it when ctx is canceled. The given secrets
+// are redacted from the error.
 func (f *Fencer) execute(ctx context.Context, path string, args []string, input string, hide []string, out io.Writer) error {
 	cmd, stderr := exec.Command(path, args...), proc.Head(64<<10)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), out, stderr

@@ -23,8 +23,8 @@ type Finding struct {
 }
 
 // Findings checks the fencing configuration for problems that cannot be seen in cluster.conf alone. The
-// results are ordered first by fencedevice and then by node, both in file order. The callback meta must
-// behave like Fencer.Metadata; it is called once for each agent.
+// results are ordered first by fencedevice and then by node, both in file order. `meta` must behave like
+// Fencer.Metadata; it is called once for each agent.
 func Findings(cfg *conf.Config, meta func(agent string) (*Metadata, error)) []Finding {
 	r := &report{cfg: cfg, meta: askOnce(meta)}
 	missing := map[string]bool{}

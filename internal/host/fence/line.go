@@ -27,10 +27,11 @@ func (l line) String() string {
 	return fmt.Sprintf("device %q, agent %s", l.device, l.agent)
 }
 
-// readLine builds the line for device d. Its attributes are, in order: those of the device, nodename=victim
-// unless the device sets nodename, and those of the fencedevice, including agent. Old parameter names are
-// translated to current ones. Other duplicates are kept (docs/dev/rhcs/cman.md, "Fencing semantics"). After
-// an error, the returned line holds the fields that were known at that point.
+// readLine builds the line for device d. The line's attributes are, in order: those of the device,
+// nodename=victim unless the device sets nodename, and those of the fencedevice, including agent. Old
+// parameter names are translated to current ones. Other duplicates are kept
+// (docs/dev/rhcs/cman.md, "Fencing semantics"). After an error, the returned line holds the fields that were
+// known at that point.
 func readLine(cfg *conf.Config, victim string, d conf.Device, meta func(agent string) (*Metadata, error)) (line, error) {
 	l := line{device: d.Name}
 	i := slices.IndexFunc(cfg.FenceDevices, func(fd conf.FenceDevice) bool { return fd.Name == d.Name })
@@ -110,9 +111,9 @@ func (l line) isOn(name string) bool {
 	return conf.IsYes(value)
 }
 
-// saysNo reports whether a boolean attribute is set to false, which is also its default. Such attributes
-// must be dropped, because agents treat most boolean parameters as true whenever they are present. With
-// version="0" they print their version, and with missing_as_off="0" they treat a missing plug as off.
+// saysNo reports whether a boolean attribute is set to false, which is also its default. Such attributes must
+// be dropped, because agents treat most boolean parameters as true whenever the parameter is present. With
+// version="0" an agent prints its version, and with missing_as_off="0" an agent treats a missing plug as off.
 func (l line) saysNo(name string) bool {
 	p := l.meta.parameter(name)
 	value, _ := l.value(name)

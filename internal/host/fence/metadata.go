@@ -97,8 +97,8 @@ var unlistedNames = map[string]string{
 	"uuid":        "plug",          // fence_vmware_soap; a plug may be a UUID
 }
 
-// currentName returns the name under which the agent accepts the attribute key. The callback given reports
-// whether the same device sets any of the names passed to it.
+// currentName returns the name under which the agent accepts the attribute key. `given` reports whether the
+// same device sets any of the names passed to it.
 func (m *Metadata) currentName(key string, given func(names ...string) bool) string {
 	if m == nil || m.parameter(key) != nil && !m.parameter(key).Deprecated {
 		return key
@@ -151,8 +151,8 @@ const metadataTime = 10 * time.Second
 // changes. Failures are not cached, because they can be temporary, for example during an upgrade. The
 // error wraps ErrNotInstalled if the agent does not exist.
 //
-// A program that neither contains the word "metadata" nor imports the fence agents' library is not run.
-// It might ignore its arguments and perform its default action.
+// A program that neither contains the word "metadata" nor imports the fence agents' library is not run. Such
+// a program might ignore its arguments and perform its default action.
 func (f *Fencer) Metadata(ctx context.Context, agent string) (*Metadata, error) {
 	path, err := find(agent, f.folders())
 	if err != nil {

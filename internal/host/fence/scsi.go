@@ -14,13 +14,13 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// By default fence_scsi derives a node's reservation key from its position in corosync's node list, so
+// By default fence_scsi derives a node's reservation key from the node's position in corosync's node list, so
 // removing a node reassigns keys that are still registered. The Fencer therefore passes the key itself, in
 // the agent's format, with nodeid-1 in place of the position. For nodes listed as 1, 2, 3, ... both schemes
 // agree, so nodes can run different Fangnetz releases.
 //
-// A node upgraded in a cluster where the schemes disagree keeps positional keys, and refuses
-// updates that would change them, until cluster.conf sets those keys explicitly.
+// A node upgraded in a cluster where the schemes disagree keeps positional keys, and refuses updates that
+// would change those keys, until cluster.conf sets the keys explicitly.
 
 // keyScheme selects how default keys are derived.
 type keyScheme int
@@ -47,7 +47,7 @@ func normalizeKey(key string) string {
 }
 
 // scsiKey returns the key that a fence_scsi line acts on, or "" for other agents and unknown node names.
-// The result derived is false if cluster.conf sets the key explicitly or selects key_value="hash".
+// `derived` is false if cluster.conf sets the key explicitly or selects key_value="hash".
 func (l line) scsiKey(cfg *conf.Config, scheme keyScheme) (key string, derived bool) {
 	if !l.is("fence_scsi") {
 		return "", false

@@ -21,7 +21,7 @@ func secrets(lists ...[]conf.Attr) []string {
 	return slices.Compact(hide)
 }
 
-// scrub returns text with each secret in the list hide replaced by conf.Redacted.
+// scrub returns text with each of the given secrets replaced by conf.Redacted.
 func scrub(text string, hide []string) string {
 	var pairs []string
 	for _, s := range hide {

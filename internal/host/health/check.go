@@ -133,7 +133,7 @@ func (m *Monitor) configure(ctx context.Context) error {
 	return nil
 }
 
-// selectVMs returns the VMs of this node for which the callback wanted returns true, sorted by name.
+// selectVMs returns the VMs of this node that match the given filter, sorted by name.
 func (m *Monitor) selectVMs(wanted func(*vm) bool) (selected []conf.Service) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -147,8 +147,7 @@ func (m *Monitor) selectVMs(wanted func(*vm) bool) (selected []conf.Service) {
 }
 
 // check runs one check and stores the results, unless the request contains the XML of a running VM
-// (Request.Live). If the argument damped is set, a new failure of a VM is stored only after a second check
-// confirms it.
+// (Request.Live). If `damped` is set, a new failure of a VM is stored only after a second check confirms it.
 func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool) (readiness.Report, error) {
 	if len(req.VMs) == 0 || m.o.Prober == nil {
 		return readiness.Report{}, nil

@@ -67,8 +67,8 @@ func (m *Monitor) hungStorage(service string) *cluster.Problem {
 	return nil
 }
 
-// probeNow probes needs in parallel. It records each result for which the callback counts returns true,
-// without waiting for a second probe to confirm it.
+// probeNow probes needs in parallel. It records each result for which `counts` returns true, without waiting
+// for a second probe to confirm it.
 func (m *Monitor) probeNow(ctx context.Context, needs []*need, counts func(found *readiness.Problem) bool) {
 	var wg sync.WaitGroup
 	for _, n := range needs {
@@ -89,8 +89,8 @@ type Question struct {
 	Live      string              `json:",omitempty"` // as in readiness.Request
 }
 
-// CheckNow probes and checks VMs, submits the changes, and returns the problems of all severities. The
-// argument limit bounds the total time, of which the probes use up to 5 s.
+// CheckNow probes and checks VMs, submits the changes, and returns the problems of all severities. `limit`
+// bounds the total time, of which the probes use up to 5 s.
 func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration) (readiness.Report, error) {
 	deadline := time.Now().Add(limit)
 	if err := m.configure(ctx); err != nil {

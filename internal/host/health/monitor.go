@@ -110,7 +110,7 @@ func (m *Monitor) submit(ctx context.Context) {
 	m.o.Cluster.SubmitHealth(ctx, report)
 }
 
-// sleep waits for a duration or until the channel wake is ready. It returns false if ctx is canceled.
+// sleep waits for a duration or until `wake` is ready. It returns false if ctx is canceled.
 func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	select {
 	case <-ctx.Done():

@@ -11,7 +11,7 @@ import (
 
 // Advice returns one warning for each risky libvirt setting on this host. Without a lock manager, only QEMU's
 // image locks keep two hosts from using the same disk. An enabled libvirt-guests service would act on VMs
-// that the cluster manages. The argument etc is the path of /etc.
+// that the cluster manages. `etc` is the path of /etc.
 func Advice(etc string) []string {
 	var advice []string
 	switch lock, err := LockManager(etc); {
@@ -26,8 +26,8 @@ func Advice(etc string) []string {
 	return advice
 }
 
-// LockManager returns the lock_manager setting in qemu.conf, or "" if there is none. The argument etc is the
-// path of /etc.
+// LockManager returns the lock_manager setting in qemu.conf, or "" if there is none. `etc` is the path of
+// /etc.
 func LockManager(etc string) (string, error) {
 	b, err := os.ReadFile(filepath.Join(etc, "libvirt/qemu.conf"))
 	if errors.Is(err, os.ErrNotExist) {

@@ -34,15 +34,15 @@ var stopReasons = map[string]string{
 
 // Check returns the health of the VM of svc (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions"). The VM
 // counts as running while libvirt reports it as running, idle or paused for any reason, because a QEMU then
-// exists and has the disks open. It counts as not running if it is shut off, unknown to libvirt, crashed
+// exists and has the disks open. The VM counts as not running if it is shut off, unknown to libvirt, crashed
 // (even if its QEMU was preserved), suspended by its guest, or still "in shutdown" after
 // svc.VM.StatusTimeout.
 //
-// If deep is set, the status_program must also succeed within svc.VM.DeepTimeout, unless the VM was paused on
-// purpose. Health.Fault is set for an unintentional pause, and for a QEMU exit that libvirtd has not
+// If `deep` is set, the status_program must also succeed within svc.VM.DeepTimeout, unless the VM was paused
+// on purpose. Health.Fault is set for an unintentional pause, and for a QEMU exit that libvirtd has not
 // confirmed.
 //
-// An error means that the check got no result. It implies nothing about the state of the VM.
+// An error means that the check got no result. An error implies nothing about the state of the VM.
 func (h *Host) Check(ctx context.Context, svc conf.Service, deep bool) (cluster.Health, error) {
 	health, err := h.check(ctx, svc, deep)
 	if err != nil {

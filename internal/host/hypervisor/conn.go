@@ -138,10 +138,10 @@ type answer[T any] struct {
 
 // do runs f with a connection to libvirtd. It waits until ctx ends or limit expires; 0 means no limit.
 // libvirt calls cannot be interrupted, so a call that hangs is abandoned and may still take effect. f
-// receives the context with the limit applied. It must check that context before each call that changes
+// receives the context with the limit applied. f must check that context before each call that changes
 // something, so that an abandoned operation does not begin later.
 //
-// If libvirtd's reply is unknown, the error is of the type named unanswered (see isUnanswered).
+// If libvirtd's reply is unknown, the error has the type `unanswered` (see isUnanswered).
 func do[T any](ctx context.Context, c *conn, limit time.Duration, f func(context.Context, *link) (T, error)) (T, error) {
 	if limit > 0 {
 		var cancel context.CancelFunc
@@ -166,10 +166,10 @@ func await[T any](ctx context.Context, c *conn, returned <-chan answer[T]) (v T,
 	}
 }
 
-// query is like the function do, for a read-only request about the named VM, or about all VMs if name is
-// empty. The next query for the same name waits until this libvirt call has returned, even if it was
-// abandoned. libvirtd keeps a VM locked while starting it from a hung disk, and queries about that VM would
-// otherwise take all call slots.
+// query is like `do`, for a read-only request about the named VM, or about all VMs if name is empty. The next
+// query for the same name waits until this libvirt call has returned, even if the call was abandoned.
+// libvirtd keeps a VM locked while starting it from a hung disk, and queries about that VM would otherwise
+// take all call slots.
 func query[T any](ctx context.Context, c *conn, name string, f func(context.Context, *link) (T, error)) (v T, err error) {
 	return queryWithin(ctx, c, c.limits.ask, name, f)
 }
@@ -199,8 +199,8 @@ func queryWithin[T any](ctx context.Context, c *conn, limit time.Duration, name 
 	return await(ctx, c, answered)
 }
 
-// begin is like the function do, but does not wait for f. The channel receives the result when f returns,
-// even if ctx has ended before that.
+// begin is like `do`, but does not wait for f. The channel receives the result when f returns, even if ctx
+// has ended before that.
 func begin[T any](ctx context.Context, c *conn, f func(context.Context, *link) (T, error)) (<-chan answer[T], error) {
 	select {
 	case c.calls <- struct{}{}:

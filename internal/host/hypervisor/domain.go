@@ -60,7 +60,7 @@ func transientUUIDs(l *link) (map[string]bool, error) {
 	return uuids, err
 }
 
-// lookup returns the named VM. found is false without an error only if libvirtd replies that there is no
+// lookup returns the named VM. `found` is false without an error only if libvirtd replies that there is no
 // such domain.
 func (c *conn) lookup(ctx context.Context, name string) (m cluster.VM, found bool, err error) {
 	m, err = query(ctx, c, name, withDomain(name, read))
@@ -73,7 +73,7 @@ func (c *conn) lookup(ctx context.Context, name string) (m cluster.VM, found boo
 	return m, true, nil
 }
 
-// onDomain is like the function do, but passes the named domain to f. f should make a single libvirt call.
+// onDomain is like `do`, but passes the named domain to f. f should make a single libvirt call.
 func onDomain[T any](ctx context.Context, c *conn, limit time.Duration, name string, f func(*libvirt.Domain) (T, error)) (T, error) {
 	return do(ctx, c, limit, withDomain(name, f))
 }
@@ -110,8 +110,7 @@ func read(d *libvirt.Domain) (cluster.VM, error) {
 	return m, err
 }
 
-// readState is like the function read, but does not set VM.Defined. For a running domain it makes one call to
-// libvirtd.
+// readState is like `read`, but does not set VM.Defined. For a running domain it makes one call to libvirtd.
 func readState(d *libvirt.Domain) (cluster.VM, error) {
 	var m cluster.VM
 	var err error

@@ -16,9 +16,9 @@ type admitted struct {
 	returned chan struct{}
 }
 
-// enter waits until the previous call with this key has finished, which that call signals with the returned
-// function leave. enter fails as soon as the previous call has run for longer than the duration overdue, so
-// that one hung VM does not delay the work on others.
+// enter waits until the previous call with this key has finished. A call signals that it has finished by
+// calling the returned function. enter fails as soon as the previous call has run for longer than `overdue`,
+// so that one hung VM does not delay the work on other VMs.
 func (g *gate) enter(ctx context.Context, key string, overdue time.Duration) (leave func(), err error) {
 	for {
 		own := admitted{time.Now(), make(chan struct{})}

@@ -99,9 +99,8 @@ func newHost(uri string) *Host {
 		volumes: volumeState{shell: storage.LocalShell}, places: map[string][]*conn{}, stopped: map[string]string{}, late: map[string]int{}}
 }
 
-// Configure sets the managed VMs, so that List and Watch cover every libvirtd that may have one of them.
-// If a VM's hypervisor_uri changes, its previous libvirtd is also checked for the lifetime of this
-// process.
+// Configure sets the managed VMs, so that List and Watch cover every libvirtd that may have one of them. If a
+// VM's hypervisor_uri changes, the VM's previous libvirtd is also checked for the lifetime of this process.
 func (h *Host) Configure(c *conf.Config) {
 	managed := map[string]bool{}
 	for _, svc := range c.Services {
@@ -181,8 +180,9 @@ func (h *Host) Close() {
 	}
 }
 
-// List returns all running or defined VMs on this host, in no particular order. If several have the same
-// name, it prefers a running one. It also disables autostart for all configured VMs.
+// List returns all running or defined VMs on this host, in no particular order. A VM is left out if it is
+// found on one libvirtd but configured for another. If several VMs have the same name, List prefers a running
+// one. List also disables autostart for all configured VMs.
 func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 	var list []cluster.VM
 	seen := map[string]int{} // by VM name: the VM's index in list
@@ -216,7 +216,7 @@ func (h *Host) List(ctx context.Context) ([]cluster.VM, error) {
 	return list, nil
 }
 
-// VM returns the named VM. found is false without an error only if libvirtd replies that there is no such
+// VM returns the named VM. `found` is false without an error only if libvirtd replies that there is no such
 // domain.
 func (h *Host) VM(ctx context.Context, name string) (m cluster.VM, found bool, err error) {
 	m, c, err := h.look(ctx, name)

@@ -23,8 +23,7 @@ func (h *Host) Inventory(svc conf.Service) (readiness.Libvirt, error) {
 // inventory implements readiness.Libvirt. The readiness check sets the timeouts of its calls.
 type inventory struct{ c *conn }
 
-// inquire is like the function do, but translates libvirt's definite negative replies into readiness.Unmet
-// errors.
+// inquire is like `do`, but translates libvirt's definite negative replies into readiness.Unmet errors.
 func inquire[T any](ctx context.Context, i inventory, f func(*link) (T, error)) (T, error) {
 	v, err := do(ctx, i.c, 0, func(_ context.Context, l *link) (T, error) { return f(l) })
 	if refusal, ok := errors.AsType[fault](err); ok {
@@ -177,9 +176,9 @@ func (i inventory) Secret(ctx context.Context, ref domxml.Secret) error {
 	return err
 }
 
-// secretHasValue reports whether a secret has a value. It checks the names of libvirt's files first,
-// because the API does not reveal that for a private secret. A persistent secret is stored as UUID.xml,
-// with its value in a second file. A private ephemeral secret is assumed to have a value.
+// secretHasValue reports whether a secret has a value. The API cannot answer this question for a private
+// secret, so the names of libvirt's files are checked first. A persistent secret is stored as UUID.xml, with
+// its value in a second file. A private ephemeral secret is assumed to have a value.
 func secretHasValue(s *libvirt.Secret) (bool, error) {
 	uuid, err := s.GetUUIDString()
 	if err != nil {

@@ -65,9 +65,9 @@ func blockJob(d *libvirt.Domain, vm string, disks []domxml.Disk) string {
 	return ""
 }
 
-// pausedSinceArrival reports whether a VM is paused and has not used its disks in this QEMU
-// process. The disks of a VM that was migrated while paused stay inactive until it is resumed, and
-// QEMU 7.2 aborts when another migration deactivates them again. libvirt does not show that state.
+// pausedSinceArrival reports whether a VM is paused and has not used its disks in this QEMU process. The
+// disks of a VM that was migrated while paused stay inactive until the VM is resumed, and QEMU 7.2 aborts
+// when another migration deactivates the disks again. libvirt does not show whether disks are inactive.
 func pausedSinceArrival(d *libvirt.Domain, disks []domxml.Disk) bool {
 	if state, _, err := d.GetState(); err != nil || state != libvirt.DOMAIN_PAUSED || len(disks) == 0 {
 		return false

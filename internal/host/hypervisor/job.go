@@ -25,9 +25,9 @@ type job struct {
 }
 
 // run starts the migration in libvirt and waits for it to end. It aborts the migration if ctx ends, progress
-// stalls, or the migration cannot converge; the error then gives the reason. If the abort has no effect, the
-// result ended is false and the migration may still succeed. The abort uses the second context (after), which
-// outlives ctx.
+// stalls, or the migration cannot converge; the error then gives the reason. If the abort has no effect,
+// `ended` is false and the migration may still succeed. The abort uses the context `after`, which outlives
+// ctx.
 func (j *job) run(ctx, after context.Context, uri string, flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) (ended bool, err error) {
 	call, giveUp := context.WithCancel(context.WithoutCancel(ctx))
 	defer giveUp()
@@ -115,8 +115,8 @@ func (j *job) converge(ctx context.Context, p cluster.Progress) error {
 	return nil
 }
 
-// abort asks libvirt to cancel the migration, waits for it to end, and returns the given reason (why) as the
-// error. If the migration call does not return in time, it is abandoned and the result ended is false.
+// abort asks libvirt to cancel the migration, waits for it to end, and returns the given reason as the error.
+// If the migration call does not return in time, the call is abandoned and `ended` is false.
 func (j *job) abort(ctx context.Context, why error, done <-chan error) (ended bool, _ error) {
 	ctx, cancel := withLimit(ctx, j.limits.abort)
 	defer cancel()

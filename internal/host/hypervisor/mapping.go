@@ -9,9 +9,9 @@ import (
 
 // target returns the SSH destination for migrating a VM to node.
 //
-// migration_mapping maps a node to another host name. A node that is not listed keeps its own name. (The
-// RHCS vm agent used the mapping's first entry in that case, which ssh could not reach.) migration_uri
-// (qemu+ssh://%s/system) may add a user, a port, and libvirt's keyfile and no_verify parameters. Its
+// migration_mapping maps a node to another host name. A node that is not listed keeps its own name. (The RHCS
+// vm agent used the mapping's first entry in that case, which ssh could not reach.) migration_uri
+// (qemu+ssh://%s/system) may add a user, a port, and libvirt's keyfile and no_verify parameters. The URI's
 // transport is ignored, because migrations always use SSH.
 func target(vm *conf.VM, node string) (ssh.Destination, error) {
 	to := ssh.Destination{Host: mapped(vm.Mapping, node)}

@@ -31,10 +31,10 @@ const (
 // explicitly configured svc.VM.MigrateTimeout.
 //
 // If ctx is canceled (as opposed to timing out), Migrate returns within a second. If the cause is
-// cluster.ErrMigrationAborted, it waits for a switchover in progress. If the VM's location is still
+// cluster.ErrMigrationAborted, Migrate waits for a switchover in progress. If the VM's location is still
 // unknown after that, the outcome is Uncertain, and libvirt loses its connection to the target.
 //
-// progress may be nil. It is called at the start, four times a second, and at the end with the guest's
+// `progress`, if not nil, is called at the start, four times a second, and at the end with the guest's
 // downtime.
 func (h *Host) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) error {
 	if svc.VM == nil {
@@ -56,7 +56,7 @@ func (h *Host) Migrate(ctx context.Context, svc conf.Service, node string, progr
 	return nil
 }
 
-// migrate implements Migrate. The second context (after) is for cleanup that must run even if ctx has ended.
+// migrate implements Migrate. The context `after` is for cleanup that must run even if ctx has ended.
 func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (Outcome, error) {
 	transfer := ctx
 	ctx, cancel := withLimit(ctx, orDefault(svc.VM.MigrateTimeout, migrateTimeout))

@@ -45,7 +45,7 @@ var migrateNumbers = map[string]func(p *libvirt.DomainMigrateParameters, n uint6
 	},
 }
 
-// migration translates a VM's attributes into libvirt's migration flags and parameters. If persistent is
+// migration translates a VM's attributes into libvirt's migration flags and parameters. If `persistent` is
 // set, the definition moves too: afterwards the domain is defined on the target and not on this node. The
 // tunnelled attribute needs no flag, because every migration uses SSH.
 func migration(vm *conf.VM, persistent bool) (libvirt.DomainMigrateFlags, *libvirt.DomainMigrateParameters, error) {

@@ -71,11 +71,11 @@ func (s sighting) executing() bool {
 	return true
 }
 
-// resolveMigration determines where the VM is, from the reports of the source (here) and the target (there).
-// Either the result arrived is true, or outcome describes the failure. The result final is false if the
-// caller should query again, because a host did not respond or a QEMU is still being cleaned up. libvirt's
-// migration call must already have returned on the source. finishSent means that the target was asked to
-// resume the guest, and may have done so.
+// resolveMigration determines where the VM is, from the reports of the source and the target. Either
+// `arrived` is true, or `outcome` describes the failure. `final` is false if the caller should query again,
+// because a host did not respond or a QEMU is still being cleaned up. libvirt's migration call must already
+// have returned on the source. finishSent means that the target was asked to resume the guest, and may have
+// done so.
 func resolveMigration(here, there sighting, finishSent bool) (arrived bool, outcome Outcome, final bool) {
 	switch {
 	case here.err != nil || there.err != nil:

@@ -9,16 +9,16 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// retryCall runs the function call, which changes a VM. If libvirtd does not reply, it retries until ctx
+// retryCall runs a libvirt call that changes a VM. If libvirtd does not reply, the call is retried until ctx
 // ends.
 //
-// The function goal checks the VM's state, before the first attempt and periodically afterwards. Its argument
-// is true once an attempt has succeeded. It returns true if nothing is left to do, an error of type
-// unanswered if the state is unknown, and any other error if retrying is pointless.
+// `goal` checks the VM's state, before the first attempt and periodically afterwards. `made` is true once an
+// attempt has succeeded. `goal` returns true if nothing is left to do, an error of type `unanswered` if the
+// state is unknown, and any other error if retrying is pointless.
 //
-// Another attempt is made only after the previous one has returned an error of type unanswered or busy, and
-// the VM's state has been checked again. Once the goal is reached, an attempt in progress gets a short time
-// to return.
+// Another attempt is made only after the previous one has returned an error of type `unanswered` or `busy`,
+// and the VM's state has been checked again. Once the goal is reached, an attempt in progress gets a short
+// time to return.
 //
 // If the returned channel is not nil, an attempt was abandoned and may still take effect. The channel
 // receives that attempt's result.
@@ -77,8 +77,8 @@ func retryCall(ctx context.Context, c *conn, goal func(made bool) (bool, error),
 	}
 }
 
-// timeoutCause returns the error for an operation whose context has ended. The argument last is the most
-// recent error from libvirtd, or nil.
+// timeoutCause returns the error for an operation whose context has ended. `last` is the most recent error
+// from libvirtd, or nil.
 func timeoutCause(ctx context.Context, last error) error {
 	why := context.Cause(ctx)
 	if last == nil || errors.Is(ctx.Err(), context.Canceled) {
@@ -87,8 +87,8 @@ func timeoutCause(ctx context.Context, last error) error {
 	return fmt.Errorf("%w: %w", why, last)
 }
 
-// retryQuery calls the given function until libvirtd replies or ctx ends. The argument again is the interval
-// between calls.
+// retryQuery calls the given function until libvirtd replies or ctx ends. `again` is the interval between
+// calls.
 func retryQuery[T any](ctx context.Context, again time.Duration, ask func() (T, error)) (T, error) {
 	tick := time.NewTicker(again)
 	defer tick.Stop()

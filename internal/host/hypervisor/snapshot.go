@@ -20,9 +20,9 @@ import (
 // attribute. It returns "" if that attribute is not set (docs/dev/rhcs/rgmanager.md, "Virtual machines:
 // attributes").
 //
-// The file has the suffix .saving while it is written, and .restoring while a VM is restored from it. Even
-// if this process crashes, a partial state is therefore never used, and no state is restored twice. A
-// second file next to it, the note, describes the disks (see noteFile).
+// The file has the suffix .saving while it is written, and .restoring while a VM is restored from it. Even if
+// this process crashes, a partial state is therefore never used, and no state is restored twice. A second
+// file in the same directory, the note, describes the disks (see noteFile).
 func savedStateFile(svc conf.Service) string {
 	if svc.VM.Snapshot == "" {
 		return ""
@@ -38,9 +38,9 @@ func noteFile(state string) string { return state + ".disks" }
 // may differ.
 const clockSkew = 10 * time.Second
 
-// restore starts the VM from its saved state and then removes the state file. The result restored is false if
-// there is no saved state. After an error, the file keeps its original name, unless libvirtd did not reply
-// and may still be reading it. In that case the result begun is true.
+// restore starts the VM from its saved state and then removes the state file. `restored` is false if there is
+// no saved state. After an error, the file keeps its original name, unless libvirtd did not reply and may
+// still be reading the file. In that case `begun` is true.
 func (h *Host) restore(ctx context.Context, c *conn, svc conf.Service, from source) (restored, begun bool, err error) {
 	file := savedStateFile(svc)
 	if file == "" {
@@ -85,9 +85,9 @@ func (h *Host) restore(ctx context.Context, c *conn, svc conf.Service, from sour
 	return false, left != file, fmt.Errorf("cannot restore the saved state, which is kept in %s: %w", left, err)
 }
 
-// removeSavedState removes the saved state if the VM was restored from it. Otherwise it renames the state
-// from its temporary path (taken) back to its original path (file), unless the VM may be running. It returns
-// the path at which the state remains.
+// removeSavedState removes the saved state if the VM was restored from it. Otherwise the state is renamed
+// from the temporary path `taken` back to the original path `file`, unless the VM may be running.
+// removeSavedState returns the path at which the state remains.
 func (h *Host) removeSavedState(ctx context.Context, restored bool, name, file, taken string) (left string, err error) {
 	if restored {
 		os.Remove(noteFile(file)) // a leftover note is harmless: it matches no other state
@@ -130,11 +130,10 @@ func restore(ctx context.Context, l *link, name string, from source, saved time.
 	return l.DomainRestoreFlags(taken, "", 0)
 }
 
-// checkSavedState returns an error if a saved state does not belong to this VM or is stale. The argument text
-// is the definition stored in the state, and the argument saved is the time of the save. The saved memory
-// does not reflect later changes to the disks, so the guest would overwrite new data with old. Without a note
-// (see noteFile), only modification times can be compared, and they do not reveal a disk that was restored
-// from a backup.
+// checkSavedState returns an error if a saved state does not belong to this VM or is stale. `text` is the
+// definition stored in the state, and `saved` is the time of the save. The saved memory does not reflect
+// later changes to the disks, so the guest would overwrite new data with old. Without a note (see noteFile),
+// only modification times can be compared, and they do not reveal a disk that was restored from a backup.
 func checkSavedState(text, name, uuid string, saved time.Time, note string) error {
 	of, err := domxml.Parse(text)
 	switch {
@@ -171,8 +170,8 @@ func stamp(file string) (text string, changed time.Time, err error) {
 	return fmt.Sprint(st.Sys().(*syscall.Stat_t).Ino, st.Size(), st.ModTime().UnixNano()), st.ModTime(), nil
 }
 
-// writeNote records the stamps of a newly saved state and of its disks. The argument state is the current
-// path of the saved state, and the argument file is its final path.
+// writeNote records the stamps of a newly saved state and of its disks. `state` is the current path of the
+// saved state, and `file` is the final path.
 func writeNote(state, file string, disks []string) error {
 	own, _, err := stamp(state)
 	note := own + "\n"

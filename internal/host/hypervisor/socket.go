@@ -48,9 +48,9 @@ func admitQEMU(socket string) error {
 	return errors.Join(os.Chown(dir, -1, int(qemu.Gid)), os.Chmod(dir, os.ModeSticky|0o730), os.Lchown(socket, int(qemu.Uid), int(qemu.Gid)))
 }
 
-// socketPaths returns the socket paths for a migration of the named VM. The socket virt leads to the target's
-// libvirtd. The socket mig leads to the target's QEMU, which listens on the same path there. If name is too
-// long for the pattern that AppArmor allows, mig gets a short name that works only for a QEMU not confined by
+// socketPaths returns the socket paths for a migration of the named VM. `virt` leads to the target's
+// libvirtd. `mig` leads to the target's QEMU, which listens on the same path there. If name is too long for
+// the pattern that AppArmor allows, mig gets a short name that works only for a QEMU not confined by
 // AppArmor.
 func socketPaths(dir, name string) (virt, mig string) {
 	base := filepath.Join(dir, rand.Text()[:4]) // the random prefix differs from one migration to the next

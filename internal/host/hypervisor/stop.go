@@ -95,13 +95,12 @@ func (h *Host) BeforePowerOff(check func(ctx context.Context, service string) er
 	h.checkPowerOff = check
 }
 
-// OnPowerOff sets a function that Stop calls after it had to destroy a VM. The function's argument cause is
-// the reason why the graceful shutdown failed. Call OnPowerOff before the first Stop.
+// OnPowerOff sets a function that Stop calls after it had to destroy a VM. `cause` is the reason why the
+// graceful shutdown failed. Call OnPowerOff before the first Stop.
 func (h *Host) OnPowerOff(f func(ctx context.Context, service string, cause error)) { h.poweredOff = f }
 
-// state queries the VM's state until libvirtd replies. The timeout is the larger of limit and limits.ask.
-// Stop waits for this result before it acts, so that it does not destroy a guest that could be shut down
-// cleanly.
+// state queries the VM's state until libvirtd replies. The timeout is the larger of `limit` and limits.ask.
+// Stop waits for this result before acting, to avoid destroying a guest that could be shut down cleanly.
 func (h *Host) state(ctx context.Context, c *conn, name string, limit time.Duration) (cluster.VM, error) {
 	ctx, cancel := withLimit(ctx, max(limit, h.limits.ask))
 	defer cancel()

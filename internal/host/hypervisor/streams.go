@@ -48,10 +48,9 @@ func (t *tunnel) openStreams(want int, dial func() (remote, error)) error {
 	return nil
 }
 
-// carry forwards the nth connection on a local socket, counted from 0, to a socket on the target; the
-// argument far is that socket's path. QEMU opens its main channel first and then the parallel ones. Older
-// versions distinguish them only by that order, so the main channel must be connected before another one is
-// dialed.
+// carry forwards the nth connection on a local socket, counted from 0, to the target's socket at path `far`.
+// QEMU opens its main channel first and then the parallel ones. Older versions distinguish the channels only
+// by that order, so the main channel must be connected before another one is dialed.
 func (t *tunnel) carry(near net.Conn, far string, n int) {
 	memory := far == t.mig
 	if memory && n == 0 {
@@ -118,8 +117,8 @@ func (t *tunnel) sendStream(near net.Conn, via remote) {
 	ssh.Copy(io.Discard, near)
 }
 
-// reapTarget destroys the target's QEMU if it outlives a failed parallel migration. QEMU 7.2 can wait
-// forever for a lost stream, and both libvirtds then wait for its monitor. reapTarget acts only after the
+// reapTarget destroys the target's QEMU if it outlives a failed parallel migration. QEMU 7.2 can wait forever
+// for a lost stream, and both libvirtds then wait for that QEMU's monitor. reapTarget acts only after the
 // source has canceled the migration, because the guest can then never resume on the target.
 func (t *tunnel) reapTarget(there *conn, name string) {
 	if len(t.streams) == 0 {

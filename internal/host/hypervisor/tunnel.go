@@ -60,8 +60,8 @@ type tunnel struct {
 }
 
 // openTunnel listens on both sockets for a migration of the named VM. It also checks that the target has a
-// libvirtd, and creates the directory in which the target's QEMU will listen. The second context (after) is
-// for cleanup that must run even if ctx has ended.
+// libvirtd, and creates the directory in which the target's QEMU will listen. The context `after` is for
+// cleanup that must run even if ctx has ended.
 func (h *Host) openTunnel(ctx, after context.Context, to ssh.Destination, name string, streams int) (*tunnel, error) {
 	if err := os.Mkdir(h.socketDir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, fmt.Errorf("cannot create the migration socket directory: %w", err)
@@ -157,8 +157,7 @@ func firstSocket(r remote) (string, error) {
 	return "", fmt.Errorf("cannot reach libvirtd at any of %v: %w", libvirtSockets, err)
 }
 
-// forward listens on path and forwards each connection to a socket on the target; the argument far is that
-// socket's path.
+// forward listens on path and forwards each connection to the target's socket at path `far`.
 func (t *tunnel) forward(path, far string) error {
 	os.Remove(path)
 	l, err := listen(path)

@@ -30,7 +30,7 @@ type volumeState struct {
 
 // vmVolumes serializes the volume operations of one VM.
 type vmVolumes struct {
-	busy    chan struct{} // used as a mutex that guards the field devices
+	busy    chan struct{} // used as a mutex that guards `devices`
 	devices []blockDevice // last known devices; libvirt forgets a transient VM when it crashes
 	held    atomic.Bool   // this node is known to hold the locks that the running VM needs
 }
@@ -125,8 +125,8 @@ func (h *Host) activateVolumes(ctx context.Context, svc conf.Service, images []d
 	return nil
 }
 
-// acquireVolumes takes the LVM locks that a running VM needs. The caller has locked vm. If the argument
-// refresh is true, volumes that are already active are reloaded, which briefly suspends them.
+// acquireVolumes takes the LVM locks that a running VM needs. The caller has locked vm. If `refresh` is true,
+// volumes that are already active are reloaded, which briefly suspends them.
 func (h *Host) acquireVolumes(ctx context.Context, svc conf.Service, vm *vmVolumes, devices []blockDevice, refresh bool) error {
 	vm.devices = devices
 	uses, err := h.volumes.resolve(ctx, devices)
@@ -176,9 +176,9 @@ func (h *Host) devicesBeforeStop(ctx context.Context, name string) []blockDevice
 	return devices
 }
 
-// releaseVolumes deactivates the exclusive volumes of a stopped VM: its last known devices and the additional
-// ones that the caller passes. If that takes longer than the given duration, it continues in the background.
-// A failure does not fail the stop, because the VM is off and a leftover lock is safe.
+// releaseVolumes deactivates the exclusive volumes of a stopped VM: the VM's last known devices and the
+// additional ones that the caller passes. A deactivation that takes longer than the given duration continues
+// in the background. A failure does not fail the stop, because the VM is off and a leftover lock is safe.
 func (h *Host) releaseVolumes(ctx context.Context, name string, more []blockDevice, wait time.Duration) {
 	vm := h.volumes.of(name)
 	if vm == nil {

@@ -70,8 +70,8 @@ type change struct {
 }
 
 // watchOnce delivers events until its connection is lost or ctx ends. It uses a dedicated connection, so that
-// a hung call on another one does not delay events. Its libvirt call occupies one slot of the given
-// semaphore, and may continue after watchOnce has returned.
+// a hung call on another connection does not delay events. watchOnce's libvirt call occupies one slot of the
+// given semaphore, and may continue after watchOnce has returned.
 func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, emit func(cluster.VMEvent)) error {
 	changes := make(chan change, 256)
 	var missed atomic.Bool

@@ -80,10 +80,10 @@ func (v Volume) leaseDevice() string {
 	return "/dev/mapper/" + Volume{Group: v.Group, Name: "lvmlock"}.mapperName()
 }
 
-// Acquire is like Activate, but handles a volume that is active and unused on another node, as after
-// lvcreate or an interrupted migration. If the volume is locked, Acquire deactivates it on the peers,
-// which are keyed by node name. It returns as soon as the activation succeeds, without waiting for
-// unreachable peers.
+// Acquire is like Activate, but handles a volume that is active and unused on another node, as after lvcreate
+// or an interrupted migration. If the volume is locked, Acquire deactivates the volume on the peers, which
+// are keyed by node name. Acquire returns as soon as the activation succeeds, without waiting for unreachable
+// peers.
 func (sh Shell) Acquire(ctx context.Context, v Volume, mode Mode, peers map[string]Shell) error {
 	err := sh.Activate(ctx, v, mode)
 	if !errors.Is(err, ErrLocked) {

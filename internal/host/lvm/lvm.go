@@ -96,9 +96,9 @@ func (v Volume) CheckShareable() error {
 // Volumes is the result of List.
 type Volumes []Volume
 
-// CheckReleasable returns an error if deactivating the volumes in the argument own would not free them for
-// another node. lvmlockd locks a thin pool as a whole, for as long as any of its volumes is active. root is
-// empty except in tests.
+// CheckReleasable returns an error if deactivating the volumes in `own` would not free them for another node.
+// lvmlockd locks a thin pool as a whole, for as long as any of its volumes is active. root is empty except in
+// tests.
 func (vs Volumes) CheckReleasable(root string, own Volumes) error {
 	for _, v := range own {
 		for _, other := range vs {

@@ -270,9 +270,8 @@ func (e *Election) rivals(now time.Duration) (rivals Set) {
 	impatient := e.claim && now-e.turnSince >= e.set.SyncTimeout/2
 	for _, id := range (e.nodes &^ e.ring.Members).IDs() {
 		p := &e.peers[id]
-		// A rival can vote without this node only after it has published a ring that excludes this node.
-		// Until then, waiting for the rival is not needed for safety. It only lets the better partition
-		// win.
+		// A rival can vote without this node only after publishing a ring that excludes this node. Until
+		// then, waiting for the rival is not needed for safety. The wait only lets the better partition win.
 		mayVote := !p.Ring.Members.Has(e.set.Local) && p.silent <= e.voteLifetime()
 		alive := p.silent <= e.silence()
 		if p.Claim && (mayVote || alive && !impatient) || p.corrupt && now <= p.doubt {

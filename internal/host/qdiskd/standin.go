@@ -8,10 +8,10 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// standIn preserves failover in a two_node cluster whose <quorumd> names a disk that has never worked.
-// Each node then casts the disk's vote itself ("stands in" for the disk), so both sides of a split have
-// quorum and fencing decides, as with two_node. This is safe even if the nodes disagree about whether the
-// disk works.
+// standIn preserves failover in a two_node cluster whose <quorumd> names a disk that has never worked. Each
+// node then casts the disk's vote itself ("stands in" for the disk), so both sides of a split have quorum and
+// fencing decides, as with two_node. Standing in is safe even if the nodes disagree about whether the disk
+// works.
 type standIn struct {
 	unused bool // cluster.conf allows standing in, and this node has never used a quorum disk
 	// paired means that both nodes have been members at the same time since this node joined. Without this
@@ -58,9 +58,9 @@ func loggedUse(logFile string) bool {
 	return bytes.Contains(append(rotated, text...), []byte("the quorum disk is available"))
 }
 
-// observe updates the state from the number of members, whether the disk works, and whether this node
-// holds its vote. If the disk starts to work while this node is the only member, standing in ends only
-// once the node holds the real vote, so that quorum is not interrupted.
+// observe updates the state from the number of members, whether the disk works, and whether this node holds
+// the disk's vote. If the disk starts to work while this node is the only member, standing in ends only once
+// the node holds the real vote, so that quorum is not interrupted.
 func (s *standIn) observe(members int, works, votes bool) {
 	switch {
 	case !s.unused:

@@ -52,9 +52,9 @@ type round struct {
 	req     Request
 	survey  *storage.Survey
 	slots   chan struct{} // semaphore; holds a token for each running check that is not waiting for storage
-	answers sync.Map      // results of lookups; see the function cached
+	answers sync.Map      // results of lookups; see `cached`
 
-	mu     sync.Mutex // guards the field report and the result of every vmCheck
+	mu     sync.Mutex // guards `report` and the result of every vmCheck
 	report Report
 }
 
@@ -71,7 +71,7 @@ type vmCheck struct {
 	svc      conf.Service
 	slot     *atomic.Bool // set while the check holds one of the round's slots
 	document *domxml.Document
-	domain   *domxml.Domain // the parsed <domain> of the field document
+	domain   *domxml.Domain // the parsed <domain> of `document`
 	libvirt  Libvirt
 	subject  string // value of Problem.Check for the problems of the current step
 	// targetsOnly makes the check record probe targets but no problems. It is set for an optional disk
@@ -93,9 +93,8 @@ func (c *vmCheck) freeSlot() {
 	}
 }
 
-// onStorage calls the function access, which may block on storage. If the call takes longer than the
-// constant patience, the check releases its worker slot until the call returns, so that other VMs are not
-// delayed.
+// onStorage runs an operation that may block on storage. If the call takes longer than `patience`, the check
+// releases its worker slot until the call returns, so that other VMs are not delayed.
 func (c *vmCheck) onStorage(ctx context.Context, access func()) {
 	freed := make(chan struct{})
 	timer := time.AfterFunc(patience, func() { c.freeSlot(); close(freed) })
@@ -282,9 +281,8 @@ func (c *vmCheck) requireAs(s cluster.Severity, err error, n cluster.Need, comma
 	return err == nil
 }
 
-// cached calls the function ask once per round, and returns the stored result afterwards. The cache key
-// consists of the VM's libvirtd and the arguments question and about. Caching pays because VMs share most
-// of their requirements.
+// cached memoizes a lookup for one round, keyed by the VM's hypervisor URI, `question` and `about`. Caching
+// pays because VMs share most of their requirements.
 func cached[K comparable, T any](c *vmCheck, question string, about K, ask func() (T, error)) (T, error) {
 	once, _ := c.answers.LoadOrStore([...]any{c.svc.VM.HypervisorURI, question, about}, sync.OnceValues(ask))
 	return once.(func() (T, error))()

@@ -8,9 +8,8 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// instance examines the libvirt domain that has the VM's name on this node. If that domain has a
-// different UUID, libvirt refuses the VM's definition. That happens when a VM was created separately on
-// each node.
+// instance examines the libvirt domain that has the VM's name on this node. If that domain has a different
+// UUID, libvirt refuses the VM's definition. The UUIDs differ when a VM was created separately on each node.
 func (c *vmCheck) instance(ctx context.Context) {
 	if c.hangs() {
 		// Something that the VM needs is hung. libvirtd may then hold the domain's lock, and each call
@@ -35,8 +34,8 @@ func (c *vmCheck) hangs() bool {
 	return slices.ContainsFunc(c.problems, func(p Problem) bool { return p.Severity == cluster.Hung })
 }
 
-// liveDocument returns the XML with which the VM runs on this node, or nil. The result known is false if
-// libvirtd could not be asked.
+// liveDocument returns the XML with which the VM runs on this node, or nil. `known` is false if libvirtd
+// could not be asked.
 func (c *vmCheck) liveDocument(ctx context.Context) (live *domxml.Document, known bool) {
 	if c.hangs() {
 		return nil, false

@@ -24,8 +24,7 @@ type Libvirt interface {
 	HostUUID(ctx context.Context) (string, error)
 	// Ping makes the cheapest call that libvirtd answers.
 	Ping(ctx context.Context) error
-	// Definition returns the XML for the VM's next start or, if the argument live is set, the XML of the
-	// running VM.
+	// Definition returns the XML for the VM's next start or, if `live` is set, the XML of the running VM.
 	Definition(ctx context.Context, vm string, live bool) (string, error)
 	// Domain returns the UUID and state of a domain. The UUID is empty if no domain has the name.
 	Domain(ctx context.Context, vm string) (uuid string, active bool, err error)
@@ -33,8 +32,8 @@ type Libvirt interface {
 	// none.
 	Job(ctx context.Context, vm string) (string, error)
 	Pool(ctx context.Context, name string) (Object, error)
-	// VolumePath returns the path of a volume. If the argument refresh is set and the volume is unknown, it
-	// refreshes the pool.
+	// VolumePath returns the path of a volume. If `refresh` is set and the volume is unknown, it refreshes
+	// the pool.
 	VolumePath(ctx context.Context, pool, volume string, refresh bool) (string, error)
 	Network(ctx context.Context, name string) (Object, error)
 	// Filter returns the XML of a network filter.

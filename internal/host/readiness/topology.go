@@ -36,8 +36,8 @@ func parseSet(text string) []int {
 	return slices.Sorted(maps.Keys(set))
 }
 
-// absent returns those of the wanted CPUs or NUMA nodes that are not online on this host. The argument kind
-// is "cpu" or "node".
+// absent returns those of the wanted CPUs or NUMA nodes that are not online on this host. `kind` is "cpu" or
+// "node".
 func (c *vmCheck) absent(kind string, wanted []int) []int {
 	online, _ := cached(c, "online", kind, func() ([]int, error) {
 		return parseSet(cmp.Or(attribute(c.Root+"/sys/devices/system/"+kind+"/online"), "0")), nil // a kernel without NUMA has node 0

@@ -33,8 +33,8 @@ func (t *task) address() error {
 	}
 	if has != nil && t.call.Action != "status" && !t.call.Started {
 		// Refuse to manage the host's own address. This test is skipped for an address that the cluster
-		// added, because that address becomes primary if the host's own address is removed, and would then
-		// be mistaken for it.
+		// added. Such an address becomes primary if the host's own address is removed, and would then be
+		// mistaken for the host's own.
 		switch own, err := t.own(ip, has); {
 		case err != nil:
 			return err

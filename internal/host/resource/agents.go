@@ -66,9 +66,9 @@ func Shipped(release cluster.Release) (Agents, error) {
 	return all, nil
 }
 
-// Known returns the agents that are installed in the directory folder, which need not exist, plus the
-// built-in metadata for all other types. The result hung has a message for each agent that did not finish
-// printing its metadata.
+// Known returns the agents that are installed in the given directory, which need not exist, plus the built-in
+// metadata for all other types. `hung` has a message for each agent that did not finish printing its
+// metadata.
 func Known(ctx context.Context, folder string) (all Agents, hung []string, err error) {
 	own, err := Shipped(cluster.Release318)
 	if err != nil {

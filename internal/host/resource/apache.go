@@ -26,18 +26,18 @@ func (t *task) pidFile() string {
 	return fmt.Sprintf("/run/cluster/%[1]s/%[1]s:%[2]s.pid", t.call.Type, name)
 }
 
-// apache implements the apache agent. The server counts as running if its process exists; no page is
-// requested. Each resource has its own pid file. The path of that file appears in the server's arguments,
-// which distinguishes its processes from those of other resources.
+// apache implements the apache agent. The server counts as running if the server process exists; no page is
+// requested. Each resource has its own pid file. The pid file's path appears in the server's arguments, and
+// so distinguishes the server's processes from those of other resources.
 func (t *task) apache() error {
 	file := t.pidFile()
 	mark := "PidFile " + file
 	return t.server("apache", file, mark, func() []string { return t.apacheCommand(mark) })
 }
 
-// server starts, checks or stops a daemon. The argument file is the daemon's pid file, and mark is a
-// command-line argument that identifies its processes. The callback command returns the arguments with
-// which env(1) starts the daemon.
+// server starts, checks or stops a daemon. `file` is the daemon's pid file, and `mark` is a command-line
+// argument that identifies the daemon's processes. `command` returns the arguments with which env(1) starts
+// the daemon.
 func (t *task) server(name, file, mark string, command func() []string) error {
 	switch t.call.Action {
 	case "start":

@@ -91,8 +91,8 @@ func (b *builder) dropped(parent *Place) {
 }
 
 // place builds the place for an element and its descendants. It returns nil if the element is dropped. The
-// bool result is false if the reason is a missing required attribute. The map uses counts how often each
-// resource has occurred under this parent so far.
+// bool result is false if the element is dropped because a required attribute is missing. `uses` counts how
+// often each resource has occurred under this parent so far.
 func (b *builder) place(e conf.Element, typ *Type, parent *Place, uses map[*Resource]int, at string) (*Place, bool) {
 	var r *Resource
 	b.checkAttributes(e, typ, parent == nil)

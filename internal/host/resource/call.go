@@ -74,8 +74,8 @@ func (p *Place) undo() Call {
 	return c
 }
 
-// within returns c with its time limit reduced to the argument limit. If that is 0, c is unchanged. For a
-// vm resource, a limit longer than hardTime is ignored, because the VM needs its own timeout to shut down.
+// within returns c with its time limit reduced to `limit`. If `limit` is 0, c is unchanged. For a vm
+// resource, a limit longer than hardTime is ignored, because the VM needs its own timeout to shut down.
 func (c Call) within(limit time.Duration) Call {
 	if limit > 0 && (c.Type != "vm" || limit <= hardTime) {
 		c.Hard, c.Limit = true, min(c.Limit, limit)

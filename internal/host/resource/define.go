@@ -249,8 +249,8 @@ func (b *builder) unserved(e conf.Element, typ *Type) {
 func (v Value) named() bool { return (v.Primary || v.Unique) && v.Inherit == "" }
 
 // missingAttribute reports an element that lacks a required attribute. It returns true if the following
-// elements must be dropped too, as RHCS did; that is the case unless Strict is set. The argument at is the
-// XPath that RHCS logged, or empty if RHCS logged nothing.
+// elements must be dropped too, as RHCS did. They are dropped unless Strict is set. `at` is the XPath that
+// RHCS logged, or empty if RHCS logged nothing.
 func (b *builder) missingAttribute(e conf.Element, typ *Type, at string) bool {
 	for _, p := range typ.Parameters {
 		if _, ok := e.Attr(p.Name); !ok && (p.Primary || p.Required) {

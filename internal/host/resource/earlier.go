@@ -49,8 +49,8 @@ exit $code`
 
 const refusal = "refused"
 
-// noted returns the command that runs an agent through the shell script in the constant become. It uses
-// bash, because Debian's sh would drop environment variables such as OCF_RESKEY_data-dir.
+// noted returns the command that runs an agent through the shell script `become`. It uses bash, because
+// Debian's sh would drop environment variables such as OCF_RESKEY_data-dir.
 func (g Program) noted(resource, path string, args []string) []string {
 	if g.Folder != "" {
 		_ = os.MkdirAll(g.Folder, 0o700)
@@ -72,9 +72,8 @@ func (g Program) ended(resource string) {
 	}
 }
 
-// endEarlier kills an agent of the resource that is still running, either from an earlier cmand process
-// or from a call that was aborted. If that agent has already exited, the processes that it started are
-// not killed.
+// endEarlier kills an agent of the resource that is still running, either from an earlier cmand process or
+// from a call that was aborted. Processes left behind by an agent that has already exited are not killed.
 func (g Program) endEarlier(resource string) error {
 	text, err := os.ReadFile(g.note(resource))
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, syscall.ENAMETOOLONG) { // no note was written

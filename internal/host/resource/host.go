@@ -67,8 +67,7 @@ type hostGroup struct {
 	now    *reading           // the configuration that the group runs with; if nil, see Journal.text
 }
 
-// NewHost returns a Host that runs agents with the function do, and continues from the state in the journal
-// j.
+// NewHost returns a Host that runs agents by calling `do`, and continues from the state in the journal j.
 func NewHost(do func(ctx context.Context, c Call) error, j *Journal) *Host {
 	return &Host{runner: NewRunner(do, j), groups: map[string]*hostGroup{}, Note: func(string, string) {}}
 }
@@ -84,8 +83,9 @@ func (h *Host) Whole(name string) bool {
 }
 
 // Start starts a group. It does nothing if the group is already running. After an interrupted start, or an
-// interrupted or failed stop, it resumes the group. If cluster.conf has changed since that attempt, it
-// stops the leftover resources first. The error wraps cluster.ErrUnstarted if nothing was started.
+// interrupted or failed stop, Start resumes the group. If cluster.conf has changed since the unfinished
+// operation, the leftover resources are stopped first. The error wraps cluster.ErrUnstarted if nothing was
+// started.
 func (h *Host) Start(ctx context.Context, text, name string) error {
 	g, free, err := h.take(ctx, name, false)
 	if err != nil {
@@ -124,7 +124,7 @@ func (h *Host) Start(ctx context.Context, text, name string) error {
 }
 
 // Stop stops the started resources of a group, using the agents and attributes that they were started with.
-// It does nothing if none is running. If the argument hard is set, each agent is limited to hardTime.
+// It does nothing if none is running. If `hard` is set, each agent is limited to hardTime.
 func (h *Host) Stop(ctx context.Context, name string, hard bool) error {
 	g, free, err := h.take(ctx, name, hard)
 	if err != nil {
@@ -172,8 +172,8 @@ func (h *Host) Convalesce(ctx context.Context, text, name string) error {
 	return h.runner.Convalesce(ctx, p)
 }
 
-// take locks a group, and returns it with a function that unlocks it. It cancels a running status check
-// that has changed nothing yet. If the argument hard is set, it cancels any running check.
+// take locks a group, and returns it with a function that unlocks it. It cancels a running status check that
+// has changed nothing yet. If `hard` is set, any running check is canceled.
 func (h *Host) take(ctx context.Context, name string, hard bool) (*hostGroup, func(), error) {
 	h.mu.Lock()
 	g := h.groups[name]
@@ -225,8 +225,8 @@ func (h *Host) read(ctx context.Context, text string) (*reading, error) {
 }
 
 // readFor is like Host.read, but reloads the agents if the named group lacks one and the cached result is
-// older than the duration in the argument missing. The agent may have been installed since the last load,
-// or may have hung during it.
+// older than the given duration. The agent may have been installed since the last load, or may have hung
+// during that load.
 func (h *Host) readFor(ctx context.Context, text, name string, missing time.Duration) (*reading, error) {
 	r, err := h.read(ctx, text)
 	if err != nil || !r.tree.lacksAgent(name) || h.runner.now().Sub(r.at) < missing {
@@ -267,8 +267,8 @@ func (h *Host) follows(g *hostGroup, name string, r *reading) bool {
 	return g.now != nil && g.now.text == r.text
 }
 
-// missing returns a place that should be running but was never started, or nil. Unless the argument all is
-// set, it skips independent subtrees.
+// missing returns a place that should be running but was never started, or nil. Independent subtrees are
+// skipped unless `all` is set.
 func (h *Host) missing(p *Place, all bool) *Place {
 	switch state := h.runner.Journal.State(p); {
 	case state == GivenUp, p.Independent && !all:
@@ -294,9 +294,10 @@ func (t *Tree) whole(name string) bool {
 	return p == nil || len(p.unserved)+len(p.lacks) == 0
 }
 
-// Objections returns this node's reasons to reject a new cluster.conf. It names the groups that are
-// running here and could not start again with it, for example because of a dangling reference. Their next
-// relocation would leave them stopped. It also names new service addresses that belong to this host.
+// Objections returns this node's reasons to reject a new cluster.conf. The reasons name the groups that are
+// running here and could not start again with the new file, for example because of a dangling reference. The
+// next relocation would leave such a group stopped. The reasons also name new service addresses that belong
+// to this host.
 func (h *Host) Objections(ctx context.Context, next *conf.Document) (against []string) {
 	h.mu.Lock()
 	now := h.latest

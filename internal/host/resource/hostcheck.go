@@ -30,8 +30,8 @@ func (h *Host) Check(ctx context.Context, text, name string) (cluster.Health, er
 	return health, err
 }
 
-// yield stores the function that cancels a group's running check, and whether other operations may cancel
-// it.
+// yield stores the function that cancels a group's running check, and whether other operations may cancel the
+// check.
 func (h *Host) yield(g *hostGroup, check context.CancelFunc, yields bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -16,10 +16,10 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// Journal records the resources that were started on this node since it booted, in one file per group.
-// The file exists from before the group's first agent runs until every started resource has been stopped
-// successfully. It therefore shows whether the group may be running here, and with which agents and
-// attributes, regardless of the current cluster.conf. A restarted daemon continues from it.
+// Journal records the resources that were started on this node since it booted, in one file per group. The
+// file exists from before the group's first agent runs until every started resource has been stopped
+// successfully. The file therefore shows whether the group may be running here, and with which agents and
+// attributes, regardless of the current cluster.conf. A restarted daemon continues from the journal.
 type Journal struct {
 	folder string // directory of the files; if empty, nothing is written
 
@@ -165,8 +165,8 @@ func (j *Journal) asStarted(c Call) Call {
 }
 
 // before is called ahead of each agent call. For a start or stop, it records the place as Failed.
-// Journal.after later replaces that state with the result, so if the daemon dies in between, the next
-// daemon finds the place Failed. The argument undo is the call that stops the place.
+// Journal.after later replaces that state with the result, so if the daemon dies in between, the next daemon
+// finds the place Failed. `undo` is the call that stops the place.
 func (j *Journal) before(c, undo Call) error {
 	if c.Action != "start" && c.Action != "stop" {
 		return nil
@@ -248,7 +248,7 @@ func (j *Journal) arrange(group *Place) error {
 	})
 }
 
-// change calls the function do to modify a group's records, and then writes them to the group's file.
+// change applies a modification to a group's records, and then writes the records to the group's file.
 func (j *Journal) change(group string, do func()) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()

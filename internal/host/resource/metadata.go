@@ -113,9 +113,9 @@ type metadata struct {
 	} `xml:"special"`
 }
 
-// parseMetadata parses the output of an agent's meta-data action. The result notes holds the messages that
-// RHCS printed when it loaded or rejected the type. For a rejected type, t is nil. err is set only if the
-// input is not agent metadata at all.
+// parseMetadata parses the output of an agent's meta-data action. `notes` holds the messages that RHCS
+// printed when it loaded or rejected the type. For a rejected type, t is nil. err is set only if the input is
+// not agent metadata at all.
 func parseMetadata(r io.Reader) (t *Type, notes []string, err error) {
 	var m metadata
 	d := xml.NewDecoder(r)

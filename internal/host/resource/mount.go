@@ -177,9 +177,9 @@ func (t *task) noted() string {
 	return string(text)
 }
 
-// look examines the volume's mount point. The first result (own) reports whether the volume is mounted
-// there. The second (other) reports whether the topmost mount is a different one, such as an
-// administrator's, which must not be touched. If both are true, that different mount covers the volume.
+// look examines the volume's mount point. `own` reports whether the volume is mounted there. `other` reports
+// whether the topmost mount is a different one, such as an administrator's, which must not be touched. If
+// both are true, that different mount covers the volume.
 func (t *task) look(v volume) (own, other bool, err error) {
 	all, err := t.mounts(v)
 	if err != nil || len(all) == 0 {
@@ -210,9 +210,9 @@ func (t *task) find(column string, args ...string) (string, bool, error) {
 	return out, err == nil, nil
 }
 
-// owns uses the device name to decide whether an unrecorded mount is the volume. In case of doubt it
-// returns true, because otherwise a stop could leave the volume mounted. If the argument strict is set, it
-// returns false in case of doubt.
+// owns uses the device name to decide whether an unrecorded mount is the volume. In case of doubt the result
+// is true, because otherwise a stop could leave the volume mounted. If `strict` is set, the result is false
+// in case of doubt.
 func (t *task) owns(v volume, mount []string, strict bool) (bool, error) {
 	switch {
 	case t.call.Type == "netfs" && v.fstype != "cifs":
@@ -317,8 +317,8 @@ func (t *task) repair(v volume) error {
 	return nil
 }
 
-// detach unmounts a volume. With force_unmount, it kills the processes that use the volume, and also
-// unmounts the file systems below it. The mount point is examined before each step, because an
+// detach unmounts a volume. With force_unmount, detach kills the processes that use the volume, and also
+// unmounts the file systems below the mount point. The mount point is examined before each step, because an
 // administrator may mount something there in the meantime.
 func (t *task) detach(v volume) error {
 	last := ""
@@ -351,10 +351,10 @@ func (t *task) detach(v volume) error {
 	return t.fail(1, "%s is still mounted: %s", v.point, last)
 }
 
-// unlock makes the NFS server drop its clients' locks on a busy volume, and reports whether that worked.
-// Those locks keep files open after the exports have been removed. They are not dropped earlier, because
-// other clients may still need theirs. An initial stop does not drop them, because the cluster did not
-// mount the volume.
+// unlock makes the NFS server drop all client locks on a busy volume, and reports whether it succeeded. The
+// locks keep files open after the exports have been removed. The locks are not dropped earlier, because other
+// clients may still need their locks. An initial stop drops no locks, because the cluster did not mount the
+// volume.
 func (t *task) unlock(v volume) bool {
 	if t.call.First {
 		return false

@@ -143,9 +143,9 @@ func exported(t *task) ([]conf.Attr, error) {
 		if out, err := t.run("getent", "hosts", client); err == nil && len(strings.Fields(out)) > 1 {
 			client = strings.Fields(out)[1]
 		} else if t.call.Action == "stop" {
-			// If the host name does not resolve, neither exportfs nor the agent finds the export.
-			// However, exportfs drops such exports from its own table and the kernel's whenever it
-			// rewrites them.
+			// If the host name does not resolve, neither exportfs nor the agent finds the export. However,
+			// exportfs drops such exports from its own table and the kernel's table whenever it rewrites the
+			// tables.
 			_, _ = t.run("exportfs", "-u", client+":"+t.attr("path"))
 		}
 	}

@@ -14,11 +14,11 @@ import (
 )
 
 // preflight returns the first reason why this node could not start the resources that an update starts in a
-// running service, or "". The argument group must belong to the new tree, and Compare must have marked that
-// tree.
+// running service, or "". `group` must belong to the new tree, and Compare must have marked that tree.
 func preflight(group *Place) string {
-	// A resource can provide what a later one needs: a file system may hold a script, and a script may
-	// bring up an interface. Only what is certain to be missing is reported.
+	// A resource can provide what a later one needs: a file system may hold a script, and a script may bring
+	// up an interface. Only what is certain to be missing is reported. The exception is smbd, which is
+	// checked regardless of the earlier resources.
 	filesKnown, networkKnown := true, true
 	for _, p := range inStartOrder(group.toStart()) {
 		typ, why := p.Resource.Type, ""

@@ -87,9 +87,9 @@ func ocfProvider(program string) string {
 	return ""
 }
 
-// ocfParameters converts an OCF agent's parameters, and adds the resource's name as the primary one. It
-// clears the defaults, because OCF agents apply their own. It also clears the unique flags, because in
-// OCF they refer to a combination of parameters.
+// ocfParameters converts an OCF agent's parameters, and adds the resource's name as the primary one. The
+// defaults are cleared, because OCF agents apply their own. The unique flags are cleared too, because in OCF
+// these flags refer to a combination of parameters.
 func ocfParameters(listed []Parameter) []Parameter {
 	all := []Parameter{{Name: "name", About: "Resource name", Primary: true}}
 	for _, p := range listed {

@@ -8,8 +8,8 @@ import (
 )
 
 // later is a table, keyed by resource type, of the attributes that the last RHEL 6 updates added. The
-// built-in agents either use or safely ignore them. They are kept separate, because the shipped metadata
-// matches the reference release of RHCS.
+// built-in agents either use or safely ignore these attributes. The table is separate from the shipped
+// metadata, which matches the reference release of RHCS.
 var later = map[string][]Parameter{
 	"apache": {{Name: "httpd", About: "Path of the Apache program."}},
 	"fs":     {useFindmnt}, "clusterfs": {useFindmnt}, "bind-mount": {useFindmnt},

@@ -9,10 +9,10 @@ import (
 )
 
 // Repair restarts the subtrees in found.Restart, and stops those in found.GiveUp without restarting them
-// (docs/dev/rhcs/services.md, "Independent and non-critical subtrees"). If a subtree that is to be
-// restarted fails to stop, err is set and the group has failed. The result survived lists the failures that
-// do not fail the group: a subtree in GiveUp that did not stop, or a subtree that did not start. A subtree
-// that did not start fails its next check.
+// (docs/dev/rhcs/services.md, "Independent and non-critical subtrees"). If a subtree that is to be restarted
+// fails to stop, err is set and the group has failed. `survived` lists the failures that do not fail the
+// group: a subtree in GiveUp that did not stop, or a subtree that did not start. A subtree that did not start
+// fails its next check.
 func (r *Runner) Repair(ctx context.Context, found Report) (survived []error, err error) {
 	// Stop in reverse order, because later subtrees may depend on earlier ones.
 	for _, p := range slices.Backward(found.GiveUp) {

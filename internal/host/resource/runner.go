@@ -41,8 +41,7 @@ type turns struct {
 	of map[string]chan struct{}
 }
 
-// NewRunner returns a Runner that runs agents with the function do, and continues from the state in the
-// journal j.
+// NewRunner returns a Runner that runs agents by calling `do`, and continues from the state in the journal j.
 func NewRunner(do func(ctx context.Context, c Call) error, j *Journal) *Runner {
 	return &Runner{Do: do, Journal: j, now: time.Now, turns: &turns{of: map[string]chan struct{}{}}, watches: map[string]*watch{}}
 }
@@ -52,8 +51,8 @@ func NewRunner(do func(ctx context.Context, c Call) error, j *Journal) *Runner {
 // Subtrees in the state GivenUp are skipped.
 func (r *Runner) Start(ctx context.Context, p *Place) error { return r.start(ctx, p, false) }
 
-// start implements Start. If the argument all is set, it also starts subtrees in the state GivenUp. A
-// subtree that starts after the rest of its group is sorted into its proper position in the journal.
+// start implements Start. If `all` is set, subtrees in the state GivenUp are started too. A subtree that
+// starts after the rest of its group is sorted into its proper position in the journal.
 func (r *Runner) start(ctx context.Context, p *Place, all bool) error {
 	err := r.startDown(ctx, p, all)
 	if p.Parent != nil {

@@ -25,11 +25,10 @@ type settledServices struct {
 	Services []string `json:"services"`
 }
 
-// Settle performs the initial stop of services: it stops each service once after a boot, and again whenever
-// it is added to cluster.conf, in case it was started outside the cluster
-// (docs/dev/rhcs/services.md, "The group around the tree"). Host.Running is reliable for a service only
-// after its initial stop. The first call in a daemon also stops services that were removed from
-// cluster.conf.
+// Settle performs the initial stop of services. Each service is stopped once after a boot, and again whenever
+// it is added to cluster.conf, in case the service was started outside the cluster
+// (docs/dev/rhcs/services.md, "The group around the tree"). Host.Running is reliable for a service only after
+// its initial stop. The first call in a daemon also stops services that were removed from cluster.conf.
 func (h *Host) Settle(ctx context.Context, text string) error {
 	h.settling.Lock()
 	defer h.settling.Unlock()

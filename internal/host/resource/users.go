@@ -39,8 +39,9 @@ func (t *task) below(point string) ([]mount, error) {
 }
 
 // users returns the processes that keep the mounts busy: those whose working directory, root directory,
-// executable, or an open or mapped file is on one of them. It compares mount IDs instead of devices. A
-// bind mount shares its device with the rest of the file system, whose users fuser -m would list too.
+// executable, or an open or mapped file is on one of the mounts. Mount IDs are compared instead of devices,
+// because a bind mount shares its device with the rest of the file system. A comparison by device, as in
+// fuser -m, would list the users of the whole file system.
 func users(mounts []mount) ([]int, error) {
 	mounts = append(copies(mounts), mounts...) // Appending in this order leaves the caller's slice unchanged.
 	processes, err := filepath.Glob("/proc/[0-9]*")
@@ -73,9 +74,9 @@ func users(mounts []mount) ([]int, error) {
 	return found, nil
 }
 
-// copies returns the mounts in other namespaces that are unmounted together with the given ones, and can
-// keep them busy. For example, systemd gives a service with PrivateTmp= its own namespace. A copy is in
-// the peer group of a given mount, or is a slave of that group (mount_namespaces(7)). The same is true of
+// copies returns the mounts in other namespaces that are unmounted together with the given ones, and can keep
+// the given mounts busy. For example, systemd gives a service with PrivateTmp= its own namespace. A copy is
+// in the peer group of a given mount, or is a slave of that group (mount_namespaces(7)). The same is true of
 // the file system from which a directory was bind-mounted, so the device, root and mount point must match
 // too.
 func copies(mounts []mount) []mount {
@@ -114,9 +115,9 @@ func peers(file string) map[uint64][]string {
 	return all
 }
 
-// usedBy describes what keeps a mount busy, for the error message of a failed stop. The cause is often
-// not a process, so it also lists submounts, NFS exports and loop devices. It returns "" if it finds
-// nothing.
+// usedBy describes what keeps a mount busy, for the error message of a failed stop. The cause is often not a
+// process, so the description also lists submounts, NFS exports and loop devices. The result is "" if nothing
+// is found.
 func (t *task) usedBy(point string) string {
 	mounts, err := t.below(point)
 	if err != nil {

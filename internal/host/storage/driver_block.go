@@ -115,10 +115,10 @@ var (
 	redundant = regexp.MustCompile(`_[rm]image_\d+$`)
 )
 
-// targets returns the devices to probe for d. For a logical volume these are its physical volumes, so that
-// all volumes on a disk share one probe, and that probe never prevents LVM from deactivating a volume. A
-// RAID or mirror volume, and a device that is not a logical volume, is its own target. DRBD, CD-ROM and
-// floppy devices have no target, and neither has a device without a node in /dev.
+// targets returns the devices to probe for d. For a logical volume the targets are the physical volumes. All
+// volumes on a disk then share one probe, and the probe never prevents LVM from deactivating a volume. A RAID
+// or mirror volume, and a device that is not a logical volume, is its own target. DRBD, CD-ROM and floppy
+// devices have no target, and neither has a device without a node in /dev.
 func (d blockDevice) targets(root string) (all []Target) {
 	if d == "" || unprobed.MatchString(d.name()) {
 		return nil
@@ -162,8 +162,8 @@ func (d blockDevice) disks() (all []blockDevice) {
 // loop devices are not among them, because they can be shared.
 var localBus = regexp.MustCompile(`/(ata\d+|usb\d+|mmc_host|z?ram\d+$)|/pci[^/]+/.*/nvme/`)
 
-// isLocal reports whether all disks below the device are on a local bus or hold the root file system. The
-// argument system is the device of the root file system.
+// isLocal reports whether all disks below the device are on a local bus or hold the root file system.
+// `system` is the device of the root file system.
 func (d blockDevice) isLocal(system blockDevice) bool {
 	disks, own := d.disks(), system.disks()
 	mayBeShared := func(b blockDevice) bool { return !localBus.MatchString(string(b)) && !slices.Contains(own, b) }

@@ -14,9 +14,9 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// drbdDriver probes the DRBD devices that other drivers find below their disks. It reads DRBD's state
-// instead of the device, because a read proves nothing: it fails on a healthy node in the Secondary role,
-// and succeeds on stale data.
+// drbdDriver probes the DRBD devices that other drivers find below their disks. It reads DRBD's state instead
+// of the device, because reading the device proves nothing: a read fails on a healthy node in the Secondary
+// role, and succeeds on stale data.
 type drbdDriver struct{}
 
 func (drbdDriver) name() string { return "drbd" }
@@ -126,9 +126,9 @@ func (r Replicas) each(ctx context.Context, check func(d drbd.Device, outage err
 	return err
 }
 
-// CheckStart returns an error if a VM must not start on the replicas. An isolated replica is accepted as
-// the newest remaining copy unless the callback rivals returns an error, which means that another node also
-// has an isolated replica.
+// CheckStart returns an error if a VM must not start on the replicas. An isolated replica is accepted as the
+// newest remaining copy unless `rivals` returns an error, which means that another node also has an isolated
+// replica.
 func (r Replicas) CheckStart(ctx context.Context, rivals func() error) (err error) {
 	var isolation error
 	_ = await(ctx, resumeTimeout, func() bool {

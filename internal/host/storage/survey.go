@@ -26,7 +26,7 @@ type Survey struct {
 	Limit time.Duration  // time after which an access counts as hung
 
 	table   atomic.Pointer[mounts.Table]
-	answers sync.Map // cached results; see the function once
+	answers sync.Map // cached results; see `once`
 	gates   sync.Map // one *gate per target, keyed by cluster.Need
 }
 
@@ -70,7 +70,7 @@ func Read[T any](ctx context.Context, s *Survey, l Location, read func() (T, err
 	return guard(ctx, s, l.Targets[0], s.Limit, read)
 }
 
-// once calls the function ask the first time that it sees a key, and returns the cached result afterwards.
+// once memoizes a lookup: the lookup runs only the first time for each key.
 func once[T any](s *Survey, key any, ask func() (T, error)) (T, error) {
 	f, _ := s.answers.LoadOrStore(key, sync.OnceValues(ask))
 	return f.(func() (T, error))()
@@ -127,8 +127,7 @@ func (s *Survey) mountOf(path string) mounts.Mount {
 	return table.Of(path)
 }
 
-// file is the result of a path lookup. After an error, the field mount is the mount on which the lookup
-// failed.
+// file is the result of a path lookup. After an error, `mount` is the mount on which the lookup failed.
 type file struct {
 	path   string // a path on the mount in the next field; free of symbolic links unless err is set
 	mount  mounts.Mount

@@ -29,7 +29,7 @@ type System interface {
 	Run(ctx context.Context, argv ...string) (string, error)
 	// PID returns the daemon's process ID, or 0 if it is not running.
 	PID(daemon string) int
-	// Start starts a daemon and waits until the callback ready returns true.
+	// Start starts a daemon and waits until `ready` returns true.
 	Start(ctx context.Context, argv []string, ready func() bool) error
 	Stop(ctx context.Context, daemon string) error
 }

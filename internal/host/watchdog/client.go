@@ -68,9 +68,9 @@ const (
 	answerTime = 15 * time.Second
 )
 
-// Dial connects to the watchdog process, starting it if necessary, and waits until it accepts the
-// connection or ctx ends. A process that Dial starts runs in its own session and inherits cmand's standard
-// error and environment.
+// Dial connects to the watchdog process, starting the process if necessary, and waits until the process
+// accepts the connection or ctx ends. A process that Dial starts runs in its own session and inherits cmand's
+// standard error and environment.
 func Dial(ctx context.Context, o ClientOptions) (*Client, error) {
 	l, err := connect(ctx, o)
 	if err != nil {

@@ -45,11 +45,11 @@ func (j *judge) feed(at time.Duration) {
 	}
 }
 
-// look returns the actions to take. It must be called at least every killTime. The argument seen is the
-// latest scan result.
+// look returns the actions to take. It must be called at least every killTime. `seen` is the latest scan
+// result.
 //
-// After a stall of this process, cmand gets a grace period of FeedTime to send a keepalive. It gets only
-// one, so that a host that is always slow cannot postpone the reboot forever.
+// After a stall of this process, cmand gets a grace period of FeedTime to send a keepalive. cmand gets only
+// one grace period, so that a host that is always slow cannot postpone the reboot forever.
 //
 // A VM that appears after the timeout T has expired is killed immediately, and has T/4 to exit before the
 // node reboots.

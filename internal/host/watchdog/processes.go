@@ -19,9 +19,10 @@ import (
 // Processes finds the QEMU processes in this PID namespace without using libvirt. The zero value is ready
 // to use, and it is safe for concurrent use.
 //
-// It holds a pidfd for each QEMU from the first scan that finds it until its last thread has exited. A reused
-// PID is therefore never mistaken for the QEMU. A VM also stays known if its command line becomes unreadable
-// because its memory map is locked, as can happen in uninterruptible sleep (state D).
+// Processes holds a pidfd for each QEMU, from the scan that first finds the QEMU until the QEMU's last thread
+// has exited. A reused PID is therefore never mistaken for the QEMU. A VM also stays known if the QEMU's
+// command line becomes unreadable because the process's memory map is locked, as can happen in
+// uninterruptible sleep (state D).
 type Processes struct {
 	mu      sync.Mutex
 	known   map[int]*qemu       // by pid

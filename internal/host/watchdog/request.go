@@ -82,10 +82,11 @@ func (p *process) ask(f func()) {
 	}
 }
 
-// configure applies a configuration and makes c the only client whose keepalives are accepted. It rejects a
-// request that is older than the last one applied: after this process has stalled, all attempts that a client
-// made in the meantime are read at once, in any order. A configure request does not itself count as a
-// keepalive. If the first configure request carries no keepalive, the timeout starts on its arrival.
+// configure applies a configuration and makes c the only client whose keepalives are accepted. A request that
+// is older than the last one applied is rejected. The order matters because, after the watchdog process has
+// stalled, all attempts that a client made in the meantime are read at once, in any order. A configure
+// request does not itself count as a keepalive. If the first configure request carries no keepalive, the
+// timeout starts on its arrival.
 func (p *process) configure(c *conn, r request) (*answer, error) {
 	config, latest := *r.Configure, r.Feed
 	var err error

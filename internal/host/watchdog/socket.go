@@ -76,9 +76,9 @@ func (d *unixSocket) close() {
 	d.lock.Close()
 }
 
-// serveSocket accepts clients until the event loop exits. If the socket or its directory is removed, it
-// recreates them. Otherwise a cmand started later would find no socket and start a second watchdog
-// process, and this one would get no more keepalives.
+// serveSocket accepts clients until the event loop exits. If the socket or its directory is removed,
+// serveSocket recreates both. Otherwise a cmand started later would find no socket and start a second
+// watchdog process, and the first watchdog process would get no more keepalives.
 func (p *process) serveSocket(d *unixSocket, wg *sync.WaitGroup) {
 	wg.Go(func() { p.accept(d, wg) })
 	ticker := time.NewTicker(time.Second)

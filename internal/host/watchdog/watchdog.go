@@ -1,17 +1,17 @@
-// Package watchdog resets a node that has lost quorum and cannot stop its VMs and services. The watchdog
-// is a separate process next to cmand, like sbd's inquisitor. cmand sends it keepalives ("feeds" it) as
-// long as the node is quorate and receives its own cluster messages, or runs nothing.
+// Package watchdog resets a node that has lost quorum and cannot stop its VMs and services. The watchdog is a
+// separate process next to cmand, like sbd's inquisitor. cmand sends keepalives to the watchdog ("feeds" it)
+// as long as the node is quorate and receives its own cluster messages, or runs nothing.
 //
-// Let T be the configured timeout (cluster.conf: <rm inquorate_timeout>). After T/2 without a keepalive,
-// the process kills the node's VMs, which it finds without libvirt (processes.go). If anything is or may
-// be still running after T, it resets the node: it stops writing to the watchdog device (watchdog(4)) and
+// Let T be the configured timeout (cluster.conf: <rm inquorate_timeout>). After T/2 without a keepalive, the
+// process kills the node's VMs, which it finds without libvirt (processes.go). If anything is or may be still
+// running after T, the process resets the node: it stops writing to the watchdog device (watchdog(4)) and
 // calls reboot(2) without a sync. If the kernel cannot reboot, the device resets the node after its own
 // timeout W. Thus nothing is running T after the last keepalive, or T + W if the device had to reset the
 // node.
 //
-// [Serve] runs the process, and [Client] is cmand's connection to it. The process outlives cmand, so killing
-// cmand has no effect if cmand is restarted and sends keepalives again within T/2. The decision logic is in
-// judge.go, which reads no clock and touches no process.
+// [Serve] runs the process, and [Client] is cmand's connection to the process. The process outlives cmand, so
+// killing cmand has no effect if cmand is restarted and sends keepalives again within T/2. The decision logic
+// is in judge.go, which reads no clock and touches no process.
 package watchdog
 
 import (
@@ -25,9 +25,9 @@ type Config struct {
 	// VMs lists the guests to kill when keepalives stop, by the name on QEMU's command line. Other QEMU
 	// processes are left alone.
 	VMs []string `json:"machines"`
-	// Services is a directory with one file NAME.json for each service that may be running on this node,
-	// or "" for none. The watchdog cannot kill services. It resets the node if one remains after T, for
-	// example because cmand died before it could stop the service.
+	// Services is a directory with one file NAME.json for each service that may be running on this node, or
+	// "" for none. The watchdog cannot kill services. The watchdog resets the node if a service's file
+	// remains after T, for example because cmand died before it could stop the service.
 	Services string `json:"services,omitempty"`
 	// Suspended is set in maintenance mode: the timeout never expires.
 	Suspended bool `json:"suspended,omitempty"`
