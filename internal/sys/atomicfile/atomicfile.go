@@ -53,8 +53,8 @@ func WriteFile(path string, text []byte, mode fs.FileMode) error {
 // Discard calls [Disk.Discard] on the zero Disk.
 func Discard(path string) error { return Disk{}.Discard(path) }
 
-// WriteFile atomically replaces the file at path with text. An existing file keeps its mode and owner, and
-// a new file gets mode. A symbolic link is followed.
+// WriteFile atomically replaces the file at path with text. An existing file keeps its mode and owner, and a
+// new file gets `mode`. A symbolic link is followed.
 //
 // After an error the file has its old content, unless the error is from syncing the directory. In that
 // case the file has the new content, which a crash may still undo.
@@ -75,8 +75,8 @@ func (d Disk) Replace(path string, text []byte, mode fs.FileMode) error {
 	return d.SyncFolder(filepath.Dir(path))
 }
 
-// Overwrite writes text in place over the file at path, which must have the same length. It needs no free
-// space, so it can succeed where WriteFile fails. text must fit in one sector, which makes the write
+// Overwrite writes text in place over the file at path, which must have the same length. Overwrite needs no
+// free space, so it can succeed where WriteFile fails. text must fit in one sector, which makes the write
 // atomic.
 func (d Disk) Overwrite(path string, text []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -140,8 +140,8 @@ func (d Disk) Discard(path string) error {
 	return d.SyncFolder(filepath.Dir(path))
 }
 
-// replace replaces the file at path with text, without syncing the directory. The argument like is the path
-// of a template file; if that file exists, the new file gets its mode and owner.
+// replace replaces the file at path with text, without syncing the directory. `like` is the path of a
+// template file; if that file exists, the new file gets its mode and owner.
 func (d Disk) replace(path, like string, text []byte, mode fs.FileMode) error {
 	next, err := d.beside(path, like, text, mode)
 	if err != nil {

@@ -18,9 +18,9 @@ import (
 // LockTime is how long Lock waits for another editor.
 const LockTime = 30 * time.Second
 
-// Lock blocks other editors of the file at path until unlock is called or the program exits. It uses
+// Lock blocks other editors of the file at path until `unlock` is called or the program exits. It uses
 // flock(2) on the file itself, so only users who can read the file can hold the lock. If the file does not
-// exist, it locks the directory. If neither can be opened, Lock succeeds without locking and unlock does
+// exist, Lock locks the directory. If neither can be opened, Lock succeeds without locking and `unlock` does
 // nothing. An error means that another editor did not release the lock in time.
 func Lock(ctx context.Context, path string) (unlock func(), err error) {
 	ctx, cancel := context.WithTimeout(ctx, LockTime)

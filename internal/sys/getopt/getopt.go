@@ -39,9 +39,9 @@ func (e *Error) Error() string {
 // spec lists the option letters. A letter followed by one colon requires an argument. A letter followed by
 // two colons takes an optional argument in the same word.
 //
-// The variadic argument long lists the long option names, with the same colon suffixes. The argument of a
-// long option follows an equals sign; a required argument may also be the next word. Any other word that
-// starts with two dashes is parsed as bundled letters, as getopt(3) does.
+// `long` lists the long option names, with the same colon suffixes. The argument of a long option follows an
+// equals sign; a required argument may also be the next word. Any other word that starts with two dashes is
+// parsed as bundled letters, as getopt(3) does.
 func Parse(args []string, spec string, long ...string) iter.Seq2[Option, error] {
 	return walk(args, spec, func(word string, rest *[]string) (opt Option, err error, ok bool) {
 		name, arg, attached := strings.Cut(word, "=")
@@ -59,9 +59,9 @@ func Parse(args []string, spec string, long ...string) iter.Seq2[Option, error] 
 	})
 }
 
-// walk implements Parse and ParseLong. It passes each word that starts with two dashes to the callback long,
-// with the dashes removed. The callback may consume an argument from rest. If it reports false, the word is
-// parsed as bundled letters.
+// walk implements Parse and ParseLong. It passes each word that starts with two dashes to the callback
+// `long`, with the dashes removed. The callback may consume an argument from `rest`. If the callback reports
+// false, the word is parsed as bundled letters.
 func walk(args []string, spec string, long func(name string, rest *[]string) (Option, error, bool)) iter.Seq2[Option, error] {
 	return func(yield func(Option, error) bool) {
 		args := args // copy, so that the iterator can be reused

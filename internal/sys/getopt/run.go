@@ -10,8 +10,8 @@ import (
 )
 
 // Run runs a command as a urfave/cli application and returns its exit status. args starts with the program
-// name. The function action receives args unparsed, because it parses them with Parse. The argument help is
-// nil for a command that handles --help itself.
+// name. `action` receives args unparsed, and parses them itself with Parse. `help` is nil for a command that
+// handles --help itself.
 func Run(help *Help, args []string, stdout, stderr io.Writer, action func(ctx context.Context, args []string) int) (status int) {
 	app := &cli.App{
 		Name:            filepath.Base(args[0]),

@@ -44,13 +44,12 @@ func Read(file string) (table Table, err error) {
 	return table, err
 }
 
-// Active returns the mounts of this process. The argument root is a path prefix that only tests set.
+// Active returns the mounts of this process. `root` is a path prefix that only tests set.
 func Active(root string) (Table, error) { return Read(root + "/proc/self/mountinfo") }
 
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
 
-// Fstab returns the entries of /etc/fstab, which need not exist. The argument root is a path prefix that only
-// tests set.
+// Fstab returns the entries of /etc/fstab, which need not exist. `root` is a path prefix that only tests set.
 func Fstab(root string) (table Table) {
 	text, _ := os.ReadFile(root + "/etc/fstab")
 	for line := range strings.Lines(string(text)) {

@@ -16,9 +16,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Daemon describes a program that outlives the process that starts it. The program must hold
-// an fcntl lock on LockFile while it runs. A restarted supervisor finds it by that lock, which
-// unlike a stored PID cannot be stale.
+// Daemon describes a program that outlives the process that starts it. The program must hold an fcntl lock on
+// LockFile while it runs. A restarted supervisor finds the program by that lock, which unlike a stored PID
+// cannot be stale.
 type Daemon struct {
 	Name     string // for messages
 	LockFile string

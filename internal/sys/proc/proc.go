@@ -82,7 +82,7 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	return p, nil
 }
 
-// Wait returns nil or an *exec.ExitError if the child exits by itself. Daemons that it started keep
+// Wait returns nil or an *exec.ExitError if the child exits by itself. Daemons that the child started keep
 // running. If ctx is done first, Wait kills the child and returns the context's cause, together with
 // ErrUnkillable if the child survives.
 func (p *Process) Wait(ctx context.Context) error {

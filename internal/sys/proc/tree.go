@@ -50,9 +50,9 @@ func status(pid int) ([]string, error) {
 	return fields, err
 }
 
-// Running reports whether a process is still running. The process is identified by its PID and by at, a
-// system uptime in seconds at which it had that PID; this guards against PID reuse. In case of doubt, Running
-// returns true.
+// Running reports whether a process is still running. The process is identified by its PID and by `at`, a
+// system uptime in seconds at which the process had that PID. The uptime guards against PID reuse. In case of
+// doubt, Running returns true.
 func Running(pid int, at float64) bool {
 	fields, err := status(pid)
 	if err != nil {

@@ -36,8 +36,8 @@ func (o options) crypto() (ssh.Config, error) {
 	return c, nil
 }
 
-// allowed returns the supported algorithms that the list option key permits. The list has a prefix of +, ^
-// or - only if ssh is not installed, because ssh -G resolves these prefixes.
+// allowed returns the supported algorithms that the ssh option named `key` permits. The option's value starts
+// with +, ^ or - only if ssh is not installed, because ssh -G resolves these prefixes.
 func (o options) allowed(key string, supported []string) []string {
 	list := o.get(key, "+")
 	if list[0] == '+' || list[0] == '^' {

@@ -97,8 +97,8 @@ func (d *Dialer) dial(ctx context.Context, s sshOptions) (*Conn, error) {
 	}
 }
 
-// turnedAway reports that the host closed the connection before its SSH banner. The field words holds the
-// text that the host sent instead, if any.
+// turnedAway reports that the host closed the connection before its SSH banner. `words` holds the text that
+// the host sent instead, if any.
 type turnedAway struct{ words string }
 
 func (t turnedAway) Error() string {

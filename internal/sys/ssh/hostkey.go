@@ -142,7 +142,7 @@ func wildcard(pattern, name string) bool {
 type knownHost struct {
 	sshOptions
 	keys     []knownKey
-	portless []knownKey // entries for the host name without its port; used if the field keys has no host key
+	portless []knownKey // entries for the host name without its port; used if `keys` has no host key
 }
 
 func (d *Dialer) knownHost(s sshOptions) (knownHost, error) {

@@ -43,8 +43,8 @@ func (d *Dialer) hostKeyPolicy(ctx context.Context, s sshOptions) ([]string, ssh
 	}, err
 }
 
-// withCommand returns h with the keys from KnownHostsCommand added. The argument offered is the host's key,
-// or nil before the key exchange.
+// withCommand returns h with the keys from KnownHostsCommand added. `offered` is the host's key, or nil
+// before the key exchange.
 func (h knownHost) withCommand(ctx context.Context, offered ssh.PublicKey) (knownHost, error) {
 	if h.hostsCommand == "none" {
 		return h, nil

@@ -28,7 +28,7 @@ type sshOptions struct {
 	proxy        string   // ProxyCommand with its tokens expanded; empty if none
 	jump         string   // ProxyJump; empty if none
 	name         string   // name in known_hosts: host, [host]:port or HostKeyAlias
-	alias        bool     // the field name comes from HostKeyAlias
+	alias        bool     // `name` comes from HostKeyAlias
 	strict       string   // StrictHostKeyChecking: yes, ask, accept-new or no
 	userHosts    []string // UserKnownHostsFile; new keys are added to the first file
 	hosts        []string // GlobalKnownHostsFile
