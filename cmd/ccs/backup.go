@@ -170,8 +170,9 @@ func (c *command) restore(ctx context.Context, file string) error {
 }
 
 // restorable connects to the nodes and returns them if a backup may be restored on all of them. cmand must be
-// known to be stopped on every node. Without -i, a node must also have no cluster state, and no cluster.conf
-// other than the one being restored (text), which an interrupted restore may have left.
+// known to be stopped on every node. Without -i, a node must also have no cluster state and no cluster.conf.
+// A cluster.conf that equals the backup's (`text`) is allowed, because an interrupted restore may have left
+// it.
 func (c *command) restorable(ctx context.Context, nodes []string, text string) (hosts []*shellHost, err error) {
 	c.dial(ctx, nodes...)
 	var problems []error

@@ -64,8 +64,8 @@ func (c *command) runSync(ctx context.Context, args []string) int {
 	return 0
 }
 
-// copyFile copies a file unchanged to the given nodes. Unless the argument only is true, it also copies the
-// file to the nodes that the file lists. The copy is marked as a pending edit (not yet activated), unless the
+// copyFile copies a file unchanged to the given nodes. Unless `only` is true, copyFile also copies the file
+// to the nodes that the file lists. The copy is marked as a pending edit (not yet activated), unless the
 // whole cluster is known to be stopped.
 func (c *command) copyFile(ctx context.Context, file string, nodes []string, only bool) error {
 	data, err := conf.ReadFile(file)

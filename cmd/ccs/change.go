@@ -18,7 +18,7 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// edit modifies a configuration. arg is the argument of the command-line option. The result named said is a
+// edit modifies a configuration. arg is the argument of the command-line option. The string result is a
 // message to print after the change has been written. Returning an error rejects the change.
 type edit func(q request, root *etree.Element, arg string) (said string, err error)
 
@@ -154,7 +154,7 @@ func (c *command) understand(ctx context.Context, text string) (*etree.Element, 
 }
 
 // store writes a configuration to the file given with -f, or else to the host. With --activate, a host's
-// configuration is sent to all nodes. The argument before is the previous text, which -b backs up.
+// configuration is sent to all nodes. `before` is the previous text, which -b backs up.
 func (c *command) store(ctx context.Context, before string, root *etree.Element) error {
 	if err := c.check(ctx, root); err != nil {
 		return err

@@ -25,8 +25,8 @@ type host interface {
 	// read returns the host's cluster.conf, or fs.ErrNotExist if there is none.
 	read(ctx context.Context) (string, error)
 	// stage writes the host's cluster.conf and marks it as a pending edit, one that has not been activated;
-	// see conf.IsPendingEdit. If the argument everywhere is true, stage records that all other nodes receive
-	// the same edit.
+	// see conf.IsPendingEdit. If `everywhere` is true, stage records that all other nodes receive the same
+	// edit.
 	stage(ctx context.Context, text string, everywhere bool) error
 	// place writes the host's cluster.conf as the configuration for the next start of the cluster.
 	place(ctx context.Context, text string) error
@@ -96,11 +96,14 @@ func (m *shellHost) read(ctx context.Context) (string, error) {
 
 // written is the first part of a script that replaces the file $f atomically with $n bytes of standard input.
 // The script checks the length, because a broken connection truncates the input. An existing file keeps its
-// mode and owner. A new file is readable only by root and its group, because it holds passwords. $w is the
-// SHA-256 of the file when ccs read it from this host, or empty if ccs did not read it. The script fails if
-// the file has changed since then, because cmand and some editors take no lock. If $w is empty, the file may
-// hold a pending edit that exists only on this node, as recorded in the marker file $e. The script saves such
-// an edit as $r, unless its SHA-256 is $l, that of the file that ccs read last.
+// mode and owner. A new file is readable only by root and its group, because cluster.conf holds passwords.
+//
+// $w is the SHA-256 that the file had when ccs read it from this host. The script fails if the file has
+// changed since then, because cmand and some editors take no lock.
+//
+// $w is empty if ccs did not read the file from this host. The file may then hold a pending edit that exists
+// only on this node, as recorded in the marker file $e. The script saves such an edit as $r, unless the edit
+// matches $l, the SHA-256 of the configuration that ccs read last.
 const written = `set -e; umask 027; f=$(readlink -f "$f"); t=$(mktemp "$f.XXXXXX"); trap 'rm -f "$t"' EXIT
 if [ -e "$f" ]; then cp -p "$f" "$t"; else chmod 640 "$t"; fi
 cat >"$t"; [ "$(wc -c <"$t")" -eq "$n" ]; sync "$t"; sum=$(sha256sum <"$t")

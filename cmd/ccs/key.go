@@ -79,7 +79,7 @@ func (c *command) shareKey(ctx context.Context, nodes []string, text string) err
 
 // keySource returns the state of the node whose key the other nodes should receive. The key is empty if the
 // cluster derives its key from the cluster name. keySource generates a new key only if no node has a key,
-// cmand has never run on any node, and the argument complete says that states covers all nodes.
+// cmand has never run on any node, and the list covers all nodes (`complete` is true).
 func keySource(states []keyState, complete bool) keyState {
 	for _, preferred := range []func(keyState) bool{
 		func(s keyState) bool { return s.running },

@@ -68,8 +68,8 @@ func (l *live) act(ctx context.Context, a wire.Action) error {
 	return nil
 }
 
-// precheck validates the configuration next, so that errors are found before the command changes anything. It
-// returns the warnings about the file.
+// precheck validates a new configuration, so that errors are found before the command changes anything.
+// precheck returns the warnings about the file.
 func (l *live) precheck(ctx context.Context, next []byte) (warnings []string, err error) {
 	answer, err := l.client.Check(ctx, next)
 	if errors.Is(err, &wire.Refusal{Code: wire.Busy}) {

@@ -84,8 +84,8 @@ func addCalled(e *etree.Element, name, key string, operands []string) error {
 	return add(e, name, append([]string{key + "=" + operands[0]}, operands[1:]...))
 }
 
-// add appends a child element to e. Its attributes come from the attribute=value operands and from the
-// argument own, which takes precedence.
+// add appends a child element to e. The child's attributes come from the attribute=value operands and from
+// `own`, which takes precedence.
 func add(e *etree.Element, name string, operands []string, own ...pair) error {
 	given, err := pairs(operands)
 	if err != nil {

@@ -108,8 +108,8 @@ func (c *command) allNodes(ctx context.Context) ([]string, error) {
 	return nil, err
 }
 
-// all calls the function do for every node concurrently. It prints the results in the iteration order of a
-// Python 2 dict, as RHCS did.
+// all runs an operation on every node concurrently. It prints the results in the iteration order of a Python
+// 2 dict, as RHCS did.
 func (c *command) all(ctx context.Context, done string, do func(host) error, failure func(name string, err error) error) error {
 	names, err := c.allNodes(ctx)
 	if err != nil {

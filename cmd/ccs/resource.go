@@ -32,8 +32,8 @@ func removeResource(q request, root *etree.Element, kind string) (string, error)
 }
 
 // removeFirst removes the first child with the given tag that has all the attributes in operands. If there
-// are no operands, a child without attributes matches, unless the argument needs is true. If nothing matches,
-// the error message begins with the argument missing.
+// are no operands, a child without attributes matches, unless `needs` is true. If nothing matches, the error
+// message begins with the text in `missing`.
 func removeFirst(e *etree.Element, name string, operands []string, needs bool, missing string) error {
 	wanted, err := pairs(operands)
 	if err != nil {

@@ -9,11 +9,12 @@ import (
 	"github.com/beevik/etree"
 )
 
-// rule holds the schema's requirements for an element (docs/dev/rhcs/ccs.md, "Validation"). The field attrs
-// lists attribute names. A name is followed by "!" if it is required, and then by its type: ":1" for an
-// integer of at least 1, ":0" for at least 0, ":n" for any integer, or ":a|b" for a choice of values. The
-// field children lists element names. A name is followed by "*" if it may repeat, or by "!" if it is
-// required.
+// rule holds the schema's requirements for an element (docs/dev/rhcs/ccs.md, "Validation").
+//
+// `attrs` lists attribute names. A name is followed by "!" if it is required, and then by its type: ":1" for
+// an integer of at least 1, ":0" for at least 0, ":n" for any integer, or ":a|b" for a choice of values.
+//
+// `children` lists element names. A name is followed by "*" if it may repeat, or by "!" if it is required.
 type rule struct {
 	primary  string // a resource's primary attribute; required unless the element has ref
 	attrs    string

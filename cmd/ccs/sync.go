@@ -13,8 +13,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// send stores a configuration on one host as a pending edit. If the argument activate is true, send activates
-// the configuration on all nodes instead, as --sync --activate does.
+// send stores a configuration on one host as a pending edit. If `activate` is true, send activates the
+// configuration on all nodes instead, as --sync --activate does.
 func (c *command) send(ctx context.Context, name, text string, activate bool) error {
 	h, err := c.reach(ctx, name)
 	if err != nil {
@@ -108,8 +108,8 @@ func (c *command) asked(ctx context.Context, nodes []string) []string {
 
 // activate activates the configuration text on all members or none. Nodes that are not members, such as new
 // ones, receive the file for their next start. If cmand is not running anywhere, all nodes must be reachable.
-// Every node then first stores the file as a pending edit, and only afterwards as the configuration for its
-// next start. A failure in the first step therefore leaves only pending edits.
+// In that case, every node first stores the file as a pending edit, and only afterwards as the configuration
+// for the next start. A failure in the first step therefore leaves only pending edits.
 func (c *command) activate(ctx context.Context, nodes []string, text string) error {
 	var faults conf.Faults
 	var unreached error
@@ -144,8 +144,9 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 	return c.install(ctx, nodes, text, true)
 }
 
-// install distributes the corosync key to the nodes, which must already be connected, and stores text on them
-// as a pending edit. If the argument stopped is true, text then becomes the configuration for the next start.
+// install distributes the corosync key to the nodes, which must already be connected, and stores a
+// configuration on them as a pending edit. If `stopped` is true, the edit then becomes the configuration for
+// the next start.
 func (c *command) install(ctx context.Context, nodes []string, text string, stopped bool) error {
 	if err := c.shareKey(ctx, nodes, text); err != nil {
 		return err

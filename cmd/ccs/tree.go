@@ -110,8 +110,8 @@ func set(e *etree.Element, key, value string) {
 	e.Attr = append(e.Attr, etree.Attr{Key: key, Value: value})
 }
 
-// form is an XML output format. The field step is the indentation for one nesting level, and the field line
-// is written after each XML node.
+// form is an XML output format. `step` is the indentation for one nesting level, and `line` is written after
+// each XML node.
 type form struct{ step, line string }
 
 var (
@@ -128,7 +128,7 @@ func (f form) write(e *etree.Element) string {
 	return b.String()
 }
 
-// escaper escapes text, and quoter escapes attribute values. They escape some whitespace because an XML
+// escaper escapes text, and quoter escapes attribute values. Both escape some whitespace because an XML
 // parser reads a literal carriage return as a newline, and literal whitespace in an attribute value as a
 // space.
 var (
@@ -183,9 +183,9 @@ func (f form) element(b *strings.Builder, e *etree.Element, before string) {
 	b.WriteString(before + "</" + e.FullTag() + ">" + f.line)
 }
 
-// indentOnce returns text with the indentation inner in front. The argument next is the indentation that the
-// caller will write after the text. If text already has both from an earlier write, they are not duplicated,
-// because the text would otherwise grow with every round trip.
+// indentOnce prefixes a text with the indentation `inner`. `next` is the indentation that the caller will
+// write after the text. If an earlier write already added both indentations, they are not duplicated;
+// otherwise the text would grow with every round trip.
 func indentOnce(text, inner, next string) string {
 	rest, begins := strings.CutPrefix(text, inner)
 	rest, ends := strings.CutSuffix(rest, next)
@@ -215,8 +215,9 @@ func fileText(e *etree.Element) string {
 	return b.String()
 }
 
-// removeNamed removes the first child element with the given tag whose name attribute equals value. If there
-// is none, it returns a refusal. The argument missing is the format of that message, with one %s for value.
+// removeNamed removes the first child element with the given tag whose name attribute equals `value`. If
+// there is none, it returns a refusal. `missing` is the format of the refusal's message, with one %s for
+// `value`.
 func removeNamed(e *etree.Element, name, value, missing string) (said string, err error) {
 	c := named(e, name, value)
 	if c == nil {

@@ -10,9 +10,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// check prints the problems in a file and whether the file can be activated. It checks the file itself and
-// its requirements on this host. If the user may read the active configuration, it also checks that the file
-// is compatible with that configuration.
+// check prints the problems in a file and whether the file can be activated. The checks cover the file itself
+// and what the file requires of this host. If the user may read the active configuration, the file is also
+// checked for compatibility with the active configuration.
 func (c *command) check(q options) int {
 	file := q.file()
 	text, err := c.read(file)

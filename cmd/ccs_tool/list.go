@@ -36,8 +36,8 @@ func or(e conf.Element, key, otherwise string) string {
 	return otherwise
 }
 
-// integer returns an attribute as an integer, or 0 if it is not a number. The argument otherwise is the
-// default for a missing attribute.
+// integer returns an attribute as an integer, or 0 if it is not a number. A missing attribute takes the given
+// default.
 func integer(e conf.Element, key, otherwise string) int {
 	return conf.Atoi(or(e, key, otherwise))
 }

@@ -37,7 +37,7 @@ func (q options) file() string {
 	return q.config
 }
 
-// or returns the argument of an option, or the default value (otherwise) if the option was not given.
+// or returns the argument of an option, or the given default if the option is absent.
 func (q options) or(letter byte, otherwise string) string {
 	if arg, ok := q.options[letter]; ok {
 		return arg
@@ -246,8 +246,8 @@ func (c *command) save(draft *conf.Editor, path string) int {
 	return 0
 }
 
-// tell activates the written file, as ccs_tool update does, if the emulated release did that after an edit.
-// Such a release activates the file if it was edited in place without -C, or if -F is given. A failure is
+// tell activates the written file, as ccs_tool update does, if the emulated release activated files after an
+// edit. Activation happens if the file was edited in place without -C, or if -F is given. A failure is
 // printed but does not affect the exit status (docs/dev/rhcs/ccs_tool.md, "RHEL 5: differences in editing").
 func (c *command) tell(q options) {
 	if !c.form.distributes || !q.has('F') && (q.has('C') || q.output != q.config) {

@@ -141,8 +141,8 @@ func serviceAttrs(rm conf.Element, q options) ([]conf.Attr, error) {
 	return attrs, nil
 }
 
-// addResource adds an element to <resources>. The argument named where is "in " or "", the word before the
-// file name in the error about a missing <rm>.
+// addResource adds an element to <resources>. `where` is "in " or "", the word before the file name in the
+// error about a missing <rm>.
 func addResource(root conf.Element, q options, t thing, where string, attrs ...conf.Attr) error {
 	rm, err := section(root, "rm", q.config, where)
 	if err != nil {

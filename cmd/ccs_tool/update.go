@@ -48,8 +48,7 @@ func (c *command) push(ctx context.Context, file string) string {
 }
 
 // send asks cmand to activate the configuration text on all nodes. It returns an error message, or "" on
-// success. The argument file names the text in errors that have a position, and path names it in errors about
-// the whole text.
+// success. Errors that have a position use `file` as the file name; errors about the whole text use `path`.
 func (c *command) send(ctx context.Context, file, path string, text []byte) string {
 	answer, err := c.client.Update(ctx, file, text)
 	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {

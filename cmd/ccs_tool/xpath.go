@@ -88,8 +88,8 @@ func tree(root conf.Element) *node {
 	return doc
 }
 
-// add appends e and its descendants to parent. It numbers them in document order, starting at the argument
-// order, and returns the next free number.
+// add appends e and its descendants to parent. It numbers them in document order, starting at `order`, and
+// returns the next free number.
 func add(parent *node, e conf.Element, order int) int {
 	n := &node{name: e.Name(), attrs: e.Attrs(), parent: parent, place: len(parent.children), order: order}
 	parent.children = append(parent.children, n)

@@ -16,8 +16,7 @@ type view struct {
 	complete bool // service states were received
 }
 
-// entry is a member with its display attributes. The field estranged is true if the member is not in
-// cluster.conf.
+// entry is a member with its display attributes. `estranged` is true if the member is not in cluster.conf.
 type entry struct {
 	cluster.Member
 	estranged  bool
@@ -25,10 +24,10 @@ type entry struct {
 	hidden     bool // the entry is not printed, and serves only to look up the node's name
 }
 
-// newView selects and sorts the members and services to show. The nodes in cluster.conf come first, by
-// node ID, followed by any other nodes that corosync knows. With -f, for users other than root, or if
-// the configuration is unreadable, it uses corosync's list instead. Services are sorted by name.
-// Members' resource manager flags are shown only if at least one service is known
+// newView selects and sorts the members and services to show. The nodes in cluster.conf come first, by node
+// ID, followed by any other nodes that corosync knows. With -f, for users other than root, or if the
+// configuration is unreadable, corosync's node list is used instead. Services are sorted by name. Members'
+// resource manager flags are shown only if at least one service is known
 // (docs/dev/rhcs/clustat.md, "Text output: members").
 func newView(st cluster.Status, opts options) view {
 	var v view

@@ -27,7 +27,7 @@ type options struct {
 const notFound = 255
 
 // render prints st and returns the exit status (docs/dev/rhcs/clustat.md, "Order of events and exit codes").
-// Dates use the time zone of the argument now.
+// Dates use the time zone of `now`.
 func render(w io.Writer, st cluster.Status, opts options, now time.Time) int {
 	st.Members = withDevice(st)
 	if opts.json {

@@ -36,9 +36,9 @@ func (c *command) noAnswer(err error) int {
 	return 1
 }
 
-// show prints st. If interval is not 0, it then prints a fresh status after every interval. After a signal,
-// it prints once more before it returns (docs/dev/rhcs/clustat.md, "Interval mode"). While cmand is
-// unreachable, the output shows a cluster without members.
+// show prints st. If `interval` is not 0, show then prints a fresh status after every interval. A signal ends
+// the loop after one more status (docs/dev/rhcs/clustat.md, "Interval mode"). While cmand is unreachable, the
+// output shows a cluster without members.
 func (c *command) show(st cluster.Status, opts options, interval time.Duration) int {
 	term, err := openTerminal(c.stdout)
 	if err != nil {

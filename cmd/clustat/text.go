@@ -145,8 +145,8 @@ func (v view) owner(s cluster.Service, width int) string {
 	return cut(v.nodeName(s.Owner), hostname-1)
 }
 
-// stateField returns the State column, which is 14 characters wide. If the argument flags is true, the
-// letters of the service's flags are right-aligned after the state.
+// stateField returns the State column, which is 14 characters wide. If `flags` is true, the letters of the
+// service's flags are right-aligned after the state.
 func stateField(s cluster.Service, flags bool) string {
 	if !flags {
 		return s.State.String()

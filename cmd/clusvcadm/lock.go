@@ -59,9 +59,9 @@ func (c *command) showLock(ctx context.Context) int {
 	return 0
 }
 
-// manager returns the resource manager's status. If the status is unavailable, it prints why and returns
-// false. The argument order is true if the caller is about to change something, and false if it only queries.
-// RHCS reports a broken connection differently in the two cases.
+// manager returns the resource manager's status. If the status is unavailable, the method prints the reason
+// and returns false. `order` is true if the caller is about to change something, and false if the caller only
+// queries. RHCS reports a broken connection differently in the two cases.
 func (c *command) manager(ctx context.Context, order bool) (cluster.Manager, bool) {
 	st, err := c.status(ctx)
 	op, inNet := errors.AsType[*net.OpError](err)

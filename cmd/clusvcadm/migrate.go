@@ -12,8 +12,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// follow shows the progress of the service's migration on an extra line. The argument words is the unfinished
-// line that the caller has printed above it. The returned function stops the display and erases the extra
+// follow shows the progress of the service's migration on an extra line. `words` is the unfinished line that
+// the caller has printed above the extra line. The returned function stops the display and erases the extra
 // line. follow does nothing if stdout is not a terminal or an older release is emulated.
 func (c *command) follow(ctx context.Context, words, service string) (end func()) {
 	f, columns, ok := c.terminal()
@@ -42,7 +42,7 @@ func (c *command) follow(ctx context.Context, words, service string) (end func()
 	}
 }
 
-// watch calls show for each event in a background goroutine, until stop is called.
+// watch passes each event to a callback in a background goroutine, until the returned function is called.
 func (c *command) watch(ctx context.Context, show func(wire.Event)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup

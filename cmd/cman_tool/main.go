@@ -132,7 +132,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 }
 
 // check returns an error message for an invalid option, or "" for a valid one
-// (docs/dev/rhcs/cman.md, "Messages of cman_tool"). The argument names is the number of earlier -n options.
+// (docs/dev/rhcs/cman.md, "Messages of cman_tool"). `names` is the number of earlier -n options.
 func (f form) check(opt getopt.Option, names int) string {
 	switch letter := opt.Letter; {
 	case letter == 'f' && f.fenced:
@@ -200,8 +200,8 @@ func (c *command) noAnswer() int {
 }
 
 // unasked handles the errors that do not depend on the request: permission is denied, or cmand is not
-// running. For those, it prints a message and returns the exit status and true
-// (docs/dev/rhcs/cman.md, "Messages of cman_tool"). Otherwise it returns false.
+// running. For those errors, unasked prints a message and returns the exit status and true
+// (docs/dev/rhcs/cman.md, "Messages of cman_tool"). For any other error, unasked returns false.
 func (c *command) unasked(err error) (int, bool) {
 	switch {
 	case errors.Is(err, &wire.Refusal{Code: wire.Denied}):

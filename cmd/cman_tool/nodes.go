@@ -59,8 +59,8 @@ func renderFenced(w io.Writer, n cluster.Voter, st cluster.Status, past []cluste
 	}
 }
 
-// renderNodes prints the table of nodes. After each row, it calls the function more, which prints further
-// lines about that node.
+// renderNodes prints the table of nodes. After each row, it calls `more` to print further lines about that
+// node.
 func renderNodes(w io.Writer, m cluster.VoteTable, addresses bool, more func(cluster.Voter), zone *time.Location) {
 	fmt.Fprintln(w, "Node  Sts   Inc   Joined               Name")
 	for _, n := range m.Nodes {

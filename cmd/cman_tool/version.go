@@ -80,9 +80,9 @@ func (c *command) push(ctx context.Context, text []byte, say func(string)) int {
 }
 
 // setVersion implements "version -r N" of RHCS 2.x. In that release, ccs_tool update distributed the file,
-// and this command announced the new version to all nodes. In Fangnetz, ccs_tool update does both, so
-// setVersion succeeds at once if version N is active. Otherwise it activates cluster.conf if the file has
-// version N.
+// and "version -r N" announced the new version to all nodes. In Fangnetz, ccs_tool update does both, so
+// setVersion succeeds at once if version N is active. Otherwise setVersion activates cluster.conf if the file
+// has version N.
 func (c *command) setVersion(ctx context.Context, q options, say func(string)) int {
 	if problem := number('r', q.options['r']); problem != "" {
 		return c.die("%s", problem)

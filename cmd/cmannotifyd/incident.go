@@ -10,8 +10,8 @@ import (
 )
 
 // incidentDelay is how long an incident, or its resolution, must last before it is reported. A service has an
-// incident while it should run but is not known to be running completely. The delay is needed because every
-// ordinary failover and cluster start causes brief incidents.
+// incident while the service should run but is not known to be fully running. The delay is needed because
+// every ordinary failover and cluster start causes brief incidents.
 const incidentDelay = 30 * time.Second
 
 // incidents turns the incidents in the status into events. It is safe for concurrent use.

@@ -74,9 +74,8 @@ func serve(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// folders holds the script directories. The directory in the field cman is for RHCS scripts, which understand
-// only the three values of CMAN_NOTIFICATION. The directory in the field alert is for scripts that receive
-// every kind of event.
+// folders holds the script directories. `cman` is for RHCS scripts, which understand only the three values of
+// CMAN_NOTIFICATION. `alert` is for scripts that receive every kind of event.
 type folders struct{ cman, alert string }
 
 // daemon is the state of a cmannotifyd process.

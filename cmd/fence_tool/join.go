@@ -92,9 +92,9 @@ func everybody(st cluster.Status) bool {
 // inDomain reports whether this node is a member of the fence domain.
 func inDomain(st cluster.Status) bool { return st.FenceDomain().Members.Has(st.Local) }
 
-// wait calls the function ask once a second until its first result is true, for up to limit seconds. A limit
-// of -1 means no limit. wait calls the function say every sayEvery seconds. If the second result of ask is
-// false, which means that its query failed, wait returns at once with lost set to true.
+// wait polls `ask` once a second until the condition is met (`done`), for up to `limit` seconds; -1 means no
+// limit. Every sayEvery seconds, wait calls `say` to report progress. If a query fails (`asked` is false),
+// wait returns at once with `lost` set to true.
 func (c *command) wait(ctx context.Context, limit int, ask func() (done, asked bool), say func()) (done, lost bool) {
 	for i := 0; ; i++ {
 		done, asked := ask()

@@ -84,8 +84,8 @@ type options struct {
 
 func (l options) has(letter byte) bool { return l.times[letter] > 0 }
 
-// seconds returns an option's integer argument, or the default value (otherwise) if there is none. For a
-// timeout, -1 means no limit.
+// seconds returns an option's integer argument, or the given default if the option is absent. For a timeout,
+// -1 means no limit.
 func (l options) seconds(letter byte, otherwise int) int {
 	if n, err := strconv.Atoi(l.args[letter]); err == nil {
 		return n
@@ -93,8 +93,8 @@ func (l options) seconds(letter byte, otherwise int) int {
 	return otherwise
 }
 
-// parse parses a command line. The argument numbers lists the letters of the options that take an integer.
-// After an invalid option, -h or -V, ok is false and the program must exit with the returned status.
+// parse parses a command line. `numbers` lists the letters of the options that take an integer. After an
+// invalid option, -h or -V, `ok` is false and the program must exit with the returned status.
 func (c *command) parse(args []string, letters, numbers, usage string, long ...string) (l options, status int, ok bool) {
 	l = options{args: map[byte]string{}, times: map[byte]int{}, long: map[string]bool{}}
 	for opt, err := range getopt.Parse(args, letters, long...) {

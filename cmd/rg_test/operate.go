@@ -12,8 +12,8 @@ import (
 // failed is the exit status if an agent's operation failed.
 const failed = 255
 
-// operate runs an operation on every occurrence of a resource in the tree, including its descendants. The
-// argument words holds the operation, the resource's type and its name.
+// operate runs an operation on every occurrence of a resource in the tree, including its descendants. `words`
+// holds the operation, the resource's type and its name.
 func (c *command) operate(ctx context.Context, tree *resource.Tree, words []string, noop bool) int {
 	verb, typ, name := words[0], words[1], words[2]
 	c.agents = c.agents.WithOCF(typ)
@@ -118,7 +118,7 @@ func (c *command) runner(noop bool) (*resource.Runner, error) {
 	}, journal), nil
 }
 
-// transition prints what stops and what starts when the configuration changes from old to next.
+// transition prints what stops and what starts when the configuration changes from `old` to `next`.
 func (c *command) transition(old, next *resource.Tree) {
 	show := func(action string, p *resource.Place) {
 		for _, name := range p.Plan(action) {
@@ -166,9 +166,9 @@ func (c *command) transition(old, next *resource.Tree) {
 	}
 }
 
-// some walks the tree from p and calls the function do for each entry that the function needed selects. do
-// returns true if it has also handled the entry's descendants. The walk uses RHCS's unusual order, in which a
-// changed file system is stopped before the script that uses it.
+// some walks the tree from p and calls `do` for each entry that `needed` selects. `do` returns true if it has
+// also handled the entry's descendants. The walk uses RHCS's unusual order, in which a changed file system is
+// stopped before the script that uses it.
 func (c *command) some(p *resource.Place, word string, needed, do func(*resource.Place) bool) {
 	if needed(p) {
 		fmt.Fprintf(c.stdout, "Node %s - %s\n", p.Resource.FullName(), word)
