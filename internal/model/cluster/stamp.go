@@ -5,7 +5,7 @@ package cluster
 type Stamp struct {
 	Epoch uint64 // the latest epoch
 	// Missed is the epoch that began when some node last missed a change of the durable state. A node that
-	// was up to date in that epoch or a later one has missed nothing. 0 stands for the value of Epoch,
+	// was up to date in that epoch or a later one has missed nothing. If Missed is 0, Epoch is used instead,
 	// because release 0.3 did not store this field.
 	Missed uint64 `json:",omitempty"`
 }
@@ -18,7 +18,7 @@ func (s Stamp) Needed() uint64 {
 	return s.Missed
 }
 
-// Merge returns a stamp that is at least as recent as both s and other.
+// Merge returns a stamp that is at least as recent as both s and `other`.
 func (s Stamp) Merge(other Stamp) Stamp {
 	return Stamp{max(s.Epoch, other.Epoch), max(s.Needed(), other.Needed())}
 }

@@ -25,9 +25,9 @@ type VMEvent struct {
 // Health is the result of a status check of a VM or a service.
 type Health struct {
 	OK bool // the VM or service is active and needs no recovery
-	// Detail explains why OK is false. If OK is true, it describes a condition that still needs an
-	// administrator's attention, e.g. "paused, I/O error". It begins with libvirt's terms for the state
-	// and its reason. It is empty if there is no problem.
+	// Detail explains why OK is false. If OK is true, Detail describes a condition that needs an
+	// administrator's attention anyway, e.g. "paused, I/O error". The text begins with libvirt's terms for
+	// the state and the reason. Detail is empty if there is no problem.
 	Detail string
 	// Fault is set for a VM that exists but does not work. Detail describes it.
 	Fault Fault

@@ -5,10 +5,11 @@ import "cmp"
 // RecordVersion identifies one generation of a VM record (package vmrecord). The zero
 // value means that there is no record.
 type RecordVersion struct {
-	// Term orders the versions that different nodes or quorums produced. It increases when the record gets
-	// another Holder, and with the first change under each new quorum that shows the VM to be in use. It is 0
-	// until the VM first runs or is edited. Term takes precedence over Generation, because a node that is
-	// about to be fenced can still produce generations that the surviving nodes never see.
+	// Term orders the versions that different nodes or quorums produced. Term increases when the record gets
+	// another Holder. Term also increases once under each new quorum, at the first change that shows the VM
+	// to be in use. Term is 0 until the VM first runs or is edited. Term takes precedence over Generation,
+	// because a node that is about to be fenced can still produce generations that the surviving nodes never
+	// see.
 	Term       uint64 `json:",omitempty"`
 	Generation uint64
 	Hash       string

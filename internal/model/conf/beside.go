@@ -9,10 +9,10 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Beside checks d as an update of the active configuration, which the argument running holds. It returns the
-// faults that block the update, and one fault per service change that describes its effect: a warning if the
-// service is removed or restarted, otherwise advice. The argument changes lists the differences between the
-// two configurations. st is the cluster status; if it is nil, service changes are omitted.
+// Beside checks d as an update of the active configuration (`running`). It returns the faults that block the
+// update, and one fault per service change that describes its effect: a warning if the service is removed or
+// restarted, otherwise advice. `changes` lists the differences between the two configurations. st is the
+// cluster status; if st is nil, service changes are omitted.
 func (d *Document) Beside(running *Document, changes []Change, st *cluster.Status) Faults {
 	var faults Faults
 	say := func(severity Severity, element, key, value, format string, args ...any) {
@@ -46,8 +46,8 @@ func (d *Document) Beside(running *Document, changes []Change, st *cluster.Statu
 }
 
 // Consequences returns a function that describes the effect of a change on its service, given the service's
-// state in st. The description is empty if the change concerns no service. The argument after is the
-// configuration that includes the changes.
+// state in st. The description is empty if the change concerns no service. `after` is the configuration that
+// includes the changes.
 func Consequences(after *Config, st cluster.Status) func(Change) string {
 	configured, states := after.ServicesByName(), make(map[string]cluster.Service, len(st.Services))
 	for _, s := range st.Services {

@@ -15,8 +15,8 @@ const maxVotes = 255
 // transports are the valid values of <cman transport>. "" means that the attribute is not set.
 var transports = []string{"", "udp", "udpb", "udpu", "rdma"}
 
-// ClusterID derives the cluster ID from the cluster name. If hash is set, it uses the FNV hash of the RHEL
-// 6 packages; otherwise it uses the shift-and-add method of RHEL 5
+// ClusterID derives the cluster ID from the cluster name. If `hash` is true, ClusterID uses the FNV hash of
+// the RHEL 6 packages; otherwise it uses the shift-and-add method of RHEL 5
 // (docs/dev/rhcs/cman.md, "Cluster id, multicast address, ports, node ids and names").
 func ClusterID(name string, hash bool) uint32 {
 	if hash {
@@ -42,10 +42,10 @@ func MulticastAddr(id uint32, ipv6 bool) netip.Addr {
 	return netip.AddrFrom4([4]byte{239, 192, byte(id >> 8), byte(id % 255)})
 }
 
-// LocalNode returns the clusternode that corresponds to a host, or nil. It follows "Which clusternode am
-// I" in the section cited at ClusterID. hostname is the name that uname reports. addrs holds further names
-// of the host in the order in which to try them: first the names that its addresses resolve to, then the
-// addresses themselves as text.
+// LocalNode returns the clusternode that corresponds to a host, or nil. The search follows "Which clusternode
+// am I" in the section cited at ClusterID. hostname is the name that uname reports. addrs holds further names
+// of the host in the order in which to try them: first the names that the host's addresses resolve to, then
+// the addresses themselves as text.
 func (c *Config) LocalNode(hostname string, addrs []string) *Node {
 	short, _, _ := strings.Cut(hostname, ".")
 	for _, name := range []string{hostname, short} {

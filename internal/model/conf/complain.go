@@ -10,9 +10,9 @@ import (
 	"golang.org/x/text/encoding"
 )
 
-// Complaints returns the error messages that libxml2 2.9.14, the XML parser of RHCS, prints for the text of
-// file. err is the error from Parse. Complaints returns the text of err instead if it cannot reproduce the
-// libxml2 messages.
+// Complaints returns the error messages that libxml2 2.9.14, the XML parser of RHCS, prints for a file's
+// text. err is the error from Parse. If the libxml2 messages cannot be reproduced, the result is the text of
+// err.
 func Complaints(file string, text []byte, err error) string {
 	// A NUL among the first four bytes means UTF-16 or UTF-32, which must be converted to UTF-8.
 	if bytes.IndexByte(text[:min(4, len(text))], 0) >= 0 {
@@ -239,8 +239,8 @@ func (x *xmlReader) needBlank() {
 	}
 }
 
-// declared reads one attribute of the XML declaration, in the form word="value". The result closed is true if
-// the attribute was present and had its closing quote.
+// declared reads one attribute of the XML declaration, in the form word="value". The boolean result is true
+// if the attribute was present and had its closing quote.
 func (x *xmlReader) declared(word string, form *regexp.Regexp) (value string, closed bool) {
 	x.blanks()
 	if !x.at(word) {

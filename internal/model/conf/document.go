@@ -40,8 +40,8 @@ type Document struct {
 	index     map[[3]string]*etree.Element // for FaultAt; keyed by element name, attribute and value
 }
 
-// Parse parses the text of a cluster.conf. name is the file name to use in faults. The error has type
-// Faults and lists every syntax error. It also includes the errors that Check would find, such as a
+// Parse parses the text of a cluster.conf. `name` is the file name to use in faults. The error has type
+// Faults and lists every syntax error. The list also includes the errors that Check would find, such as a
 // misspelled fence device, as far as the malformed text reveals them.
 //
 // Decode determines the encoding. A DTD is skipped, so references to entities that it defines are errors.

@@ -92,8 +92,8 @@ func prepare(src string) prepared {
 	return p
 }
 
-// after returns the offset just past the first occurrence of the string end in src[from:]. If there is none,
-// it returns len(src); the scanner reports that error.
+// after returns the offset just past the first occurrence of `end` in src[from:]. If there is none, it
+// returns len(src); the scanner reports that error.
 func after(src, end string, from int) int {
 	i := strings.Index(src[from:], end)
 	if i < 0 {

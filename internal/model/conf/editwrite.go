@@ -21,7 +21,7 @@ type charset int
 
 const (
 	undeclared charset = iota // as hexadecimal character references
-	declared                  // verbatim; the function encode later escapes those that the encoding lacks
+	declared                  // verbatim; `encode` later escapes those that the encoding lacks
 	ascii                     // as decimal character references
 )
 

@@ -13,9 +13,9 @@ import (
 const PendingKeySuffix = "-new"
 
 // Exposure returns a one-line warning if cluster traffic is not protected by a secret key. It returns "" if
-// the key comes from a file or the cluster has a single node. The argument found is true if the host has a
-// key file from ccs_tool genkey, which is used if the configuration names none. The argument waits is true if
-// a pending key file exists.
+// the key comes from a file or the cluster has a single node. `found` is true if the host has a key file from
+// ccs_tool genkey; that file is used if the configuration names none. `waits` is true if a pending key file
+// exists.
 func (c *Config) Exposure(found, waits bool) string {
 	const exposed = "anyone on the cluster network who knows the name can join and control the cluster"
 	switch {
@@ -32,8 +32,8 @@ func (c *Config) Exposure(found, waits bool) string {
 }
 
 // Exposed returns a warning for each administrator-maintained file whose permissions are too open. It checks
-// the cluster.conf at path file, the key file that the configuration names, and the SSH keys in the home
-// directory. It skips files that it cannot stat. An empty argument disables the corresponding check.
+// the cluster.conf at the path `file`, the key file that the configuration names, and the SSH keys in the
+// home directory. A file is skipped if stat fails. An empty argument disables the corresponding check.
 func (c *Config) Exposed(file, home string) []string {
 	var found []string
 	look := func(path string, forbidden fs.FileMode, why, mode string) {

@@ -90,7 +90,7 @@ func (fs Faults) Blocking() Faults {
 	return all
 }
 
-// Since downgrades to a warning each blocking fault that is also in active, the faults of the active
+// Since downgrades to a warning each blocking fault that is also in `active`, the faults of the active
 // configuration. An old mistake must not block an unrelated update. An additional occurrence of the same
 // mistake still blocks.
 func (fs Faults) Since(active Faults) Faults {

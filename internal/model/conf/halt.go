@@ -34,10 +34,10 @@ func (c *Config) networks() int {
 	return n
 }
 
-// NeedsFullStop returns a fault for each change that a running cluster cannot apply. The argument now is the
-// active configuration. corosync 3.1 either reads such a setting only at startup, or the nodes lose contact
-// while they reload it one by one. corosync applies all other changes online: nodes, votes, redundant links
-// and numeric totem settings.
+// NeedsFullStop returns a fault for each change that a running cluster cannot apply. `now` is the active
+// configuration. corosync 3.1 either reads such a setting only at startup, or the nodes lose contact while
+// they reload it one by one. corosync applies all other changes online: nodes, votes, redundant links and
+// numeric totem settings.
 func (d *Document) NeedsFullStop(now *Config) Faults {
 	next, _ := d.Config()
 	r := &reader{d: d}

@@ -8,9 +8,10 @@ import (
 	"github.com/beevik/etree"
 )
 
-// Merge performs a three-way merge, so that concurrent edits are not lost. mine and theirs are two edited
-// versions of base. Merge applies the changes made in mine to theirs. If both versions changed the same item,
-// mine wins, and the result describes the overridden change. The config_version of theirs is not changed.
+// Merge performs a three-way merge, so that concurrent edits are not lost. `mine` and `theirs` are two edited
+// versions of `base`. Merge applies the changes made in `mine` to `theirs`. If both versions changed the same
+// item, `mine` wins, and the result describes the overridden change. The config_version of `theirs` is not
+// changed.
 func Merge(base, mine, theirs *Editor) (conflicts []string) {
 	version, _ := theirs.Root().Attr("config_version")
 	m := &merger{}
@@ -41,7 +42,7 @@ func identity(e *etree.Element) string {
 	return ""
 }
 
-// element merges the three versions of one element. The argument theirs receives the result.
+// element merges the three versions of one element. `theirs` receives the result.
 func (m *merger) element(base, mine, theirs *etree.Element) {
 	was, is, other := image(base), image(mine), image(theirs)
 	switch {
@@ -118,9 +119,9 @@ func (m *merger) insert(mine, theirs, c *etree.Element) {
 	theirs.InsertChildAt(at, c.Copy())
 }
 
-// counterpart returns the child of parent that corresponds to c, or nil. The argument own is the parent of c
-// in another version of the file. Elements are matched by tag and identity, and by position if several
-// siblings share both.
+// counterpart returns the child of `parent` that corresponds to c, or nil. `own` is the parent of c in
+// another version of the file. Elements are matched by tag and identity, and by position if several siblings
+// share both.
 func counterpart(parent, own, c *etree.Element) *etree.Element {
 	alike := func(of *etree.Element) []*etree.Element {
 		return slices.DeleteFunc(of.ChildElements(), func(e *etree.Element) bool { return e.FullTag() != c.FullTag() || identity(e) != identity(c) })

@@ -5,11 +5,11 @@ import (
 )
 
 // Quorum is computed as in votequorum (votequorum(5); docs/dev/rhcs/cman.md, "Quorum arithmetic"). The
-// expected votes are runtime state of the members, not a value in the file. They start at [Config.Expected]
-// and rise with the votes of nodes that join. They never fall when a node leaves or fails. Only two things
-// lower them: the command `cman_tool expected`, and a new configuration, which resets them to its own
-// Expected. A joining node adopts the value of a quorate membership. If partitions merge and none was
-// quorate, the highest value wins.
+// expected votes are runtime state of the members, not a value in the file. The expected votes start at
+// [Config.Expected] and rise with the votes of nodes that join. They never fall when a node leaves or fails.
+// Only two things lower them: the command `cman_tool expected`, and a new configuration, which resets them to
+// the new Config.Expected. A joining node adopts the value of a quorate membership. If partitions merge and
+// none was quorate, the highest value wins.
 
 // VotesOf returns the total votes of the given nodes. A node that is not configured has no votes.
 func (c *Config) VotesOf(nodes cluster.NodeIDs) int {
@@ -33,7 +33,7 @@ func (c *Config) allVotes() int {
 
 // Expected returns the initial expected votes of a membership, which apply if no member remembers another
 // value. The result is expected_votes, or else the total of all votes, and is never less than the members'
-// own votes. With two_node it is 2, although cman showed 1.
+// own votes. With two_node the result is 2, although cman showed 1.
 func (c *Config) Expected(members cluster.NodeIDs) int {
 	expected := c.ExpectedVotes
 	if expected <= 0 || c.TwoNode {
@@ -42,8 +42,8 @@ func (c *Config) Expected(members cluster.NodeIDs) int {
 	return max(expected, c.VotesOf(members))
 }
 
-// ExpectedAfter returns the expected votes of a membership. The argument before is the previous value or the
-// value set with `cman_tool expected`; it is 0 if there is neither.
+// ExpectedAfter returns the expected votes of a membership. `before` is the previous value or the value set
+// with `cman_tool expected`; it is 0 if there is neither.
 func (c *Config) ExpectedAfter(members cluster.NodeIDs, before int) int {
 	if before <= 0 {
 		return c.Expected(members)
@@ -82,9 +82,9 @@ type Tally struct {
 	Needed int
 }
 
-// Tally counts the votes of nodes, which is a subset of ring, the corosync membership. byHand is the value
-// set with `cman_tool expected`, or 0. Without that override, an expected_votes that is too low does not
-// lower the quorum.
+// Tally counts the votes of `nodes`, a subset of the corosync membership `ring`. byHand is the value set with
+// `cman_tool expected`, or 0. Without that override, an expected_votes that is too low does not lower the
+// quorum.
 func (c *Config) Tally(nodes, ring cluster.NodeIDs, byHand int) Tally {
 	t := Tally{Nodes: c.VotesOf(nodes), Device: c.Device().Votes, Needed: c.Quorum(ring, c.ExpectedAfter(ring, byHand))}
 	if byHand == 0 && !c.QuorumCounts(nodes) {

@@ -225,8 +225,8 @@ func (r *reader) diskVotes(e *etree.Element, q *QuorumDisk, c *Config) {
 	}
 }
 
-// fencingDecidesSplit reports whether fencing is safe if both nodes have quorum. It is not safe with
-// fence_watchdog, because a quorate node does not reset itself. It is also not safe with unfencing,
+// fencingDecidesSplit reports whether fencing is safe if both nodes have quorum. Fencing is unsafe with
+// fence_watchdog, because a quorate node does not reset itself. Fencing is also unsafe with unfencing,
 // because a node could undo its own fencing.
 func (c *Config) fencingDecidesSplit() bool {
 	needsQuorum := func(d FenceDevice) bool {

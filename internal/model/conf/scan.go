@@ -41,8 +41,8 @@ type flaw struct {
 // all. It supports only the part of XML 1.0 that cluster.conf needs: there are no custom entities, and the
 // caller handles encodings.
 //
-// A text without flaws is well-formed. The field tags then has one entry per element, in document order, with
-// its position.
+// A text without flaws is well-formed. scanner.tags then has one entry per element, in document order, with
+// the element's position.
 type scanner struct {
 	src             string
 	lines           lines
@@ -243,7 +243,7 @@ func (s *scanner) doctype() {
 	s.pos, s.lost = len(s.src), true
 }
 
-// instruction skips <? … ?>. The argument start is the only offset at which an XML declaration is allowed.
+// instruction skips <? … ?>. `start` is the only offset at which an XML declaration is allowed.
 func (s *scanner) instruction(start int) {
 	from := s.pos
 	if !s.skip("?>", "<?") {

@@ -49,12 +49,13 @@ func SecretForms(value string) []string {
 }
 
 // Secrets holds the secret values of a configuration, which must be redacted from all text that users see.
-// They are the fence device and resource attributes that IsSecret matches, passwords embedded in other
+// The secrets are the fence device and resource attributes that IsSecret matches, passwords embedded in other
 // attributes, and values from a command's environment assignments and options. A nil *Secrets redacts
 // nothing.
 //
 // Values shorter than four bytes are not redacted. Neither is a value that also appears in a non-secret
-// attribute, such as a name or a login: redacting it would garble many lines and thereby reveal it.
+// attribute, such as a name or a login: redacting such a value would garble many lines and thereby reveal the
+// secret.
 type Secrets struct {
 	long  *strings.Replacer
 	short []string // longest first

@@ -74,8 +74,8 @@ func (d *Document) summaries() []summary {
 	return append(all, unread(rm, "failoverdomains", "vm", "service")...)
 }
 
-// totemProperties returns the numeric <totem> settings in the order of totemNumbers. The argument given holds
-// the settings from the file; any other setting has its default value, if there is one.
+// totemProperties returns the numeric <totem> settings in the order of totemNumbers. `given` holds the
+// settings from the file; any other setting has its default value, if there is one.
 func totemProperties(given []Attr) []property {
 	var words []property
 	for _, number := range totemNumbers {
@@ -177,8 +177,8 @@ func (s Service) properties() []property {
 	return words
 }
 
-// fenceProperties describes a node's fencing. The result shown lists the device names of each method. The
-// result hidden holds the method names and the device arguments, which are compared but never displayed.
+// fenceProperties describes a node's fencing. `shown` lists the device names of each method. `hidden` holds
+// the method names and the device arguments, which are compared but never displayed.
 func fenceProperties(n Node) (shown, hidden string) {
 	var methods []string
 	tell := func(devices []Device) string {

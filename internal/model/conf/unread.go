@@ -83,8 +83,8 @@ func (r *reader) unread(root *etree.Element) {
 	}
 }
 
-// unreadInService warns about attributes of a top-level vm or service that have no effect. The argument from
-// is the definition in <resources> that e refers to, or e itself.
+// unreadInService warns about attributes of a top-level vm or service that have no effect. `from` is the
+// definition in <resources> that e refers to, or e itself.
 func (r *reader) unreadInService(e, from *etree.Element) {
 	for _, a := range e.Attr {
 		switch {

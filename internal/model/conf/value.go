@@ -63,8 +63,8 @@ func Duration(s string) time.Duration { return time.Duration(Seconds(s)) * time.
 // which Seconds reads as one hour and 30 seconds.
 var plainDuration = regexp.MustCompile(`(?i)^ *(\d+ *|(\d+ *([smhdwy]|(sec|second|min|minute|hr|hour|day|week|year)s?) *)+)$`)
 
-// Address parses an IP address with an optional prefix length or IPv4 netmask. The result bits is the prefix
-// length, or -1 if s has only an address.
+// Address parses an IP address with an optional prefix length or IPv4 netmask. `bits` is the prefix length,
+// or -1 if s has only an address.
 func Address(s string) (ip netip.Addr, bits int, ok bool) {
 	text, length, prefixed := strings.Cut(s, "/")
 	ip, err := netip.ParseAddr(text)

@@ -57,10 +57,10 @@ func (vm *VM) StartRefusals() (refusals []error) {
 	return refusals
 }
 
-// ConnectURI returns the libvirt URI from hypervisor_uri, or the argument auto if the attribute is empty
-// or "auto". The URI must refer to this host, because a VM that is reached through another host would
-// appear to run on both. qemu:///session becomes qemu:///system, because cmand runs as root and libvirt
-// connects root to the system instance.
+// ConnectURI returns the libvirt URI from hypervisor_uri, or the given default if the attribute is empty or
+// "auto". The URI must refer to this host, because a VM that is reached through another host would appear to
+// run on both. qemu:///session becomes qemu:///system, because cmand runs as root and libvirt connects root
+// to the system instance.
 func (vm *VM) ConnectURI(auto string) (string, error) {
 	uri := vm.HypervisorURI
 	if uri == "" || uri == "auto" {

@@ -32,9 +32,9 @@ const (
 	Soon                          // after a short delay, because the domain was in transition or the newest record had not arrived
 )
 
-// Refresh compares the VM's state in this node's libvirt with the record. Depending on the node's role, it
-// captures the state or removes an outdated local copy. It returns the change to propose, or nil. With
-// ErrIncomplete it can return both a change and an error.
+// Refresh compares the VM's state in this node's libvirt with the record. Depending on the node's role,
+// Refresh captures the state or removes an outdated local copy. The result is the change to propose, or nil.
+// A change can be returned together with ErrIncomplete.
 func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.RecordRole) (change *Change, next NextRefresh, err error) {
 	base := k.newest(&svc)
 	stored := base.Record
@@ -73,8 +73,8 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	return change, next, err
 }
 
-// capture records the state on the node that runs the VM, or ran it last. The argument stored is the record
-// as it is in the store, and base is that record adapted to this node's XML file.
+// capture records the state on the node that runs the VM, or ran it last. `stored` is the record as it is in
+// the store, and `base` is that record adapted to this node's XML file.
 func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.RecordRole, local Local, base Copy, stored Record) (*Change, error) {
 	arrived := role.Version.Holder != k.Store.local
 	incomplete := !base.Empty() || local.Transient && !base.Transient

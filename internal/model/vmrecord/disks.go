@@ -31,8 +31,8 @@ func (d Disk) temporary() bool { return d.Hotplugged && !d.Defined }
 // (domxml.VolumePrefix) compares equal to its file.
 type Resolver func(image string) string
 
-// RunningDisks returns the disks in the live XML of a domain. The argument configured is the definition for
-// the domain's next start, and previous holds the disks in its last record. The previous disks distinguish a
+// RunningDisks returns the disks in the live XML of a domain. `configured` is the definition for the domain's
+// next start, and `previous` holds the disks in the domain's last record. The previous disks distinguish a
 // running VM that has switched to another image from an edit that takes effect at the next start.
 func RunningDisks(live, configured *domxml.Document, previous []Disk) []Disk {
 	named := map[string]string{}
@@ -77,9 +77,9 @@ func (d Disk) Difference() string {
 	return ""
 }
 
-// endangered returns the disks whose backing files the definition would write to. These are the only
-// recorded disks that matter to a different VM: they make ApplyDisks refuse its definition. Their XML is
-// omitted, so that ApplyDisks cannot attach them.
+// endangered returns the recorded disks whose backing files the definition would write to. If the definition
+// describes a different VM, only these disks matter, because they make ApplyDisks refuse the definition. The
+// disks' XML is omitted, so that ApplyDisks cannot attach them.
 func endangered(disks []Disk, definition string) (found []Disk) {
 	domain, _ := domxml.Parse(definition) // An invalid definition has no disks, so it endangers none.
 	for _, d := range disks {

@@ -12,10 +12,10 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// Prepare installs a VM's record in libvirt and returns the record to start the VM with. The argument newest
-// is the newest version in the cluster; Prepare fails if this node's stored version is older. A zero version
-// means that the cluster does not replicate a record of this VM. The start then uses the given definition,
-// and a stored record supplies only the state that is newer than this node's.
+// Prepare installs a VM's record in libvirt and returns the record to start the VM with. `newest` is the
+// newest version in the cluster; Prepare fails if this node's stored version is older. A zero version means
+// that the cluster does not replicate a record of this VM. The start then uses the given definition, and a
+// stored record supplies only the state that is newer than this node's.
 func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.RecordVersion, definition string) (Record, error) {
 	name, c := svc.FullName(), k.newest(&svc)
 	if c.Version.Compare(newest) < 0 {
@@ -173,9 +173,9 @@ func (r Record) withoutIdentity() Record {
 	return r
 }
 
-// removeLeftovers cleans up on a node that is not the holder. It removes the state that the cluster has
-// left in libvirt, so that nobody edits or starts an outdated copy. It archives a copy that an
-// administrator created, because an incoming migration would overwrite it.
+// removeLeftovers cleans up on a node that is not the holder. State that the cluster has left in libvirt is
+// removed, so that nobody edits or starts an outdated copy. A copy that an administrator created is archived,
+// because an incoming migration would overwrite that copy.
 func (k Keeper) removeLeftovers(ctx context.Context, svc conf.Service, local Local, newest Record) error {
 	if _, err := k.Store.Flush(svc.FullName()); err != nil {
 		return err

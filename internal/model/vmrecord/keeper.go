@@ -119,9 +119,10 @@ func (r Record) variablesFor(definition string) *State {
 	return r.NVRAM
 }
 
-// orRecorded returns the recorded state if the VM has the device but its local files are missing, and
-// otherwise the local state. libvirt deletes the files after a migration, and a power failure can leave them
-// empty. If the two paths differ, the VM uses a new state file, which libvirt creates.
+// orRecorded returns the recorded state if the VM has the device but the device's local files are missing,
+// and otherwise the local state. libvirt deletes the files after a migration, and a power failure can leave
+// them empty. If the local and recorded paths differ, the local state is returned: the VM uses a new state
+// file, which libvirt creates.
 func orRecorded(local, recorded *State) *State {
 	if local != nil && !local.Exists() && recorded.Exists() && local.Path == recorded.Path {
 		return recorded

@@ -38,7 +38,7 @@ func (f fingerprint) matches(recorded fingerprint) bool {
 }
 
 // otherName returns the name of the other service that has the latest record of the VM with fingerprint f. It
-// returns "" if no such record is newer than own, the version of this service's record.
+// returns "" if no such record is newer than `own`, the version of this service's record.
 func (s *Store) otherName(service string, f fingerprint, own cluster.RecordVersion) (name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -41,9 +41,9 @@ type FileState struct {
 	Detached []string `json:",omitempty"`
 }
 
-// ForFile returns the record adapted to the XML file of a node. If the record was compared against this
-// same node's file, a difference in the file is an administrator's edit. If it was compared against
-// another node's file, this file may instead have missed a change.
+// ForFile returns the record adapted to the XML file of a node. The meaning of a difference depends on which
+// file the record was last compared against. If that was the same node's file, the difference is an
+// administrator's edit. If it was another node's file, the given file may instead have missed a change.
 func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
 	r, seen := c.Record, c.File
 	if seen.Node == 0 { // the record is from release 0.3, or the VM had no file
@@ -99,9 +99,9 @@ func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
 	return r, nil
 }
 
-// against returns d with Outdated, Hotplugged and Defined recomputed for the XML file of another node. The
-// argument image is what that file names for the disk's target, or "" if the file lacks the disk. The
-// argument stale is true if the file is outdated.
+// against returns d with Outdated, Hotplugged and Defined recomputed for the XML file of another node.
+// `image` is what that file names for the disk's target, or "" if the file lacks the disk. `stale` is true if
+// the file is outdated.
 func (d Disk) against(image string, stale bool) Disk {
 	temporary := d.temporary()
 	d.Outdated, d.Hotplugged, d.Defined = "", false, false
