@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Ask returns cmand's findings about the text of a cluster.conf, sorted by position. They include the effects
-// on services and, if advice is set, advice about the file.
+// Ask returns cmand's findings about the text of a cluster.conf, sorted by position. The findings include the
+// effects on services and, if `advice` is true, advice about the file.
 //
 // If cmand is not running, denies the request or is an older release, Ask checks the text on h, using
 // whatever cluster state cmand provides.

@@ -60,9 +60,9 @@ func (h *Host) Check(ctx context.Context, p Proposal) (findings, effects conf.Fa
 	return findings, effects
 }
 
-// resources checks each resource against its agent's metadata, and returns the agents.
-// An invalid value is an error unless the active configuration has it too: an old
-// mistake must not block an unrelated update.
+// resources checks each resource against its agent's metadata, and returns the agents. An invalid value is an
+// error unless the active configuration has the same value: an old mistake must not block an unrelated
+// update.
 func resources(ctx context.Context, directory string, p Proposal) (conf.Faults, resource.Agents) {
 	doc := p.Next
 	agents, hung, err := resource.Known(ctx, directory)

@@ -63,7 +63,7 @@ func rootsHome() string {
 // resolveTime is the total timeout for all name lookups.
 const resolveTime = 2 * time.Second
 
-// findings reports what the proposed configuration c needs and the host lacks. The argument now is the active
+// findings reports what the proposed configuration c needs and the host lacks. `now` is the active
 // configuration, or nil.
 func (h *Host) findings(ctx context.Context, p Proposal, c, now *conf.Config) conf.Faults {
 	doc := p.Next
@@ -186,8 +186,8 @@ func (h *Host) metadata(ctx context.Context, agent string, trusted bool) (*fence
 }
 
 // names resolves all node names concurrently and reports the problems. A new name that does not resolve
-// blocks the update, because a running cluster cannot add it. An existing name only causes a warning, because
-// the cluster already knows its address.
+// blocks the update, because a running cluster cannot add such a node. An existing name only causes a
+// warning, because the cluster already knows that node's address.
 func (h *Host) names(ctx context.Context, doc *conf.Document, c, now *conf.Config) conf.Faults {
 	ctx, cancel := context.WithTimeout(ctx, resolveTime)
 	defer cancel()
@@ -256,7 +256,7 @@ func (h *Host) names(ctx context.Context, doc *conf.Document, c, now *conf.Confi
 }
 
 // taken reports services that use a node's address. Stopping such a service would remove the address and
-// disconnect the node. The argument owners maps each address to a node name.
+// disconnect the node. `owners` maps each address to a node name.
 func taken(doc *conf.Document, c, now *conf.Config, owners map[string]string) (faults conf.Faults) {
 	seen := map[string]bool{}
 	for _, svc := range c.Services {

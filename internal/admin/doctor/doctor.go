@@ -72,7 +72,7 @@ type Host struct {
 	// Readiness checks whether VMs can start on this node.
 	Readiness func(ctx context.Context, req readiness.Request) readiness.Report
 	// LockManager returns the name of libvirt's disk lock manager. LibvirtGuests reports whether
-	// libvirt-guests is enabled, and where. The argument etc is the path of the /etc directory to read.
+	// libvirt-guests is enabled, and where. `etc` is the path of the /etc directory to read.
 	LockManager   func(etc string) (string, error)
 	LibvirtGuests func(etc string) (on bool, where string)
 	// Metadata asks a fence agent for its metadata.

@@ -53,7 +53,7 @@ func volumeGroups(ctx context.Context, h *host, say *notes) error {
 }
 
 // unusableGroups reports shared volume groups that belong to another cluster, and devices of this cluster's
-// groups that are missing from LVM's devices file. The argument visible lists the devices that LVM uses.
+// groups that are missing from LVM's devices file. `visible` lists the devices that LVM uses.
 func unusableGroups(ctx context.Context, h *host, say *notes, visible []lvm.PhysicalVolume) error {
 	hasDevicesFile := h.exists("/etc/lvm/devices/system.devices")
 	if !hasDevicesFile && !slices.ContainsFunc(visible, func(p lvm.PhysicalVolume) bool { return p.LockType == "dlm" }) {

@@ -13,7 +13,7 @@ var riskRemedies = map[cluster.RiskKind]string{
 }
 
 // Protection returns findings about services that would not survive a node failure, anti-affinity violations
-// and lack of memory. The argument ask fetches cmand's protection report, which lists such services.
+// and lack of memory. `ask` fetches cmand's protection report, which lists such services.
 func Protection(ctx context.Context, st cluster.Status, ask func(context.Context) (cluster.Protection, error)) (found []cluster.Finding) {
 	if !st.Quorate {
 		return nil // the "quorum" check reports the missing quorum

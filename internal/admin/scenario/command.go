@@ -27,8 +27,8 @@ var verbs = slices.Concat(
 	}, nodeVerbs, quorumVerbs, serviceVerbs, operationVerbs, requestVerbs, capacityVerbs, healthVerbs, questionVerbs)
 
 // Do executes one command and returns its output: one action per line, or the answer to a query. Log lines,
-// history entries and probes are omitted unless the command is prefixed with `verbose`. The argument text is
-// the inline text below the command, for the few commands that take one.
+// history entries and probes are omitted unless the command is prefixed with `verbose`. `text` is the inline
+// text below the command, for the few commands that take one.
 func (w *World) Do(c Command, text string) (string, error) {
 	w.actions, w.steps = nil, 0
 	all := c.Verb == "verbose" && len(c.Args) > 0
@@ -93,8 +93,8 @@ func TakesText(c Command) bool {
 	})
 }
 
-// shown formats the actions of the latest command. If all is set, it includes log lines, history entries and
-// probes.
+// shown formats the actions of the latest command. If `all` is true, the output includes log lines, history
+// entries and probes.
 func (w *World) shown(all bool) string {
 	var b strings.Builder
 	for _, a := range w.actions {

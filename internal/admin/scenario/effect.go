@@ -167,9 +167,9 @@ func (w *World) definition(h *simhost.Host, name string) rgmanager.Definition {
 	return rgmanager.Definition{XML: h.DefinitionOf(name)}
 }
 
-// fenced completes the pending fence attempt against victim. If the argument why is not empty, the agent fails
-// with that error. Otherwise the agent reports success and, unless a false success was injected, fences the
-// node. If the victim was still in the corosync membership, a view change follows.
+// fenced completes the pending fence attempt against a node. If `why` is not empty, the agent fails with that
+// error. Otherwise the agent reports success and, unless a false success was injected, fences the node. If
+// the victim was still in the corosync membership, a view change follows.
 func (w *World) fenced(victim cluster.NodeID, why string) error {
 	for _, a := range w.fences {
 		if a.Victim != victim {

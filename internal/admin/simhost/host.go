@@ -45,7 +45,7 @@ type Host struct {
 	MutedUntil int64 // libvirtd does not respond until this time
 	Boots      int   // boot counter; the caller that boots the host increments it
 
-	broken map[string][]string // the VMs for which each host resource is broken; see the variable needs
+	broken map[string][]string // the VMs for which each host resource is broken; see `needs`
 	w      *World
 	watch  func(cluster.VMEvent)
 }

@@ -138,8 +138,8 @@ func (h *Host) stalls(verb, name string) bool {
 	return h.How(verb, name) == Stalls
 }
 
-// Migrate moves a VM to another host instantly. The result here is true if the VM is known to have stayed on
-// the source host.
+// Migrate moves a VM to another host instantly. The boolean result is true if the VM is known to have stayed
+// on the source host.
 func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
 	h.w.Lock()
 	defer h.w.Unlock()

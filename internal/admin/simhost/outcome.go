@@ -23,8 +23,8 @@ const (
 // ErrTold is the error of an operation with an injected failure.
 var ErrTold = errors.New("injected failure")
 
-// Do calls the function work if the outcome makes the operation take effect, and returns the error that the
-// operation reports. The function may be nil.
+// Do calls `work` if the outcome makes the operation take effect, and returns the error that the operation
+// reports. `work` may be nil.
 func (o Outcome) Do(work func()) error {
 	if work != nil && (o == Works || o == Anyway) {
 		work()
@@ -41,8 +41,8 @@ type operation struct {
 	on         cluster.NodeID
 }
 
-// Tell sets the outcome of later operations on the host whose ID is the argument on. With ID 0, the outcome
-// applies to all hosts that have no injected failure of their own.
+// Tell sets the outcome of later operations on the host with the given ID. With ID 0, the outcome applies to
+// all hosts that have no injected failure of their own.
 func (w *World) Tell(verb, name string, on cluster.NodeID, how Outcome) {
 	w.Lock()
 	defer w.Unlock()
