@@ -32,9 +32,9 @@ func (who *identity) connect(path string) (int, error) {
 // unchanged is the ID that makes setresuid(2) keep the current value.
 const unchanged = ^uintptr(0)
 
-// dial connects to path with the user's effective IDs. It uses raw system calls to change only this thread,
-// because the wrappers in Go and the C library change the whole process. The real IDs remain root's, so that
-// the user cannot send signals to the process.
+// dial connects to path with the user's effective IDs. It uses raw system calls to change the IDs of only the
+// calling thread, because the wrappers in Go and the C library change the whole process. The real IDs remain
+// root's, so that the user cannot send signals to the process.
 func (who *identity) dial(path string) (int, error) {
 	var groups unsafe.Pointer
 	if len(who.groups) > 0 {

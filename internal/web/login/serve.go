@@ -1,10 +1,10 @@
 // Package login is the only part of luci that runs as root, in a process separate from the web server. It
 // checks user names and passwords with PAM, and then connects to cmand as the user who logged in. The kernel
 // reports that user to cmand, as it does for the commands. luci therefore has no privileges of its own, and
-// cmand need not trust it.
+// cmand need not trust luci.
 //
-// Each connection to its socket is one login. The login lasts until the connection is closed, but no longer
-// than [Lifetime].
+// Each connection to the login process's socket is one login. The login lasts until the connection is closed,
+// but no longer than [Lifetime].
 package login
 
 import (

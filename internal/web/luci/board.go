@@ -82,8 +82,8 @@ func hasWords(words []string, fields ...any) bool {
 	})
 }
 
-// board builds the board for the services that match a filter. The function suits returns each node's
-// eligibility for each service, and is called only if the matrix fits on a screen.
+// board builds the board for the services that match a filter. `suits` returns each node's eligibility for
+// each service, and is called only if the matrix fits on a screen.
 func (p picture) board(filter string, suits func() map[string][]cluster.Candidate) board {
 	b := board{picture: p, Columns: p.columns(), Filter: filter}
 	words := strings.Fields(strings.ToLower(filter))

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// delays throttles logins after failures. From the third failure on, each one doubles the delay before the
-// next attempt is checked, up to maxDelay. Failures are counted per address, and per address and user. They
-// are never counted per user only, so that strangers cannot lock a user out.
+// delays throttles logins after failures. From the third failure on, each failure doubles the delay before
+// the next attempt is checked, up to maxDelay. Failures are counted per address, and per address and user.
+// Failures are never counted per user only, so that strangers cannot lock a user out.
 type delays struct {
 	mu     sync.Mutex
 	failed map[string]*failures

@@ -15,14 +15,14 @@ import (
 // branch is a cluster.conf element with its descendants, prepared for display.
 type branch struct {
 	Tag, Name string
-	Place     string // path of the element; see the function place
+	Place     string // path of the element; see `place` for the format
 	Says      string // summary of its attributes, without secrets
 	Plain     bool   // the element has no attributes and only groups its children
 	Children  []branch
 }
 
-// place returns the path of element e, such as rm/service=files/fs=data. The argument above is the path of the
-// parent. If siblings have the same tag and name, the later ones get a comma and their position appended.
+// place returns the path of element e, such as rm/service=files/fs=data. `above` is the path of the parent.
+// If siblings have the same tag and name, the later ones get a comma and their position appended.
 func place(parent conf.Element, above string, e conf.Element) string {
 	step, n := e.Name(), 0
 	id := identity(e)
@@ -49,7 +49,7 @@ func word(tag string) string {
 		"method": "fence method", "vm": "VM", "altname": "redundant link", "ip": "IP address", "fs": "file system"}[tag], tag)
 }
 
-// find returns the element at a path, in the format that the function place returns.
+// find returns the element at a path, in the format that `place` returns.
 func find(root conf.Element, place string) (conf.Element, error) {
 	e := root
 	for step := range strings.SplitSeq(place, "/") {
@@ -69,8 +69,8 @@ func find(root conf.Element, place string) (conf.Element, error) {
 	return e, nil
 }
 
-// branches returns the children of the element e. The argument at is the path of e. A <fence> child is
-// replaced by its own children.
+// branches returns the children of the element e. `at` is the path of e. A <fence> child is replaced by its
+// own children.
 func branches(e conf.Element, at string, secrets *conf.Secrets) (all []branch) {
 	for _, c := range e.Elements() {
 		b := branch{Tag: c.Name(), Name: identity(c), Place: place(e, at, c), Plain: len(c.Attrs()) == 0}
@@ -91,7 +91,7 @@ func branches(e conf.Element, at string, secrets *conf.Secrets) (all []branch) {
 	return all
 }
 
-// edit applies the function change to the draft and saves the result in the session.
+// edit applies a change to the draft and saves the result in the session.
 func (q *request) edit(change func(root conf.Element) error) error {
 	d, err := q.draft()
 	if err != nil {
@@ -265,8 +265,7 @@ func (q *request) save() error {
 	return nil
 }
 
-// reach returns the element at a path, like the function find, but creates missing unnamed elements along the
-// path.
+// reach returns the element at a path, like `find`, but creates missing unnamed elements along the path.
 func reach(root conf.Element, place string) (conf.Element, error) {
 	e := root
 	for step := range strings.SplitSeq(place, "/") {

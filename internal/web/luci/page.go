@@ -67,8 +67,8 @@ type entry struct {
 	Wrong      int // number of problems to show next to the item
 }
 
-// menu returns the menu items that the user may see. The argument here is the path of the current page. An
-// item is marked as current if its path equals that path or is a parent of it.
+// menu returns the menu items that the user may see. `here` is the path of the current page. An item is
+// marked as current if it links to the current page or to a parent of that page.
 func menu(here string, right wire.Right, wrong []banner) []entry {
 	all := []entry{{Path: "/", Name: "Status"}, {Path: "/vms", Name: "VMs"}, {Path: "/history", Name: "History"}, {Path: "/fencing", Name: "Fencing"}}
 	if right >= wire.Operate {
@@ -88,8 +88,8 @@ func menu(here string, right wire.Right, wrong []banner) []entry {
 	return all
 }
 
-// show renders the named template inside the common layout. The argument page is the data that is specific to
-// that template.
+// show renders the named template inside the common layout. `page` is the data that is specific to that
+// template.
 func (q *request) show(name, title string, live bool, p picture, page any) error {
 	right := q.session.may(q.Context(), q.site.now())
 	v := view{picture: p, Title: title, User: q.session.user, Token: q.session.token, Live: live, Page: page,

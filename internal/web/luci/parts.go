@@ -87,8 +87,8 @@ type unmanagedGuest struct {
 	NodeID cluster.NodeID
 }
 
-// unmanaged lists the unmanaged libvirt domains whose names are not in the argument known, sorted by name. A
-// domain is listed for each node that runs it, or once if none does.
+// unmanaged lists the unmanaged libvirt domains whose names are not in `known`, sorted by name. A domain is
+// listed for each node that runs it, or once if none does.
 func (p picture) unmanaged(known []string) (guests []unmanagedGuest) {
 	for _, m := range p.Status.Members {
 		if m.Capacity == nil {

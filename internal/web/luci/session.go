@@ -41,7 +41,7 @@ type session struct {
 	used     time.Time
 	streams  int
 	right    wire.Right
-	asked    time.Time // time at which the field right was last fetched from cmand
+	asked    time.Time // time at which session.right was last fetched from cmand
 	tasks    []*task   // oldest first
 	examined examination
 	draft    draft
@@ -86,8 +86,8 @@ func (s *sessions) add(user, address string, a account) (string, bool) {
 	return id, true
 }
 
-// of returns the session of a request, or nil. The argument byHand is true if the user caused the request, and
-// false for an automatic request, which does not keep the session alive.
+// of returns the session of a request, or nil. byHand is true if the user caused the request, and false for
+// an automatic request, which does not keep the session alive.
 func (s *sessions) of(r *http.Request, byHand bool) *session {
 	c, err := r.Cookie(cookieName)
 	if err != nil {

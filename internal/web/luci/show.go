@@ -22,7 +22,7 @@ type row struct {
 	Waits     string // the node that must be fenced before the service can start, if any
 }
 
-// rows returns a row for each service for which the function want returns true.
+// rows returns a row for each service that passes the given filter.
 func (p picture) rows(want func(cluster.Service) bool) []row {
 	var all []row
 	for _, s := range p.Status.Services {
@@ -88,7 +88,7 @@ func (q *request) service() error {
 		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, p.why(own), p.advice(s), serviceAt(s.Name)})
 }
 
-// serviceAt returns the path of a service's element in the configuration; see the function place.
+// serviceAt returns the path of a service's element in the configuration; see `place` for the format.
 func serviceAt(full string) string {
 	tag, name, _ := strings.Cut(full, ":")
 	return "rm/" + tag + "=" + url.PathEscape(name)

@@ -34,8 +34,8 @@ type outcome struct {
 	lines  []string
 }
 
-// begin starts a task that calls the function do with the user's cmand client. It then redirects the browser
-// to the URL in the argument next.
+// begin starts a task that calls `do` with the user's cmand client. The browser is then redirected to the URL
+// `next`.
 func (q *request) begin(what, next string, do func(context.Context, *wire.Client) (outcome, error)) error {
 	t := &task{What: what, Began: q.site.now()}
 	one := q.session

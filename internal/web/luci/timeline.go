@@ -23,9 +23,9 @@ type mishap struct {
 	Words   string
 }
 
-// stays returns the periods during which each service ran on each node, and the failed operations. The
-// argument past is the history, oldest entry first; the arguments from and now bound the time range. Before
-// its first entry, a service is assumed to have run on that entry's source node.
+// stays returns the periods during which each service ran on each node, and the failed operations. `past` is
+// the history, oldest entry first; `from` and `now` bound the time range. Before its first entry, a service
+// is assumed to have run on that entry's source node.
 func (p picture) stays(past []cluster.Entry, from, now int64) (all []stay, wrong []mishap) {
 	open := map[string]*stay{}
 	leave := func(service string, at int64) {

@@ -106,8 +106,7 @@ func standingOrders(st cluster.Status) (orders []scenario.Command) {
 }
 
 // play simulates the cluster, starting from the given status. It starts and stops nodes until exactly those
-// listed in the argument up are online. It returns the resulting status, and the steps taken with their
-// reasons.
+// listed in `up` are online. play returns the resulting status, and the steps taken with their reasons.
 func play(config string, now cluster.Status, up []string) (cluster.Status, []string, error) {
 	w, err := scenario.New(config)
 	if err != nil {
