@@ -31,8 +31,8 @@ func fenceProblem(c *conf.Config, n conf.Node, runs []wire.FenceRun) (problem st
 	return strings.ToValidUTF8(problem, "")
 }
 
-// shareFenceResults multicasts what status queries have found about some nodes. With onlyNews, it
-// leaves out what the cluster knows already.
+// shareFenceResults multicasts the status of the fence devices of the given nodes. With onlyNews, it
+// omits unchanged results.
 func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, nodes []conf.Node, runs []wire.FenceRun, onlyNews bool) {
 	if ctx.Err() != nil { // an interrupted query says nothing about the device
 		return

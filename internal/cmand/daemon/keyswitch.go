@@ -14,7 +14,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// corosync 3.1 changes the key when a reload finds other content in its key file. Each node loads the new
+// corosync 3.1 changes the key when a reload finds that its key file has changed. Each node loads the new
 // key, starts to use it, and discards the old one, without waiting for the other nodes (exec/cfg.c). A node
 // that misses a packet meanwhile can drop out of the membership for some seconds. The switch therefore runs
 // in maintenance mode, where a brief loss of membership stops no VM.
@@ -28,7 +28,8 @@ const (
 	keyHeld     = 10 * time.Minute // after this time, a change counts as abandoned
 )
 
-// keyChange blocks other key changes from its offer step to its end step. The loop owns it.
+// keyChange is the key change in progress. No other can begin between the steps keyOffer and keyEnd.
+// The event loop owns it.
 type keyChange struct {
 	id        string
 	from      cluster.NodeID
@@ -37,7 +38,7 @@ type keyChange struct {
 }
 
 // switchKey activates a key that all members have stored. If activation is not safe, the key stays stored,
-// and `postponed` gives the reason. After an error, maintenance mode is still on.
+// and `postponed` gives the reason. After an error, any maintenance mode that it has entered stays on.
 func (r *keyRotation) switchKey(ctx context.Context, s keyStep, members cluster.NodeIDs) (postponed string, err error) {
 	st, err := r.status(ctx)
 	if err != nil {
@@ -116,8 +117,8 @@ func (r *keyRotation) reloadMembers(ctx context.Context, s keyStep, members clus
 			err = r.keyring.Reload(ctx)
 		}
 		if err == nil {
-			// Two steps are needed: only a member's answer to the second one is certain to follow the
-			// delivery of that member's own key switch message in corosync.
+			// keyConfirm is a barrier. A member may answer it before corosync has delivered that member's
+			// key switch message, but answers keyKeep only afterwards.
 			err = r.steps(ctx, members, s, keyConfirm, keyKeep)
 		}
 		if err == nil || !retryUntil(ctx, deadline) {

@@ -10,8 +10,7 @@ import (
 )
 
 // Persist is the task that writes cluster.conf and then the record of a new quorum. These files determine
-// which nodes may form a cluster later. Nothing that depends on them leaves this node until both are on
-// disk.
+// which nodes may form a cluster later. This node sends no event or reply until both are on disk.
 //
 // The daemon retries a failed write for two minutes, while its services keep running. A full disk does not
 // prevent writing the record, which needs no new space, and rarely prevents writing cluster.conf. If the

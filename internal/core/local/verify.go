@@ -9,7 +9,7 @@ import (
 )
 
 // A fence agent can report success while the victim keeps running, for example when it is
-// configured with the wrong outlet. The manager detects that while the victim is a member.
+// configured with the wrong outlet. The manager detects the false success if the victim is a member.
 // For a victim outside the membership, the fencing node holds the result back until the
 // victim stops sending on the cluster network.
 

@@ -1,4 +1,4 @@
-// Package placement decides which node suits a service best.
+// Package placement chooses the best eligible node for a service.
 //
 // Placement has two stages. Fit and Rate filter the nodes and give each a Score. Start then ranks the nodes
 // for an automatic start, which only considers nodes with the score Best. Move ranks them for a migration or

@@ -13,8 +13,8 @@ import (
 type slot int
 
 const (
-	// startSlot is held from the search for a service until the service has started, or until a failed
-	// start has been cleaned up.
+	// startSlot is held from the probe that checks whether a service already runs until the service has
+	// started, or until a failed start has been cleaned up.
 	startSlot slot = iota
 	stopSlot
 	// moveSlot is held on both the source and the target of a migration.
@@ -42,8 +42,8 @@ func (t slotUse) add(k slot, id cluster.NodeID, halves int) {
 	t[id][k] += halves
 }
 
-// hasSlot reports whether a node has a free slot. A node that has left always has one, so that the jobs that
-// wait for the node continue and detect its departure.
+// hasSlot reports whether a node has a free slot. A member that has not reported its services has none.
+// A node that has left is judged only by its slots, so that waiting jobs continue and detect its departure.
 func (m *Manager) hasSlot(k slot, id cluster.NodeID) bool {
 	if n := m.node(id); n.takesPart() && !n.answers() {
 		return false // the node could miss the action, or be unable to report its result
@@ -59,10 +59,11 @@ func (m *Manager) hasSlot(k slot, id cluster.NodeID) bool {
 	return use == nil || use[k]/wholeSlot < limit
 }
 
-// freeSlot records that a slot, or room on a node, may have become free. It invalidates the cached counts.
+// freeSlot records that a slot or memory may have become free, or that a member of an anti-affinity group
+// may have left a node. It invalidates the cached counts.
 func (m *Manager) freeSlot() { m.slotUse, m.placed, m.ledger, m.slotFreed = nil, nil, nil, true }
 
-// acquire counts the slots that the job of a service holds.
+// acquire adds the slots held by a service's job to Manager.slotUse.
 func (m *Manager) acquire(s *service) {
 	if m.slotUse == nil {
 		return // hasSlot recounts on demand

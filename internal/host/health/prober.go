@@ -11,7 +11,7 @@ import (
 
 // Prober runs checks and probes. An error means that there is no result.
 type Prober interface {
-	// Check checks the VMs of a request. It returns at most shortly after the request's timeout.
+	// Check checks the VMs of a request. It may overrun the request's timeout only briefly.
 	Check(ctx context.Context, req readiness.Request) (readiness.Report, error)
 	// Probe probes a target, or waits for a probe of the same need that is already running. A probe that
 	// does not return within the timeout results in a Hung problem.

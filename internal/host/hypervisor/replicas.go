@@ -15,7 +15,7 @@ type RivalCheck func(ctx context.Context, service string) error
 // before the first start.
 func (h *Host) BeforeIsolatedStart(check RivalCheck) { h.checkRivals = check }
 
-// replicasOf returns the DRBD devices that images are stored on.
+// replicasOf returns the DRBD devices that back the given disks.
 func (h *Host) replicasOf(ctx context.Context, c *conn, images []domxml.Disk) storage.Replicas {
 	if !drbd.Loaded("") {
 		return nil

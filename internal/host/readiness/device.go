@@ -54,8 +54,8 @@ func (c *vmCheck) hostDevice(ctx context.Context, h domxml.HostDevice) {
 	}
 }
 
-// hostDeviceType reports a <hostdev> as not checked if neither vmCheck.hostDevice nor an entry of the table
-// rules handles its type.
+// hostDeviceType reports a <hostdev> as not checked if neither vmCheck.hostDevice nor an entry in the
+// `rules` table handles its type.
 func (c *vmCheck) hostDeviceType(ctx context.Context, v domxml.Value) {
 	if !slices.Contains([]string{"pci", "mdev", "scsi_host", "scsi", "usb", "storage", "misc"}, v.Text) {
 		c.notChecked(ctx, v)

@@ -8,7 +8,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// places builds the places (nodes of the resource tree) for the children of an element. Children whose type
+// places builds the Places (nodes of the resource tree) for the children of an element. Children whose type
 // is listed in the metadata of the parent's type come first, in the order of that list. The others follow
 // in file order.
 func (b *builder) places(e conf.Element, parent *Place, at string) []*Place {
@@ -90,7 +90,7 @@ func (b *builder) dropped(parent *Place) {
 	}
 }
 
-// place builds the place for an element and its descendants. It returns nil if the element is dropped. The
+// place builds the Place for an element and its descendants. It returns nil if the element is dropped. The
 // bool result is false if the element is dropped because a required attribute is missing. `uses` counts how
 // often each resource has occurred under this parent so far.
 func (b *builder) place(e conf.Element, typ *Type, parent *Place, uses map[*Resource]int, at string) (*Place, bool) {
@@ -143,7 +143,7 @@ func (b *builder) place(e conf.Element, typ *Type, parent *Place, uses map[*Reso
 }
 
 // marks reads the attributes that start with two underscores, such as __independent_subtree. They apply to
-// this one use of the resource (the place p), not to its definition.
+// this one use of the resource (the Place p), not to its definition.
 func (b *builder) marks(e conf.Element, p *Place) {
 	get := func(key string) string { v, _ := e.Attr(key); return v }
 	word := get("__independent_subtree")

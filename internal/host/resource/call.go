@@ -31,10 +31,10 @@ type Call struct {
 	Hard     bool          // a stop with a shortened timeout
 	First    bool          // an initial stop (see Host.Settle); existing mounts may be an administrator's
 	Started  bool          // a stop of a resource that this node started successfully
-	Others   int           // number of other places on this node that run the same resource
+	Others   int           // number of other Places on this node that run the same resource
 }
 
-// call returns the Call that runs action a for the place.
+// call returns the Call that runs action a for the Place.
 func (p *Place) call(a Action) Call {
 	c := Call{Group: p.Group().Resource.FullName(), Place: p.Path(), Resource: p.Resource.FullName(), Type: p.Resource.Type.Name, Program: p.Resource.Type.Path,
 		Action: a.Name, Depth: a.Depth, Interval: a.Interval, Timeout: a.Timeout, Limit: a.limit(p.EnforceTimeouts), Addresses: p.Group().addresses()}
@@ -49,7 +49,7 @@ func (p *Place) call(a Action) Call {
 	return c
 }
 
-// addresses returns the addresses of the ip resources that are direct children of the place.
+// addresses returns the addresses of the ip resources that are direct children of the Place.
 func (p *Place) addresses() []string {
 	var all []string
 	for _, c := range p.Children {
@@ -63,7 +63,7 @@ func (p *Place) addresses() []string {
 	return all
 }
 
-// undo returns the Call that stops the place.
+// undo returns the Call that stops the Place.
 func (p *Place) undo() Call {
 	a, listed := p.Resource.action("stop")
 	if !listed {

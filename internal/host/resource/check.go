@@ -43,8 +43,8 @@ func (p Report) Verdict() Verdict {
 	return 0
 }
 
-// Check runs the status checks that are due for a place and its descendants. The descendants of a failed
-// place are not checked. The siblings of a failed independent subtree are still checked.
+// Check runs the status checks that are due for a Place and its descendants. The descendants of a failed
+// Place are not checked. The siblings of a failed independent subtree are still checked.
 func (r *Runner) Check(ctx context.Context, p *Place) Report {
 	w := r.watch(p)
 	switch state := r.Journal.State(p); {
@@ -102,12 +102,12 @@ func (r *Runner) judge(p *Place, err error) Report {
 	return Report{Err: err, final: true}
 }
 
-// checked reports whether the place has a periodic status check.
+// checked reports whether the Place has a periodic status check.
 func (p *Place) checked() bool {
 	return slices.ContainsFunc(p.Resource.Actions, func(a Action) bool { return a.Name == "status" && a.Interval > 0 })
 }
 
-// check runs the status action of one place if it is due. Otherwise it returns the previous result.
+// check runs the status action of one Place if it is due. Otherwise it returns the previous result.
 func (r *Runner) check(ctx context.Context, p *Place) error {
 	w := r.watch(p)
 	a, due := w.due(p.Resource.Actions, r.now())
@@ -131,8 +131,8 @@ func (r *Runner) check(ctx context.Context, p *Place) error {
 	return err
 }
 
-// watch holds the status check history of a place. It needs no lock, because only the caller that is
-// operating on the place's group accesses it.
+// watch holds the status check history of a Place. It needs no lock, because only the caller that is
+// operating on the Place's group accesses it.
 type watch struct {
 	ran        map[int]time.Time // time of the last check, by depth; a depth without an entry is due
 	last       error             // result of the last check, or of a later start
@@ -152,7 +152,7 @@ func (r *Runner) watch(p *Place) *watch {
 	return w
 }
 
-// forget deletes the check history of all places in a group.
+// forget deletes the check history of all Places in a group.
 func (r *Runner) forget(group *Place) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -161,7 +161,7 @@ func (r *Runner) forget(group *Place) {
 	})
 }
 
-// begin resets the errors and check timers of a place that has just started.
+// begin resets the errors and check timers of a Place that has just started.
 func (w *watch) begin(actions []Action, now time.Time) {
 	w.last, w.unrepaired, w.failures = nil, false, nil
 	for _, a := range actions {

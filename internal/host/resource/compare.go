@@ -2,11 +2,11 @@ package resource
 
 import ()
 
-// Change describes the effect of a new configuration on a resource or a place
+// Change describes the effect of a new configuration on a resource or a Place
 // (docs/dev/rhcs/services.md, "A new configuration").
 type Change struct {
-	Stop     bool // set in the old tree if the resource or place must be stopped
-	Start    bool // set in the new tree if the resource or place must be started
+	Stop     bool // set in the old tree if the resource or Place must be stopped
+	Start    bool // set in the new tree if the resource or Place must be started
 	Reconfig bool // set with Start if the agent's reconfig action runs instead of a restart
 }
 
@@ -42,8 +42,8 @@ func (t *Tree) byName() map[string]*Resource {
 	return all
 }
 
-// comparePlaces compares two lists of siblings, and recurses into the places that are kept. The
-// descendants of the other places are stopped or started together with them.
+// comparePlaces compares two lists of siblings, and recurses into the Places that are kept. The
+// descendants of the other Places are stopped or started together with them.
 func comparePlaces(old, next []*Place) {
 	kept, unmatched := map[*Place]bool{}, map[string][]*Place{}
 	for _, n := range next {

@@ -2,7 +2,7 @@
 // that start, check and stop it (see docs/dev/rhcs/services.md).
 //
 // A Resource is a definition, such as fs:data. A Place is a node of the tree: one use of a resource. A
-// group is a top-level place with its descendants, usually a service. The Journal records which places
+// group is a top-level Place with its descendants, usually a service. The Journal records which Places
 // may be running on this node.
 //
 // A tree is built from the agents' metadata (Agents), which may differ from node to node, and from the

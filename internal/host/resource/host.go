@@ -46,13 +46,13 @@ type reading struct {
 }
 
 // If a group needs an agent that was missing, all agents are loaded again once the cached agent list is
-// this old. The first limit applies to a start, and the second to a status check.
+// this old. missingAtStart applies to a start, and missingAtCheck to a status check.
 const (
 	missingAtStart = 5 * time.Second
 	missingAtCheck = time.Minute
 )
 
-// transition caches the trees of two versions of cluster.conf, as marked by Compare.
+// transition caches the old and the new resource tree, in which Compare has flagged what to stop and start.
 type transition struct {
 	old              string
 	next             *reading
@@ -267,8 +267,8 @@ func (h *Host) follows(g *hostGroup, name string, r *reading) bool {
 	return g.now != nil && g.now.text == r.text
 }
 
-// missing returns a place that should be running but was never started, or nil. Independent subtrees are
-// skipped unless `all` is set.
+// missing returns a resource at or below p that should be running but was never started, or nil. Independent
+// subtrees are skipped unless `all` is set.
 func (h *Host) missing(p *Place, all bool) *Place {
 	switch state := h.runner.Journal.State(p); {
 	case state == GivenUp, p.Independent && !all:

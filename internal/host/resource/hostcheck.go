@@ -78,8 +78,8 @@ func (h *Host) examine(ctx context.Context, g *hostGroup, text, name string) (cl
 	return health, nil
 }
 
-// look checks all places of a group. A place that was never started fails its independent subtree. Outside
-// such a subtree, a place that was never started indicates an interrupted start, which is resumed before
+// look checks all Places of a group. A Place that was never started fails its independent subtree. Outside
+// such a subtree, a Place that was never started indicates an interrupted start, which is resumed before
 // the checks run.
 func (h *Host) look(ctx context.Context, g *hostGroup, name string, p *Place) (Report, error) {
 	if m := h.missing(p, false); m != nil {

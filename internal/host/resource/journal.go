@@ -29,10 +29,10 @@ type Journal struct {
 	disk   atomicfile.Disk
 }
 
-// Record is the journal entry for one place.
+// Record is the journal entry for one Place.
 type Record struct {
 	State State
-	Undo  Call // stops the place, using the agent and attributes that it was started with
+	Undo  Call // stops the Place, using the agent and attributes that it was started with
 }
 
 const (
@@ -93,7 +93,7 @@ func (j *Journal) Groups() []string {
 	return slices.Sorted(maps.Keys(j.groups))
 }
 
-// Records returns the records of a group's places that may be running, in a valid start order.
+// Records returns the records of a group's Places that may be running, in a valid start order.
 func (j *Journal) Records(group string) []Record {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -104,7 +104,7 @@ func (j *Journal) Records(group string) []Record {
 	return all
 }
 
-// State returns the state of a place. A place without a record is Stopped.
+// State returns the state of a Place. A Place without a record is Stopped.
 func (j *Journal) State(p *Place) State {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -114,7 +114,7 @@ func (j *Journal) State(p *Place) State {
 	return Stopped
 }
 
-// knows reports whether the journal has a record for the place of a call.
+// knows reports whether the journal has a record for the Place of a call.
 func (j *Journal) knows(c Call) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -130,7 +130,7 @@ func (j *Journal) find(group, place string) *Record {
 	return nil
 }
 
-// others returns the stop calls of the other places that may be running the same resource as c.
+// others returns the stop calls of the other Places that may be running the same resource as c.
 func (j *Journal) others(c Call) []Call {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -145,15 +145,15 @@ func (j *Journal) others(c Call) []Call {
 	return others
 }
 
-// holds reports whether another place uses the same instance of the resource as c, so that a stop would
-// affect that place too. Two exports are the same instance only if their paths are equal. Two programs
+// holds reports whether another Place uses the same instance of the resource as c, so that a stop would
+// affect that Place too. Two exports are the same instance only if their paths are equal. Two programs
 // are the same only if their service names are equal, because a script may run one instance per service.
 func (j *Journal) holds(c Call) bool {
 	part := func(c Call) string { return cmp.Or(c.attr("path"), c.attr("service_name")) }
 	return slices.ContainsFunc(j.others(c), func(other Call) bool { return part(other) == part(c) })
 }
 
-// asStarted returns the stop call c with the agent, attributes and addresses that its place was started
+// asStarted returns the stop call c with the agent, attributes and addresses that its Place was started
 // with. It sets Started if that start succeeded.
 func (j *Journal) asStarted(c Call) Call {
 	j.mu.Lock()
@@ -164,9 +164,9 @@ func (j *Journal) asStarted(c Call) Call {
 	return c
 }
 
-// before is called ahead of each agent call. For a start or stop, it records the place as Failed.
+// before is called ahead of each agent call. For a start or stop, it records the Place as Failed.
 // Journal.after later replaces that state with the result, so if the daemon dies in between, the next daemon
-// finds the place Failed. `undo` is the call that stops the place.
+// finds the Place Failed. `undo` is the call that stops the Place.
 func (j *Journal) before(c, undo Call) error {
 	if c.Action != "start" && c.Action != "stop" {
 		return nil
@@ -200,7 +200,7 @@ func (j *Journal) after(c, undo Call, worked bool) error {
 	return j.put(undo, to)
 }
 
-// put sets the state of a place. A stopped place is recorded as Failed while any of its descendants may
+// put sets the state of a Place. A stopped Place is recorded as Failed while any of its descendants may
 // be running.
 func (j *Journal) put(undo Call, to State) error {
 	return j.change(undo.Group, func() {
@@ -220,7 +220,7 @@ func (j *Journal) put(undo Call, to State) error {
 	})
 }
 
-// seen changes the state of a place from Failed to Started, after a check has found it running.
+// seen changes the state of a Place from Failed to Started, after a check has found it running.
 func (j *Journal) seen(p *Place) error {
 	if j.State(p) != Failed {
 		return nil

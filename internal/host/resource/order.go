@@ -2,7 +2,7 @@ package resource
 
 import "slices"
 
-// Order selects the order in which the children of a place are visited (docs/dev/rhcs/services.md, "Order").
+// Order selects the order in which the children of a Place are visited (docs/dev/rhcs/services.md, "Order").
 type Order int
 
 const (
@@ -59,7 +59,7 @@ func (t *Tree) GroupsIn(order Order) []*Place {
 }
 
 // Plan lists the resources whose agents are called, in order, for the action start, stop or
-// reconfig on a place. It assumes that every call succeeds.
+// reconfig on a Place. It assumes that every call succeeds.
 func (p *Place) Plan(action string) (names []string) {
 	if action == "stop" {
 		for _, c := range p.Ordered(Down) {

@@ -12,11 +12,11 @@ type Resource struct {
 	Values  []Value  // the parameters that have a value, in the type's order
 	Actions []Action // the agent's actions, with <action> overrides applied
 	Inline  bool     // defined where it is used
-	Places  int      // number of places that use the resource
+	Places  int      // number of Places that use the resource
 	Change  Change   // set by Compare
 
 	number      int  // index in Tree.Resources
-	nonCritical bool // its first place has __independent_subtree="2"
+	nonCritical bool // its first Place has __independent_subtree="2"
 }
 
 // Value is the value of one parameter of a resource. If Inherit is set, the Value field is empty.
@@ -51,7 +51,7 @@ func (r *Resource) can(action string) bool {
 	return slices.ContainsFunc(r.Actions, func(a Action) bool { return a.Name == action })
 }
 
-// Place is a node of the resource tree: one use of a resource. The places directly below <rm> are called
+// Place is a node of the resource tree: one use of a resource. The Places directly below <rm> are called
 // groups. The resource manager starts and stops a group as a unit.
 type Place struct {
 	Resource *Resource
@@ -79,7 +79,7 @@ type Limit struct {
 
 func (l Limit) given() bool { return l.Times > 0 && l.Within > 0 }
 
-// Attr returns the value of an attribute at this place, following inheritance, and reports whether it has
+// Attr returns the value of an attribute at this Place, following inheritance, and reports whether it has
 // one (docs/dev/rhcs/services.md, "Attribute values").
 func (p *Place) Attr(name string) (string, bool) {
 	v := p.Resource.value(name)
@@ -104,7 +104,7 @@ func (p *Place) Attr(name string) (string, bool) {
 	return "", false
 }
 
-// Group returns the top-level place that contains p.
+// Group returns the top-level Place that contains p.
 func (p *Place) Group() *Place {
 	for p.Parent != nil {
 		p = p.Parent
@@ -112,13 +112,13 @@ func (p *Place) Group() *Place {
 	return p
 }
 
-// expendable reports whether the place is in a non-critical subtree, without which the group can keep
+// expendable reports whether the Place is in a non-critical subtree, without which the group can keep
 // running.
 func (p *Place) expendable() bool {
 	return p != nil && (p.NonCritical || p.Parent.expendable())
 }
 
-// Path returns the path from the group to the place, such as service:web/fs:data. The path of a second
+// Path returns the path from the group to the Place, such as service:web/fs:data. The path of a second
 // use of a resource under the same parent ends in #2.
 func (p *Place) Path() string { return p.path }
 

@@ -80,7 +80,7 @@ func (p *Place) serviceAddress() netip.Addr {
 	return ip.Unmap()
 }
 
-// inStartOrder lists the places and their descendants.
+// inStartOrder lists the Places and their descendants.
 func inStartOrder(places []*Place) (all []*Place) {
 	for _, p := range places {
 		all = append(append(all, p), inStartOrder(p.Ordered(Up))...)

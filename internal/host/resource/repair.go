@@ -84,7 +84,7 @@ func (r *Runner) Convalesce(ctx context.Context, p *Place) error {
 	return errors.Join(failed...)
 }
 
-// StopChanged stops the places that Compare marked in a group of the old tree.
+// StopChanged stops the Places that Compare marked in a group of the old tree.
 func (r *Runner) StopChanged(ctx context.Context, p *Place) error {
 	var failed []error
 	for _, c := range p.toStop() {
@@ -93,8 +93,8 @@ func (r *Runner) StopChanged(ctx context.Context, p *Place) error {
 	return errors.Join(failed...)
 }
 
-// stopStrays stops the running places of a group that are not in its new tree, or that are about to be
-// started. Such places are left over from an interrupted update.
+// stopStrays stops the running Places of a group that are not in its new tree, or that are about to be
+// started. Such Places are left over from an interrupted update.
 func (r *Runner) stopStrays(ctx context.Context, group *Place) error {
 	has := map[string]bool{}
 	var add func(p *Place)
@@ -112,7 +112,7 @@ func (r *Runner) stopStrays(ctx context.Context, group *Place) error {
 	return r.undo(ctx, strays, 0)
 }
 
-// StartChanged starts or reconfigures the places that Compare marked in a group of the new tree. It
+// StartChanged starts or reconfigures the Places that Compare marked in a group of the new tree. It
 // returns at the first failure, except that a failure in an independent subtree is left for that
 // subtree's next check to report. Subtrees in the state GivenUp are skipped.
 func (r *Runner) StartChanged(ctx context.Context, p *Place) error {
@@ -138,7 +138,7 @@ func (r *Runner) StartChanged(ctx context.Context, p *Place) error {
 	return err
 }
 
-// Undo stops the places that the journal records for a group, in reverse start order. It needs no
+// Undo stops the Places that the journal records for a group, in reverse start order. It needs no
 // configuration, and continues after a failure.
 func (r *Runner) Undo(ctx context.Context, group string) error { return r.UndoWithin(ctx, group, 0) }
 

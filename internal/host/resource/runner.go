@@ -11,17 +11,17 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// State is the state of a place on this node.
+// State is the state of a Place on this node.
 type State int
 
 const (
 	Stopped State = iota
-	Started       // the agent started the place, or found it running
-	Failed        // a start or stop failed or is unfinished; the place may be partly running
+	Started       // the agent started the Place, or found it running
+	Failed        // a start or stop failed or is unfinished; the Place may be partly running
 	GivenUp       // non-critical and left stopped after a failure, until Convalesce or the group's stop
 )
 
-// Runner starts, checks and stops the places on a node in the right order, and tracks their states.
+// Runner starts, checks and stops the Places on a node in the right order, and tracks their states.
 // Different groups may be used concurrently, but each by only one caller at a time. Two agents never run
 // for the same resource at the same time.
 type Runner struct {
@@ -46,7 +46,7 @@ func NewRunner(do func(ctx context.Context, c Call) error, j *Journal) *Runner {
 	return &Runner{Do: do, Journal: j, now: time.Now, turns: &turns{of: map[string]chan struct{}{}}, watches: map[string]*watch{}}
 }
 
-// Start starts a place and then its descendants, even if they are already running. It returns at the
+// Start starts a Place and then its descendants, even if they are already running. It returns at the
 // first failure, and rolls nothing back (docs/dev/rhcs/services.md, "State of a node of the tree; start and stop").
 // Subtrees in the state GivenUp are skipped.
 func (r *Runner) Start(ctx context.Context, p *Place) error { return r.start(ctx, p, false) }
@@ -80,8 +80,8 @@ func (r *Runner) startDown(ctx context.Context, p *Place, all bool) error {
 	return nil
 }
 
-// Resume starts the missing places of a partly started group, for example after the daemon died during
-// the start. Running places are not touched, with one exception: the first Failed place and all places
+// Resume starts the missing Places of a partly started group, for example after the daemon died during
+// the start. Running Places are not touched, with one exception: the first Failed Place and all Places
 // started after it are stopped first.
 func (r *Runner) Resume(ctx context.Context, p *Place) error {
 	records := r.Journal.Records(p.Resource.FullName())
@@ -110,7 +110,7 @@ func (r *Runner) startMissing(ctx context.Context, p *Place) error {
 	return nil
 }
 
-// Stop stops the descendants of a place and then the place itself, even if they are not running. It
+// Stop stops the descendants of a Place and then the Place itself, even if they are not running. It
 // continues after a failure, and returns all errors joined.
 func (r *Runner) Stop(ctx context.Context, p *Place) error { return r.StopWithin(ctx, p, 0) }
 
@@ -133,7 +133,7 @@ func (r *Runner) Migrate(ctx context.Context, p *Place, target string) error {
 	return r.do(ctx, p, "migrate", target)
 }
 
-// do runs an action for a place. An action that the agent does not list succeeds without running the
+// do runs an action for a Place. An action that the agent does not list succeeds without running the
 // agent.
 func (r *Runner) do(ctx context.Context, p *Place, name string, args ...string) error {
 	a, listed := p.Resource.action(name)
@@ -179,7 +179,7 @@ func (r *Runner) run(ctx context.Context, c, undo Call) error {
 	return errors.Join(err, noted)
 }
 
-// shared reports whether a stop must be skipped because another place still uses the same resource. A
+// shared reports whether a stop must be skipped because another Place still uses the same resource. A
 // resource that failed its status check is stopped anyway. So is a clusterfs, whose agent checks for
 // other users itself.
 func (r *Runner) shared(c Call) bool {

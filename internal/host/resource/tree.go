@@ -96,7 +96,7 @@ func (t *Tree) Find(typ *Type, name string) *Resource {
 	return nil
 }
 
-// Uses returns the places that use a resource, in the given order. It omits a place that is nested in
+// Uses returns the Places that use a resource, in the given order. It omits a Place that is nested in
 // another use of the same resource.
 func (t *Tree) Uses(r *Resource, order Order) []*Place {
 	var all []*Place
