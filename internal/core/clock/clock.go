@@ -38,8 +38,8 @@ type Node struct {
 	Last Time // the offset at the latest timestamp
 	// Told is the skew that was last logged, or 0 if the clock counts as synchronized.
 	Told Time `json:",omitempty"`
-	// Stamp is the node's latest timestamp. 0 means that the next timestamp is taken at face value, and is
-	// not treated as that of a delayed message.
+	// Stamp is the node's latest timestamp. 0 means that the next timestamp sets Last directly, without the
+	// correction for delayed messages (see Shared.Observe).
 	Stamp Time `json:",omitempty"`
 }
 

@@ -20,8 +20,8 @@ type Epochs struct {
 	// QuorateIn is the latest corosync membership in which the members had quorum. It is maintained only if a
 	// Roster is kept.
 	QuorateIn cluster.RingID `json:",omitzero"`
-	// Missed is the latest epoch that began with a change that some node did not have (see cluster.Stamp). It
-	// is maintained only with a quorum disk.
+	// Missed is the epoch that began when some node last missed a change of the durable state (see
+	// cluster.Stamp). It is maintained only with a quorum disk.
 	Missed uint64 `json:",omitempty"`
 }
 
@@ -41,8 +41,8 @@ type Tracker struct {
 	// DiskStamped is the epoch (cluster.Stamp.Needed) that this quorum has read back from the quorum disk.
 	// The stamp is known to be written once DiskStamped has reached Missed.
 	DiskStamped uint64 `json:",omitempty"`
-	// Stale is the progress of the check whether the members' state is out of date. It is used only without
-	// quorum.
+	// Stale holds what Prove needs to decide whether the members' state is out of date. It is used only
+	// without quorum.
 	Stale Check `json:",omitzero"`
 }
 
@@ -102,7 +102,7 @@ func (t *Tracker) StoreFailed(v View, id cluster.NodeID) {
 
 // changeMissed records that some node has missed a change. It begins a new epoch and stores that epoch in
 // Missed, so that a node with an older epoch counts as out of date. changeMissed does nothing without a
-// quorum disk, or if the stamp already requires the latest epoch.
+// quorum disk, or if the stamp already marks every earlier epoch as out of date.
 func (t *Tracker) changeMissed(v View) {
 	if v.StampsDisk() && t.Stamp().Needed() < t.Latest() {
 		t.Promised = t.Latest() + 1

@@ -44,8 +44,8 @@ func (t *Tracker) holding(v View, n Node, storeFailed bool) Holding {
 	return Lagging
 }
 
-// staysSynced reports whether a node had the state and cannot have missed a change. It relies on
-// the rule that no record is acknowledged while an online node lacks it.
+// staysSynced reports whether a node has received the state and is still online. Such a node cannot have
+// missed a change, because no VM record is acknowledged while an online node lacks it.
 func (t *Tracker) staysSynced(n Node) bool { return t.Roster.synced(n.ID) && n.Online }
 
 // hasAllRecords reports whether a member has received the VM records of the other nodes.

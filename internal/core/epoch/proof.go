@@ -6,7 +6,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Check holds the progress of the check whether the members' state is current, which precedes a new quorum.
+// Check holds what Tracker.Prove needs to decide whether the members have the newest state. It is used before
+// they form a quorum.
 type Check struct {
 	Awaited cluster.NodeIDs `json:",omitempty"` // absent nodes that may have newer state
 	// DiskRead is set when DiskEpoch and DiskMissed hold the stamp of the quorum disk.
@@ -48,8 +49,8 @@ func (t *Tracker) Prove(v View, latest uint64) Verdict {
 
 // provenCurrent reports whether the roster and the stamp show that the members have missed no change.
 func (t *Tracker) provenCurrent(v View, latest uint64) bool {
-	// If the corosync membership is the same as in the last quorum, only a node in that membership can have
-	// continued without the members.
+	// If the corosync membership is the same as in the last quorum, only an online node whose cmand has not
+	// joined could have newer state.
 	sameRing := t.QuorateIn == v.Ring && !v.any(func(n Node) bool { return n.Online && !n.Member })
 	hasState := func(n Node) bool {
 		stillRunsVMs := sameRing && t.Roster.Of(n.ID) == Lagging
@@ -73,8 +74,9 @@ func (t *Tracker) BehindDisk() bool {
 // Override lets the next Prove accept the members' state, after cman_tool expected.
 func (t *Tracker) Override(v View) { t.Stale.Overridden = !v.Quorate && v.keepsRoster() }
 
-// Outdated reports whether the members are waiting for an absent node that may have newer state. They cannot
-// form a quorum, so they do not need the vote of the quorum device.
+// Outdated reports whether the members are waiting for an absent node that may have newer state. It returns
+// false while a read of the quorum disk could still end the wait. While it returns true, the members leave
+// the vote of the quorum device to the other nodes.
 func (t *Tracker) Outdated(v View) bool { return len(t.Stale.Awaited) > 0 && !t.awaitsProof(v) }
 
 // ViewChanges clears the parts of Tracker.Stale that a membership change makes obsolete. v is the view

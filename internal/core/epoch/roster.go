@@ -26,8 +26,8 @@ type Entry struct {
 	Holding Holding
 }
 
-// Roster lists the nodes that could continue the cluster: the members, and the lost nodes that
-// have not been fenced. Copies share Entries, so a roster is replaced and never modified.
+// Roster lists the nodes that could form the next quorum and change the state: the members, and the lost
+// nodes that have not been fenced. Copies share Entries, so a roster is replaced and never modified.
 type Roster struct {
 	Entries []Entry // in the order of the node IDs
 	// Shrinks is set during a cluster.conf update that lowers the votes needed for quorum. A node that misses

@@ -32,9 +32,9 @@ func (t *Tracker) DiskRead(v View, ring cluster.RingID, stamp cluster.Stamp) {
 	}
 }
 
-// Durable reports whether the changes so far are safe from the absent nodes: either those nodes cannot form a
-// quorum, or they would detect that they have missed the changes. No change may be acknowledged until Durable
-// returns true.
+// Durable reports whether the absent nodes are unable to form a quorum that lacks the changes so far: either
+// those nodes cannot form a quorum, or they would detect that they have missed the changes. No change may be
+// acknowledged until Durable returns true.
 func (t *Tracker) Durable(v View) bool {
 	unnoticed := t.stampPending(v) || t.leftBeforeJoinStored(v)
 	return !unnoticed || !v.Conf.CouldFormQuorum(v.absent())

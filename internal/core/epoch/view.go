@@ -61,7 +61,8 @@ func (v View) absent() (ids cluster.NodeIDs) {
 	return ids
 }
 
-// hasStoredAll reports whether a member has stored all of the state that it can get.
+// hasStoredAll reports whether a member has stored the latest intent and every VM record that another node
+// can supply.
 func (v View) hasStoredAll(n Node) bool {
 	if !n.Member || !n.HasIntent {
 		return false

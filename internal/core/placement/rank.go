@@ -7,8 +7,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Facts answers questions about the nodes for one service. Most answers require a scan of all services, so
-// they are computed on demand.
+// Facts provides the node data that is needed to place one service. Most values require a scan of all
+// services, so they are computed on demand.
 type Facts interface {
 	Loads
 	Node(cluster.NodeID) Node
@@ -21,7 +21,7 @@ type Facts interface {
 	Memory(cluster.NodeID) int64
 }
 
-// Loads answers the questions that are the same for all services.
+// Loads provides the node data that does not depend on the service being placed.
 type Loads interface {
 	// Services counts the services that a node has or is about to get.
 	Services(cluster.NodeID) int
@@ -99,8 +99,8 @@ func Move(s Service, f Facts, candidates, online cluster.NodeIDs) cluster.NodeID
 
 // Start chooses where to start a service among equally suitable nodes, or returns 0 if the service must wait
 // for running starts to finish. A service with Service.Constrained set always gets a node at once, so that no
-// later service can take its memory or its place in an anti-affinity group. maxStarts is the limit of
-// concurrent starts on a node.
+// later service can take the memory that it needs, or the last node without a member of its anti-affinity
+// group. maxStarts is the limit of concurrent starts on a node.
 func Start(s Service, f Facts, ids cluster.NodeIDs, maxStarts int) cluster.NodeID {
 	if !s.Constrained {
 		return LeastLoaded(f, ids, maxStarts)

@@ -27,8 +27,8 @@ type (
 		VMsOptional bool `json:",omitempty"`
 	}
 
-	// Find asks a node which of the listed services it runs. All such questions that one event causes for
-	// a node are batched into one Find. The node answers with Found.
+	// Find asks a node which of the listed services it runs. All such queries that one event causes for a
+	// node are batched into one Find. The node answers with Found.
 	Find struct {
 		On       cluster.NodeID
 		Services []Sought

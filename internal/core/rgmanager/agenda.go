@@ -15,7 +15,8 @@ import (
 // resting service.
 type agenda struct {
 	awake []*service // in the order of Manager.order
-	// owners holds the owner that each service had when it began to rest, indexed by service.index.
+	// owners holds the owner that each service had when it was removed from the awake list, indexed by
+	// service.index.
 	owners []cluster.NodeID
 	// resting counts the resting services by owner.
 	resting map[cluster.NodeID]int
@@ -23,8 +24,8 @@ type agenda struct {
 	lines []*line
 }
 
-// keepsAgenda reports whether the agenda stays valid across an event. That is true of the event types that
-// every VM start causes.
+// keepsAgenda reports whether the agenda stays valid across an event. It accepts only the frequent event
+// types that accompany a VM start. Any other event discards the agenda.
 func keepsAgenda(ev Event) bool {
 	switch ev.(type) {
 	case Done, Found, RecordChanged, Measured, IntentStored:

@@ -96,7 +96,8 @@ func (m *Manager) backoffPurpose(s *service) (purpose, time.Duration) {
 	case working && s.Backoff.Crashes > 0:
 		return stableTimer, stableTime
 	case working, len(s.AwaitsRoom) > 0 && !s.Backoff.Reported:
-		// No timer is needed: the service works, or Manager.useFreedRoom will start it once there is room.
+		// No timer is needed: the service works, or Manager.useFreedRoom will start it once memory and
+		// anti-affinity allow.
 	case m.awaitsRetry(s) && (s.Backoff.Timer != Op{} || len(m.candidates(s, m.eligible())) > 0):
 		return retryTimer, s.Backoff.delay()
 	case m.awaitsResume(s):
@@ -214,8 +215,8 @@ const (
 
 var backoffKinds = map[purpose]BackoffKind{retryTimer: UntilAttempt, resumeTimer: UntilAttempt, resumedTimer: UntilStable, stableTimer: UntilStable}
 
-// Quiet reports whether an action or an event belongs to an attempt that is repeated indefinitely. The
-// daemon omits those from its log. No decision depends on the result.
+// Quiet reports whether an action or an event belongs to an endless retry, such as that of a failed VM start.
+// The daemon omits those from its log. No decision depends on the result.
 func Quiet(x fmt.Stringer) bool {
 	switch x := x.(type) {
 	case Find:

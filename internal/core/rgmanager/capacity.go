@@ -45,8 +45,8 @@ func (s *service) keepsPlace(id cluster.NodeID) bool {
 	return s.Owner == id || s.Job != nil && s.Job.From == id
 }
 
-// ledger holds the capacity of each node that has reported its size. It is computed on demand, and is
-// valid until the next Manager.freeSlot call or the end of the step.
+// ledger holds the capacity of each node that has reported its size. It is computed on demand, and is valid
+// until the next Manager.freeSlot call or the end of Manager.Step.
 type ledger map[cluster.NodeID]*cluster.Capacity
 
 func (l ledger) add(ids cluster.NodeIDs, size cluster.Size) {
@@ -57,7 +57,7 @@ func (l ledger) add(ids cluster.NodeIDs, size cluster.Size) {
 	}
 }
 
-// capacity returns the ledger entry of a node, or nil if the node's size is unknown.
+// capacity returns a node's total and allocated memory and CPUs, or nil if the node's size is unknown.
 func (m *Manager) capacity(id cluster.NodeID) *cluster.Capacity {
 	if m.ledger != nil {
 		return m.ledger[id]
@@ -82,7 +82,7 @@ func (m *Manager) capacity(id cluster.NodeID) *cluster.Capacity {
 	return m.ledger[id]
 }
 
-// book updates the ledger after a job has chosen a node.
+// book reserves a service's memory and CPUs in Manager.ledger after its job has chosen a node.
 func (m *Manager) book(s *service) {
 	if m.ledger != nil {
 		m.ledger.add(s.booked, cluster.Size{Memory: -s.Demand.Memory, CPUs: -s.Demand.CPUs})

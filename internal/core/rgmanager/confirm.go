@@ -46,8 +46,9 @@ func (m *Manager) gone(id cluster.NodeID) {
 	m.fencingConfirmed(id)
 }
 
-// outlived is called when a fabric-fenced victim must have killed its VMs. If the victim's corosync has
-// rejoined in the meantime without its cmand, the victim is evicted again.
+// outlived confirms the fencing of a fabric-fenced victim once its time to kill its VMs (outliveTimer) has
+// expired. If the victim's corosync has rejoined in the meantime without its cmand, the victim is evicted
+// again.
 func (m *Manager) outlived(id cluster.NodeID) {
 	switch n := m.node(id); {
 	case n.State != fenceClaimed:

@@ -20,8 +20,8 @@ func (m *Manager) unmet(s *service) reason.Reason {
 	return reason.New(whyDependencyStopped, s.conf.Depend)
 }
 
-// dependants starts the services that depend on the named service, or moves them back to their home node. It
-// does nothing unless the named service is started.
+// dependants starts the services that depend on the named service, or moves them back to the node that they
+// had to leave (service.Home). It does nothing unless the named service is started.
 func (m *Manager) dependants(name string) {
 	online := m.eligible()
 	for _, s := range m.dependent {

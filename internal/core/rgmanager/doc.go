@@ -1,10 +1,10 @@
 // Package rgmanager makes every decision of the cluster: where a service runs, when it is started,
 // stopped, migrated and recovered, which node is fenced, and when a new cluster.conf takes effect.
 //
-// It is a deterministic, replicated state machine. Every node applies the same events in the same order
-// and therefore holds the same state. Each node then carries out the actions addressed to it, and
-// multicasts their results as new events. The package uses no clock, I/O or randomness. Events carry the
-// timestamps of their senders, and a delay is a Wait action whose expiry returns as an Elapsed event.
+// It is a deterministic, replicated state machine. Every node applies the same events in the same order and
+// therefore holds the same state. Each node then carries out the actions addressed to it, and multicasts
+// their results as new events. The package uses no clock, I/O or randomness. Events carry the timestamps of
+// their senders, and a timer is a Wait action whose expiry returns as an Elapsed event.
 //
 // The rules are those of two RHCS daemons: rgmanager in distributed mode
 // (docs/dev/rhcs/rgmanager.md, "Events and what they trigger" to "Failure, recovery policy, restart limits")

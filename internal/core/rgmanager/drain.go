@@ -90,8 +90,8 @@ func (m *Manager) evacuate(s *service) {
 	}
 }
 
-// setHome records the node that a service has to leave, so that the service can return later. An earlier
-// home node is kept.
+// setHome records the node that a service has to leave as its "home node", so that the service can return
+// later. An earlier home node is kept.
 func (m *Manager) setHome(s *service, id cluster.NodeID) {
 	if s.Home == 0 {
 		s.Home = id

@@ -33,20 +33,22 @@ func transitional(st cluster.State) bool {
 	return false
 }
 
-// unaccounted reports whether a service needs a search (a job of kind look): the service may be running
-// somewhere, and no start will search for it. `blocked` is true if no service can start at present.
+// unaccounted reports whether a service needs a job of kind look, which asks all nodes whether they run it.
+// That is the case if the service may be running somewhere, and no start is coming that would ask them.
+// `blocked` is true if no service can start at present.
 func (m *Manager) unaccounted(s *service, blocked bool) bool {
 	if s.State != cluster.Uninitialized {
 		return s.State == cluster.Stopped && s.removed && len(s.MayRun) > 0
 	}
 	held := s.Frozen || blocked
-	// The search reports the size of the service, and rules out the nodes that do not run it.
+	// Placement needs the nodes' answers, which give the size of the service and show where it is not
+	// running.
 	unmeasured := m.constrained(s)
 	return len(s.MayRun) > 0 && (s.removed || held || unmeasured || m.unwanted(s))
 }
 
-// consider starts a stopped service. If the state of the service is unknown, for example because its job
-// was abandoned when a node went down, `consider` searches for the service instead. If Manager.blockers
+// consider starts a stopped service. If the state of the service is unknown, for example because its job was
+// abandoned when a node went down, `consider` asks all nodes whether they run it instead. If Manager.blockers
 // returns any nodes, `consider` does nothing, and is called again when those nodes have answered or are
 // fenced.
 func (m *Manager) consider(s *service, online cluster.NodeIDs) {
@@ -134,7 +136,7 @@ func (m *Manager) failback(id cluster.NodeID) {
 	}
 }
 
-// offerNode performs failback for one service.
+// offerNode is Manager.failback for one service: it moves s to node id if that is its home or a better node.
 func (m *Manager) offerNode(s *service, id cluster.NodeID) {
 	if j := s.Job; j != nil {
 		if j.Drain != id { // skip a job that is already moving the service back to this node

@@ -15,8 +15,9 @@ import (
 
 var whyOwnerUnfit = reason.Define("owner-unfit", "fault_timeout expired on {0}: {1}")
 
-// minFaultTimeout is longer than the largest interval between two nodes' detection of the same fault. With
-// a shorter timeout, a fault of all nodes could be mistaken for a fault of only the owner.
+// minFaultTimeout is the lower limit of fault_timeout. It exceeds the time by which one node can lag behind
+// another in detecting the same fault. With a shorter timeout, a fault of all nodes could be mistaken for a
+// fault of only the owner.
 const minFaultTimeout = 30 * time.Second
 
 // Impaired reports a change in the fault of a started VM.

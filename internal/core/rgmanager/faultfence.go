@@ -34,7 +34,8 @@ func (m *Manager) fencesFor(s *service) bool {
 	return m.conf.FaultFencing && s.conf.VM != nil && !s.removed && s.conf.VM.FaultTimeout > 0
 }
 
-// condemn begins the evacuation of a node, unless fencing it would do harm.
+// condemn marks a node for fault_fencing, which first migrates its VMs away. It only logs the reason if
+// Manager.fencingObstacle forbids fencing the node.
 func (m *Manager) condemn(id cluster.NodeID, s *service) {
 	n := m.node(id)
 	if n.Condemned != nil {
@@ -50,7 +51,7 @@ func (m *Manager) condemn(id cluster.NodeID, s *service) {
 	m.note(0, "warning", "%s cannot run or stop %s; moving its other VMs before it is fenced", m.nodeName(id), s.name)
 }
 
-// reprieve cancels a node's condemnation.
+// reprieve cancels the pending fault_fencing of a node.
 func (m *Manager) reprieve(id cluster.NodeID) {
 	if n := m.node(id); n.Condemned != nil {
 		n.Condemned, n.Policy, n.Until = nil, "", 0
@@ -65,7 +66,7 @@ func (m *Manager) noteSpared(id cluster.NodeID, why string) {
 	}
 }
 
-// spare cancels a node's condemnation, logs the reason, and lets its VMs return.
+// spare cancels the pending fault_fencing of a node, logs the reason, and lets its VMs return.
 func (m *Manager) spare(id cluster.NodeID, why string) {
 	m.noteSpared(id, why)
 	m.reprieve(id)
@@ -118,8 +119,8 @@ func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 	return ""
 }
 
-// advanceCondemnations moves the VMs off each condemned node, and evicts the node when no movable VM is
-// left.
+// advanceCondemnations moves the VMs off each node that fault_fencing is about to fence, and evicts the node
+// when no movable VM is left.
 func (m *Manager) advanceCondemnations() {
 	for _, id := range m.nodeIDs() {
 		c := m.node(id).Condemned

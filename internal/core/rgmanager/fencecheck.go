@@ -27,7 +27,8 @@ type fenceCheck struct {
 	At      Time
 }
 
-// fenceCheckOverlap is how long a success from one member outweighs failures from others, in milliseconds.
+// fenceCheckOverlap is how long, in milliseconds, failed checks by other members are ignored after one
+// member's check has succeeded.
 const fenceCheckOverlap = 60_000
 
 // fenceChecked stores the results of a check. Members take turns at fencing, so it is enough if one member

@@ -7,7 +7,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// finish ends a service's job and answers its request. Follow-up work is deferred to later in the step
+// finish ends a service's job and answers its request. Follow-up work runs later in the same Manager.Step
 // (see Manager.finished).
 func (m *Manager) finish(s *service, r cluster.Result) {
 	j := s.Job

@@ -11,8 +11,8 @@ import (
 )
 
 // Each node reports which requirements of VMs it does not meet. Placement, dry runs, the protection report
-// and the status all read that report through Manager.fitness and Manager.startObstacle. A report never
-// proves that a VM is off.
+// and the status all read that report through Manager.fitness and Manager.startObstacle. A health report is
+// never used as evidence that a VM has stopped.
 
 var (
 	whyStorageHangs   = reason.Define("storage-hangs", "{1} on {0}; stopping or moving the VM would block libvirtd there")

@@ -17,7 +17,7 @@ func (m *Manager) record(e cluster.Entry) {
 // recordJob adds a finished job to the history.
 func (m *Manager) recordJob(s *service, j *job, r cluster.Result, owner cluster.NodeID) {
 	if j.Kind == look && (j.AlreadyReported || len(j.RunningOn) < 2 && owner == j.From) {
-		return // the search found nothing new
+		return // the owner is unchanged, and no new duplicate instance was found
 	}
 	if j.Retry && s.State == cluster.Stopped {
 		return // a failed retry is not recorded; the service's incident shows the latest cause

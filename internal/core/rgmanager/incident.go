@@ -35,8 +35,8 @@ func (m *Manager) incident(s *service) *cluster.Incident {
 	return &cluster.Incident{Kind: cluster.IncidentDown, Cause: m.downCause(s)}
 }
 
-// impairedCause explains why a VM that can be started does not work, for example because it keeps crashing.
-// It returns "" if no cause is known.
+// impairedCause explains why a VM starts successfully but does not work, for example because it keeps
+// crashing. It returns "" if no cause is known.
 func (m *Manager) impairedCause(s *service) string {
 	var causes []string
 	if s.Backoff.Crashes >= crashLoop && !s.Backoff.Reported && s.State != cluster.Failed {

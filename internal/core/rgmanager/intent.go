@@ -21,7 +21,7 @@ type Intent struct {
 	Maintenance Maintenance `json:",omitzero"`
 }
 
-// serviceIntent is the part of the wanted struct that is stored on disk.
+// serviceIntent holds the administrator's settings for one service (see type wanted) that are stored on disk.
 type serviceIntent struct {
 	Want        want           `json:",omitempty"`
 	Frozen      bool           `json:",omitempty"`
@@ -100,7 +100,8 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 	}
 }
 
-// intentChanged begins a new revision, which the daemons then store.
+// intentChanged increases the revision of the Intent, so that every member writes the Intent to disk. It does
+// nothing without quorum.
 func (m *Manager) intentChanged() {
 	if m.Quorate {
 		m.Tracker.StateChanged(m.epochView())

@@ -23,7 +23,7 @@ const (
 	convalesce     kind = "convalesce"       // clusvcadm -c
 	leave          kind = "leave"            // the service's node is leaving
 	remove         kind = "remove"           // the service was removed from cluster.conf
-	look           kind = "look"             // search for a service whose location is unknown or unexpected
+	look           kind = "look"             // ask all nodes whether they run the service
 )
 
 // phase identifies the result that a job is waiting for. A start goes through the phases finding and
@@ -94,8 +94,8 @@ type job struct {
 	// Rounds counts how often the source and target of a migration were queried. It is only used in the phase
 	// settling.
 	Rounds int
-	// Suspect is set if Node may have been running the service before the Start, because the search could not
-	// rule that out. It is only used in the phase starting.
+	// Suspect is set if Node may have been running the service before the Start, because the preceding Find
+	// could not rule that out. It is only used in the phase starting.
 	Suspect bool `json:",omitempty"`
 	// AlreadyReported is set if the service was already reported as active on the same set of multiple nodes.
 	// It is only used in a job of kind look.
@@ -210,7 +210,7 @@ func (m *Manager) startNow(s *service) {
 	s.Owner, s.Changed = j.Node, m.Now
 	j.Suspect = s.MayRun.Has(j.Node)
 	s.suspect(j.Node)
-	j.Phase = starting // the start reuses the slot that the search acquired
+	j.Phase = starting // the job keeps the start slot that it took in the phase finding
 	m.do(Start{Op: m.opOf(s), On: j.Node, Service: s.name, Definition: s.Definition, Record: m.startRecord(s.name), Quiet: j.Retry})
 }
 

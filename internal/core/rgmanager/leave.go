@@ -53,8 +53,8 @@ func (m *Manager) forgetVacated(id cluster.NodeID) {
 	}
 }
 
-// depart removes the services from each node that a planned stop is emptying. It releases a leaving node
-// once the node runs no managed service and its vote is not needed, or if there is no quorum.
+// depart removes the services from each node that a planned stop is emptying. It lets the cmand of a leaving
+// node exit once the node runs no managed service and its vote is not needed, or if there is no quorum.
 func (m *Manager) depart() {
 	m.followStop()
 	for _, id := range m.nodeIDs() {
@@ -167,15 +167,16 @@ func (m *Manager) thaw(s *service, id cluster.NodeID) {
 	}
 }
 
-// departAgain searches again for the services that may be running on a node that is being emptied.
+// departAgain asks the nodes again about each service that may still be running on node id and so blocks its
+// planned stop.
 func (m *Manager) departAgain(id cluster.NodeID) {
 	if n := m.node(id); !n.leaves() && !m.Empties(id) || !n.answers() || !m.Quorate {
 		return
 	}
 	for _, s := range m.unresolved(id) {
 		if m.Maintenance.On && s.Owner == 0 {
-			// Stop the service without a search, because the search could wait for a node that is never
-			// fenced in maintenance mode.
+			// Stop the service without first querying the nodes, because the query could wait for a node that
+			// is never fenced in maintenance mode.
 			m.begin(s, &job{Kind: leave, Origin: id})
 			continue
 		}

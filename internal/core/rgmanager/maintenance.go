@@ -10,9 +10,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// In maintenance mode a node keeps its services running without quorum. Fabric fencing,
-// watchdog fencing and clean_start assume the opposite, and a partition during the switch
-// can leave the two sides in different modes. One rule keeps ownership exclusive anyway:
+// In maintenance mode a node keeps its services running without quorum. Fabric fencing, watchdog fencing and
+// clean_start assume the opposite, and a partition during the switch can leave the two sides in different
+// modes. One rule still prevents a service from running on two nodes:
 //
 //	A node disarms itself only after all members of a quorum have stored a Disarmed set that includes the
 //	node. The node stays in the set until it confirms that it is armed again, or until it is down.
@@ -102,7 +102,8 @@ func (m *Manager) unstored() cluster.NodeIDs {
 	return m.nodesWhere(func(n *node) bool { return n.takesPart() && n.Stored.Compare(m.Revision) < 0 })
 }
 
-// switchMaintenance handles clusvcadm --maintenance. Repeating a request confirms the mode again.
+// switchMaintenance handles clusvcadm --maintenance. A request for the current mode makes all members confirm
+// that mode again.
 func (m *Manager) switchMaintenance(r Request) {
 	if result, why := m.switchRefusal(r); result != cluster.Success {
 		m.refuse(&r, result, 0, why)

@@ -45,7 +45,7 @@ type Manager struct {
 	// demand.
 	placed map[cluster.NodeID]int
 	ledger ledger
-	// slotFreed is set if a slot or room on a node may have become free for a waiting service.
+	// slotFreed is set if a waiting service may be able to proceed (see Manager.freeSlot).
 	slotFreed bool
 
 	// unlisted records the first invariant violation, such as a state transition that is missing from the

@@ -15,7 +15,7 @@ type evidence string
 
 const (
 	stoppedThere evidence = "stopped"  // the node has stopped the service, or never began to start it
-	probedThere  evidence = "probed"   // the node has searched for the service and not found it
+	probedThere  evidence = "probed"   // the node has reported that it does not run the service
 	migrationEnd evidence = "migrated" // the source of a migration has reported that the VM did not move
 	knownDown    evidence = "down"     // the node was fenced, or has left cleanly
 )
@@ -49,11 +49,11 @@ func (m *Manager) checkEvidence(name string, id cluster.NodeID, why evidence) {
 	}
 }
 
-// runsOnlyOn records that a service runs on one node. The evidence against the other nodes is a
-// search that has ruled them out, or a migration that has completed.
+// runsOnlyOn records that a service runs on one node. Call it only after the other nodes have reported that
+// they do not run the service, or after a migration has completed.
 func (s *service) runsOnlyOn(id cluster.NodeID) { s.MayRun = cluster.NodeIDs{id} }
 
-// lostWithTarget records that a migration has completed and that its target is down.
+// lostWithTarget records that a VM runs nowhere, because it has migrated to a node that has since gone down.
 func (m *Manager) lostWithTarget(s *service, target cluster.NodeID) {
 	m.checkEvidence(s.name, target, knownDown)
 	s.MayRun = nil

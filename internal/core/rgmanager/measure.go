@@ -36,7 +36,8 @@ func (e Measured) String() string {
 	return fmt.Sprintf("measured %s on %d", cluster.Plural(len(e.Sizes), "VM"), e.Node)
 }
 
-// demand is the size of a service and the node that reported it. It survives quorum loss.
+// demand holds the memory and CPUs that a service needs, and the node that reported them. It survives quorum
+// loss.
 type demand struct {
 	cluster.Size
 	By cluster.NodeID
@@ -76,7 +77,8 @@ func (m *Manager) News(id cluster.NodeID, r Measurement) Measurement {
 	return news
 }
 
-// measured stores a measurement. It never moves or stops a service.
+// measured stores the sizes that a node has reported for itself and its VMs. It never moves or stops a
+// service.
 func (m *Manager) measured(id cluster.NodeID, r Measurement) {
 	if r.IsZero() {
 		return

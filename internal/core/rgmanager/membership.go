@@ -161,9 +161,9 @@ func (m *Manager) mayRunAll(id cluster.NodeID) {
 	}
 }
 
-// lacksOwnQuorum reports whether quorum depends on the votes of online nodes whose cmand has not joined.
-// The manager does not act on such a quorum: those nodes may have a newer cluster.conf, and a minority
-// would fence them.
+// lacksOwnQuorum reports whether quorum depends on the votes of online nodes whose cmand has not joined. The
+// manager does not act on such a quorum: those nodes may have a newer cluster.conf, and the members, who are
+// a minority, would fence them.
 func (m *Manager) lacksOwnQuorum() bool {
 	absent, here := m.nodesWhere(func(n *node) bool { return n.Online && !n.takesPart() }), m.nodesWhere((*node).takesPart)
 	t := m.tally(m.conf, here)

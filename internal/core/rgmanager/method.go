@@ -43,8 +43,8 @@ func (m *Manager) memberAfter(id cluster.NodeID) cluster.NodeID {
 	return m.lowestMember()
 }
 
-// selfFence returns the time after which a lost node is certain to have reset itself. It returns 0 in a
-// two-node cluster, and if the node has reported no armed watchdog; the node may then never reset
+// selfFence returns the time after which a lost node's watchdog is certain to have reset it. It returns 0 in
+// a two-node cluster, and if the node has reported no armed watchdog; the node may then never reset
 // (docs/dev/rhcs/fencing-quorum.md, "Self-fencing and watchdogs").
 func (m *Manager) selfFence(n *node) time.Duration {
 	if n.Watchdog == 0 || m.conf.TwoNode {
@@ -202,8 +202,8 @@ func (m *Manager) selfCutOff(id cluster.NodeID) {
 	m.admit(id)
 }
 
-// attempted adds one run of an agent to the victim's record. Each distinct failure is added to the history
-// only once, because attempts may continue for days.
+// attempted appends the result of one fence agent call to Victim.Tried. Each distinct failure is added to the
+// history only once, because attempts may continue for days.
 func (m *Manager) attempted(id cluster.NodeID, a cluster.Attempt, failure reason.Reason) {
 	v := &m.node(id).Victim
 	a.By, a.At, a.Error = v.By, m.Shown(m.Now), failure.Text

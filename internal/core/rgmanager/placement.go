@@ -74,7 +74,7 @@ func (s *service) has(id cluster.NodeID) bool {
 func (s *service) takes(id cluster.NodeID) bool { return s.has(id) || s.headedFor(id) }
 
 // unlocated reports whether the service is stopped or uninitialized but may still be running on a node,
-// because no search has ruled that node out yet.
+// because that node has not yet reported otherwise.
 func (s *service) unlocated(id cluster.NodeID) bool {
 	return (s.State == cluster.Stopped || s.State == cluster.Uninitialized) && s.MayRun.Has(id)
 }

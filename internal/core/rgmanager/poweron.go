@@ -8,8 +8,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Most agents reboot a node by switching it off and on. The cluster runs the two steps
-// separately, so that recovery does not wait for the second.
+// Most fence agents reboot a node by switching it off and on. The cluster runs the two steps separately, so
+// that recovery does not wait for the second.
 //
 // The power-on is recorded as pending as soon as the power-off is ordered, because the fencing node can die
 // before it reports. Only the agent's metadata shows whether a method can be split into the two steps, so
@@ -103,8 +103,8 @@ func (m *Manager) poweredOn(ev PoweredOn) {
 	}
 }
 
-// leavePowerAlone cancels the pending power-on of a node that has rejoined, or that an administrator has
-// handled.
+// leavePowerAlone cancels the pending power-on of a node that has rejoined, or for which an administrator has
+// run fence_node or fence_ack_manual.
 func (m *Manager) leavePowerAlone(id cluster.NodeID) {
 	m.dropReboots(func(r *reboot) bool { return r.Victim == id })
 }

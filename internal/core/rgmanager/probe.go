@@ -17,7 +17,8 @@ func (m *Manager) probe(id cluster.NodeID) {
 	m.do(Probe{Op: n.Probe, On: id, VMsOptional: m.vmsOptional(n)})
 }
 
-// vmsOptional reports whether a node may answer its probe before libvirtd does.
+// vmsOptional reports whether a node may answer its Probe without the state of its VMs, if libvirtd does not
+// respond.
 func (m *Manager) vmsOptional(n *node) bool {
 	plainService := slices.ContainsFunc(m.order, func(s *service) bool { return !s.hasGuest() })
 	return plainService && (!n.answers() || n.VMsUnknown)
@@ -147,8 +148,8 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 	}
 }
 
-// updateDefinition stores a node's definition of a VM that has no record. It accepts the definition from
-// the node that had the VM last, or from the first node that reports one.
+// updateDefinition stores a node's definition of a VM that has no VM record (package vmrecord). It accepts
+// the definition from the node that had the VM last, or from the first node that reports one.
 func (m *Manager) updateDefinition(s *service, from cluster.NodeID, d Definition) {
 	if d.XML != "" && (s.DefinedOn == 0 || s.DefinedOn == from) {
 		s.Definition, s.DefinedOn = d.XML, from

@@ -48,7 +48,8 @@ func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
 	return report, nil
 }
 
-// risks returns the risks that the failure of one node poses. Services with the same cause share a risk.
+// risks returns the risks that the failure of one node poses. Services that are at risk for the same cause
+// are listed in one Risk.
 func (m *Manager) risks(id cluster.NodeID, examined []*service, deviceProblem string) (risks []cluster.Risk, err error) {
 	add := func(kind cluster.RiskKind, cause string, services ...*service) {
 		for _, s := range services {

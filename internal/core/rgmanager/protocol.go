@@ -1,8 +1,8 @@
 package rgmanager
 
-// OldestProtocol and NewestProtocol are the range of protocol versions that this release
-// supports. A version fixes the events, the replicated state and the decisions made from
-// them. The cluster uses the newest version that all members support (View.Protocol).
+// OldestProtocol and NewestProtocol are the range of protocol versions that this release supports. A version
+// defines the events, the replicated state and the decisions made from them. The cluster uses the newest
+// version that all members support (View.Protocol).
 const (
 	OldestProtocol = 11 // release 0.4.0
 	NewestProtocol = 12 // release 0.5.0

@@ -38,8 +38,8 @@ func (m *Manager) unqueue(name string) {
 	}
 }
 
-// line groups the entries of Manager.Queued that wait for the same condition. If one entry of a line must
-// keep waiting, all of its entries must.
+// line groups the entries of Manager.Queued that wait for the same kind of slot on the same nodes. If one
+// entry of a line must keep waiting, all of its entries must.
 type line struct{ waiters []waiter }
 
 type waiter struct {

@@ -50,7 +50,7 @@ func (r *rebalance) mayTry(name string, target cluster.NodeID) bool {
 	return (failedOn == 0 || refused.Has(failedOn)) && !refused.Has(target)
 }
 
-// improvement is a migration and its benefit.
+// improvement is a migration that a rebalance could perform, and how much it would help.
 type improvement struct {
 	service   *service
 	target    cluster.NodeID

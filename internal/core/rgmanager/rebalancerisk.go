@@ -7,11 +7,13 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Evenly spread memory can leave no node with room for a large VM. A rebalance therefore computes
-// the protection report that each migration would lead to, and skips one that adds a risk.
+// Evenly spread memory can leave no node with enough free memory to take over a large VM. A rebalance
+// therefore simulates node failures (Manager.Protection) for each planned migration. It skips a migration
+// that adds a risk, that is, a new way in which a service could fail to recover.
 
-// riskBudget limits the protection reports that one event may compute, as reports × services × nodes.
-// Reports run on the event loop, and each takes about 10 µs per service and node.
+// riskBudget limits the protection reports computed for one event: reports × services × nodes may not exceed
+// it, except that one migration is always checked. Reports run on the event loop, and each takes about 10 µs
+// per service and node.
 const riskBudget = 50_000
 
 // riskyMoves maps a target to the memory size of the smallest VM whose migration there adds a risk.

@@ -29,8 +29,9 @@ func (m *Manager) quorumTerm() uint64 {
 	return term
 }
 
-// isWork reports whether a change shows that this quorum is using the VM. A change that does not show this
-// only reflects what a node found in libvirt, and other nodes may have newer state.
+// isWork reports whether a change of a VM record comes from this quorum running or editing the VM, after all
+// members have reported their records. Any other change only reflects what a node found in libvirt, and other
+// nodes may have newer state.
 func (m *Manager) isWork(ev RecordChanged) bool {
 	onlyHere := len(m.Services[ev.Service].MayRun.Without(ev.Node)) == 0
 	compared := !slices.ContainsFunc(m.nodeIDs(), m.AwaitsInventory)
@@ -53,8 +54,8 @@ func (m *Manager) unreportedVoters(s *service) cluster.NodeIDs {
 	return voters
 }
 
-// closeBranches resets the branch of every record, so that a new quorum compares its members' records
-// again.
+// closeBranches forgets which VM records the previous quorum changed, so that a new quorum compares its
+// members' records again.
 func (st *state) closeBranches() {
 	for name, r := range st.VMRecords {
 		r.Branch, r.Renumbered = branch{}, false
@@ -62,14 +63,15 @@ func (st *state) closeBranches() {
 	}
 }
 
-// inUse reports whether the current quorum has changed a record or runs the VM from it.
+// inUse reports whether the current quorum has changed a VM's record, or runs the VM on a node that has
+// stored that record.
 func (m *Manager) inUse(name string) bool {
 	r, s := m.VMRecords[name], m.Services[name]
 	return s != nil && (r.Branch.Term != 0 || s.Owner != 0 && r.Stored.Has(s.Owner))
 }
 
-// reconcile compares the record of a joining node with the cluster's record. The cluster's record wins if
-// it is in use. Otherwise the later version wins.
+// reconcile compares a joining node's version of a VM record with the cluster's version. The cluster's
+// version wins if Manager.inUse is true. Otherwise the later version wins.
 func (m *Manager) reconcile(name string, id cluster.NodeID, theirs cluster.RecordVersion) {
 	r := m.VMRecords[name]
 	ours := r.Version
@@ -97,10 +99,10 @@ func (m *Manager) warnDiverged(name, losers string, lost, kept cluster.RecordVer
 	m.record(cluster.Entry{Service: name, What: "record", Result: cluster.Warning, Reason: text})
 }
 
-// inventoryReported handles the records of a joining node. The holder of a record is the node where the VM
-// last ran or was edited. The holder created the latest generation of the record, so a holder that lacks
-// this generation has been rolled back to older state. The holder's libvirt definition then stops being
-// authoritative.
+// inventoryReported handles the list of VM records that a joining node has stored. The holder of a record is
+// the node where the VM last ran or was edited. The holder created the latest generation of the record, so a
+// holder that lacks this generation has been rolled back to older state. The holder's libvirt definition then
+// stops being authoritative.
 func (m *Manager) inventoryReported(ev RecordsReported) {
 	before := mapValues(m.VMRecords, func(r vmRecord) cluster.RecordVersion { return r.Version })
 	for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
@@ -117,8 +119,8 @@ func (m *Manager) inventoryReported(ev RecordsReported) {
 	}
 }
 
-// renumber creates a new generation with unchanged content. Each node that has the content stores it under
-// the new version, and the first of them sends it to the others.
+// renumber gives a VM record a new version without changing its content. Each node that has the content
+// stores it under the new version, and the first of them sends it to the others.
 func (m *Manager) renumber(name string, term uint64, holder cluster.NodeID) {
 	r := m.VMRecords[name]
 	r.Version.Term, r.Version.Holder, r.Stored, r.Renumbered = term, holder, nil, true

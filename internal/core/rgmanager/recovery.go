@@ -78,7 +78,8 @@ func (m *Manager) recover(s *service) {
 	j := s.Job
 	policy := strings.ToLower(s.conf.Recovery)
 	switch {
-	// If MayRun is not empty, the service may have moved, so the later cases search for it first.
+	// If MayRun is not empty, the service may have moved, so the later cases first ask the nodes whether they
+	// run it.
 	case policy == "disable" && len(s.MayRun) == 0:
 		m.transition(s, cluster.Disabled)
 		m.finish(s, cluster.Success)

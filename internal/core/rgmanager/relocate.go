@@ -7,7 +7,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// startFailed continues after a failed start that was cleaned up.
+// startFailed tries the next node after a failed start has been cleaned up. If that start was the job's last
+// attempt (LastResort), the job fails.
 func (m *Manager) startFailed(s *service) {
 	j := s.Job
 	if j.LastResort {

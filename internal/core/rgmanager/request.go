@@ -216,8 +216,8 @@ func (m *Manager) lock(r Request) {
 	}
 }
 
-// resettle resumes the work that a freeze, the lock or maintenance mode has held back: the first start in
-// this quorum, a start that waits for room, and the moves of a drain.
+// resettle resumes the work that a freeze, clusvcadm -l or maintenance mode has held back: the first start in
+// this quorum, a start that waits for memory or anti-affinity (see room.go), and the moves of a drain.
 func (m *Manager) resettle(s *service) {
 	if s.Changed == 0 || len(s.AwaitsRoom) > 0 {
 		m.considerLater(s)
@@ -386,7 +386,7 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 		return nil, cluster.Failure
 	case on == 0 && s.LastOwner != 0 && s.MayRun.Has(s.LastOwner):
 		on = s.LastOwner // a failed service is stopped on its last owner
-	case on == 0 && len(s.MayRun) > 0 && s.State != cluster.Disabled: // these nodes have not been searched yet
+	case on == 0 && len(s.MayRun) > 0 && s.State != cluster.Disabled: // these nodes have not reported on it yet
 		if blocked := m.blockers(s, 0); len(blocked) > 0 && s.State != cluster.Failed {
 			return nil, m.whyBlocked(blocked)
 		}

@@ -32,7 +32,7 @@ func (m *Manager) noRoom(s *service, id cluster.NodeID) reason.Code {
 	return ""
 }
 
-// fullNodes returns the nodes that would accept a service if they had room.
+// fullNodes returns the nodes that reject a service only because of memory or strict anti-affinity.
 func (m *Manager) fullNodes(s *service, online cluster.NodeIDs) cluster.NodeIDs {
 	if !m.constrained(s) {
 		return nil
@@ -74,7 +74,8 @@ func (m *Manager) stuck(s *service) reason.Reason {
 	return reason.Reason{}
 }
 
-// awaitRoom makes a stopped service wait for room on the nodes that are full, if there are any.
+// awaitRoom records in AwaitsRoom the nodes that reject a stopped service only because of memory or strict
+// anti-affinity. It logs a warning when the service begins to wait for those nodes.
 func (m *Manager) awaitRoom(s *service, online cluster.NodeIDs) {
 	waited := len(s.AwaitsRoom) > 0
 	if s.AwaitsRoom = m.fullNodes(s, online); len(s.AwaitsRoom) == 0 || waited || s.Job != nil && s.Job.Retry {
@@ -89,8 +90,8 @@ func (m *Manager) awaitRoom(s *service, online cluster.NodeIDs) {
 	}
 }
 
-// outOfNodes fails a job that has no node left to try. The service then waits for room on the untried nodes
-// that are full.
+// outOfNodes fails a job that has no node left to try. The service then waits for the untried nodes that
+// reject it only because of memory or strict anti-affinity.
 func (m *Manager) outOfNodes(s *service) {
 	m.awaitRoom(s, filter(m.eligible(), func(id cluster.NodeID) bool { return !s.Job.Tried.Has(id) }))
 	if len(s.AwaitsRoom) > 0 {
@@ -100,9 +101,10 @@ func (m *Manager) outOfNodes(s *service) {
 	m.giveUp(s, cluster.Failure)
 }
 
-// useFreedRoom starts the waiting services for which room has become free, in priority order. Nodes that are
-// not in the service's AwaitsRoom are added to job.Tried, so that a VM that fails to start is not retried
-// forever.
+// useFreedRoom starts, in priority order, the services that lack of memory or strict anti-affinity had
+// blocked and that fit on a node again. Each start may use only the nodes in the service's AwaitsRoom. The
+// other nodes are marked as tried, because the service may already have failed to start there and would
+// otherwise be retried there forever.
 func (m *Manager) useFreedRoom() {
 	if !m.slotFreed || !m.constrains() {
 		return

@@ -10,8 +10,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// startOn starts the service on id, after every node that can be queried has searched for it
-// (docs/dev/rhcs/rgmanager.md, "Virtual machines seen by rgmanager": Found elsewhere).
+// startOn starts the service on id, after asking every node that can be queried whether it already runs the
+// service (docs/dev/rhcs/rgmanager.md, "Virtual machines seen by rgmanager": Found elsewhere).
 func (m *Manager) startOn(s *service, id cluster.NodeID) {
 	j := s.Job
 	j.Node = id
@@ -25,8 +25,8 @@ func (m *Manager) startOn(s *service, id cluster.NodeID) {
 	m.acquire(s)
 }
 
-// locate asks nodes whether they run a service, and Manager.located acts on their answers. A node that
-// cannot be queried is not ruled out.
+// locate asks nodes whether they run a service, and Manager.located acts on their answers. This is called a
+// "search". A node that cannot be queried stays in MayRun.
 func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	j := s.Job
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.NodeID) bool { return m.awaitsLibvirt(s, id) })
@@ -45,8 +45,8 @@ func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	}
 }
 
-// answerLost continues a search without the answer of a node whose cmand has left. If that node has already
-// reported the service as running, the report is discarded.
+// answerLost stops waiting for the answer to a Find from a node whose cmand has left. If that node has
+// already reported the service as running, the report is discarded.
 func (m *Manager) answerLost(s *service, id cluster.NodeID) {
 	j := s.Job
 	if j != nil && j.RunningOn.Has(id) {
@@ -121,7 +121,7 @@ func (m *Manager) located(s *service) {
 	case !m.awaitsRemoval(s).IsZero():
 		j.addReason(m.awaitsRemoval(s))
 		m.giveUp(s, cluster.TryAgain)
-	case m.noRoom(s, j.Node) != "": // the size of a VM or node changed during the search
+	case m.noRoom(s, j.Node) != "": // the size of a VM or node has changed since the node was chosen
 		j.Phase, j.Relocating, j.LastResort = "", true, false
 		m.freeSlot()
 		m.tryNextNode(s)
@@ -130,8 +130,8 @@ func (m *Manager) located(s *service) {
 	}
 }
 
-// suspectLastOwner blocks a start if the search failed on the node where the service last ran.
-// libvirt may be busy there because another program, such as fence_virtd, is restarting the VM.
+// suspectLastOwner blocks a start if the node where the service last ran could not tell whether it still runs
+// it. libvirt may be busy there because another program, such as fence_virtd, is restarting the VM.
 func (m *Manager) suspectLastOwner(s *service) {
 	j := s.Job
 	if len(j.RunningOn) > 0 {
@@ -145,7 +145,8 @@ func (m *Manager) suspectLastOwner(s *service) {
 	}
 }
 
-// startNodeLost reports whether the node chosen for a start has become unusable during the search.
+// startNodeLost reports whether the node chosen for a start has become unusable while the job waited for the
+// answers to its Find.
 func (m *Manager) startNodeLost(s *service) bool {
 	id, online := s.Job.Node, m.eligible()
 	switch {
@@ -157,7 +158,8 @@ func (m *Manager) startNodeLost(s *service) bool {
 	return !online.Has(id) || m.fit(s, id, online).Rival != ""
 }
 
-// askAgain schedules another search on a node that could not determine the state of a service.
+// askAgain starts doubtTimer for a node that could not determine the state of a service, so that the node is
+// asked again later.
 func (m *Manager) askAgain(id cluster.NodeID) {
 	if m.node(id).State == ready && !m.timerRuns(doubtTimer, id) {
 		m.startTimer(15*time.Second, doubtTimer, id)

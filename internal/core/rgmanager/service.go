@@ -18,11 +18,12 @@ type service struct {
 	Definition string
 	// DefinedOn is the node whose libvirt has that definition, or 0 if it is not known.
 	DefinedOn cluster.NodeID
-	// Demand is the size of the service. It is zero if the size is unknown or the service contains no VM.
+	// Demand is the memory and CPUs that the service needs. It is zero if the size is unknown or the service
+	// contains no VM.
 	Demand demand `json:",omitzero"`
 	// booked lists the nodes on which Manager.ledger counts the service.
 	booked cluster.NodeIDs
-	// mayBeQueued is false only if the service is not in Manager.Queued, which saves a search.
+	// mayBeQueued is false only if the service is not in Manager.Queued, which saves a scan of that list.
 	mayBeQueued bool
 }
 
@@ -86,7 +87,8 @@ type activity struct {
 	Job *job `json:",omitempty"`
 	// SlotWait is the slot that the service waits for, with or without a job.
 	SlotWait *slotWait `json:",omitempty"`
-	// AwaitsRoom lists the nodes on which the stopped service is waiting for room (see room.go).
+	// AwaitsRoom lists the nodes that reject the stopped service only because of memory or strict
+	// anti-affinity. The service starts when it fits on one of them (see room.go).
 	AwaitsRoom cluster.NodeIDs `json:",omitempty"`
 	// Queue holds the requests that wait for Job to finish, oldest first.
 	Queue []Request `json:",omitempty"`

@@ -66,7 +66,8 @@ func (m *Manager) storageChanged(ev StorageChanged) {
 	}
 }
 
-// recordStorage stores a report and returns whether it changes the storage state.
+// recordStorage stores a node's report on its shared storage and returns whether it changes the storage
+// state.
 func (m *Manager) recordStorage(id cluster.NodeID, report cluster.Storage) bool {
 	shared := &m.node(id).Shared
 	changed := shared.Report.State != report.State
@@ -109,7 +110,7 @@ func (m *Manager) showStorage(member *cluster.Member) {
 	}
 }
 
-// Storage returns a node's latest report.
+// Storage returns a node's latest report on its DLM, shared volume groups and GFS2 mounts.
 func (m *Manager) Storage(id cluster.NodeID) cluster.Storage { return m.node(id).Shared.Report }
 
 // StorageWait returns why a node may not join DLM lockspaces yet, or "" if it may. A node that has not been
@@ -158,8 +159,9 @@ func (m *Manager) LockHolder(id cluster.NodeID) LockHolder {
 	return HolderMember
 }
 
-// dlmFenceRequested fences a node that the manager itself has no reason to fence. After a healed
-// partition two members request each other's fencing, and the first request wins.
+// dlmFenceRequested fences a node at DLM's request, if the node has left while it may hold locks. If the node
+// is still a member, it is evicted when ev.Evict names its incarnation. After a healed partition two members
+// request each other's fencing, and the first request wins.
 func (m *Manager) dlmFenceRequested(ev DLMFenceRequested) {
 	if from := m.node(ev.From); !m.Quorate || !from.takesPart() || from.cutOff() || from.Shared.Evicted {
 		m.do(Reply{On: ev.From, ID: ev.ID, Result: cluster.NoQuorum})

@@ -28,7 +28,8 @@ func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 	return s.MayRun.Has(id)
 }
 
-// sighted starts a cluster-wide search for a service after an unexpected observation.
+// sighted asks all nodes whether they run a service, after one node has unexpectedly found it running or
+// stopped.
 func (m *Manager) sighted(ev Sighted) {
 	s := m.Services[ev.Service]
 	if s == nil || m.Expects(ev.Node, ev.Service, ev.Running) {
@@ -43,8 +44,9 @@ func (m *Manager) sighted(ev Sighted) {
 	m.begin(s, &job{Kind: look, Origin: ev.Node, Why: reason.New(whySeenOn, m.nodeName(ev.Node))})
 }
 
-// looked finishes a search job (kind look). A VM that was moved with virsh is adopted: the node that runs it
-// becomes its owner. A service that is active on multiple nodes raises an alarm.
+// looked finishes a job of kind look, once the nodes have reported whether they run the service. A VM that
+// was moved with virsh is adopted: the node that runs it becomes its owner. A service that is active on
+// multiple nodes raises an alarm.
 func (m *Manager) looked(s *service) {
 	j := s.Job
 	if s.conf.VM == nil && len(j.RunningOn) > 0 {

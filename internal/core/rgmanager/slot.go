@@ -42,8 +42,8 @@ func (t slotUse) add(k slot, id cluster.NodeID, halves int) {
 	t[id][k] += halves
 }
 
-// hasSlot reports whether a node has a free slot. A member that has not reported its services has none.
-// A node that has left is judged only by its slots, so that waiting jobs continue and detect its departure.
+// hasSlot reports whether a node has a free slot. A member that has not reported its services has none. A
+// node that has left can still have a free slot, so that waiting jobs resume and detect its departure.
 func (m *Manager) hasSlot(k slot, id cluster.NodeID) bool {
 	if n := m.node(id); n.takesPart() && !n.answers() {
 		return false // the node could miss the action, or be unable to report its result

@@ -7,8 +7,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// With two_node or a quorum device, two quorums need not share a node. This file applies the
-// verdicts of package epoch, which keep a quorum from forming on older state.
+// With two_node or a quorum device, two quorums need not share a node. This file uses package epoch to keep
+// members with outdated state from forming a quorum.
 
 // DiskEpoch reports the epochs that are stored on the quorum disk (the "stamp", see cluster.Stamp). If there
 // is no quorum, a View must follow this event.
@@ -32,11 +32,12 @@ func (m *Manager) StampsDisk() bool { return m.quorumView().StampsDisk() }
 // No change is acknowledged until then.
 func (m *Manager) StampDurable() bool { return m.Tracker.Durable(m.epochView()) }
 
-// Outdated reports whether the members are waiting for newer state, and so do not need the quorum device's
-// vote.
+// Outdated reports whether the members are waiting for an absent node that may have newer state. During that
+// time they leave the vote of the quorum device to the other nodes.
 func (m *Manager) Outdated() bool { return m.Tracker.Outdated(m.quorumView()) }
 
-// resetStaleCheck drops the evidence that a new view makes obsolete.
+// resetStaleCheck discards the results of the check for outdated state (Tracker.Stale) that a new view makes
+// obsolete.
 func (m *Manager) resetStaleCheck(ev View) {
 	var members cluster.NodeIDs
 	for _, member := range ev.Members {

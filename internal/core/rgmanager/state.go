@@ -100,7 +100,8 @@ type node struct {
 	Until  Time   `json:",omitempty"`
 	// Victim is the progress of the node's fencing. It is only used while the node must be fenced.
 	Victim victim `json:",omitzero"`
-	// ByHand is the latest fence_node result for the node, kept until it is confirmed or refuted.
+	// ByHand is the latest fence_node result for the node, kept until the node is confirmed down, rejoins, or
+	// fails to leave the membership in time.
 	ByHand *byHand `json:",omitempty"`
 
 	// Drained is set if an administrator wants no services to run on the node.

@@ -83,7 +83,8 @@ type Record struct {
 	Op      Op   // the service's latest operation
 }
 
-// Record returns a service's record. It returns false if there is no such service.
+// Record returns a service's owner, latest operation and whether it is started. The result is unrelated to VM
+// records. It returns false if there is no such service.
 func (m *Manager) Record(name string) (Record, bool) {
 	s := m.Services[name]
 	if s == nil {

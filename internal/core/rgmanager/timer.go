@@ -7,8 +7,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// A delay is a Wait action whose expiry comes back as an Elapsed event, so that all replicas see it at the
-// same position in the event order. One member runs the timer for the whole cluster.
+// The manager has no clock, so it starts a timer by issuing a Wait action. The expiry is multicast as an
+// Elapsed event, which all replicas apply at the same position in the event order. One member runs the timer
+// for the whole cluster.
 
 // timer is a running Wait.
 type timer struct {
@@ -33,11 +34,11 @@ type purpose string
 
 const (
 	graceTimer    purpose = "grace"    // GraceTime, in which the node's cmand may rejoin
-	fenceTimer    purpose = "fence"    // delay before the node is fenced, or before the next round
+	fenceTimer    purpose = "fence"    // pause before fencing the node, or before retrying its fence methods
 	ringTimer     purpose = "ring"     // deadline to leave the membership after an agent reported success
 	outliveTimer  purpose = "outlive"  // time that a fabric-fenced node needs to kill its VMs
 	unfenceTimer  purpose = "unfence"  // pause before the node retries unfencing
-	departTimer   purpose = "depart"   // pause before another search for services on a leaving node
+	departTimer   purpose = "depart"   // pause before a leaving node is asked again which services it runs
 	doubtTimer    purpose = "doubt"    // pause before the node is asked again about unknown service states
 	evacuateTimer purpose = "evacuate" // deadline to migrate the VMs off a host that is shutting down
 	byHandTimer   purpose = "byhand"   // like ringTimer, but after fence_node; owned by node.ByHand
@@ -48,7 +49,7 @@ const (
 
 	retryTimer   purpose = "retry"   // the pause before a stopped service is started again
 	resumeTimer  purpose = "resume"  // the pause before a paused VM is resumed
-	resumedTimer purpose = "resumed" // resumeTime, for which a resumed VM must keep working
+	resumedTimer purpose = "resumed" // resumeTime, after which a working VM's count of resumes is reset
 	stableTimer  purpose = "stable"  // stableTime, after which a VM's earlier failures are forgotten
 	faultTimer   purpose = "fault"   // fault_timeout
 	deadTimer    purpose = "dead"    // deadline for libvirtd to confirm that a QEMU process has exited

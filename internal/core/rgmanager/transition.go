@@ -44,7 +44,7 @@ func (m *Manager) transition(s *service, to cluster.State) {
 	}
 }
 
-// disown is a transition in which the service loses its owner.
+// disown clears the owner of a service, sets its LastOwner, and changes its state.
 func (m *Manager) disown(s *service, lastOwner cluster.NodeID, to cluster.State) {
 	s.Owner, s.LastOwner = 0, lastOwner
 	m.transition(s, to)

@@ -9,7 +9,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// maxSteps limits the length of a trial. A trial that needs more steps is assumed to be looping.
+// maxSteps limits the number of operations in a simulation (type trial). A simulation that needs more steps
+// is assumed to be looping.
 const maxSteps = 100_000
 
 // Try performs a dry run of a request. It returns the result, the node that would then run the service, and
@@ -116,7 +117,7 @@ func (t *trial) take(actions []Action) {
 	}
 }
 
-// underWay adds the operations that are already in progress to the trial.
+// underWay adds the operations that are already in progress to the simulation.
 func (t *trial) underWay() {
 	for _, name := range t.m.Names() {
 		s := t.m.Services[name]

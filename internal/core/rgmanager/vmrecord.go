@@ -39,13 +39,13 @@ func (m *Manager) setVMRecord(name string, r vmRecord) {
 	}
 }
 
-// AwaitsInventory reports whether a member has yet to report its records and its key.
+// AwaitsInventory reports whether a member has yet to report its stored VM records and its public key.
 func (m *Manager) AwaitsInventory(id cluster.NodeID) bool {
 	n := m.node(id)
 	return n.takesPart() && m.RecordKeys[id].Incarnation != n.Incarnation
 }
 
-// RecordRecipients returns the public keys of the members.
+// RecordRecipients returns the members' public keys, for which VM records are encrypted.
 func (m *Manager) RecordRecipients() [][]byte {
 	var keys [][]byte
 	for _, id := range m.nodesWhere((*node).takesPart) {
@@ -80,8 +80,8 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 		return cluster.RecordRole{}, false
 	}
 	version := m.VMRecords[name].Version
-	// The search before a start also collects edits, so nodes that have not answered yet do not prevent an
-	// edit.
+	// Before a start, every node is asked about the VM and also reports edits of its definition. A member
+	// that is in MayRun only because it has not answered yet therefore does not prevent an edit.
 	seenRunning := s.Owner != 0 || s.UnmanagedOn != 0 || s.State == cluster.Failed
 	allReachable := !slices.ContainsFunc(s.MayRun, func(id cluster.NodeID) bool { return !m.node(id).takesPart() })
 	return cluster.RecordRole{
@@ -132,8 +132,8 @@ func (m *Manager) RecordsMissingOn(id cluster.NodeID) []RecordData {
 	return missing
 }
 
-// recordChanged accepts a change from the holder, from the only node that runs the VM, or,
-// while the VM is stopped, from the node with the latest edit.
+// recordChanged accepts a change of a VM record from the record's holder (see Manager.holder), from the only
+// node that runs the VM, or, while the VM is stopped, from the node with the latest edit.
 func (m *Manager) recordChanged(ev RecordChanged) {
 	role, ok := m.RecordRole(ev.Service, ev.Node)
 	latestEdit := ev.Edit && role.Editable && (role.Version.IsZero() || ev.Modified > role.Version.Modified)
@@ -171,7 +171,7 @@ func (m *Manager) nextGeneration(ev RecordChanged) {
 	m.do(StoreRecords{Records: []RecordData{{ev.Service, next, ev.Sealed}}})
 }
 
-// recordRestored replaces the record of a stopped VM.
+// recordRestored replaces the record of a stopped VM with an archived copy.
 func (m *Manager) recordRestored(ev RecordRestored) {
 	name := ev.Change.Service
 	reply := Reply{On: ev.Change.Node, ID: ev.ID}
@@ -225,7 +225,8 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 	}
 }
 
-// recordStored records that a node has a version on disk. The newest version wins.
+// recordStored notes that a node has a version of a VM record on disk. A version that is newer than the
+// cluster's replaces it, and an older one is ignored.
 func (m *Manager) recordStored(name string, id cluster.NodeID, version cluster.RecordVersion) {
 	r := m.VMRecords[name]
 	switch version.Compare(r.Version) {

@@ -5,7 +5,7 @@ package rgmanager
 // the middle of another decision. They are added to a work list, which Step runs once that decision is
 // complete. As a result, Manager.begin never finishes a job, and Manager.finish never begins one.
 
-// later defers work until the current decision of this step is complete.
+// later queues a function that Manager.finishStep runs after the current event handler has returned.
 func (m *Manager) later(do func()) { m.work = append(m.work, do) }
 
 // laterWith defers work on a service, unless a configuration update has dropped the service by then.
