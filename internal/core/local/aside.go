@@ -62,8 +62,8 @@ func (c *Core) passOn(out replica.Output) {
 	}
 }
 
-// answerSync refreshes a record for clusvcadm --sync. The answer is sent like an event, so that it
-// cannot overtake the change.
+// answerSync serves clusvcadm --sync: it rereads a VM's state from libvirt, multicasts any change, and then
+// answers. The answer is sent like an event, so that it cannot overtake the change.
 func (c *Core) answerSync(q syncQuestion) {
 	c.afterRefresh([]string{q.Service}, func(failed map[string]error) {
 		a := syncAnswer{ID: q.ID}

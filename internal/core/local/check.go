@@ -71,7 +71,7 @@ func (c *Core) check(name string) (a Check, due bool) {
 	return a, c.checks.running[name] == nil && (a.Deep || past(c.checks.last[name], svc.VM.StatusInterval))
 }
 
-// gather queues the checks that are due, and starts the first ones.
+// gather queues the status checks that are due, and starts them up to the limit of maxChecks.
 func (c *Core) gather() {
 	m := c.replica.Manager()
 	if m == nil {

@@ -37,12 +37,12 @@ type Core struct {
 	host     bool      // this node leaves because the host is shutting down
 	leaveBy  time.Time // deadline for leaving; zero if there is none
 	left     int       // remaining services and stop steps when leaveBy was set
-	released bool      // the manager has confirmed the departure
+	released bool      // the manager has allowed this node to leave
 	overdue  bool      // this node runs no services, and its wait for other nodes has timed out
 
 	deviceLostAt time.Time // when the quorum device stopped voting; zero if it votes or does not exist
 
-	stoppingStorage bool // the manager has released this node, which waits for its shared storage to stop
+	stoppingStorage bool // this node may leave once its shared storage has stopped
 
 	heartbeatAt, checkAt, auditAt time.Time
 	probeAt                       time.Time // when to repeat a failed probe; zero if none is pending

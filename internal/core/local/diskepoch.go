@@ -26,8 +26,8 @@ func (c *Core) requestDiskEpoch() {
 	}
 }
 
-// reportStoreFailure multicasts that this node could not store the intent or a VM record. The node then loses
-// the right to start the cluster by itself, because its stored state is incomplete.
+// reportStoreFailure multicasts that this node could not store the intent or a VM record. The node may then
+// not form a cluster by itself, because its stored state is incomplete.
 func (c *Core) reportStoreFailure() {
 	if c.InStep() && c.replica.Manager().CountsAsComplete(c.local) {
 		c.multicast(rgmanager.StoreFailed{Node: c.local})

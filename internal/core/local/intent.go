@@ -70,8 +70,8 @@ func changesIntent(ev rgmanager.Event) bool {
 func (c *Core) answer(request rgmanager.Event, r rgmanager.Reply) {
 	m := c.replica.Manager()
 	_, isUpdate := request.(rgmanager.Proposed)
-	// A configuration update needs this wait only if WaitsIfStale is true. In other clusters, a majority has
-	// already staged the new file on disk.
+	// The reply to a configuration update is held only if Config.WaitsIfStale is true. In other clusters, a
+	// majority has already staged the new file on disk.
 	mustBeStored := changesIntent(request) || isUpdate && m.Conf().WaitsIfStale()
 	if r.Result != cluster.Success || !mustBeStored || m.Durable(m.Revision) {
 		c.emit(r)

@@ -100,7 +100,7 @@ func (c *Core) leaveTimedOut() {
 	}
 }
 
-// LeaveAll is Leave for all members at once, so that no service moves between them.
+// LeaveAll makes all members leave gracefully at once, so that no service moves between them.
 func (c *Core) LeaveAll(now time.Time) []Effect {
 	if c.replica.Manager() == nil {
 		return c.Leave(now, c.host)
@@ -120,8 +120,9 @@ func (c *Core) followLeaveAll(events []rgmanager.Event) {
 	}
 }
 
-// depart stops the daemon once the manager has released it or its wait has timed out. It first waits until
-// no Stop task remains, no member needs a snapshot from this node, and DLM has stopped.
+// depart stops the daemon once the manager has allowed this node to leave, or the wait for other nodes has
+// timed out. It first waits until no Stop task remains, no member needs a snapshot from this node, and DLM has
+// stopped.
 func (c *Core) depart() {
 	if !c.released && !c.overdue {
 		return
@@ -134,8 +135,8 @@ func (c *Core) depart() {
 	if c.replica.Alone() {
 		return // without this node's snapshot, the others would lose the state
 	}
-	// If a quorum has formed that has not released this node, the node stays until that quorum has stopped
-	// its services gracefully.
+	// If this node is in a quorum whose manager has not allowed it to leave, it stays until that manager has
+	// stopped its services gracefully.
 	if m := c.replica.Manager(); m == nil || !m.Quorate || m.Released(c.local) || c.overdue && m.OnlyVotes(c.local) {
 		if !c.awaitStorageStop() {
 			c.finish(ErrLeft)

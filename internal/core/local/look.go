@@ -76,8 +76,8 @@ func (c *Core) Changed(now time.Time, ev cluster.VMEvent) []Effect {
 }
 
 // confirmStops checks the VMs that libvirt has reported as stopped while the cluster still shows them as
-// started here. The first report is discarded if another operation is in progress, such as the search for the
-// VM that begins when a manual migration arrives on another node.
+// started here. The first report is discarded if another operation is in progress, such as the probe of all
+// nodes for the VM, which begins when a manual migration arrives on another node.
 func (c *Core) confirmStops() {
 	m := c.replica.Manager()
 	if m == nil || c.paused() {
@@ -94,7 +94,7 @@ func (c *Core) confirmStops() {
 	}
 }
 
-// look starts a Look at one VM, or at all services if machine is empty.
+// look starts a task that finds out whether the named VM runs on this node. An empty name checks all services.
 func (c *Core) look(machine string) {
 	m := c.replica.Manager()
 	if m == nil || c.looking[machine] != nil {
@@ -173,7 +173,7 @@ func (c *Core) looked(t *Task, seen Looked) {
 	}
 }
 
-// lookAgain schedules a Look for services that may still run, if this node has no quorum.
+// lookAgain schedules another check for services that still run on this node, if the node has no quorum.
 func (c *Core) lookAgain() {
 	if !c.lostAt.IsZero() && c.lookAt.IsZero() {
 		c.lookAt = c.now.Add(lookPause)

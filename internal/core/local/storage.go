@@ -70,7 +70,8 @@ func (c *Core) LimitStorageStop() {
 	}
 }
 
-// StorageDemand returns what the cluster allows and requires of this node's storage.
+// StorageDemand returns whether this node's shared storage may start, must wait or must stop, and which DLM
+// lockspaces the members have.
 func (c *Core) StorageDemand(now time.Time) cluster.StorageDemand {
 	demand := cluster.StorageDemand{Wait: "waiting for quorum", Leave: c.stoppingStorage, Shutdown: c.host}
 	m := c.replica.Manager()

@@ -61,8 +61,9 @@ func (t *Task) isVM(service string) bool {
 	return svc != nil && svc.VM != nil
 }
 
-// answerAfterRefresh sends the result of a Find once the records are refreshed. If this node holds the
-// newest state of a VM and cannot read it, the result has an error for that VM.
+// answerAfterRefresh sends the result of a Find once this node has multicast any changes to the stopped VMs
+// that the Find names. If this node holds the newest state of a VM and cannot read it, the result has an error
+// for that VM.
 func (c *Core) answerAfterRefresh(t *Task, a rgmanager.Find, found rgmanager.Found) {
 	found.Services = slices.Clone(found.Services)
 	var names []string
@@ -86,13 +87,13 @@ func (c *Core) answerAfterRefresh(t *Task, a rgmanager.Find, found rgmanager.Fou
 	})
 }
 
-// conclusive reports whether a refresh that returned err has recorded as much of the VM's state as is
-// possible.
+// conclusive reports whether a RefreshRecord task that returned err has captured all of the VM's state that
+// can be captured.
 func conclusive(err error) bool {
 	return err == nil || errors.Is(err, vmrecord.ErrUnrecordable) || errors.Is(err, vmrecord.ErrIncomplete)
 }
 
-// refreshed proposes the change that a refresh has found.
+// refreshed processes the result of a RefreshRecord task, and multicasts any change that the task has found.
 func (c *Core) refreshed(t *Task, a RefreshRecord, result Refreshed) {
 	vm, change := c.records.watched[a.Service], result.Change
 	failure := ""

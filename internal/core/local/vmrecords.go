@@ -8,7 +8,8 @@ import (
 	"fangnetz/internal/model/vmrecord"
 )
 
-// RefreshRecord compares this node's libvirt with the record of a VM. Its result is Refreshed.
+// RefreshRecord is the task that rereads a VM's state from this node's libvirt and compares it with the VM's
+// replicated record. This package calls that a refresh. The task's result is Refreshed.
 type RefreshRecord struct {
 	On      cluster.NodeID
 	Service string
@@ -45,9 +46,9 @@ func (t *Task) NeedsRecord() (service string, version cluster.RecordVersion) {
 	return "", cluster.RecordVersion{}
 }
 
-// These constants limit the number of concurrent refreshes. A refresh counts against the limits until its
-// change has been delivered, so that the limits keep the corosync channel free for heartbeats. The higher
-// limit applies if an operation waits for the refresh.
+// These constants limit the number of concurrent refreshes (RefreshRecord tasks). A refresh counts against the
+// limits until its change has been delivered, so that the limits keep the corosync channel free for
+// heartbeats. The higher limit applies if an operation waits for the refresh.
 const (
 	maxRefreshes        = 2
 	maxAwaitedRefreshes = 8
@@ -63,7 +64,7 @@ type vmRecords struct {
 	waiters   []*refreshWaiter
 }
 
-// watchedVM serializes the refreshes of one VM, so that its changes are proposed in order.
+// watchedVM serializes the RefreshRecord tasks of one VM, so that its changes are multicast in order.
 type watchedVM struct {
 	dirty    bool               // libvirt may differ from the record
 	role     cluster.RecordRole // this node's role at the last refresh
@@ -92,8 +93,8 @@ func (c *Core) touch(name string) *watchedVM {
 	return vm
 }
 
-// followRecords reacts to applied events. `loaded` is true if the manager is new, as after a snapshot, so
-// that this node may have missed events.
+// followRecords updates the replication of VM records after the manager has applied events. `loaded` is true
+// if the manager is new, as after a snapshot, so that this node may have missed events.
 func (c *Core) followRecords(events []rgmanager.Event, loaded bool) {
 	m := c.replica.Manager()
 	for _, ev := range events {
@@ -185,8 +186,8 @@ func (c *Core) recordRole(name string) (cluster.RecordRole, bool) {
 	return role, ok
 }
 
-// roleChanged reports whether this node's role for a VM record has changed. A newer generation from the same
-// holder in the same term does not count as a change.
+// roleChanged reports whether this node's role for a VM record has changed. It ignores a new version of the
+// record that has the same Holder and Term.
 func roleChanged(before, now cluster.RecordRole) bool {
 	if before.Version.Term == now.Version.Term && before.Version.Holder == now.Version.Holder {
 		before.Version = now.Version
@@ -220,7 +221,8 @@ func (c *Core) recordTask(a rgmanager.Action) *Task {
 	return t
 }
 
-// releaseWaiters ends the wait for a refresh; task is nil if no refresh is possible.
+// releaseWaiters reports the result of a VM's RefreshRecord task to the callers of afterRefresh that wait for
+// it. `task` is nil if no such task can run.
 func (c *Core) releaseWaiters(name string, task *Task, err error) {
 	for _, w := range c.records.waiters {
 		if t, waits := w.pending[name]; waits && (t == task || task == nil) {
@@ -241,8 +243,8 @@ func (c *Core) afterRefresh(names []string, then func(failed map[string]error)) 
 	c.refreshRecords()
 }
 
-// checkRecords is the backstop for lost notifications and failed writes. It runs at every
-// status check and causes no traffic while all records are current.
+// checkRecords rereads the VMs whose records may be outdated, in case a libvirt notification was lost or an
+// earlier attempt failed. It runs at every status check and causes no traffic while all records are current.
 func (c *Core) checkRecords(listed map[string]cluster.VM) {
 	if c.replica.Manager() == nil {
 		return

@@ -51,7 +51,7 @@ func (c *Core) reportRecords(ev rgmanager.Event) {
 	for name, version := range report.Stored {
 		if version.Compare(c.records.stored[name]) > 0 {
 			if c.records.stored[name].Holder == c.local && version.Holder != c.local {
-				// Another node has become the holder, so the VM's state in this node's libvirt is outdated.
+				// Another node holds the VM's newest state, so the state in this node's libvirt is outdated.
 				c.touch(name)
 			}
 			c.records.stored[name] = version

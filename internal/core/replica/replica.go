@@ -123,7 +123,7 @@ func (r *Replica) Config() string { return r.config }
 // Activate records that the manager has activated another configuration.
 func (r *Replica) Activate(config string) { r.config = config }
 
-// View returns the latest membership that the channel has delivered.
+// View returns the latest membership that corosync has delivered.
 func (r *Replica) View() cluster.View { return r.view }
 
 // Members returns the members of the view, except those that were left out of the view change or evicted.
@@ -137,14 +137,15 @@ func (r *Replica) Applied() uint64 { return r.applied }
 // SetUnfenced records that this node is unfenced, for its hello in later view changes.
 func (r *Replica) SetUnfenced() { r.self.Unfenced = true }
 
-// SetIntent records the intent that this node offers when a quorum forms.
+// SetIntent records the administrators' settings that this node has stored, for its hello in later view
+// changes.
 func (r *Replica) SetIntent(i rgmanager.Intent) { r.self.Intent, r.self.Warm = i, true }
 
 // SetExpected records the expected votes that an administrator has set, for this node's hello in later view
 // changes. 0 means as in cluster.conf.
 func (r *Replica) SetExpected(votes int) { r.self.Expected = votes }
 
-// Deliver processes the next delivery of the channel.
+// Deliver processes the next message or membership change from corosync.
 func (r *Replica) Deliver(now time.Time, d cluster.Delivery) Output {
 	if d.Message != nil {
 		r.heard[d.Message.From] = now
@@ -294,13 +295,13 @@ func (r *Replica) Alone() bool {
 	return r.status == Normal && len(r.recovering) > 0 && len(r.synced()) == 1
 }
 
-// membership applies the current view to the manager. ev describes how the view came about. The map restarted
-// holds the members that get a new incarnation, so that the operations they had begun are ignored.
+// membership passes the current membership to the manager as a View event. ev describes how the view came
+// about. The members in `restarted` get a new incarnation, so that the operations they had begun are ignored.
 func (r *Replica) membership(ev rgmanager.View, restarted map[cluster.NodeID]rgmanager.Member) {
 	r.step(r.members(ev, restarted))
 }
 
-// members completes a View event from the current view.
+// members returns ev with the ring, quorum, protocol version and members of the current view filled in.
 func (r *Replica) members(ev rgmanager.View, restarted map[cluster.NodeID]rgmanager.Member) rgmanager.View {
 	ev.Ring, ev.Online, ev.Quorate, ev.Protocol, ev.Latest = r.view.Ring, r.view.Online, r.view.Quorate, r.Protocol(), r.latest
 	for _, id := range r.view.Members {

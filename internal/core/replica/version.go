@@ -151,10 +151,10 @@ type compatibleSet struct {
 	most    Claim // the greatest claim in the set
 }
 
-// compatible returns the set of members that continues. It prefers the set that contains the running
-// cluster, then the one with the most votes, then the one with the greatest claim. A set with quorum
-// contains a member of the latest quorum, so no acknowledged change is lost. A set without quorum starts
-// nothing.
+// compatible returns the members that stay in the cluster, all of which support one protocol version. It
+// prefers the set that contains the running cluster, then the one with the most votes, then the one with the
+// greatest claim. A set with quorum contains a member of the latest quorum, so no acknowledged change is lost.
+// A set without quorum starts nothing.
 func (v *viewChange) compatible(members cluster.NodeIDs) compatibleSet {
 	var best compatibleSet
 	for _, id := range members {
@@ -185,7 +185,7 @@ func (v *viewChange) compatible(members cluster.NodeIDs) compatibleSet {
 }
 
 // mustWait reports whether a cluster is forming from incompatible releases, and p, the set of members that
-// would continue, has no quorum by itself. All members then wait for the next view. Otherwise the excluded
+// would stay in it, has no quorum by itself. All members then wait for the next view. Otherwise the excluded
 // cmands would exit permanently, and too few nodes would remain for a quorum.
 func (v *viewChange) mustWait(p compatibleSet, codec *Codec) bool {
 	if len(p.members) == len(v.hellos) {
@@ -201,7 +201,7 @@ func (v *viewChange) mustWait(p compatibleSet, codec *Codec) bool {
 	return c != nil && !c.Quorate(p.members, c.Expected(all))
 }
 
-// compare returns a positive number if p should continue rather than q.
+// compare returns a positive number if the members of p, rather than those of q, should stay in the cluster.
 func (p compatibleSet) compare(q compatibleSet) int {
 	return cmp.Or(cmp.Compare(p.live, q.live), cmp.Compare(p.votes, q.votes), p.most.Compare(q.most), cmp.Compare(p.version, q.version))
 }

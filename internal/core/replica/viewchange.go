@@ -158,9 +158,9 @@ func (r *Replica) Timeout(key string) Output {
 	return r.output()
 }
 
-// endViewChange chooses the members that continue and their coordinator, which is the one with the greatest
-// claim. All members make the same choice, because they received the same hellos. Each then forms a new
-// cluster, waits for the coordinator's snapshot, or continues with its own state.
+// endViewChange chooses the members that stay in the cluster and their coordinator, which is the one with the
+// greatest claim. All members make the same choice, because they received the same hellos. Each then forms a
+// new cluster, waits for the coordinator's snapshot, or continues with its own state.
 func (r *Replica) endViewChange() {
 	change := r.change
 	party := change.compatible(r.view.Members)
@@ -213,7 +213,8 @@ func (r *Replica) endViewChange() {
 	}
 }
 
-// newestIntent returns the newest intent that a member offers, and whether this is a cold start.
+// newestIntent returns the newest intent in the members' hellos. coldStart is true if no member has current
+// cluster state or has stored an intent since its host booted.
 func (v *viewChange) newestIntent() (newest rgmanager.Intent, coldStart bool) {
 	coldStart = true
 	for _, id := range slices.Sorted(maps.Keys(v.hellos)) {
