@@ -13,11 +13,12 @@ import (
 // if inForce is set or the file holds an edit that has not been activated.
 //
 // Callers set inForce if the cluster kept running without this cmand: corosync still runs on this host, or
-// this node left so that the other nodes could form a membership. The file may then contain a partial edit,
-// or an edit that no administrator has activated yet. Only this node would use the edit, and could
-// therefore lose its membership, or be fenced because cmand fails to start.
+// this node left so that the other nodes could form a membership. The file may then contain a partial edit, or
+// an edit that no administrator has activated yet. With such a file, this node could lose its membership
+// because its configuration differs from that of the others, or be fenced because cmand fails to start.
 //
-// A config_version that no update could increase is refused, unless the same text was active before.
+// configuration rejects a config_version above conf.MaxVersion, unless the text is the last active
+// configuration.
 func configuration(p paths, inForce bool, log *slog.Logger) ([]byte, error) {
 	text, err := conf.ReadFile(p.config)
 	kept := daemon.LastConfig(p.stateDir)

@@ -85,8 +85,8 @@ func fenceMember(ctx context.Context, client *wire.Client, resource, host, node 
 	return fmt.Errorf("cannot fence %s: %w", node, cmp.Or(err, errors.New(answer.Problem)))
 }
 
-// checkSurvivor returns an error if this node must not continue without its DRBD peer, or if the peer is
-// connected again.
+// checkSurvivor returns an error if fencing the DRBD peer would be wrong: this node's copy of the resource is
+// missing or not up to date, or the peer is connected again.
 func checkSurvivor(ctx context.Context, resource, host string) (primary bool, err error) {
 	devices, err := drbd.Read(ctx)
 	devices = slices.DeleteFunc(devices, func(d drbd.Device) bool { return d.Resource != resource })

@@ -69,8 +69,8 @@ func runMachine(ctx context.Context, h *hypervisor.Host, c resource.Call) error 
 			return h.Destroy(ctx, svc.Name)
 		}
 		if c.First {
-			// This is the initial stop. Fail at once if libvirt does not answer, so that a host without
-			// libvirtd does not wait for it at each boot.
+			// This stop only cleans up a VM that may have been started outside the cluster. Fail at once if
+			// libvirt does not answer, so that a host without libvirtd does not wait for it at each boot.
 			if _, _, err := h.VM(ctx, svc.Name); err != nil {
 				return err
 			}

@@ -37,8 +37,9 @@ func (b *beginning) openStorage() error {
 	return nil
 }
 
-// watchForShutdown notices a host shutdown during a stop of cmand. systemd sends no second
-// signal, and would wait for storage that cannot be stopped.
+// watchForShutdown polls systemd while cmand is stopping, and limits the wait for shared storage if the host
+// begins to shut down. systemd sends no second signal in that case, and would wait for storage that cannot be
+// stopped.
 func (n *node) watchForShutdown(ctx context.Context) {
 	for {
 		select {
@@ -69,8 +70,8 @@ func awaitUnitJob(ctx context.Context, service storage.Service) {
 	}
 }
 
-// queueUnitJob makes clvmd.service or gfs2.service show the real state. With the job mode
-// "fail", a conflicting job of an administrator takes precedence.
+// queueUnitJob asks systemd to start or stop clvmd.service or gfs2.service, so that the unit's state matches
+// that of the storage. With the job mode "fail", a conflicting job of an administrator takes precedence.
 func queueUnitJob(service storage.Service, running bool, jobMode string) {
 	ctx, cancel := context.WithTimeout(context.Background(), purposeTime)
 	defer cancel()

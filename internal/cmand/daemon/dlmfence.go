@@ -67,8 +67,8 @@ func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error 
 }
 
 // lockHolder returns whether a node may hold DLM locks. It also returns the node's incarnation if the node
-// runs DLM or is about to. DLM should then cancel its fencing request, because dlm_controld evicts a node
-// that joins while the answer to that request is in transit.
+// runs DLM or is about to. FenceForDLM then waits for DLM to cancel its fencing request, because dlm_controld
+// evicts a node that joins while the answer to that request is in transit.
 func (d *Daemon) lockHolder(ctx context.Context, id cluster.NodeID) (holder rgmanager.LockHolder, incarnation uint64) {
 	d.query(ctx, func() {
 		if m := d.core.Manager(); m != nil {

@@ -120,7 +120,7 @@ func movedBy(m *rgmanager.Manager, a wire.Action) (vms []string) {
 	return vms
 }
 
-// preview holds what the members' checks add to the replicated state for one dry run.
+// preview holds the members' readiness reports and the warnings collected from them during one dry run.
 type preview struct {
 	conf     *conf.Config
 	answers  map[cluster.NodeID]answer

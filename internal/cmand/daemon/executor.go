@@ -27,7 +27,7 @@ type Executor struct {
 	Services     Services // if nil, <service>s cannot start
 	Records      *vmrecord.Store
 	Cipher       vmrecord.Cipher
-	RecordStored func(service string)                    // called after a generation has been written
+	RecordStored func(service string)                    // called after a VM's record has been written to disk
 	Kept         func(svc *conf.Service) (string, int64) // see vmrecord.Keeper.Legacy
 	Progress     func(cluster.Migration)                 // called frequently during a migration
 	Log          func(text string, args ...any)          // logs routine messages
@@ -202,7 +202,8 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 	if x.Health != nil {
 		x.Health.AwaitFirst(ctx)
 	}
-	// Run the initial stop before listing the VMs, because it may stop libvirtd.
+	// Stop the resources that were started outside the cluster before listing the VMs, because that may stop
+	// libvirtd.
 	if x.Services != nil {
 		if err := x.Services.Settle(ctx, t.Text); err != nil {
 			x.Warn("cannot determine which services run on this node; it receives no services until the probe succeeds", "err", err)

@@ -325,8 +325,8 @@ func (r fenceRun) runs(method int, devices []conf.Device, tried []cluster.Attemp
 	return runs
 }
 
-// run describes the run of one device, with the agent's arguments. Values that may be secret are masked
-// (docs/dev/rhcs/cman.md, "Fencing semantics").
+// run builds the result entry for one call of a fence agent, including the agent's arguments. Values that may
+// be secret are masked (docs/dev/rhcs/cman.md, "Fencing semantics").
 func (r fenceRun) run(method, index int, device conf.Device, result string) wire.FenceRun {
 	run := wire.FenceRun{Node: r.node.Name, From: r.self.String(), Method: method, Device: index, Name: device.Name, Result: result}
 	if n := r.conf.NodeByID(r.self); n != nil {

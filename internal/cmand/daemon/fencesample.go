@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	// sampleSize is the number of members that query the devices of one node in a sample.
+	// sampleSize is how many members query each node's fence devices if only some members are asked.
 	sampleSize = 2
-	// sampleTime is the timeout for all queries of a sample. It is shorter than the timeout of cmand doctor.
+	// sampleTime is the total timeout of fenceCommands.sample. It is shorter than the timeout of cmand doctor.
 	sampleTime = 150 * time.Second
 	// minQueryTime is the minimum time that must remain when a query starts. With less time, the query of a
 	// healthy device could time out.
@@ -33,9 +33,9 @@ func samplers(members cluster.NodeIDs, victim cluster.NodeID) []cluster.NodeID {
 	return slices.Concat(others[next:], others[:next])[:min(sampleSize, len(others))]
 }
 
-// sample queries the devices of each node from the members that `samplers` selects. No device and no member
-// handles two of these queries at once. It returns the runs and the problems, both keyed by the member that
-// ran the query.
+// sample queries the status of each node's fence devices from the few members that `samplers` selects. No
+// device and no member handles two of these queries at once. It returns the agents' results and the reasons
+// for unanswered queries, both keyed by the querying member.
 func (f *fenceCommands) sample(ctx context.Context, c *conf.Config, members cluster.NodeIDs) (map[cluster.NodeID][]wire.FenceRun, map[cluster.NodeID]string) {
 	end := time.Now().Add(sampleTime)
 	waiting, cancel := context.WithDeadline(ctx, end.Add(-minQueryTime))

@@ -151,9 +151,9 @@ func (r *keyRotation) keyViewed(v cluster.View) {
 	}
 }
 
-// mindKeys resolves this node's pending key. A key that corosync uses becomes permanent once all nodes are
-// members, or once this node has had uninterrupted quorum for `keyAlone`. The pending key is dropped if a
-// restarted cmand learns that another member lacks the key.
+// mindKeys periodically checks whether to keep or drop this node's pending corosync key. A key that corosync
+// uses becomes permanent once all nodes are members, or once this node has had uninterrupted quorum for
+// `keyAlone`. The pending key is dropped if a restarted cmand learns that another member lacks the key.
 func (r *keyRotation) mindKeys(ctx context.Context) {
 	if r.keyring == nil {
 		return

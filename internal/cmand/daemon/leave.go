@@ -52,7 +52,8 @@ func (d *Daemon) LeaveCluster(ctx context.Context, l wire.Leaving) error {
 	return nil
 }
 
-// busy reports whether a service in this state may be running on its owner.
+// busy reports whether a service in this state prevents an unforced leave. A Failed service does not, although
+// its resources may still be running.
 func busy(s cluster.State) bool {
 	switch s {
 	case cluster.Stopped, cluster.Disabled, cluster.Failed:

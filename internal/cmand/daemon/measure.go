@@ -102,7 +102,8 @@ func (m *meter) vmSize(ctx context.Context, k vmrecord.Keeper, svc conf.Service,
 	return size
 }
 
-// measureForStart measures during a Probe or a Find, if placement depends on the result.
+// measureForStart returns the sizes of this node and of the selected services for a Probe or a Find. It
+// measures nothing unless services are placed by memory.
 func (x *Executor) measureForStart(ctx context.Context, c *conf.Config, wanted func(service string) bool) rgmanager.Measurement {
 	if x.meter == nil || !c.Placement.ByMemory {
 		return rgmanager.Measurement{}
@@ -115,7 +116,7 @@ func (d *Daemon) remeasure() {
 	wait.Wake(d.resized)
 }
 
-// monitorSizes keeps the cluster's knowledge of this node current until ctx ends. It sends
+// monitorSizes measures this node and its services, periodically and after changes, until ctx ends. It sends
 // nothing while the replicated state agrees with the measurement.
 func (d *Daemon) monitorSizes(ctx context.Context) {
 	for d.executor.meter != nil && wait.Sleep(ctx, measureDelay) == nil {

@@ -121,7 +121,7 @@ func (f *fenceCommands) rehearse(force bool, queries func()) error {
 }
 
 // queryNodes queries the devices of some nodes from this node. At the timeout it abandons hung agents, but
-// still returns a run for every device.
+// still returns a result for every device.
 func (f *fenceCommands) queryNodes(ctx context.Context, c *conf.Config, nodes []conf.Node) []wire.FenceRun {
 	ctx, cancel := context.WithTimeoutCause(ctx, rehearseTime, errLate)
 	defer cancel()
@@ -153,7 +153,7 @@ func (f *fenceCommands) queryNodes(ctx context.Context, c *conf.Config, nodes []
 	return all
 }
 
-// sortRuns puts one member's runs in the order of cluster.conf.
+// sortRuns sorts one member's fence device results in the order of cluster.conf.
 func sortRuns(c *conf.Config, runs []wire.FenceRun) {
 	place := map[string]int{}
 	for i, n := range c.Nodes {

@@ -11,7 +11,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// LimitStorageStop is called when the host shuts down while this node waits for its storage to stop.
+// LimitStorageStop sets a deadline on a leaving node's wait for its shared storage to stop. Call it when the
+// host begins to shut down.
 func (d *Daemon) LimitStorageStop() {
 	d.query(context.Background(), d.core.LimitStorageStop)
 }

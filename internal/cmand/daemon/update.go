@@ -32,8 +32,8 @@ func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.Upd
 		return wire.UpdateAnswer{}, err
 	}
 	faults := v.findings
-	// Add the effects only for a newer version of the same cluster. The manager refuses any other file with
-	// the RHCS message.
+	// Report what the update would do only if the file is a newer version for the same cluster. The manager
+	// refuses any other file with the RHCS message.
 	if c.Name == v.active.Name && c.Version > v.active.Version {
 		faults = append(faults, v.effects...)
 	}

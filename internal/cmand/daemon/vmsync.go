@@ -53,7 +53,7 @@ func (s *recordSyncer) openRecords(o *Options) {
 	o.Self.Leftovers = store.Leftovers()
 }
 
-// recordStored runs off the loop after a generation has been written.
+// recordStored runs off the loop after a new version of a VM's record has been written to disk.
 func (s *recordSyncer) recordStored(service string) {
 	s.definitions.remove(service)
 	stored, _ := s.executor.Records.Newest(service) // the start of the VM reports an unreadable record
@@ -130,7 +130,7 @@ func (s *recordSyncer) recordSources(service string) (cluster.NodeIDs, wire.Answ
 	return members, wire.Answer{}
 }
 
-// awaitStored waits until every member has stored the current generation or a later one.
+// awaitStored waits until every member has stored the current version of a VM's record, or a later one.
 func (s *recordSyncer) awaitStored(ctx context.Context, service string, c *conf.Config) (wire.Answer, error) {
 	var behind []string
 	for {

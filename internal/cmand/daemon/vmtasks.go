@@ -17,9 +17,9 @@ import (
 const (
 	// RecordWait is how long a task waits for a VM record that this node has not received yet.
 	RecordWait = 15 * time.Second
-	// refreshTime limits a refresh, in which libvirt or a disk may hang.
+	// refreshTime is the timeout for rereading a VM's state from libvirt and the disk, which may hang.
 	refreshTime = 10 * time.Second
-	// installTime limits the installation of a record before a start.
+	// installTime is the timeout for restoring a VM's state from its record before the VM starts.
 	installTime = time.Minute
 	// sendBytes is the size in bytes at which no further record is added to a message.
 	sendBytes = 256 << 10
@@ -43,7 +43,8 @@ func (x *Executor) refreshRecord(ctx context.Context, a local.RefreshRecord, t *
 	return result
 }
 
-// proposal encrypts a change. The caller sets the node and the service.
+// proposal builds a RecordChanged event, with the payload encrypted for `recipients`. The caller sets the node
+// and the service.
 func (x *Executor) proposal(c vmrecord.Change, recipients [][]byte) (rgmanager.RecordChanged, error) {
 	sealed, err := x.Cipher.Seal(c.Payload, recipients)
 	if err != nil {
@@ -52,7 +53,8 @@ func (x *Executor) proposal(c vmrecord.Change, recipients [][]byte) (rgmanager.R
 	return rgmanager.RecordChanged{Hash: vmrecord.Hash(c.Payload), Sealed: sealed, Modified: c.Modified, Running: c.Running, Edit: c.Edit, Partial: c.Partial, OnlyMoved: c.OnlyMoved}, nil
 }
 
-// storeRecords accepts all records in memory before it writes the first, because a start may be waiting.
+// storeRecords writes received VM records to disk, and reports which are stored and which are missing. It puts
+// all of them in memory before the first write, because a VM's start may be waiting for one.
 func (x *Executor) storeRecords(a rgmanager.StoreRecords) rgmanager.RecordsReported {
 	report := rgmanager.RecordsReported{Stored: map[string]cluster.RecordVersion{}}
 	var received []string
@@ -118,7 +120,7 @@ type notStarted struct{ error }
 
 func (notStarted) Is(target error) bool { return target == cluster.ErrUnstarted }
 
-// startVM installs the record of a VM and starts it.
+// startVM restores a VM's state on this node from its record, and starts the VM.
 func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.Start, c *conf.Config) error {
 	switch r := a.Record; {
 	case r.Problem != "" && r.Holder == a.On:
