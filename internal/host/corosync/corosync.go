@@ -60,7 +60,7 @@ func (e *AlreadyRunningError) Error() string {
 	return fmt.Sprintf("corosync is already running as process %d, and cmand did not start it: stop and disable corosync.service", e.PID)
 }
 
-// Corosync is the cluster channel built on corosync's closed process groups (CPG). The quorum state comes
+// Corosync is the cluster transport built on corosync's closed process groups (CPG). The quorum state comes
 // from votequorum. Its methods are safe for concurrent use.
 type Corosync struct {
 	opts  Options     // opts.Ring is the configuration that corosync was started with
@@ -199,7 +199,7 @@ func (c *Corosync) enter(ctx context.Context) error {
 	return err
 }
 
-// begin connects to corosync, joins the process group and starts the channel's goroutines.
+// begin connects to corosync, joins the process group and starts the background goroutines.
 func (c *Corosync) begin(ctx context.Context, abort context.CancelCauseFunc) (err error) {
 	if err := c.connect(ctx); err != nil {
 		return err
@@ -333,7 +333,7 @@ func (c *Corosync) awaitPeers(ctx context.Context, abort context.CancelCauseFunc
 				return other
 			}
 		case waited > t.Join/2 && outside != "" && c.incomplete():
-			// This node's incomplete list may be the cause. Fail early, before the other nodes react.
+			// This node's incomplete node list may be the cause. Fail early, before the other nodes react.
 			return split.Load()
 		case waited > t.Join:
 			abort(split.Load())
@@ -389,7 +389,7 @@ func (c *Corosync) Err() error {
 	}
 }
 
-// closed returns the error for a call made after the channel has closed.
+// closed returns the error for a call made after Close or after corosync was lost.
 func (c *Corosync) closed() error {
 	if c.err != nil {
 		return c.err
@@ -405,7 +405,7 @@ func (c *Corosync) ringConfig() RingConfig {
 }
 
 // Close leaves the process group, so that the other nodes see a clean departure. corosync keeps running.
-// Close waits until the departure is delivered or ctx ends, and then waits for the channel's goroutines to
+// Close waits until the departure is delivered or ctx ends, and then waits for the background goroutines to
 // exit.
 func (c *Corosync) Close(ctx context.Context) error {
 	var err error

@@ -41,7 +41,7 @@ func (c *Corosync) deliver(d cluster.Delivery) {
 	}
 }
 
-// serve starts the goroutines of the channel. They exit when corosync is lost or c.stop is called.
+// serve starts the background goroutines. They exit when corosync is lost or c.stop is called.
 func (c *Corosync) serve() error {
 	wakeR, wakeW, err := os.Pipe()
 	if err != nil {

@@ -60,8 +60,7 @@ func (o Options) ownPID() (int, error) {
 	return pid, err
 }
 
-// Running reports whether a corosync runs on this host that an earlier cmand has
-// started with the files in runDir.
+// Running reports whether this host runs a corosync that a cmand started with the corosync.conf in runDir.
 func Running(runDir string) bool {
 	runDir, err := filepath.Abs(runDir)
 	if err != nil {

@@ -31,8 +31,8 @@ func (c *Corosync) NeedsRestart(ctx context.Context, s RingConfig) (against []st
 		was[n.ID] = n
 	}
 	at, failed := locate(ctx, c.resolve, s.names(), c.addresses(), len(s.Nodes) == 1)
-	// Reject only a changed MTU. If the setting is unchanged, the value that linkMTU lowered is already in
-	// use.
+	// Reject an MTU above the interface's only if netmtu has changed. Otherwise corosync already runs with the
+	// lower value that linkMTU chose.
 	if _, conflict := s.linkMTU(at); conflict != "" && s.MTU != set.MTU {
 		fault("%s", conflict)
 	}
@@ -42,7 +42,7 @@ func (c *Corosync) NeedsRestart(ctx context.Context, s RingConfig) (against []st
 			a := at[name]
 			switch old, there := was[n.ID]; {
 			case failed[name] != nil && slices.Contains(old.Addresses, name):
-				continue // this name is already configured
+				continue // corosync already has this name, so the failed lookup is no obstacle
 			case failed[name] != nil:
 				fault("node %s: %v: add the name to /etc/hosts on every node", n.Name, failed[name])
 				continue

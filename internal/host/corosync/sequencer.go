@@ -135,8 +135,8 @@ func (s *sequencer) ring(ev ringChange) bool {
 			s.ringChanging = true
 			return overtaken
 		}
-		// The quorum state that a node reads when it joins may differ from that of the older members,
-		// which may not have delivered a multicast change yet.
+		// In this node's first view, its quorum state may differ from that of the existing members: they apply
+		// a quorum change only when its multicast is delivered, which may not have happened yet.
 		s.shared = s.view.Ring.Seq != 0
 		s.quorate = s.quorumStates[0].quorate
 		s.view.Ring, s.view.Quorate = ev.ring, quorate

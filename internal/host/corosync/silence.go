@@ -41,7 +41,7 @@ func (s *silences) sample(node cluster.NodeID, packets uint64, now time.Time, ma
 	return next.observed
 }
 
-// watchSilence samples the packet counters once per timing.Timeouts.Sample until the channel ends.
+// watchSilence reads each node's packet counter once per timing.Timeouts.Sample, until ctx ends.
 func (c *Corosync) watchSilence(ctx context.Context) {
 	var counters packetCounters
 	defer counters.close()

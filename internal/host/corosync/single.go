@@ -14,10 +14,11 @@ import (
 // MaxMessage is the maximum size of a message, in bytes.
 const MaxMessage = 64 << 20
 
-// errClosed is the error of a send on a closed channel.
+// errClosed is the error for sending a message after Close.
 var errClosed = errors.New("the cluster connection is closed")
 
-// SingleNode is the channel of a one-node cluster. It is always quorate and does not use corosync.
+// SingleNode replaces [Corosync] as the cluster transport of a one-node cluster. It delivers the node's
+// messages back to the node itself, and is always quorate.
 type SingleNode struct {
 	local cluster.NodeID
 	queue *queue[cluster.Delivery]
@@ -29,8 +30,8 @@ type SingleNode struct {
 	votes int // this node's votes
 }
 
-// NewSingleNode returns the channel for a cluster whose only node is local. The first delivery is a View
-// with that node, followed by the node's own messages.
+// NewSingleNode returns the transport for a one-node cluster; `local` is that node's ID. The first delivery is
+// a View with that node, followed by the node's own messages.
 func NewSingleNode(local cluster.NodeID) *SingleNode {
 	s := &SingleNode{local: local, queue: newQueue[cluster.Delivery](), stop: make(chan struct{}), votes: 1}
 	alone := cluster.NodeIDs{local}
@@ -64,7 +65,7 @@ func (s *SingleNode) Send(ctx context.Context, data []byte) error {
 // Deliveries returns the stream of views and messages. Close closes it.
 func (s *SingleNode) Deliveries() <-chan cluster.Delivery { return s.queue.out }
 
-// Err always returns nil, because only Close can close this channel.
+// Err always returns nil, because a SingleNode has no connection that could be lost.
 func (s *SingleNode) Err() error { return nil }
 
 // Reload applies this node's votes. It rejects a configuration with any other node, which would need
@@ -125,7 +126,7 @@ func (s *SingleNode) Kill(_ context.Context, node cluster.NodeID) error {
 	return fmt.Errorf("cannot kill node %d: this single-node cluster runs without corosync: %w", node, syscall.EINVAL)
 }
 
-// Close closes the channel. Deliveries that have not been received yet are lost.
+// Close stops the transport. Deliveries that have not been received yet are lost.
 func (s *SingleNode) Close(context.Context) error {
 	s.once.Do(func() { close(s.stop) })
 	s.wg.Wait()

@@ -28,9 +28,9 @@ func (c *Corosync) announce(v quorumState) bool {
 	return true
 }
 
-// multicastVerdicts sends this node's verdicts until the channel ends.
+// multicastVerdicts multicasts this node's quorum states until Close is called or corosync is lost.
 func (c *Corosync) multicastVerdicts(ctx context.Context) {
-	// The error is ignored, because the multicast fails only once the cluster channel is closed.
+	// The error is ignored, because the multicast fails only after Close or after corosync was lost.
 	send := func(v quorumState) { _ = c.multicast(ctx, v.header(), nil) }
 	changes := make(chan quorumState)
 	defer close(changes)

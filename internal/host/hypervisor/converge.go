@@ -17,7 +17,7 @@ const (
 	throttleIncrement = 20
 
 	minRound     = time.Second // QEMU measures the dirty rate at most this often
-	futileRounds = 5           // consecutive rounds without progress that abort the migration
+	futileRounds = 5           // the migration is aborted after this many consecutive rounds without progress
 )
 
 // convergence decides how a live migration deals with a guest that keeps changing its memory. It evaluates

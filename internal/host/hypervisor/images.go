@@ -10,8 +10,8 @@ import (
 	"fangnetz/internal/model/vmrecord"
 )
 
-// imagesOf returns the images of a domain XML, after applying the recorded disks. Errors in the
-// XML are left for libvirt to report.
+// imagesOf returns the disk images of a domain XML, after substituting the disks that the VM last ran on
+// (`recorded`). Errors in the XML are left for libvirt to report.
 func imagesOf(definition string, recorded []vmrecord.Disk) []domxml.Disk {
 	domain, err := domxml.Open(definition)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// Inventory returns the libvirtd of a VM for the readiness check.
+// Inventory returns the interface through which the readiness check queries the VM's libvirtd.
 func (h *Host) Inventory(svc conf.Service) (readiness.Libvirt, error) {
 	c, err := h.place(svc)
 	return inventory{c}, err

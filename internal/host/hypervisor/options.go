@@ -94,7 +94,8 @@ func wantedStreams(flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigra
 	return autoStreams
 }
 
-// withStreams adapts a migration to the n parallel streams that its tunnel has.
+// withStreams sets n parallel connections in params and returns the matching flags. 0 turns parallel migration
+// off.
 func withStreams(n int, flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) libvirt.DomainMigrateFlags {
 	params.ParallelConnectionsSet, params.ParallelConnections = n > 0, n
 	if n == 0 {

@@ -95,9 +95,9 @@ func (h *Host) bypassPools(ctx context.Context, c *conn, images []domxml.Disk) m
 	return devices
 }
 
-// nameVolumes undoes bypassPools in the live definition: it replaces each device path with the pool and
-// volume name from the configured definition. The VM's record can then detect when a disk has moved off such
-// a volume.
+// nameVolumes undoes bypassPools in the live definition: it replaces each device path with the pool and volume
+// name from the configured definition. Comparing the two definitions then shows whether a disk has moved off
+// such a volume.
 func (h *Host) nameVolumes(l *link, live, configured *domxml.Document) {
 	for _, defined := range configured.Images() {
 		for i := range live.Disks {

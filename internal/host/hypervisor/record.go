@@ -85,7 +85,7 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 	})
 }
 
-// absent returns the state that a node reports if it lacks the recorded files: a state with only the path.
+// absent returns a State with the recorded path and no files, which means that this node lacks the files.
 func absent(recorded *vmrecord.State) *vmrecord.State {
 	if recorded == nil {
 		return nil
@@ -206,7 +206,8 @@ func (h *Host) InstallState(ctx context.Context, svc conf.Service, r vmrecord.Re
 	})
 }
 
-// CompleteArrival implements vmrecord.Host. The next ReadState defines the metadata.
+// CompleteArrival implements vmrecord.Host. It saves the snapshot and checkpoint metadata as pending; the next
+// ReadState defines it in libvirt.
 func (h *Host) CompleteArrival(ctx context.Context, svc conf.Service, r vmrecord.Record) error {
 	return h.changeState(ctx, svc, func(ctx context.Context, l *link) error {
 		m, err := withDomain(svc.Name, read)(ctx, l)

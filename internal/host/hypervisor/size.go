@@ -71,8 +71,8 @@ func updateGuests(ctx context.Context, c *conn, last []cluster.Guest, cause erro
 	return guests, cause
 }
 
-// sizeQuery is the query key for Guests. It is not a valid domain name, so a measurement that hangs blocks
-// no other query.
+// sizeQuery is the key under which Guests serializes its libvirt calls (see query). It is not a valid domain
+// name, so a call that hangs blocks no query about a VM.
 const sizeQuery = "/sizes"
 
 func listGuests(_ context.Context, l *link) (guests []cluster.Guest, err error) {

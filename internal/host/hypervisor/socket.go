@@ -21,9 +21,9 @@ const (
 	// qemuDir is a directory owned by the user and group that libvirt runs QEMU as.
 	qemuDir = "/var/lib/libvirt/qemu"
 
-	// forIncoming precedes the VM's name in the name of a migration socket. libvirt's AppArmor profiles
-	// allow every VM's QEMU to create only sockets that match /run/libvirt/**/*.tunnelmigrate.dest.NAME
-	// (virt-aa-helper).
+	// forIncoming precedes the VM's name in the name of a migration socket. The AppArmor profile that libvirt
+	// generates for the VM NAME (virt-aa-helper) lets its QEMU create a migration socket only at a path that
+	// matches /run/libvirt/**/*.tunnelmigrate.dest.NAME.
 	forIncoming = ".tunnelmigrate.dest."
 
 	maxSocketPath = 107 // unix(7), without the closing zero byte

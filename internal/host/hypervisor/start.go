@@ -42,8 +42,8 @@ func (h *Host) Start(ctx context.Context, svc conf.Service, definition string) e
 	return h.StartFrom(ctx, svc, vmrecord.Record{Definition: definition})
 }
 
-// StartFrom is Start for a record whose state has been installed (InstallState). The VM starts on
-// the disks that it last ran on, and never writes to one of their backing files.
+// StartFrom is like Start, but uses the VM's replicated record. The caller must have called InstallState with
+// that record. The VM starts on the disks that it last ran on, and never writes to one of their backing files.
 func (h *Host) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
 	if svc.VM == nil {
 		return &StartError{svc.Name, false, fmt.Errorf("%s is not a virtual machine", svc.FullName())}

@@ -8,8 +8,8 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// startXML returns the XML from which to create a domain so that it matches the VM's record. It returns ""
-// if the persistent definition can be started as it is.
+// startXML returns the XML from which to create a domain, adjusted to the disks and other state that the
+// cluster has recorded for the VM. It returns "" if the persistent definition can be started as it is.
 func (h *Host) startXML(l *link, name string, from source) (string, error) {
 	if from.xml == "" {
 		return "", nil

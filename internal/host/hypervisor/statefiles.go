@@ -72,7 +72,8 @@ func onSharedStorage(path string) bool {
 	return slices.Contains(sharedFileSystems, uint32(st.Type))
 }
 
-// stateFileNames lists the files of a state, relative to path, without swtpm's lock and temporary files.
+// stateFileNames lists the files of a UEFI variable store or TPM state, relative to path, without swtpm's lock
+// and temporary files.
 func stateFileNames(path string) ([]string, error) {
 	entries, err := os.ReadDir(path)
 	if errors.Is(err, unix.ENOTDIR) {
@@ -143,8 +144,8 @@ func readAndSync(path string) (data []byte, modified int64, err error) {
 	return data, info.ModTime().UnixMilli(), errors.Join(err, f.Sync())
 }
 
-// writeStateFiles installs a recorded state, unless this node already has the same or a newer one, or
-// accesses it on shared storage.
+// writeStateFiles writes a recorded UEFI variable store or TPM state to disk, unless this node already has the
+// same or a newer one, or accesses it on shared storage.
 func writeStateFiles(s *vmrecord.State) error {
 	if !s.Exists() {
 		return nil

@@ -98,9 +98,9 @@ func (c countingConn) CloseWrite() error {
 	return nil
 }
 
-// sendStream forwards a parallel stream, which has only one direction. After a write error
-// on such a stream, QEMU 7.2 can crash or deadlock. A lost stream therefore
-// fails the migration through the main channel, and its remaining data is discarded.
+// sendStream forwards a parallel migration stream, which carries data only to the target. After a write error
+// on such a stream, QEMU 7.2 can crash or deadlock. If the stream is lost, sendStream therefore fails the
+// migration by closing QEMU's main connection, and discards the stream's remaining data.
 func (t *tunnel) sendStream(near net.Conn, via remote) {
 	defer near.Close()
 	stop := context.AfterFunc(t.ctx, func() { near.Close() })

@@ -53,7 +53,7 @@ type tunnel struct {
 	finishSent atomic.Bool   // the target may have resumed the guest
 	discarded  atomic.Bool   // the source has told the target that the migration failed
 	sent       atomic.Uint64 // bytes sent to the target's QEMU
-	dropped    atomic.Bool   // a channel closed while data was being sent
+	dropped    atomic.Bool   // a forwarded connection closed while data was being sent
 
 	mu    sync.Mutex
 	fault error // the first error in the tunnel
@@ -292,7 +292,7 @@ func (t *tunnel) close(ctx context.Context, limit time.Duration) {
 	t.wg.Wait()
 }
 
-// drained waits until the target has closed all channels, and reports whether it did so in time.
+// drained waits until the target has closed all forwarded connections, and reports whether it did so in time.
 func (t *tunnel) drained(ctx context.Context) bool {
 	_, err := wait.Call(ctx, func(context.Context) (struct{}, error) { t.wg.Wait(); return struct{}{}, nil })
 	return err == nil

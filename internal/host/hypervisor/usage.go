@@ -16,7 +16,7 @@ import (
 
 const (
 	usageWindow = time.Second // interval between the two readings of the CPU times
-	usageQuery  = "/usage"    // query key; like sizeQuery, not a valid domain name
+	usageQuery  = "/usage"    // key that serializes the libvirt calls of Usage; see sizeQuery
 )
 
 // counters holds the counters of a host and its running domains. CPU times are in nanoseconds.

@@ -60,14 +60,16 @@ func (f *stateFiles) track(name string, devices ...string) {
 		// covers that case.
 		watcher.Add(path)
 		if dir := filepath.Dir(path); strings.Contains(dir, "/libvirt/qemu") {
-			// Only libvirt's own directories are watched, because others may contain busy disk images.
+			// Watch the parent directory only if it belongs to libvirt. Any other directory may contain disk
+			// images, and every guest write to them would cause an event.
 			watcher.Add(dir)
 		}
 	}
 }
 
-// setRevisions sets cluster.VM.Revision, which status checks compare in case a notification was
-// lost. A hung file system leaves the revisions at 0 and does not fail the status check.
+// setRevisions sets each VM's Revision to a hash of its state and of its files' sizes and modification times.
+// Status checks compare it to detect changes whose notification was lost. A hung file system leaves the
+// revisions at 0 and does not fail the status check.
 func (f *stateFiles) setRevisions(ctx context.Context, list []cluster.VM) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()

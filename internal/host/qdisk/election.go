@@ -100,7 +100,7 @@ func (e *Election) SetRing(now time.Duration, ring Ring) {
 	e.ring, e.ringSince, e.turnSince, e.contested = ring, now, now, ""
 }
 
-// SetScore records the heuristics' results, and reports whether a sufficient score was lost.
+// SetScore records the heuristics' results, and reports whether the score has just fallen below MinScore.
 func (e *Election) SetScore(now time.Duration, s Score) (downgraded bool) {
 	wasFit := e.fit()
 	if s.Known && !e.score.Known {
@@ -184,7 +184,7 @@ func (e *Election) state() State {
 	return Running
 }
 
-// Complete applies a successful cycle. It returns the members that this node must evict.
+// Complete updates the election from a successful heartbeat. It returns the members that this node must evict.
 func (e *Election) Complete(c Cycle) (evict Set) {
 	if e.stalled(c.End) {
 		e.turnSince = c.End
@@ -326,7 +326,8 @@ func (e *Election) outranks(ours, theirs Set) (bool, string) {
 	return ours.Has((ours | theirs).IDs()[0]), "has the lowest node ID"
 }
 
-// electMaster keeps one master among the nodes that vote. The master only breaks ties.
+// electMaster keeps one master among the nodes that hold the disk's votes. The role only breaks ties between
+// partitions.
 func (e *Election) electMaster(now time.Duration) {
 	master := e.masterID()
 	if master != 0 {
@@ -372,7 +373,7 @@ func (e *Election) Decide(now time.Duration) Verdict {
 	return NoVote
 }
 
-// stalled reports whether no disk cycle has succeeded for half a token timeout.
+// stalled reports whether no heartbeat has succeeded for half a token timeout.
 func (e *Election) stalled(now time.Duration) bool {
 	return e.started && now-e.renewed > e.set.SyncTimeout/2
 }

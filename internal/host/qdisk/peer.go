@@ -18,7 +18,7 @@ type peer struct {
 	beats   int           // number of changes to the block since the node was last down
 }
 
-// observe updates the peers from a read, and returns the running nodes that have just gone down.
+// observe updates e.peers from a read of the disk, and returns the running nodes that have just gone down.
 func (e *Election) observe(c Cycle) (down Set) {
 	for id := cluster.NodeID(1); id <= Slots; id++ {
 		p, b, err := &e.peers[id], c.Read.Blocks[id], c.Read.Corrupt[id]

@@ -31,7 +31,7 @@ type diskAccess struct {
 	scanErr     error
 }
 
-// heartbeat is the outcome of one cycle.
+// heartbeat is the outcome of one write and read of the disk (diskAccess.beat).
 type heartbeat struct {
 	qdisk.Cycle
 	path string

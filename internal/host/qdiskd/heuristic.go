@@ -13,7 +13,7 @@ import (
 	"fangnetz/internal/sys/proc"
 )
 
-// heuristicResult is the outcome of one run.
+// heuristicResult is the outcome of one execution of a heuristic's program.
 type heuristicResult struct {
 	index int
 	err   error // context.DeadlineExceeded if the run timed out

@@ -93,7 +93,8 @@ func (l *loop) serve(ctx context.Context, results <-chan heuristicResult) error 
 	ticker := time.NewTicker(l.set.Interval)
 	defer ticker.Stop()
 	for {
-		// votequorum must learn of a withdrawal before other nodes can read it on the disk.
+		// If this node has given up the disk's votes, votequorum must learn that before the next heartbeat
+		// shows it to the other nodes.
 		decided, err := l.vote()
 		if err != nil {
 			return err
@@ -232,7 +233,8 @@ func (l *loop) finishHeartbeat(h heartbeat) {
 		for _, node := range l.election.Complete(h.Cycle).IDs() {
 			go l.evict(node)
 		}
-		// Publish a change of this node's contention at once, because other nodes may be waiting for it.
+		// If this node has started or stopped competing for the votes, write its block at once, because other
+		// nodes may be waiting for it.
 		l.due = l.due || l.election.Contending() != contending
 		if h.Wrote == nil {
 			l.queued, l.waiting, l.due = append(l.queued, l.waiting...), nil, true
@@ -244,7 +246,8 @@ func (l *loop) finishHeartbeat(h heartbeat) {
 	l.waiting = nil
 }
 
-// logout removes the vote and then the claim, so that the other nodes need not wait for a timeout.
+// logout withdraws the vote from votequorum and then clears this node's claim on the disk, so that the other
+// nodes need not wait for a timeout.
 func (l *loop) logout() {
 	l.unregister()
 	l.election.Withdraw("qdiskd has stopped")
@@ -284,7 +287,7 @@ func (l *loop) status() cluster.QuorumDevice {
 	s.Name = cmp.Or(l.set.CmanLabel, l.last.path, l.set.Name())
 	s.Running, s.Voting, s.Since = true, l.voting, l.since.Unix()
 	if l.voting {
-		s.Problem = "" // the previous verdict stands while the next is pending
+		s.Problem = "" // the node keeps voting until a pending election is decided
 	}
 	s.Problem = cmp.Or(l.ioProblem(), s.Problem)
 	s.Disk.Path, s.Disk.Latency, s.Disk.Errors = l.last.path, l.latency().Milliseconds(), l.errors

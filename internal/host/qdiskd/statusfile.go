@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-// writeStatusFile replaces the contents of status_file with each text.
+// writeStatusFile overwrites status_file with each text that it receives, until the channel is closed.
 func writeStatusFile(path string, texts <-chan string, log *slog.Logger) {
 	failed := false
 	for text := range texts {

@@ -81,8 +81,8 @@ func (v *votequorum) dispatch() {
 		if ring.members != 0 {
 			current = qdisk.Ring{Leader: uint32(ring.id.nodeid), Seq: uint64(ring.id.seq), Members: qdisk.Set(ring.members)}
 		}
-		// Resend the current ring after any other notification. The resulting poll immediately corrects a
-		// stale vote that corosync has replayed.
+		// Send the current membership to the event loop after every notification, even if it is unchanged. The
+		// loop then casts its vote again, which corrects a stale vote that corosync has replayed.
 		if current.Members != 0 {
 			v.rings <- current
 		}

@@ -89,7 +89,7 @@ func (c Config) check() error {
 	return nil
 }
 
-// lines returns a reader of messages.
+// lines returns a scanner that yields one message per line, up to maxMessage bytes long.
 func lines(r io.Reader) *bufio.Scanner {
 	s := bufio.NewScanner(r)
 	s.Buffer(make([]byte, 4096), maxMessage)

@@ -66,8 +66,8 @@ func (d *unixSocket) again() (*unixSocket, error) {
 	return open(d.socket)
 }
 
-// close closes the socket and releases the lock. It removes the socket file only if this process created
-// it.
+// close closes the socket and releases the lock. It leaves the socket file in place if another process has
+// replaced it.
 func (d *unixSocket) close() {
 	if file, err := os.Lstat(d.socket); err == nil && os.SameFile(file, d.file) {
 		os.Remove(d.socket)
