@@ -186,7 +186,7 @@ func (f *Fencer) Unfence(ctx context.Context, cfg *conf.Config, node cluster.Nod
 }
 
 // OnTarget reports whether any agent in a node's <unfence> must run on that node itself, according to its
-// metadata. That applies to agents that register the node's path to the storage.
+// metadata. An example is fence_scsi, which registers the node's key with the disks.
 func (f *Fencer) OnTarget(ctx context.Context, cfg *conf.Config, n conf.Node) bool {
 	meta := f.metadata(ctx)
 	return slices.ContainsFunc(n.Unfence, func(d conf.Device) bool {
@@ -195,7 +195,7 @@ func (f *Fencer) OnTarget(ctx context.Context, cfg *conf.Config, n conf.Node) bo
 	})
 }
 
-// attempt returns the record of a run of l that ended with err.
+// attempt returns the cluster.Attempt that describes one run of the line's agent, with the result err.
 func (l line) attempt(method string, err error) cluster.Attempt {
 	a := cluster.Attempt{Method: method, Device: l.device, Agent: l.agent}
 	if err != nil {

@@ -117,7 +117,8 @@ func (r *report) attributes(fd conf.FenceDevice) [][]conf.Attr {
 	return sets
 }
 
-// names reports the attributes that are renamed for the agent, and those that the agent does not know.
+// names reports the attributes whose old names are translated for the agent, and those that the agent does
+// not know.
 func (r *report) names(fd conf.FenceDevice, m *Metadata, sets [][]conf.Attr) {
 	var renamed, unknown []string
 	for _, set := range sets {
@@ -318,7 +319,8 @@ func (r *report) race() {
 		for _, m := range n.Fence {
 			lines = append(lines, r.lines(n, m.Devices)...)
 		}
-		// fence_kdump only waits for a crashed node, so the next device decides the race.
+		// Skip fence_kdump, which only waits for a crashed node. The delay of the first remaining device
+		// determines which node is fenced first.
 		lines = slices.DeleteFunc(lines, func(l line) bool { return strings.HasSuffix(l.agent, "fence_kdump") })
 		if len(lines) == 0 || lines[0].program() != nil {
 			return

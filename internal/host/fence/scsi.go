@@ -130,7 +130,8 @@ func (f *Fencer) UpgradeKeys(cfg *conf.Config) error {
 	return atomicfile.WriteFile(filepath.Join(f.StateDir, schemeFile), []byte(`{"format":1,"scheme":"nodeid"}`+"\n"), 0o644)
 }
 
-// KeyObjections explains why activating the configuration next would make fence_scsi act on the wrong key.
+// KeyObjections returns the reasons to reject the configuration `next` because fence_scsi would then act on
+// the wrong key.
 func (f *Fencer) KeyObjections(active, next *conf.Config) []string {
 	if f.keyScheme() == byNodeID {
 		return nil
@@ -140,7 +141,8 @@ func (f *Fencer) KeyObjections(active, next *conf.Config) []string {
 	for _, use := range keyUses(next, byPosition) {
 		i := slices.IndexFunc(before, func(b keyUse) bool { return b.node == use.node })
 		moved := i >= 0 && use.derived && before[i].derived && before[i].key != use.key
-		// A new node has no record of the positional scheme, and would not follow it.
+		// A new node always derives keys from node IDs. It would therefore disagree with the existing nodes
+		// about every key that differs between the two schemes.
 		addsAmbiguity := i < 0 && len(ambiguous) > 0
 		if moved {
 			nodes = append(nodes, use.node)
@@ -174,8 +176,8 @@ func (f *Fencer) checkOwnKey(cfg *conf.Config) error {
 	return fmt.Errorf("this node is registered with SCSI key %s instead of %s; %s", registered, expected, pinAdvice([]string{"each node"}))
 }
 
-// Renumbered reports whether this host registered under another node ID or cluster name. It
-// must then be unfenced again before other nodes can fence it.
+// Renumbered reports whether this host registered its SCSI key under another node ID or cluster name. The
+// host must then be unfenced again before other nodes can fence it.
 func (f *Fencer) Renumbered(cfg *conf.Config) bool {
 	return f.keyScheme() == byNodeID && f.checkOwnKey(cfg) != nil
 }

@@ -17,7 +17,7 @@ const (
 	checkDelay    = 2 * time.Second  // delay that collects a burst of changes into one check
 	checkTimeout  = time.Minute      // time limit for checking one batch
 	checkBatch    = 200              // VMs per request, which bounds the memory of cmand and its child
-	retryInterval = time.Minute      // recheck interval for VMs with problems; grows with each batch
+	retryInterval = time.Minute      // recheck interval for VMs with problems, multiplied by their number of batches
 )
 
 // vm is the latest result of the check of one VM.
@@ -203,7 +203,8 @@ func (v *vm) take(found readiness.Problems, uses []readiness.Target) {
 		case p.Need.Kind == cluster.NeedLibvirt, p.Need == cluster.Need{} && p.Severity == cluster.Unknown:
 			unfinished = true // The check ended early. If libvirtd is the cause, its own probe reports that.
 		case p.Severity == cluster.Unknown, p.Severity == cluster.Hung:
-			// A hang counts as unknown and is left to the probe, because only a probe notices when it ends.
+			// A hang is not stored here. The periodic probe of the need reports it instead, because only the
+			// probe notices when the hang ends.
 			unknown[p.Need] = true
 		case p.Severity.Replicated():
 			problems = append(problems, p)
@@ -220,7 +221,8 @@ func (v *vm) take(found readiness.Problems, uses []readiness.Target) {
 			uses = append(slices.Clip(uses), old)
 		}
 	}
-	// Only a new definition can resolve an Unshared problem, so a retry is pointless.
+	// An Unshared problem (a disk on local storage) lasts until the VM's definition changes, so it causes no
+	// retry.
 	mayEnd := func(p readiness.Problem) bool { return p.Severity != cluster.Unshared }
 	v.problems, v.uses, v.unfinished = problems, uses, unfinished
 	v.retry = unfinished || len(unknown) > 0 || slices.ContainsFunc(problems, mayEnd)

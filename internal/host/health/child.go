@@ -48,7 +48,7 @@ type Child struct {
 	alive   int      // processes that have not exited
 }
 
-// process is one run of the child.
+// process is one child process, from its start to its exit.
 type process struct {
 	ctx    context.Context // canceled when the process stops answering requests; the cause gives the reason
 	end    context.CancelCauseFunc

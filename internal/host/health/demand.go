@@ -126,7 +126,8 @@ func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration)
 	return m.reply(report, asked), err
 }
 
-// reply adds the probes' problems to the report of a check, and prepares it for other nodes.
+// reply builds the answer to a Question. It adds the probes' problems to the report of a check, redacts and
+// truncates the texts, and removes the suggested commands.
 func (m *Monitor) reply(report readiness.Report, asked func(service string) bool) readiness.Report {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -27,7 +27,8 @@ type FenceView struct {
 	Cluster cluster.Info // changes with the membership and the configuration
 	Members cluster.NodeIDs
 	Working cluster.NodeIDs // nodes whose devices have passed their last query
-	// Quiet is set if the cluster accepts query results, and nothing else needs the fence devices.
+	// Quiet is set if fence devices may be queried: the cluster is quorate and not in maintenance mode, and
+	// no fencing is pending, and fence_check is not running on this node.
 	Quiet bool
 }
 

@@ -14,7 +14,7 @@ import (
 // maxText is the maximum length of a problem's text in bytes. Every node keeps these texts in memory.
 const maxText = 400
 
-// problemKey identifies the problems that VMs have in common.
+// problemKey identifies a problem, so that identical problems of several VMs are merged into one.
 type problemKey struct {
 	need     cluster.Need
 	severity cluster.Severity

@@ -88,7 +88,8 @@ func (m *Monitor) Run(ctx context.Context) {
 // AwaitFirst returns when the first results have been submitted, or after firstRoundWait.
 func (m *Monitor) AwaitFirst(ctx context.Context) { sleep(ctx, firstRoundWait, m.firstRound) }
 
-// update applies a change to the results, and submits the report if it has changed.
+// update runs a function that modifies the results of probes and checks, and then submits the node's health
+// report if it has changed.
 func (m *Monitor) update(ctx context.Context, change func()) {
 	m.mu.Lock()
 	change()

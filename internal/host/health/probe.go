@@ -112,7 +112,8 @@ func (m *Monitor) probe(ctx context.Context, n *need, timeout time.Duration) (fo
 	case !severity.Replicated():
 		return nil, true
 	case severity == cluster.Blocker && target.Need.Kind == cluster.NeedLibvirt:
-		// Unlike other missing objects, libvirtd cannot be supplied by a libvirt hook.
+		// Report a missing libvirtd as Failing. A Blocker may be ignored on a node with libvirt hooks, which
+		// can create a missing object but cannot supply libvirtd.
 		failing := *result.Problem
 		failing.Severity = cluster.Failing
 		return &failing, true

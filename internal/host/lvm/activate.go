@@ -74,8 +74,8 @@ func (sh Shell) Deactivate(ctx context.Context, v Volume) error {
 
 func (v Volume) lockspace() string { return lockspaceDir + "/lvm_" + v.Group }
 
-// leaseDevice returns the device that stores the locks of a sanlock group. It is active while the group
-// is started.
+// leaseDevice returns the device that stores the locks of a sanlock volume group. The device is active while
+// this node has joined the group's lockspace.
 func (v Volume) leaseDevice() string {
 	return "/dev/mapper/" + Volume{Group: v.Group, Name: "lvmlock"}.mapperName()
 }

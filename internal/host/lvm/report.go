@@ -51,7 +51,7 @@ func (run Command) States(ctx context.Context) (states []State, err error) {
 // PhysicalVolume is an LVM physical volume. Group is empty if it belongs to no volume group.
 type PhysicalVolume struct{ Group, GroupUUID, LockType, SystemID, Device string }
 
-// PhysicalVolumes returns the devices of all groups.
+// PhysicalVolumes returns all physical volumes that pvs lists, with their volume groups.
 func (run Command) PhysicalVolumes(ctx context.Context) (all []PhysicalVolume, err error) {
 	rows, err := run.report(ctx, "pvs", "vg_name,vg_uuid,vg_lock_type,vg_systemid,pv_name")
 	for _, f := range rows {

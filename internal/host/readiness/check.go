@@ -17,10 +17,10 @@ import (
 )
 
 const (
-	workers     = 4                      // concurrent checks; below libvirtd's max_workers, to leave room for starts
+	workers     = 4                      // concurrent checks; below libvirtd's max_workers, so that it can still start VMs
 	vmTimeout   = 20 * time.Second       // time after which the check of a VM is abandoned
 	accessLimit = 5 * time.Second        // time after which storage counts as hung
-	patience    = 100 * time.Millisecond // how long a check waits for storage before it frees its slot
+	patience    = 100 * time.Millisecond // how long a check waits for storage before another check may run in its place
 )
 
 // Check examines the VMs of a request and returns within its timeout. It abandons system calls that are

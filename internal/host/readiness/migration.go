@@ -13,8 +13,8 @@ func PreventsArrival(s cluster.Severity) bool {
 }
 
 // StillUnmet describes the problems that prevent a migration of the service to this node. It considers only
-// the needs that also had a problem in `earlier`. On a node with libvirt hooks, a missing object is ignored,
-// because a hook may create it.
+// the needs that also had a problem in `earlier`. On a node with libvirt hooks, every problem of severity
+// Blocker is ignored, because a hook may fix it, for example by creating a missing object.
 func (r Report) StillUnmet(service string, earlier []cluster.Problem) string {
 	confirmed := slices.DeleteFunc(slices.Clone(r.Problems[service]), func(p Problem) bool {
 		known := slices.ContainsFunc(earlier, func(e cluster.Problem) bool { return e.Need == p.Need })

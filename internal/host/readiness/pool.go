@@ -26,8 +26,8 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 	o, _ := cached(c, "storage pool", pool, func() (Object, error) { return c.libvirt.Pool(ctx, pool) })
 	def := domxml.ParsePool(o.XML)
 	if storage.Bypasses(c.Root, def) {
-		// If a running VM refers to the pool, cmand did not start it, because cmand replaces such a volume
-		// with its device path at the start.
+		// cmand replaces such a volume with its device path when it starts a VM. A running VM that still
+		// refers to the pool was therefore started outside the cluster.
 		if c.req.Live != "" {
 			c.add(need("volume", pool+"/"+name), cluster.MigrationBlocker, "clusvcadm -R "+quote(c.svc.FullName()),
 				"the VM was started outside the cluster, so it needs the logical pool %q, which would lock all its volumes; restart the VM", pool)
@@ -49,7 +49,8 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 			_, err := c.libvirt.VolumePath(ctx, pool, name, true)
 			return err
 		})
-		// Look the volume up again, because the cached result of the refresh may be for another volume.
+		// Look the volume up again. The pool is refreshed only once per round, so the cached error may belong
+		// to the lookup of another volume.
 		if err == nil || errors.Is(err, Missing) {
 			path, err = c.libvirt.VolumePath(ctx, pool, name, false)
 		}
@@ -62,7 +63,8 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 // node after it has stopped. Such problems are not replicated to other nodes.
 const RelocationBlocker cluster.Severity = "relocation"
 
-// releasable reports locks that this node would keep after it has stopped the running VM.
+// releasable records a problem if this node would keep LVM locks on the running VM's disks after stopping it,
+// so that no other node could start the VM.
 func (c *vmCheck) releasable(ctx context.Context, live domxml.Domain) {
 	var err error
 	if c.onStorage(ctx, func() { err = c.survey.CheckReleasable(ctx, live.Images()) }); err != nil {

@@ -49,7 +49,7 @@ func severityOf(policy string) cluster.Severity {
 	switch policy {
 	case "optional":
 		return ""
-	case "requisite": // libvirt drops the object in a migration
+	case "requisite": // libvirt requires the object for a start, but not for a migration
 		return cluster.StartBlocker
 	}
 	return cluster.Blocker
@@ -120,7 +120,8 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.L
 	c.use(l.Targets...)
 	for _, node := range c.req.MigrateTo[c.svc.FullName()] {
 		if err := c.survey.CheckReplicas(ctx, l, node); err != nil {
-			// NeedLogin is used because, like a failed login, the problem affects only this target node.
+			// The problem is filed under NeedLogin because, like a failed login, it affects only migrations
+			// to this one node.
 			c.add(cluster.Need{Kind: cluster.NeedLogin, Name: node}, cluster.MigrationBlocker, "drbdadm status", "%v", err)
 		}
 	}
@@ -160,7 +161,8 @@ func (c *vmCheck) unshared(storage string) {
 	}
 }
 
-// unsafeMigration predicts libvirt's refusal to migrate a VM with an image on a local file system.
+// unsafeMigration records a problem if libvirt would refuse to migrate the VM because a disk image is on a
+// local file system.
 func (c *vmCheck) unsafeMigration(d domxml.Disk, l storage.Location) {
 	allowed := bool(d.Shareable) || slices.Contains(strings.Fields(c.svc.VM.MigrateOptions), "--unsafe")
 	isImage := len(l.Targets) > 0 && l.Targets[0].Need.Kind == cluster.NeedMount

@@ -49,8 +49,8 @@ func fileName(name string) string {
 	return strings.NewReplacer("%", "%25", "/", "%2F").Replace(name)
 }
 
-// OpenJournal reads the journal in the given directory, and creates the directory if necessary. The
-// directory must be one that is empty after a boot. If folder is "", the journal is kept only in memory.
+// OpenJournal reads the journal in the given directory, and creates the directory if necessary. A reboot must
+// clear the directory, as it does below /run. If folder is "", the journal is kept only in memory.
 func OpenJournal(folder string) (*Journal, error) {
 	j := &Journal{folder: folder, groups: map[string][]*Record{}}
 	if folder == "" {

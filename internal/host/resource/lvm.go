@@ -9,7 +9,8 @@ import (
 	"fangnetz/internal/host/lvm"
 )
 
-// inquorateRelease limits a deactivation on a node without quorum, where DLM does not answer.
+// inquorateRelease is the timeout for deactivating a volume on a node without quorum, where DLM does not
+// answer.
 const inquorateRelease = 3 * time.Second
 
 // sharedVolumes lists the logical volumes of shared volume groups.

@@ -142,8 +142,8 @@ func (t *task) mounts(v volume) ([]string, error) {
 		return nil, t.fail(1, "%v", err)
 	}
 	if t.call.Type == "bind-mount" {
-		// Add the inode, because a bind mount of another directory on the same device may get the same
-		// numbers.
+		// Add the inode, because a bind mount of another directory on the same device may get the same mount
+		// ID and device number.
 		if file, err := t.file(v.point); err == nil {
 			all[len(all)-1] += " " + file
 		}

@@ -138,14 +138,14 @@ func exported(t *task) ([]conf.Attr, error) {
 	if address, bits, _ := strings.Cut(client, "/"); strings.Count(address, ":") > 1 && !strings.HasPrefix(address, "[") {
 		client = strings.TrimSuffix("["+address+"]/"+bits, "/") // exportfs(8) requires brackets around IPv6 addresses
 	} else if !strings.ContainsAny(client, "*?@/") && net.ParseIP(client) == nil {
-		// exportfs lists a host by its canonical name, but the agent searches that list for the name it
-		// was given.
+		// Pass the canonical host name. exportfs lists hosts under that name, and the agent searches the list
+		// for exactly the name it was given.
 		if out, err := t.run("getent", "hosts", client); err == nil && len(strings.Fields(out)) > 1 {
 			client = strings.Fields(out)[1]
 		} else if t.call.Action == "stop" {
-			// If the host name does not resolve, neither exportfs nor the agent finds the export. However,
-			// exportfs drops such exports from its own table and the kernel's table whenever it rewrites the
-			// tables.
+			// If the host name does not resolve, neither exportfs nor the agent finds the export. Run
+			// exportfs anyway: it rewrites its own table and the kernel's, and in doing so drops such
+			// exports.
 			_, _ = t.run("exportfs", "-u", client+":"+t.attr("path"))
 		}
 	}
@@ -192,8 +192,8 @@ func (t *task) heartbeat(h heartbeat) error {
 	case "start":
 		err := t.each(agents, "start")
 		if failed, ok := errors.AsType[*AgentError](err); ok && failed.Code == notInstalled && len(agents) == 1 {
-			// The server is not installed, so nothing was started. Skip the stop, which some agents could
-			// not confirm without the server.
+			// The server is not installed, so nothing was started. Setting Refused skips the cleanup stop,
+			// which some agents could not confirm without the server.
 			failed.Refused = true
 		}
 		return err

@@ -8,7 +8,7 @@ type Order int
 const (
 	Up      Order = iota // the order for start and status
 	Down                 // the order for stop
-	Partial              // the order of RHCS when an update starts or stops only some resources
+	Partial              // the order that RHCS used when an update started or stopped only some resources
 )
 
 const maxLevel = 100

@@ -13,8 +13,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// preflight returns the first reason why this node could not start the resources that an update starts in a
-// running service, or "". `group` must belong to the new tree, and Compare must have marked that tree.
+// preflight predicts whether this node can start the resources that a configuration update adds to or
+// restarts in a running service. It returns the first obstacle, or "". `group` must belong to the new tree,
+// and Compare must have marked that tree.
 func preflight(group *Place) string {
 	// A resource can provide what a later one needs: a file system may hold a script, and a script may bring
 	// up an interface. Only what is certain to be missing is reported. The exception is smbd, which is

@@ -23,8 +23,8 @@ type Program struct {
 	Stdout, Stderr *os.File
 	// OCFRoot is the root directory of the OCF agents. The default is the directory of Debian's package.
 	OCFRoot string
-	// Folder is the directory for the files that record running agents (see endEarlier). It must be one
-	// that is empty after a boot. If Folder is "", nothing is recorded.
+	// Folder is the directory for the files that record running agents (see endEarlier). A reboot must clear
+	// it, as it does below /run. If Folder is "", nothing is recorded.
 	Folder string
 	// Reset resets this host immediately. It is called if a resource with self_fence fails to stop. If
 	// Reset is nil, such a stop fails like any other.

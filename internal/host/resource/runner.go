@@ -163,8 +163,8 @@ func (r *Runner) run(ctx context.Context, c, undo Call) error {
 	}
 	if !c.Idle && !r.shared(c) {
 		if err = r.Do(ctx, c); errors.Is(err, cluster.ErrUnstarted) {
-			// Remove ErrUnstarted from the error chain. That error refers to this VM, but the caller would
-			// apply it to the whole service, other parts of which were started.
+			// Remove ErrUnstarted from the error chain. A vm resource returns it to say that the VM was not
+			// started, but the caller would conclude that no part of the service was started.
 			err = errors.New(err.Error())
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// requestTimeout limits Start and Stop. After Start has timed out, the supervisor keeps trying.
+// requestTimeout is the timeout for Start and Stop. After Start has timed out, the supervisor keeps trying.
 const requestTimeout = 3 * time.Minute
 
 // Start starts a service and what it depends on. If the service is already running, Start picks up new
@@ -52,8 +52,8 @@ func (s *Supervisor) Start(ctx context.Context, c Cluster, service Service) erro
 		case automatic:
 			return nil
 		}
-		// Restore the previously reported state, so that a mistake in a new fstab entry does not prevent
-		// failover.
+		// Restore the previously reported state afterward. Otherwise a mistake in a new fstab entry would
+		// mark this node's storage as failed, and prevent failover to this node.
 		defer s.publish(s.report.State, s.report.Reason)
 		return start(ctx)
 	})

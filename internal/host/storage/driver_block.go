@@ -132,7 +132,7 @@ func (d blockDevice) targets(root string) (all []Target) {
 	}
 	path := "/dev/" + strings.ReplaceAll(d.name(), "!", "/")
 	if _, err := os.Lstat(root + path); err != nil {
-		return nil // a container has only some device nodes
+		return nil // there is nothing to probe; in a container, /dev lacks some devices
 	}
 	name := path
 	if mapped := d.attribute("dm/name"); mapped != "" {

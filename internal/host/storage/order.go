@@ -14,7 +14,7 @@ import (
 // ErrAbandoned means that the kernel has lockspaces that no dlm_controld can take over.
 var ErrAbandoned = errors.New("dlm_controld or corosync exited while this node held DLM locks; reboot this node")
 
-// step is the state of the storage, and the action that advances it, if there is one.
+// step is the current state of the shared storage, and the next action needed to start it, if there is one.
 type step struct {
 	state  cluster.StorageState
 	reason string
@@ -46,7 +46,8 @@ func (s *Supervisor) nextStep(c *conf.Config) step {
 		return step{}
 	}
 	if err := h.Prerequisites(c); err != nil {
-		// Report a failure, because services would otherwise write to the empty mount points.
+		// Report StorageFailed while GFS2 file systems are still unmounted, because services would otherwise
+		// start and write to the empty mount points.
 		if !p.Mounted && len(c.Nodes) > 1 {
 			return step{state: cluster.StorageFailed, reason: err.Error()}
 		}
@@ -93,8 +94,8 @@ func (h Host) Prerequisites(c *conf.Config) error {
 	return h.CheckDLMConf()
 }
 
-// onlyWatchdogFencing reports whether fence_watchdog is the only automatic fence agent. Starting DLM
-// would then leave the cluster without automatic fencing.
+// onlyWatchdogFencing reports whether fence_watchdog is the only automatic fence agent. That agent does not
+// release DLM locks, so no node could be fenced automatically once DLM runs.
 func onlyWatchdogFencing(c *conf.Config) bool {
 	watchdog := false
 	for _, d := range c.FenceDevices {

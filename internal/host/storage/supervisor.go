@@ -33,7 +33,8 @@ const (
 // Valid reports whether s names a service.
 func (s Service) Valid() bool { return s == CLVMD || s == GFS2 }
 
-// Demand is a cluster.StorageDemand together with the configuration that was active at the same moment.
+// Demand tells the supervisor whether to start the storage, wait or stop it. It is a cluster.StorageDemand
+// together with the configuration that was active at the same moment.
 type Demand struct {
 	Conf *conf.Config
 	cluster.StorageDemand
@@ -71,9 +72,9 @@ type Supervisor struct {
 	leaveSince time.Time
 }
 
-// progress is the state that a restarted cmand cannot read from the system. It is kept until the node
-// leaves the cluster or reboots. A finished step is not repeated, so that a file system that an
-// administrator has unmounted stays unmounted.
+// progress records which start steps have finished, and which services an administrator has stopped. It is
+// saved for a restarted cmand, and kept until the node leaves the cluster or reboots. A finished step is not
+// repeated, so that a file system that an administrator has unmounted stays unmounted.
 type progress struct {
 	Format       int  `json:"format"`
 	DLM          bool `json:"dlm"` // see cluster.Storage.DLM

@@ -18,8 +18,9 @@ import (
 	"fangnetz/internal/sys/mounts"
 )
 
-// Survey is a single pass over the storage of many VMs. It may be used concurrently. It probes each target
-// once, and abandons at most one system call on a target that hangs.
+// Survey locates and probes the storage of many VMs, and caches the results for one round of checks. It may
+// be used concurrently. It probes each target once, and leaves at most one system call blocked on a target
+// that hangs.
 type Survey struct {
 	Root  string         // prefix of all paths; empty except in tests
 	Hung  []cluster.Need // needs that are known to hang, and are therefore never accessed
