@@ -16,7 +16,7 @@ func (m MiB) String() string {
 	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%.2f", float64(m)/1024), "0"), ".") + " GiB"
 }
 
-// Bytes returns the amount as a metric value.
+// Bytes returns the amount in bytes, as a float64 for use in metrics.
 func (m MiB) Bytes() float64 { return float64(m) * (1 << 20) }
 
 // Size is the memory and CPU count of a host or a VM. The zero value means unknown.
@@ -41,7 +41,7 @@ type Guest struct {
 // Capacity holds the size of a node and the resources allocated on it.
 type Capacity struct {
 	Host Size `json:"host"`
-	// Usable is the memory for VMs, after the host reserve and overcommit.
+	// Usable is the memory for VMs: the host's memory minus memory_reserve, scaled by memory_overcommit.
 	Usable MiB `json:"usable_mib"`
 	// Allocated counts running VMs, managed or not, and starts and migrations in progress.
 	Allocated Size `json:"allocated"`

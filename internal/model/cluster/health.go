@@ -11,7 +11,7 @@ type Need struct {
 	ReadOnly bool `json:",omitempty"`
 }
 
-// Object returns the need without ReadOnly, so that it identifies only what is needed.
+// Object returns the need with ReadOnly cleared, so that needs for the same mount compare equal.
 func (n Need) Object() Need { return Need{Kind: n.Kind, Name: n.Name} }
 
 // NeedKind classifies a Need. Package readiness defines more kinds; the resource manager does not distinguish

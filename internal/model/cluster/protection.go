@@ -35,7 +35,7 @@ const (
 	RiskSuspended  RiskKind = "suspended" // failover is suspended by a freeze, clusvcadm -l or maintenance mode
 	RiskMemory     RiskKind = "memory"
 	RiskOvercommit RiskKind = "overcommit" // the default placement policy restarts the VM on a node that lacks the memory
-	RiskUnshared   RiskKind = "unshared"   // the VM restarts on another copy of a local disk
+	RiskUnshared   RiskKind = "unshared"   // the VM has a local disk, so it restarts without its current data
 	RiskNetwork    RiskKind = "network"    // the VM restarts on a node that has lost an uplink
 	RiskPlacement  RiskKind = "placement"  // no node is eligible and ready
 )

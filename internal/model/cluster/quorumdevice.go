@@ -33,7 +33,7 @@ type DiskStatus struct {
 	Path       string            `json:"path"`    // empty if the disk was not found
 	State      string            `json:"state"`   // None, Initializing, Running or Master
 	Master     NodeID            `json:"master"`  // 0 if there is no master
-	Visible    NodeIDs           `json:"visible"` // nodes with a heartbeat and a sufficient score
+	Visible    NodeIDs           `json:"visible"` // nodes with a disk heartbeat and a sufficient heuristic score
 	Score      int               `json:"score"`
 	MinScore   int               `json:"min_score"`
 	MaxScore   int               `json:"max_score"`
@@ -51,5 +51,5 @@ type HeuristicStatus struct {
 	Misses int  `json:"misses"` // consecutive failures
 }
 
-// Title names the kind of device in messages.
+// Title returns "quorum disk" or "quorum arbiter", for use in messages.
 func (d *QuorumDevice) Title() string { return "quorum " + d.Kind }

@@ -7,7 +7,7 @@ import "strings"
 type State int
 
 const (
-	Stopped       State = 110 + iota // not running, may run after the next event
+	Stopped       State = 110 + iota // not running; a cluster event such as a node joining may start it
 	Starting                         // being started on the owner
 	Started                          // runs on the owner
 	Stopping                         // being stopped on the owner

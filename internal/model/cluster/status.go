@@ -157,7 +157,8 @@ type Fencing struct {
 	Since     int64  `json:"since"`    // seconds since the epoch
 	Attempts  int    `json:"attempts"` // number of completed attempts, all of which failed
 	LastError string `json:"last_error,omitempty"`
-	// Tried lists the attempts of the latest round in chronological order, across all methods and members.
+	// Tried lists the fence agent runs of the latest pass through the node's fence methods, oldest first,
+	// whichever member ran them.
 	Tried []Attempt `json:"tried,omitempty"`
 }
 

@@ -38,7 +38,7 @@ func (s Storage) Equal(o Storage) bool {
 // StorageDemand is what the cluster currently allows and requires of a node's storage.
 type StorageDemand struct {
 	Wait       string   // why lockspaces must not be joined yet; empty if they may be
-	Announced  bool     // the cluster has recorded that this node runs DLM
+	Announced  bool     // the replicated state shows Storage.DLM set for this node
 	Leave      bool     // the node has stopped its services and waits for its storage to stop
 	Shutdown   bool     // the host is shutting down
 	Lockspaces []string // the lockspaces of all members

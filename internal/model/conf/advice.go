@@ -8,14 +8,14 @@ import (
 	"github.com/beevik/etree"
 )
 
-// shortToken is the shortest token timeout that a busy host meets reliably.
+// shortToken is the shortest token timeout at which a busy host is not mistaken for a failed one.
 const shortToken = time.Second
 
 // LongFenceDelay is the longest plausible fencing delay. A larger value suggests a wrong unit.
 const LongFenceDelay = 10 * time.Minute
 
-// Advice returns suggestions and warnings for settings that are valid but could be improved, and warnings
-// for VM settings that will be refused. The result is sorted by position.
+// Advice returns suggestions and warnings for settings that are valid but could be improved, and warnings for
+// VM settings that will make a start or migration fail. The result is sorted by position.
 func (d *Document) Advice() Faults {
 	c, _ := d.Config()
 	r := &reader{d: d}

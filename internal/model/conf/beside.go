@@ -119,7 +119,8 @@ func runs(s cluster.State) bool {
 	return true
 }
 
-// withoutOwner describes a service that no member owns. Only some states prove that it is stopped.
+// withoutOwner returns "not running" for a service that no member owns, or a warning that the service may
+// still be running if its state leaves that open.
 func withoutOwner(s cluster.Service, st cluster.Status) string {
 	switch s.State {
 	case cluster.Recoverable, cluster.Failed, cluster.Uninitialized:

@@ -2,8 +2,8 @@ package conf
 
 import "github.com/beevik/etree"
 
-// centralProcessing reads the settings of RHCS's central event processing. Only soft
-// dependencies are supported.
+// centralProcessing reads <rm central_processing>, whose only effect is to enable soft dependencies. It warns
+// that RHCS event scripts are never run.
 func (r *reader) centralProcessing(rm *etree.Element, c *Config) {
 	r.flag(rm, "central_processing", &c.CentralProcessing)
 	for _, e := range all(r.one(rm, "events"), "event") {

@@ -204,7 +204,7 @@ var (
 	standaloneValue = regexp.MustCompile(`^(yes|no)`)
 )
 
-// declaration reads the XML declaration and reports whether to continue.
+// declaration reads the XML declaration. It reports false if an unsupported encoding stops the parser.
 func (x *xmlReader) declaration() bool {
 	x.skip(len("<?xml"))
 	switch version, _ := x.declared("version", versionValue); {

@@ -139,7 +139,7 @@ type Attr struct{ Key, Value string }
 type FenceDaemon struct {
 	PostJoinDelay time.Duration // default 6 s
 	PostFailDelay time.Duration // default 0
-	OverrideTime  time.Duration // pause between rounds of attempts; default 3 s
+	OverrideTime  time.Duration // pause before a retry after all fence methods have failed; default 3 s
 	OverridePath  string        // named pipe that fence_ack_manual writes to
 	CleanStart    bool          // no startup fencing
 	SkipUndefined bool          // no startup fencing of a node without a method
@@ -152,7 +152,7 @@ type FailoverDomain struct {
 	Name       string         // case-insensitive
 	Ordered    bool           // the member with the lowest Priority value is preferred
 	Restricted bool           // only members of the domain may run the service
-	NoFailback bool           // a running service does not move to a better node that joins
+	NoFailback bool           // a running service does not move when a preferred node joins
 	Members    []DomainMember // in file order; a duplicate node and all later entries are dropped
 }
 
@@ -175,10 +175,10 @@ type Service struct {
 	RestartExpire time.Duration // how long a restart counts toward MaxRestarts; 0 means forever
 	Depend        string        // full name of the service that this one depends on
 	DependMode    string        // hard (the default) or soft
-	Priority      int           // among services that wait for a busy node, the lowest value goes first
+	Priority      int           // among services queued for a start, a migration or memory, the lowest value goes first
 
-	// AntiAffinity is omitted from the replicated state, which holds a Service only after it has been
-	// removed from cluster.conf.
+	// AntiAffinity is not serialized. The replicated state holds only Services that have been removed from
+	// cluster.conf, which do not need it.
 	AntiAffinity AntiAffinity `json:"-"`
 
 	Children bool // the service has child resources, so it cannot be migrated

@@ -30,15 +30,15 @@ type Effect int
 const (
 	Added         Effect = iota + 1 // the service is new
 	Removed                         // the service is stopped, unless it is frozen
-	Immediate                       // a policy change that applies at once; the service keeps running
+	Immediate                       // a change that applies at once; the service keeps running
 	NextStart                       // the service keeps running; the change applies at its next start
 	NextMigration                   // the service keeps running; the change applies at its next migration
 	Parts                           // some resources of the service are restarted
 	Whole                           // the whole service is restarted
 )
 
-// effects maps service properties to the effect of changing them. Properties that are not listed are
-// policies and have the effect Immediate.
+// effects maps service properties to the effect of changing them. Properties that are not listed, such as
+// domain or recovery, have the effect Immediate.
 var effects = map[string]Effect{
 	"xmlfile": NextStart, "path": NextStart, "snapshot": NextStart, "use_virsh": NextStart, "hypervisor": NextStart, "hypervisor_uri": NextStart,
 	"resources": Parts,

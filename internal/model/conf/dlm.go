@@ -12,7 +12,8 @@ import (
 
 // DLM holds the settings of the distributed lock manager.
 type DLM struct {
-	// Wanted is set if the file has <dlm>, <clvmd>, <gfs_controld> or a GFS2 <clusterfs>.
+	// Wanted is set if DLM should run, because the file has <dlm>, <clvmd>, <gfs_controld> or a GFS2
+	// <clusterfs>.
 	Wanted     bool
 	SCTP       bool
 	Options    []Attr // numeric settings that differ from the default, named as in dlm.conf(5)

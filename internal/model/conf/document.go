@@ -6,7 +6,7 @@
 // not only the first.
 //
 // Document.Check lists the faults of a well-formed file. Errors are mistakes that RHCS accepted but that
-// caused failures later, at a critical moment. A file with errors must not be pushed or used to start a
+// caused failures later, for example during fencing. A file with errors must not be pushed or used to start a
 // node. Warnings are mistakes that both RHCS and Fangnetz accept.
 //
 // Config.Runnable reports, with cman's messages, why no node can start with a file

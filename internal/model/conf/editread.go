@@ -51,9 +51,9 @@ const literal = `(?:"[^"]*"|'[^']*')`
 
 var entityDecl = regexp.MustCompile(`^<!ENTITY\s+([\w.:-]+)\s+(` + literal + `)\s*>$`)
 
-// prepare marks the references to entities that the file defines. It also replaces line breaks and tabs in
-// attribute values with spaces, which XML requires but Go's decoder does not do. The DOCTYPE is formatted
-// as libxml2 writes it, with one declaration per line.
+// prepare encloses each reference to a DTD-defined entity in entityMarks, so that the decoder accepts it. It
+// also replaces line breaks and tabs in attribute values with spaces, which XML requires but Go's decoder
+// does not do. The DOCTYPE is formatted as libxml2 writes it, with one declaration per line.
 func prepare(src string) prepared {
 	p := prepared{entities: entities{}}
 	var b strings.Builder

@@ -10,7 +10,7 @@ import (
 
 // Merge performs a three-way merge, so that concurrent edits are not lost. `mine` and `theirs` are two edited
 // versions of `base`. Merge applies the changes made in `mine` to `theirs`. If both versions changed the same
-// item, `mine` wins, and the result describes the overridden change. The config_version of `theirs` is not
+// item, `mine` wins, and `conflicts` describes the overridden change. The config_version of `theirs` is not
 // changed.
 func Merge(base, mine, theirs *Editor) (conflicts []string) {
 	version, _ := theirs.Root().Attr("config_version")
@@ -48,7 +48,7 @@ func (m *merger) element(base, mine, theirs *etree.Element) {
 	switch {
 	case is == was || is == other:
 		return
-	// If only the version mine has changed, copy it whole, including order and comments.
+	// If only `mine` has changed, copy it whole, including order and comments.
 	case other == was:
 		theirs.Attr = slices.Clone(mine.Attr)
 		theirs.Child = nil
@@ -105,8 +105,8 @@ func (m *merger) attributes(base, mine, theirs *etree.Element) {
 	}
 }
 
-// insert adds a copy of c, a child of the element mine, to the element theirs. The copy follows the nearest
-// preceding sibling of c that both elements have, or is appended if there is none.
+// insert adds a copy of c, a child of `mine`, to `theirs`. The copy follows the nearest preceding sibling of
+// c that both elements have, or is appended if there is none.
 func (m *merger) insert(mine, theirs, c *etree.Element) {
 	at := len(theirs.Child)
 	before := mine.ChildElements()

@@ -25,7 +25,8 @@ func (vm *VM) migrateTimeoutText() string {
 	return sec(vm.MigrateTimeout)
 }
 
-// convergence reads the attributes that control the migration of a busy guest.
+// convergence reads migrate_auto_converge and migrate_max_downtime, which help the migration of a busy guest
+// to finish.
 func (r *reader) convergence(e *etree.Element, vm *VM) {
 	throttle := !vm.NoAutoConverge
 	r.yes(e, "migrate_auto_converge", &throttle)

@@ -31,7 +31,7 @@ func strtol(s string, bits int) int64 {
 // MaxVersion+1, which no later update could exceed.
 const MaxVersion = math.MaxInt32 - 1
 
-// CheckVersion returns an error if a config_version is too high to allow another update.
+// CheckVersion returns an error if a config_version is above MaxVersion.
 func CheckVersion(text string) error {
 	if atoi(text) > MaxVersion {
 		return fmt.Errorf("config_version %q is too high to allow further updates: expected at most %d", text, MaxVersion)

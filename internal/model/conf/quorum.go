@@ -68,9 +68,9 @@ func (c *Config) Quorate(members cluster.NodeIDs, expected int) bool {
 // Majority returns the smallest majority of all votes, including those of the quorum device.
 func (c *Config) Majority() int { return (c.allVotes()+c.Device().Votes)/2 + 1 }
 
-// QuorumCounts reports whether the quorum of a membership of these nodes can be trusted. If expected_votes
-// is too low, two partitions can be quorate at once, but they can never both hold a majority. With
-// two_node, fencing decides between the partitions.
+// QuorumCounts reports whether corosync's quorum can be trusted for a membership of these nodes. It is false
+// if expected_votes is so low that two partitions could be quorate at once, and the nodes lack a majority of
+// all votes. With two_node it is always true, because fencing decides between the partitions.
 func (c *Config) QuorumCounts(nodes cluster.NodeIDs) bool {
 	return c.TwoNode || c.VotesOf(nodes) >= c.Majority() || c.Quorum(nil, c.Expected(nil)) >= c.Majority()
 }
@@ -83,8 +83,8 @@ type Tally struct {
 }
 
 // Tally counts the votes of `nodes`, a subset of the corosync membership `ring`. byHand is the value set with
-// `cman_tool expected`, or 0. Without that override, an expected_votes that is too low does not lower the
-// quorum.
+// `cman_tool expected`, or 0. If byHand is 0 and expected_votes is too low to trust (see QuorumCounts),
+// Needed is a majority of all votes.
 func (c *Config) Tally(nodes, ring cluster.NodeIDs, byHand int) Tally {
 	t := Tally{Nodes: c.VotesOf(nodes), Device: c.Device().Votes, Needed: c.Quorum(ring, c.ExpectedAfter(ring, byHand))}
 	if byHand == 0 && !c.QuorumCounts(nodes) {

@@ -26,7 +26,7 @@ type QuorumDisk struct {
 	CmanLabel  string // displayed instead of the device's path
 	StatusFile string
 	Votes      int
-	Optional   bool // the file also sets two_node, which applies on each node until the disk first works there
+	Optional   bool // the file also sets two_node; a node uses two_node quorum until it has first used the disk successfully
 
 	Interval    time.Duration // time between heartbeats
 	Timeout     time.Duration // interval × tko: a node without a heartbeat for longer is down

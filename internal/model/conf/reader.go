@@ -133,8 +133,8 @@ func (r *reader) onlyWords(e *etree.Element, key string, words ...string) {
 	}
 }
 
-// ticks reads a duration that is written as a number of the given unit. A number below the minimum, least, is
-// ignored with a warning.
+// ticks reads a duration that is written as a number of the given unit. A number below `least` is ignored
+// with a warning.
 func (r *reader) ticks(e *etree.Element, key string, unit time.Duration, least int, to *time.Duration) {
 	if v, ok := attr(e, key); ok && !isNumber(v) && atoi(v) < least {
 		r.warn(e, key, "%s %q is ignored: expected a number without a unit, at least %d", key, v, least)

@@ -80,8 +80,8 @@ func (r *reader) checkFaultFencing(rm *etree.Element, c *Config) {
 	}
 }
 
-// domains reads the failover domains. As in RHCS, a duplicate node ends the list of members, and a
-// duplicate domain ends the list of domains. Domain names are case-insensitive
+// domains reads the failover domains. As in RHCS, a duplicate node or domain is ignored together with all
+// later entries of its list. Domain names are case-insensitive
 // (docs/dev/rhcs/rgmanager.md, "Failover domains and choice of node").
 func (r *reader) domains(parent *etree.Element, c *Config) {
 	seen := map[string]bool{}
@@ -285,7 +285,7 @@ func (r *reader) inside(e *etree.Element, svc *Service) {
 }
 
 // claims finds the resources of e and its descendants that may be active on only one node, and appends them
-// to the slice names. The map seen holds the same entries as a set.
+// to `names` as type:value entries. `seen` holds the same entries as a set.
 func claims(names []string, seen map[string]bool, e *etree.Element, shared map[string]*etree.Element) []string {
 	switch e.Tag {
 	case "clusterfs", "netfs", "nfsexport", "nfsclient", "action":

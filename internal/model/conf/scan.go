@@ -195,8 +195,8 @@ func (s *scanner) comment() {
 	s.skip("-->", "comment")
 }
 
-// skip advances past a construct that starts at pos and ends with the delimiter close. It reports whether the
-// delimiter was found.
+// skip advances past a construct that starts at pos and ends with the delimiter `close`. It reports whether
+// the delimiter was found.
 func (s *scanner) skip(close, what string) bool {
 	head := 2
 	if close == "-->" {
@@ -303,7 +303,7 @@ func (s *scanner) innermost() string {
 	return s.tags[s.open[len(s.open)-1]].name
 }
 
-// unclosed closes the innermost element, whose end tag is missing.
+// unclosed reports that the end tag of the innermost element is missing, and closes that element.
 func (s *scanner) unclosed(before string) {
 	t := s.tags[s.open[len(s.open)-1]]
 	s.open = s.open[:len(s.open)-1]

@@ -54,8 +54,8 @@ func SecretForms(value string) []string {
 // nothing.
 //
 // Values shorter than four bytes are not redacted. Neither is a value that also appears in a non-secret
-// attribute, such as a name or a login: redacting such a value would garble many lines and thereby reveal the
-// secret.
+// attribute, such as a name or a login: a reader could infer the secret from seeing that known name or login
+// replaced.
 type Secrets struct {
 	long  *strings.Replacer
 	short []string // longest first

@@ -15,7 +15,8 @@ func (c *Config) Timing() timing.Settings {
 		Device: max(device.Timeout, device.SyncTimeout)}
 }
 
-// RingTimeout is the time within which a fenced node must have left the membership.
+// RingTimeout returns how soon after successful fencing the fenced node must have left the corosync
+// membership.
 func (c *Config) RingTimeout() time.Duration { return timing.Derive(c.Timing()).Confirm }
 
 // checkTimeouts warns about timeouts that are inconsistent with each other.

@@ -75,7 +75,7 @@ func (d Disk) Writable() bool {
 	return !bool(d.ReadOnly) && d.Device != "cdrom" && d.Device != "floppy"
 }
 
-// Durable reports whether the guest's writes to the disk outlive the VM.
+// Durable reports whether the guest can write to the disk and the writes persist after the VM stops.
 func (d Disk) Durable() bool { return d.Writable() && !bool(d.Transient) && d.Image() != "" }
 
 // VolumePrefix starts the name of an image that is a storage pool volume; POOL/VOLUME follows.

@@ -49,7 +49,7 @@ func format(e *etree.Element) string {
 // String returns the XML of the definition.
 func (d *Document) String() string { return format(d.root) }
 
-// DiskXML returns the element of Disks[i].
+// DiskXML returns the <disk> element of Disks[i] as XML text.
 func (d *Document) DiskXML(i int) string { return format(d.disk(i)) }
 
 func (d *Document) disk(i int) *etree.Element { return d.root.FindElements("devices/disk")[i] }
@@ -78,7 +78,8 @@ func (d *Document) MACs() (addresses []string) {
 	return addresses
 }
 
-// ReplaceImage points Disks[i] to the image of a <disk> element. The guest sees the same device.
+// ReplaceImage makes Disks[i] use the image that the given <disk> XML names. The disk keeps its target and
+// address, so the guest sees the same device.
 func (d *Document) ReplaceImage(i int, element string) error {
 	return d.editWith(element, func(from *etree.Element) {
 		disk := d.disk(i)

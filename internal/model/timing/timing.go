@@ -14,7 +14,7 @@ import (
 const (
 	// Heartbeat is the interval at which cmand sends a message to all members, itself included.
 	Heartbeat = 3 * time.Second
-	// Feed is the interval at which cmand feeds the watchdog process.
+	// Feed is the interval at which cmand sends a keepalive to (feeds) the watchdog process.
 	Feed = time.Second
 	// BackupKill is how long after Timeouts.VMKill cmand kills the VMs itself, in case the watchdog process
 	// has not.
@@ -44,7 +44,7 @@ type Settings struct {
 	Token     time.Duration // corosync uses it unchanged, because cmand sets token_coefficient to 0
 	Consensus time.Duration // 0 means the default
 	Inquorate time.Duration // <rm inquorate_timeout>
-	Device    time.Duration // how long a quorum device can delay a membership, or keep an outdated vote
+	Device    time.Duration // how long a quorum device can delay a new membership, or keep an outdated vote
 }
 
 // Timeouts are the results of Derive.
@@ -59,7 +59,7 @@ type Timeouts struct {
 	Rejoin     time.Duration // minimum pause before a node that withdrew (see PeerSamples) starts corosync again
 
 	// The following are measured from the last time that a node received one of its own messages. Each
-	// comment states what happens, or has happened, at that time.
+	// comment states what happens, or has happened, when that duration has elapsed.
 
 	Stale        time.Duration // the node no longer reports its state as current
 	Withdraw     time.Duration // a node that keeps the others from forming a membership stops its corosync
@@ -105,8 +105,8 @@ func corosyncTimeouts(s Settings) Timeouts {
 	t.Sample = max(s.Token/10, t.Ping)
 	t.Probe = 4 * t.Ping
 	t.Membership = s.Token + t.Consensus + s.Device + membershipMargin
-	// Use the longer consensus default of three nodes for every cluster size. The extra wait is harmless,
-	// because it delays only the next fence method.
+	// Use the consensus default for three or more nodes, which is longer, for every cluster size. The extra
+	// wait is harmless, because it delays only the next fence method.
 	t.Confirm = s.Token + cmp.Or(s.Consensus, DefaultConsensus(s.Token, 3)) + s.Device + membershipMargin
 	t.Stale = t.Membership + 2*Heartbeat
 

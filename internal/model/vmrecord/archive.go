@@ -86,7 +86,8 @@ func (s *Store) archiveCurrent(service string, next Copy) error {
 	return err
 }
 
-// archive writes the next file of a kind and removes the oldest ones.
+// archive writes the file KIND-NUMBER with the next number, and removes all but the newest keptPerKind files
+// of that kind.
 func (s *Store) archive(service, kind string, write func(id string) error) (id string, err error) {
 	names, err := s.files.List(service)
 	if err != nil {
@@ -110,8 +111,8 @@ func (s *Store) archive(service, kind string, write func(id string) error) (id s
 	return id, err
 }
 
-// localCopy encodes the state that was found in libvirt. If that state is already archived, it also
-// returns the archive's ID.
+// localCopy encodes the VM state from this node's libvirt as a record. If that state is already archived, it
+// also returns the archive's ID.
 func (s *Store) localCopy(service string, found Local) (e Encoded, id string, err error) {
 	found.Disks, found.File = nil, FileState{} // these fields come from the cluster's record, not from libvirt
 	if e.Payload, err = found.Encode(); err != nil {

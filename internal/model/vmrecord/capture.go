@@ -22,8 +22,8 @@ type Change struct {
 	OnlyMoved bool
 }
 
-// NextRefresh specifies when a node must next compare its libvirt state with the record, in addition to
-// the refreshes that notifications trigger.
+// NextRefresh specifies when a node must next call Keeper.Refresh, which compares its libvirt state with the
+// record. Change notifications trigger further calls.
 type NextRefresh int
 
 const (
@@ -33,8 +33,8 @@ const (
 )
 
 // Refresh compares the VM's state in this node's libvirt with the record. Depending on the node's role,
-// Refresh captures the state or removes an outdated local copy. The result is the change to propose, or nil.
-// A change can be returned together with ErrIncomplete.
+// Refresh encodes that state as the next generation or removes an outdated local copy. The result is the
+// change to propose to the cluster, or nil. A change can be returned together with ErrIncomplete.
 func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.RecordRole) (change *Change, next NextRefresh, err error) {
 	base := k.newest(&svc)
 	stored := base.Record
@@ -53,7 +53,8 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	case role.Holder && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
 		change, err = k.capture(ctx, svc, role, local, base, stored)
 	case local.Running, base.Version.Compare(role.Version) < 0:
-		// The cluster has not located the VM yet, or this node lacks the newest generation.
+		// Do nothing: the cluster does not know yet that the VM runs only here, or this node lacks the newest
+		// generation.
 	case role.Editable && k.edited(svc, local, base):
 		change, err = k.captureEdit(svc, local, base)
 	case role.Disabled && role.Editable && role.HolderAbsent && stored.hasTemporaryDisks():
@@ -73,8 +74,9 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 	return change, next, err
 }
 
-// capture records the state on the node that runs the VM, or ran it last. `stored` is the record as it is in
-// the store, and `base` is that record adapted to this node's XML file.
+// capture builds the next generation from libvirt's state on the node that runs the VM or ran it last. It
+// returns a nil Change if there is nothing to propose. `stored` is the record as it is in the store, and
+// `base` is that record adapted to this node's XML file.
 func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.RecordRole, local Local, base Copy, stored Record) (*Change, error) {
 	arrived := role.Version.Holder != k.Store.local
 	incomplete := !base.Empty() || local.Transient && !base.Transient
@@ -163,8 +165,9 @@ func (k Keeper) edited(svc conf.Service, local Local, base Copy) bool {
 	return err == nil && ignoredAs == ""
 }
 
-// captureEdit records the local definition together with the newest known state. It also makes
-// the first record of a stopped VM.
+// captureEdit builds the next generation from this node's definition of a stopped VM. The UEFI variables and
+// TPM state come from this node or from `base`, whichever is newer. captureEdit also builds the VM's first
+// record.
 func (k Keeper) captureEdit(svc conf.Service, local Local, base Copy) (*Change, error) {
 	if local.Unreadable != nil {
 		return nil, local.Unreadable

@@ -77,8 +77,8 @@ func (d Disk) Difference() string {
 	return ""
 }
 
-// endangered returns the recorded disks whose backing files the definition would write to. If the definition
-// describes a different VM, only these disks matter, because they make ApplyDisks refuse the definition. The
+// endangered returns the recorded disks whose backing files the definition would write to. Callers keep these
+// disks even if the definition describes a different VM, so that ApplyDisks refuses the definition. The
 // disks' XML is omitted, so that ApplyDisks cannot attach them.
 func endangered(disks []Disk, definition string) (found []Disk) {
 	domain, _ := domxml.Parse(definition) // An invalid definition has no disks, so it endangers none.

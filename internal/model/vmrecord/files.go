@@ -23,7 +23,7 @@ type Files interface {
 	// Write replaces a file atomically and durably.
 	Write(service, name string, data []byte) error
 	Remove(service, name string) error
-	// Path names a file in messages.
+	// Path returns a file's location, for use in messages.
 	Path(service, name string) string
 }
 

@@ -12,10 +12,10 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// Prepare installs a VM's record in libvirt and returns the record to start the VM with. `newest` is the
-// newest version in the cluster; Prepare fails if this node's stored version is older. A zero version means
-// that the cluster does not replicate a record of this VM. The start then uses the given definition, and a
-// stored record supplies only the state that is newer than this node's.
+// Prepare writes the state from a VM's record to this node's libvirt, and returns the record to start the VM
+// with. `newest` is the newest version in the cluster; Prepare fails if this node's stored version is older.
+// A zero version means that the cluster does not replicate a record of this VM. The start then uses the given
+// definition, and a stored record supplies only the state that is newer than this node's.
 func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.RecordVersion, definition string) (Record, error) {
 	name, c := svc.FullName(), k.newest(&svc)
 	if c.Version.Compare(newest) < 0 {
@@ -137,8 +137,8 @@ func (k Keeper) StartFailed(svc conf.Service, r Record) error {
 	return writeRecord(k.Store.files, svc.FullName(), installedFile, Encoded{Version: cluster.RecordVersion{Hash: Hash(payload)}, Payload: payload})
 }
 
-// installed returns the last generation that this node held or tried to start. It reports false once cmand
-// has removed that state from libvirt.
+// installed returns the last generation of which this node was the holder, or which it tried to start. It
+// reports false once cmand has removed that state from libvirt.
 func (k Keeper) installed(svc conf.Service) (Record, bool) {
 	if c, err := Read(k.Store.files, svc.FullName(), Current); err == nil && c.Version.Holder == k.Store.local {
 		return c.Record, true // The stored generation names this node as holder, so no later one has replaced it.
@@ -162,7 +162,8 @@ func (k Keeper) preserve(svc conf.Service, local Local, newest Record) (id strin
 	return id, isNew, nil
 }
 
-// withoutIdentity returns a record whose state files are compared by content only.
+// withoutIdentity returns r with State.Identity cleared, so that its state files are compared by content
+// only.
 func (r Record) withoutIdentity() Record {
 	for _, s := range []**State{&r.NVRAM, &r.TPM} {
 		if *s != nil {
@@ -173,9 +174,9 @@ func (r Record) withoutIdentity() Record {
 	return r
 }
 
-// removeLeftovers cleans up on a node that is not the holder. State that the cluster has left in libvirt is
-// removed, so that nobody edits or starts an outdated copy. A copy that an administrator created is archived,
-// because an incoming migration would overwrite that copy.
+// removeLeftovers runs on a node that is not the holder. It removes the VM state that cmand left in this
+// node's libvirt, so that nobody edits or starts an outdated copy. A copy that an administrator created is
+// archived, because an incoming migration would overwrite that copy.
 func (k Keeper) removeLeftovers(ctx context.Context, svc conf.Service, local Local, newest Record) error {
 	if _, err := k.Store.Flush(svc.FullName()); err != nil {
 		return err

@@ -21,8 +21,8 @@ type Host interface {
 	// DefinitionFile returns the VM's XML file, which the xmlfile or path attribute locates. The result is
 	// zero if there is none.
 	DefinitionFile(ctx context.Context, svc conf.Service) (XMLFile, error)
-	// CompleteArrival adds the state that a manual migration does not transfer: the checkpoints and
-	// snapshots of r, and its persistent definition.
+	// CompleteArrival gives a domain that was migrated to this node the state that a manual migration does
+	// not transfer: the checkpoints and snapshots of r, and its persistent definition.
 	CompleteArrival(ctx context.Context, svc conf.Service, r Record) error
 	// RemoveState undefines a stopped domain and deletes the given state files. A domain stays
 	// defined if libvirt keeps it in the file that cluster.conf names.
@@ -75,8 +75,8 @@ func (k Keeper) newest(svc *conf.Service) Copy {
 	return c
 }
 
-// read returns the state of a VM on this node. A different domain that merely has the recorded VM's name
-// inherits nothing from base.
+// read returns the state of a VM on this node. If the local domain is a different VM with the same name, the
+// disk history in `base` is dropped, except for disks whose backing files that domain would write to.
 func (k Keeper) read(ctx context.Context, svc conf.Service, base Record) (Local, error) {
 	local, err := k.Host.ReadState(ctx, svc, base)
 	if err == nil && local.Exists && !local.InTransition && !base.describes(local.UUID) {

@@ -97,8 +97,8 @@ func (s *State) Supersedes(recorded *State) bool {
 // String keeps the content out of logs and error messages.
 func (r Record) String() string { return "VM record " + r.UUID }
 
-// compressors reuses gzip writers, because a new one allocates 800 KiB and every refresh of a record needs
-// one.
+// compressors reuses gzip writers, because a new one allocates 800 KiB and Keeper.Refresh encodes records
+// often.
 var compressors = sync.Pool{New: func() any { return gzip.NewWriter(nil) }}
 
 // Encode returns the payload that is hashed, stored and sent. Equal records have equal payloads.
@@ -137,7 +137,7 @@ func Decode(payload []byte) (Record, error) {
 	return r, nil
 }
 
-// Hash identifies a payload.
+// Hash returns the first 128 bits of a payload's SHA-256 sum, in hexadecimal.
 func Hash(payload []byte) string {
 	sum := sha256.Sum256(payload)
 	return hex.EncodeToString(sum[:16])

@@ -29,7 +29,8 @@ func (k Keeper) Restore(svc *conf.Service, id string, forgetDisks bool) ([]byte,
 	return c.withoutIdentity().Encode()
 }
 
-// checkRestorable verifies that a copy belongs to the VM and uses the disks in r.
+// checkRestorable returns an error if r.Definition has another VM's name, or would start the VM on other
+// images than r.Disks.
 func checkRestorable(name string, r Record) error {
 	domain, err := domxml.Open(r.Definition)
 	if err != nil {

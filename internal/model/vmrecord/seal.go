@@ -18,8 +18,8 @@ type Cipher interface {
 	Open(sealed []byte) ([]byte, error)
 }
 
-// KeyPair is the Cipher of one cmand process. The private key never leaves memory, so recorded
-// traffic cannot be decrypted with the corosync key.
+// KeyPair is the Cipher of one cmand process. The private key never leaves memory, so the corosync key is not
+// enough to decrypt VM records from captured network traffic.
 //
 // A sealed message has a 16-bit recipient count, one random message key wrapped with HPKE
 // (RFC 9180) for each recipient, and the payload encrypted with the message key.

@@ -15,8 +15,8 @@ import (
 const (
 	// Current is the ID of the newest stored generation.
 	Current = "current"
-	// installedFile names the file with the last generation that this node held or tried to start. The
-	// file exists until the definition has been removed from this node's libvirt.
+	// installedFile names the file with the last generation of which this node was the holder, or which it
+	// tried to start. The file exists until the definition has been removed from this node's libvirt.
 	installedFile = "installed"
 )
 

@@ -16,8 +16,8 @@ const (
 	// maxFormer limits the length of FileState.Former, which grows because a backup tool can leave an
 	// overlay behind at every run.
 	maxFormer = 64
-	// fileTime is the timeout for reading the XML file during a refresh. After the timeout, the refresh
-	// continues without the file.
+	// fileTime is the timeout for reading the VM's XML file in Keeper.Refresh, which then continues without
+	// the file.
 	fileTime = 2 * time.Second
 )
 
@@ -27,8 +27,8 @@ type XMLFile struct {
 	Modified   int64 // in milliseconds since the epoch
 }
 
-// FileState describes the XML file against which the disks of a record were compared. Each node
-// can have its own file, and a change of the disks usually reaches only one of them.
+// FileState describes the VM's XML file on Node, against which the disks of a record were last compared. Each
+// node can have its own file, and usually only one file is updated when the VM's disks change.
 type FileState struct {
 	Node  cluster.NodeID
 	UUID  string            `json:",omitempty"`
@@ -37,13 +37,14 @@ type FileState struct {
 	Other bool `json:",omitempty"`
 	// Former are the images that the VM ran on earlier and does not use any more, oldest first.
 	Former []string `json:",omitempty"`
-	// Detached are the former images that the file still has as additional disks.
+	// Detached are the images that were detached from the VM, but that the XML file still lists as disks.
 	Detached []string `json:",omitempty"`
 }
 
-// ForFile returns the record adapted to the XML file of a node. The meaning of a difference depends on which
-// file the record was last compared against. If that was the same node's file, the difference is an
-// administrator's edit. If it was another node's file, the given file may instead have missed a change.
+// ForFile returns the record adapted to the XML file of a node. A difference between the file and the record
+// is interpreted by which file the record was last compared against. If that was the same node's file, the
+// difference is an administrator's edit. If it was another node's file, the given file may instead be
+// outdated.
 func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
 	r, seen := c.Record, c.File
 	if seen.Node == 0 { // the record is from release 0.3, or the VM had no file
