@@ -11,8 +11,8 @@ const (
 	batchDelay = 2 * time.Millisecond // the longest that a packet waits for the rest of its batch
 )
 
-// batchConn joins the packets of a large channel write into one system call. Without it, x/crypto/ssh
-// makes two system calls for every 32 KiB.
+// batchConn joins the packets of a large write to an SSH channel into one system call. Without it,
+// x/crypto/ssh makes two system calls for every 32 KiB.
 type batchConn struct {
 	net.Conn
 
@@ -80,7 +80,7 @@ type halfCloser interface {
 	CloseWrite() error
 }
 
-// stream is a channel whose writes are batched.
+// stream is an SSH channel whose writes are batched.
 type stream struct {
 	halfCloser
 	transport *batchConn

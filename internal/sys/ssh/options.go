@@ -26,7 +26,7 @@ const askTime = 15 * time.Second
 // its lines. For a single-valued keyword, the first value applies.
 type options map[string][]string
 
-// get returns the first value of key. If there is none, it returns the second argument.
+// get returns the first value of key. If there is none, it returns the given default.
 func (o options) get(key, otherwise string) string {
 	if v := o[key]; len(v) > 0 && v[0] != "" {
 		return v[0]

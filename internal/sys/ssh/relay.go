@@ -28,7 +28,8 @@ const relayTimeout = 30 * time.Second // how long to wait for the relay's first 
 
 var errNoListener = errors.New("the relay cannot connect to the socket")
 
-// ServeRelay is the remote end of a relay. It returns when the socket's peer closes.
+// ServeRelay implements `cmand relay`. It connects to the UNIX socket and copies data between the socket and
+// the SSH session's streams, `in` and `out`. It returns when the socket's peer closes.
 func ServeRelay(socket string, in io.Reader, out io.Writer) error {
 	c, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: socket})
 	if err != nil {
@@ -54,8 +55,8 @@ func Copy(dst io.Writer, src io.Reader) error {
 }
 
 // Dial connects to an address or a UNIX socket from the remote host. If sshd refuses a socket, Dial tries
-// the relay, because sshd reports prohibited forwarding and a missing socket alike. For a socket without a
-// listener, it returns an *ssh.OpenChannelError.
+// `cmand relay`, because sshd returns the same error for prohibited forwarding as for a missing socket. For a
+// socket without a listener, it returns an *ssh.OpenChannelError.
 func (c *Conn) Dial(network, address string) (net.Conn, error) {
 	conn, err := c.Client.Dial(network, address)
 	if err == nil {
