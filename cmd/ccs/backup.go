@@ -16,8 +16,8 @@ import (
 	"fangnetz/internal/sys/ssh"
 )
 
-// saveCluster writes a backup. It reads from a quorate member, because only such a node is sure to have
-// the newest state.
+// saveCluster writes a backup of the cluster to a file. It reads from a quorate member, because only such a
+// node is sure to have the newest state.
 func (c *command) saveCluster(ctx context.Context, file string) error {
 	l, err := c.openLive(ctx)
 	if err == nil {
@@ -73,7 +73,7 @@ func (c *command) save(ctx context.Context, l *live, file string) (err error) {
 }
 
 // readStateScript prints "=" followed by the contents of the file $f in the state directory $s, if that file
-// exists. The script requires root, because other users cannot check whether a VM record exists.
+// exists. The script requires root, because other users cannot tell a missing file from an inaccessible one.
 const readStateScript = `set -e; [ -w "$s" ] || { echo "permission denied; run the command as root" >&2; exit 1; }
 [ ! -e "$s/$f" ] || { printf =; cat "$s/$f"; }`
 

@@ -22,12 +22,12 @@ import (
 // message to print after the change has been written. Returning an error rejects the change.
 type edit func(q request, root *etree.Element, arg string) (said string, err error)
 
-// changes returns an action that applies an edit.
+// changes returns the handler for a command-line action that applies e to the configuration.
 func changes(e edit) func(c *command, ctx context.Context, arg string) error {
 	return func(c *command, ctx context.Context, arg string) error { return c.change(ctx, e, arg) }
 }
 
-// shows returns an action that loads the configuration and prints a list.
+// shows returns the handler for a command-line action that loads the configuration and prints part of it.
 func shows(list func(c *command, root *etree.Element)) func(c *command, ctx context.Context, arg string) error {
 	return func(c *command, ctx context.Context, _ string) error {
 		root, err := c.load(ctx)
@@ -38,7 +38,7 @@ func shows(list func(c *command, root *etree.Element)) func(c *command, ctx cont
 	}
 }
 
-// change applies an edit and increments the version.
+// change applies e to the configuration, increments config_version and writes the result.
 func (c *command) change(ctx context.Context, e edit, arg string) error {
 	return c.rewrite(ctx, func(root *etree.Element) (string, error) {
 		said, err := e(c.q, root, arg)
@@ -85,7 +85,7 @@ func (c *command) lock(ctx context.Context) (unlock func(), err error) {
 	return h.lock(ctx)
 }
 
-// raise increments config_version. It fails if the version is not a number or cannot be incremented.
+// raise increments config_version. It fails if the version is not a number or would exceed conf.MaxVersion.
 func raise(root *etree.Element) error {
 	old := get(root, "config_version")
 	if err := conf.CheckRaise(old); err != nil {
@@ -178,7 +178,7 @@ func (c *command) store(ctx context.Context, before string, root *etree.Element)
 }
 
 // check rejects a configuration that must not be written. -i skips only the schema validation: malformed XML
-// and a config_version that leaves no room for a later version are always rejected.
+// and a config_version above conf.MaxVersion are always rejected.
 func (c *command) check(ctx context.Context, root *etree.Element) error {
 	if err := conf.CheckVersion(get(root, "config_version")); err != nil {
 		return err

@@ -60,8 +60,8 @@ func removeFenceDevice(_ request, root *etree.Element, name string) (string, err
 // the agent cannot fence it.
 var registering = []string{"fence_scsi", "fence_sanlock"}
 
-// addFenceInstance adds a device to a fence method. If the device's agent needs unfencing, a second
-// change adds the device to <unfence>.
+// addFenceInstance adds a device to a fence method. If the device's agent needs unfencing, it also adds the
+// device to <unfence>, in a separate write.
 func (c *command) addFenceInstance(ctx context.Context, device string) error {
 	unfence := false
 	err := c.change(ctx, func(q request, root *etree.Element, _ string) (string, error) {

@@ -9,8 +9,9 @@ import (
 	"fangnetz/internal/host/resource"
 )
 
-// valid reports whether the configuration conforms to the schema. A file is checked against the built-in
-// schema. A host's configuration may also use installed resource agents (docs/dev/rhcs/ccs.md, "Validation").
+// valid reports whether the configuration conforms to the schema. With -f but without -h, it uses only the
+// built-in schema. Otherwise the configuration may also use installed resource agents
+// (docs/dev/rhcs/ccs.md, "Validation").
 func (c *command) valid(ctx context.Context, root *etree.Element) bool {
 	return schema().valid(root) || (!c.q.has("file") || c.q.has("host")) && c.hostSchema(ctx, root).valid(root)
 }

@@ -56,7 +56,7 @@ func (c *command) openLive(ctx context.Context) (*live, error) {
 	return l, err
 }
 
-// act requests an action, and returns an error unless cmand reports success.
+// act asks cmand to perform an action on a service or node. It returns an error unless cmand reports success.
 func (l *live) act(ctx context.Context, a wire.Action) error {
 	answer, err := l.client.Act(ctx, a)
 	if err != nil {

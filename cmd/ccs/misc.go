@@ -4,8 +4,8 @@ import (
 	"github.com/beevik/etree"
 )
 
-// replace returns an edit that replaces all attributes of the single element with the given name, and
-// keeps its children (docs/dev/rhcs/ccs.md, "Quorum, misc").
+// replace returns an edit that replaces all attributes of the named child of <cluster> with the operands. The
+// element keeps its children (docs/dev/rhcs/ccs.md, "Quorum, misc").
 func replace(name string) edit {
 	return func(q request, root *etree.Element, _ string) (string, error) {
 		if len(children(root, name)) > 1 {

@@ -18,7 +18,7 @@ func (q request) has(option string) bool {
 	return ok
 }
 
-// action is an option that performs an operation, as opposed to a modifier.
+// action is a command-line option that performs an operation, such as --addnode, unlike a modifier such as -f.
 type action struct {
 	name string
 	arg  bool
@@ -123,7 +123,7 @@ func (q request) misuses(action string) bool {
 	return limited && (len(q.operands) < takes.least || len(q.operands) > takes.most)
 }
 
-// modifiers lists the options that modify actions.
+// modifiers lists the options that only affect how the actions run, such as --file and --host.
 var modifiers = []getopt.Long{
 	{Name: "help"}, {Name: "host", Arg: true}, {Name: "usealt"}, {Name: "file", Arg: true}, {Name: "ignore"}, {Name: "password", Arg: true},
 	{Name: "activate"}, {Name: "backup"}, {Name: "debug"}, {Name: "nodeid", Arg: true}, {Name: "votes", Arg: true},

@@ -84,8 +84,8 @@ func (c *command) startall(ctx context.Context, _ string) error {
 	return c.all(ctx, "Started", func(h host) error { return h.start(ctx, c.lasting()) }, c.notStarted)
 }
 
-// stopall first tells all members to leave in one step. Otherwise a service could move to a node
-// that systemd stops a moment later.
+// stopall stops cmand on every node. It first asks all members to leave the cluster together; otherwise a
+// service could move to a node that systemd stops a moment later.
 func (c *command) stopall(ctx context.Context, _ string) error {
 	var announce sync.Once
 	return c.all(ctx, "Stopped", func(h host) error {

@@ -164,7 +164,7 @@ func (c *command) eraseNode(ctx context.Context, l *live, name string) error {
 		// A key file outside the configuration directory may be on shared storage, so keep it.
 		c.warn("the key file %s on %s is not erased", theirs.KeyFile, name)
 	}
-	// Disable cmand, because a node that was down during its removal would start cmand at boot.
+	// Disable cmand at boot, because it is still enabled on a node that was down when it was removed.
 	if err := h.stop(ctx, true); err != nil {
 		return fmt.Errorf("cannot disable cmand: %w", err)
 	}

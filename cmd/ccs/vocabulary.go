@@ -18,7 +18,7 @@ var builtIn = sync.OnceValue(func() resource.Agents {
 	return agents
 })
 
-// schema returns the built-in grammar, which applies to files.
+// schema returns the built-in grammar, which validates a file given with -f.
 var schema = sync.OnceValue(func() grammar { return newGrammar(builtIn()) })
 
 // newGrammar combines the constraints with the elements and attributes of cluster.conf(5)

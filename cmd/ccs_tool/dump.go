@@ -64,7 +64,8 @@ func (c *command) dump(ctx context.Context, args []string) int {
 	return 0
 }
 
-// loaderFile reads the file that RHCS's xmlconfig loader would read.
+// loaderFile parses the file that $COROSYNC_CLUSTER_CONFIG_FILE names, or else cluster.conf, as RHCS's
+// xmlconfig loader did.
 func (c *command) loaderFile(context.Context) (conf.Element, error) {
 	file := cmp.Or(os.Getenv("COROSYNC_CLUSTER_CONFIG_FILE"), c.conf)
 	text, err := conf.ReadFile(file)

@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// genkey changes the corosync key.
+// genkey asks cmand to generate and distribute a new corosync key, and prints whether the key is active.
 func (c *command) genkey(q options) int {
 	a, err := c.client.Genkey(q.ctx, wire.Genkey{Force: q.has('f')})
 	if err != nil {

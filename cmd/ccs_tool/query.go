@@ -25,8 +25,8 @@ var (
 	errNoData  = errors.New("No data available") //lint:ignore ST1005 the C library's words
 )
 
-// query prints values from the active configuration (docs/dev/rhcs/ccs_tool.md, "query"). Given several paths, it
-// evaluates only the first, once per path, as RHCS did.
+// query prints values from the active configuration (docs/dev/rhcs/ccs_tool.md, "query"). Given N paths, it
+// prints the value of the first path N times, as RHCS did.
 func (c *command) query(ctx context.Context, args []string) int {
 	lite := false
 	var paths []string

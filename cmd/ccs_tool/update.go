@@ -64,8 +64,8 @@ func (c *command) send(ctx context.Context, file, path string, text []byte) stri
 	return c.outcome(path, answer)
 }
 
-// rounds lists the members once for each phase that the update reached. The first phase stores the
-// configuration, and the second activates it.
+// rounds prints the online members for verbose output, once for each phase that the update reached. The first
+// phase stores the configuration, and the second activates it.
 func (c *command) rounds(ctx context.Context, answer wire.UpdateAnswer) {
 	lost := wire.LostRace(answer.From, answer.To, 0)
 	rounds := 0
@@ -103,8 +103,8 @@ func (c *command) rounds(ctx context.Context, answer wire.UpdateAnswer) {
 	}
 }
 
-// flaws returns the error that RHCS 2.x reported for a file before it contacted any node. For other
-// releases it returns "", and cmand reports all errors with their positions.
+// flaws returns the RHCS 2.x error message for malformed XML or an invalid config_version, or "" if there is no
+// such error. Unless that release is emulated, it always returns "" and leaves the checks to cmand.
 func (c *command) flaws(file, path string, text []byte) string {
 	if !c.form.distributes {
 		return ""

@@ -217,8 +217,8 @@ func (v *validation) judge(ctx context.Context, text []byte) error {
 	}
 	faults, _ := confcheck.Remote.Check(ctx, confcheck.Proposal{Next: doc})
 	if !faults.Pushable() {
-		// Check again against the active configuration, because a fault that it already has may be tolerated.
-		// Without a running cluster, every fault counts as new.
+		// Check again with the active configuration, because a fault that is already in the active
+		// configuration may be tolerated. Without a running cluster, no such exception applies.
 		if active, err := v.c.inForce(ctx); err == nil {
 			faults, _ = confcheck.Remote.Check(ctx, confcheck.Proposal{Next: doc, Active: active})
 		}

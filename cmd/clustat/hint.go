@@ -8,8 +8,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// historyName returns the full service name for --history. A name without a type means the VM of that
-// name, if there is one and no service has the same name.
+// historyName returns the full service name for --history. NAME without a type becomes vm:NAME if that VM
+// exists and service:NAME does not.
 func historyName(st cluster.Status, name string) *string {
 	exists := func(full string) bool {
 		return slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.Name == full })

@@ -110,7 +110,8 @@ func (v view) member(name string) *entry {
 	return nil
 }
 
-// asked returns the services that opts selects, and the exit status for the last match.
+// asked returns the services to show and the exit status. With -s, the exit status reflects the state of the
+// last matching service, or is notFound.
 func (v view) asked(opts options) ([]cluster.Service, int) {
 	if opts.service == nil {
 		return v.services, 0

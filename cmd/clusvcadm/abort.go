@@ -13,8 +13,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// abortVerb represents --abort in options.verb. The abort is sent as a separate request, because a
-// wire.Action would wait for the migration to finish.
+// abortVerb represents --abort in options.verb. The abort has its own request type, because a wire.Action would
+// have to wait for the migration to finish.
 const abortVerb cluster.Verb = "abort"
 
 const abortTimeout = 2 * time.Minute

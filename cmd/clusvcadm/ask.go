@@ -71,8 +71,8 @@ func (c *command) ask(ctx context.Context, q options) int {
 	return answer.Result.ExitStatus()
 }
 
-// known resolves a service name that the user typed without a type prefix. name is that name with "service:"
-// added. known returns it unchanged, unless there is no such service but there is a VM of the same name.
+// known resolves a service name that the user typed without a type prefix. Given "service:NAME", it returns
+// "vm:NAME" if only that VM exists, and "service:NAME" otherwise.
 func known(services []cluster.Service, name string) string {
 	vm := "vm:" + strings.TrimPrefix(name, "service:")
 	found := false

@@ -8,7 +8,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// syncVerb represents --sync in options.verb. It is sent as a separate request, not as a wire.Action.
+// syncVerb represents --sync in options.verb. It has its own request type and is not sent as a wire.Action.
 const syncVerb cluster.Verb = "sync"
 
 // sync waits until all members have stored the current record of a VM: its definition, disk chain and TPM

@@ -150,7 +150,7 @@ func (f form) check(opt getopt.Option, names int) string {
 	return ""
 }
 
-// act dispatches on the operation.
+// act runs the requested subcommand and returns its exit status.
 func (c *command) act(ctx context.Context, q options) int {
 	switch q.operation {
 	case "status":

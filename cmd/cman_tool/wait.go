@@ -41,7 +41,8 @@ func (c *command) late() int {
 	return 2
 }
 
-// await is like command.wait, but uses the deadline of ctx instead of -t.
+// await waits until this node is a member or, with -q, until the cluster has quorum. It gives up when ctx is
+// done.
 func (c *command) await(ctx context.Context, q options) int {
 	err := c.client.Watch(ctx, func(ev wire.Event) error {
 		if q.has('q') && ev.Status.Quorate || !q.has('q') && ev.Status.Member(ev.Status.Local).Online {

@@ -14,7 +14,8 @@ import (
 // every ordinary failover and cluster start causes brief incidents.
 const incidentDelay = 30 * time.Second
 
-// incidents turns the incidents in the status into events. It is safe for concurrent use.
+// incidents tracks each service's incident, and produces an event when one begins, changes or ends. It is safe
+// for concurrent use.
 type incidents struct {
 	mu        sync.Mutex
 	monitored bool

@@ -74,8 +74,8 @@ func serve(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return 0
 }
 
-// folders holds the script directories. `cman` is for RHCS scripts, which understand only the three values of
-// CMAN_NOTIFICATION. `alert` is for scripts that receive every kind of event.
+// folders holds the script directories. `cman` is for RHCS scripts, which receive only the events that have a
+// CMAN_NOTIFICATION value. `alert` is for scripts that receive every kind of event.
 type folders struct{ cman, alert string }
 
 // daemon is the state of a cmannotifyd process.
@@ -92,8 +92,8 @@ type daemon struct {
 // backlog is the number of events that can be queued while slow scripts run.
 const backlog = 1000
 
-// follow compares each status with the previous one until ctx is done. A separate goroutine runs the
-// scripts, one at a time.
+// follow watches the cluster status and queues an event for each change, until ctx is done. A separate
+// goroutine runs the scripts for the events, one at a time.
 func (d *daemon) follow(ctx context.Context) {
 	queue := make(chan event, backlog)
 	var wg sync.WaitGroup

@@ -76,8 +76,9 @@ func (c *command) operate(ctx context.Context, tree *resource.Tree, words []stri
 	return 0
 }
 
-// status checks each occurrence of a resource and returns the combined verdict as the exit status. It
-// stops at the first failure that affects the whole service.
+// status checks each occurrence of a resource in the tree. The exit status is the bitwise OR of the
+// resource.Verdict values. It stops at the first failure that affects the whole service, and returns
+// resource.Broken.
 func (c *command) status(ctx context.Context, runner *resource.Runner, places []*resource.Place, name string) int {
 	fmt.Fprintf(c.stdout, "Checking status of %s...\n", name)
 	var found resource.Verdict
@@ -101,7 +102,7 @@ func (c *command) status(ctx context.Context, runner *resource.Runner, places []
 
 // runner returns a Runner that runs the agents or, if noop is set, only prints the calls.
 func (c *command) runner(noop bool) (*resource.Runner, error) {
-	// An empty path keeps the journal in memory, separate from that of cmand.
+	// An empty path keeps the journal of resource operations in memory, so that cmand's journal is untouched.
 	journal, err := resource.OpenJournal("")
 	if err != nil {
 		return nil, err

@@ -49,7 +49,8 @@ func changes(c resource.Change) []string {
 	return words
 }
 
-// places prints resource trees. Each attribute is shown with its effective value at that position.
+// places prints resource trees. Each attribute is shown with the value that it has at that position in the
+// tree.
 func (c *command) places(places []*resource.Place, indent string) {
 	for _, p := range places {
 		var flags []string
