@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// serveUsage returns the load of each member.
+// serveUsage returns the CPU and memory use of each member and of its VMs.
 //
 //	> GET /v1/usage
 //	< 200 [{"node":1,"cpus":2.4,"memory_mib":9120,"guests":{"web":{"cpus":1.5,"memory_mib":4210}}}]
@@ -20,7 +20,7 @@ func serveScreenshot(b wire.GuestBackend, r *http.Request) (any, error) {
 	return b.Screenshot(r.Context(), r.URL.Query().Get("service"))
 }
 
-// servePreview returns the dry runs of consecutive actions.
+// servePreview predicts the results of a sequence of service actions, without performing them.
 //
 //	> POST /v1/services/preview
 //	> [{"verb":"disable","service":"vm:web"}]

@@ -43,8 +43,8 @@ func defaultLimits() limits {
 }
 
 const (
-	// maxRefusals is the number of refusals that are sent concurrently. Further connections are closed
-	// without a response.
+	// maxRefusals is the maximum number of over-limit connections that are sent an error response at the same
+	// time. Further connections are closed without a response.
 	maxRefusals = 32
 	// refusalTimeout is the time allowed for reading a refused request and writing the response.
 	refusalTimeout = time.Second
@@ -91,7 +91,7 @@ type limitedConn struct {
 	release func()
 }
 
-// Close closes the connection and frees its place in the limiter.
+// Close closes the connection and removes it from the limiter's counts.
 func (v *limitedConn) Close() error {
 	err := v.Conn.Close()
 	v.once.Do(v.release)

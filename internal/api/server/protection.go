@@ -32,7 +32,7 @@ func serveDisks(i wire.Inspector, r *http.Request) (any, error) {
 	return i.Disks(r.Context(), r.URL.Query().Get("service"))
 }
 
-// serveOutline returns the public part of cluster.conf.
+// serveOutline returns the active cluster.conf, reduced to names and placement rules.
 //
 //	> GET /v1/config/outline
 //	< 200 "<cluster name=\"alpha\" config_version=\"8\">..."

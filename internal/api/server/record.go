@@ -6,7 +6,8 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// serveSync answers when all members have stored the current record of a VM.
+// serveSync answers when all members have stored a VM's current record: its definition, UEFI variables and TPM
+// state.
 //
 //	> POST /v1/records/sync
 //	> {"service":"vm:web"}
@@ -15,7 +16,7 @@ func serveSync(b wire.Backend, r *http.Request, req wire.ServiceRequest) (any, e
 	return b.SyncRecord(r.Context(), req.Service)
 }
 
-// serveRestore makes an archived copy the newest record of a VM.
+// serveRestore restores a VM's record (definition, UEFI variables and TPM state) from an archived copy.
 //
 //	> POST /v1/records/restore
 //	> {"service":"vm:web","copy":"definition-3"}

@@ -84,7 +84,7 @@ func serveHistory(b wire.Backend, r *http.Request) (any, error) {
 	return entries, err
 }
 
-// serveCandidates returns one cluster.Candidate per node for each service.
+// serveCandidates returns each node's eligibility (a cluster.Candidate) to run each service.
 //
 //	> GET /v1/candidates?service=vm:web
 //	< 200 {"vm:web":[{"node":1,"score":"best"},{"node":2,"score":"illegal","reason":"not in restricted domain front"}]}

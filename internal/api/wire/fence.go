@@ -81,7 +81,7 @@ func Untested(runs []FenceRun) bool {
 // Rehearsal is the request that fence_check sends: a status query to all fence devices.
 type Rehearsal struct {
 	All   bool `json:"all,omitempty"`   // query from every member, not only from this node
-	Force bool `json:"force,omitempty"` // run even if another rehearsal is in progress on this node
+	Force bool `json:"force,omitempty"` // run even if another fence_check is in progress on this node
 	// Sample applies only with All. Each node's devices are then queried by two other members, not by all.
 	Sample bool `json:"sample,omitempty"`
 }

@@ -25,7 +25,7 @@ type GuestBackend interface {
 	Preview(ctx context.Context, actions []Action) ([]Answer, error)
 }
 
-// Usage returns the load of each member. It times out after 10 seconds.
+// Usage returns the CPU and memory use of each member and of its VMs. It times out after 10 seconds.
 func (c *Client) Usage(ctx context.Context) ([]cluster.Usage, error) {
 	return askWithin[[]cluster.Usage](ctx, c, queryTime, "GET", UsagePath, nil)
 }

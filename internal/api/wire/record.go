@@ -2,8 +2,8 @@ package wire
 
 import "context"
 
-// RecordBackend is the part of [Backend] that manages VM records. The content of a record is never sent
-// over the socket.
+// RecordBackend is the part of [Backend] that manages VM records: the replicated definition, UEFI variables
+// and TPM state of each VM. The content of a record is never sent over the socket.
 type RecordBackend interface {
 	// SyncRecord returns when all members have stored the current state of a VM, or after a minute.
 	SyncRecord(ctx context.Context, service string) (Answer, error)
