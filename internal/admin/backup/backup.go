@@ -32,7 +32,8 @@ const (
 	maxBackup = 1 << 30  // bytes, uncompressed
 )
 
-// RecordFile is the path of a VM's current record, relative to the state directory.
+// RecordFile is the path of a VM's current record (its definition, UEFI variables and TPM state), relative to
+// the state directory.
 func RecordFile(service string) string {
 	return "records/" + url.PathEscape(service) + "/" + vmrecord.Current
 }

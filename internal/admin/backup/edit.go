@@ -111,8 +111,8 @@ func adjustQuorum(root conf.Element, c *conf.Config, removed string) {
 		cman.Unset("two_node")
 		cman.Unset("expected_votes")
 	}
-	// A quorum disk usually has one vote less than all nodes together. With more votes, losing the disk stops
-	// the cluster.
+	// Keep the quorum disk's votes below the total of the remaining nodes. Otherwise the nodes would lose
+	// quorum whenever the disk fails.
 	if disk, found := root.First("quorumd"); found && c.QuorumDisk != nil {
 		votes := 0
 		for _, n := range remaining {

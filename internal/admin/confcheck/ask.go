@@ -33,7 +33,8 @@ func (h *Host) Ask(ctx context.Context, cmand *wire.Client, file string, text []
 	if findings.Pushable() && !timedOut(unchecked) {
 		config, _ := doc.Config()
 		var against []string
-		// If cmand does not answer, these objections are reported later, when the update is attempted.
+		// If cmand does not answer, the reasons for refusing the update are reported only when it is
+		// attempted.
 		against, unchecked = cmand.Objections(ctx, text)
 		for _, why := range against {
 			findings = append(findings, conf.Fault{File: file, Message: "an update would be refused now: " + config.Secrets.Redact(why)})

@@ -232,7 +232,8 @@ func (h *Host) names(ctx context.Context, doc *conf.Document, c, now *conf.Confi
 		case l.err != nil && notFound && dns.IsNotFound:
 			say(wanted, "%q does not resolve on this host; add it to /etc/hosts on every node", l.name)
 		case l.err != nil:
-			// A warning suffices, because an update makes every member retry with a longer timeout.
+			// A warning suffices, because during an update every member repeats the lookup with a longer
+			// timeout.
 			say(conf.Warning, "%q could not be resolved within %v; add it to /etc/hosts on every node", l.name, resolveTime)
 		case loopback >= 0 && len(c.Nodes) > 1:
 			if len(l.found) > 1 {

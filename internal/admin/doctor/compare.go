@@ -122,7 +122,7 @@ func spread(who map[string][]string, hidden bool) string {
 	return strings.Join(parts, "; ")
 }
 
-// groups reports volume groups that several nodes see without a lock manager.
+// groups reports LVM volume groups that are visible on several nodes but do not use lvmlockd.
 func groups(all []cluster.Examination) (found []cluster.Finding) {
 	seen, name := map[string][]string{}, map[string]string{}
 	for _, e := range all {

@@ -1,9 +1,9 @@
 // Package doctor finds current and latent problems of a node: in its network, its storage, the requirements
 // of its VMs, and its connections to the other nodes.
 //
-// A check is a function that produces findings from a narrow view of the host. Each check is in the file
-// named after its subject. Checks change no settings, run concurrently and have a timeout. A check that hangs
-// or fails is itself reported as a finding. Checks also record facts, which [Compare] uses to find
+// A check is a function that inspects the node through [Host] and produces findings. Related checks share a
+// file. Checks change no settings, run concurrently and have a timeout. A check that hangs or fails is itself
+// reported as a finding. Checks also record facts, such as software versions, which [Compare] uses to find
 // differences between nodes.
 //
 // Package daemon queries the other nodes, and package app prints the findings.
@@ -35,7 +35,7 @@ const (
 	maxText     = 600 // bytes
 )
 
-// Host is the view of a node that the checks use.
+// Host holds the paths and functions through which the checks inspect a node.
 type Host struct {
 	Root string // prefix of all paths that are read; "/" except in tests
 	Conf *conf.Config
@@ -66,7 +66,7 @@ type Host struct {
 	ActiveText []byte
 	// XMLFile returns the file from which this node creates a VM, if any. The field may be nil.
 	XMLFile func(svc conf.Service) (path, text string)
-	// DiskDifferences describes the disks that a VM used in its last run but that its definition lacks. The
+	// DiskDifferences describes the disks that a VM used when it last ran but that its definition lacks. The
 	// field may be nil.
 	DiskDifferences func(svc conf.Service) []string
 	// Readiness checks whether VMs can start on this node.
@@ -81,7 +81,7 @@ type Host struct {
 	Space func(path string) (Space, error)
 }
 
-// check is a named check of one subject.
+// check is one named diagnostic, such as "firewall" or "multipath".
 type check struct {
 	name string
 	look func(ctx context.Context, h *host, say *notes) error // an error means that the check could not complete
@@ -108,7 +108,8 @@ type host struct {
 	links  func() (interfaces, error)
 }
 
-// Examine runs all checks. It returns shortly after checkTime at the latest.
+// Examine runs all checks concurrently. It takes at most checkTime, plus a grace period of checkTime/20 for
+// each check that hangs.
 func Examine(ctx context.Context, h Host) cluster.Examination {
 	return examine(ctx, h, checks(), checkTime)
 }

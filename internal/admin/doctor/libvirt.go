@@ -27,7 +27,7 @@ func libvirt(ctx context.Context, h *host, say *notes) error {
 		return nil
 	}
 	if ctx.Err() != nil {
-		// A timeout is not a fault: a newly started libvirtd is busy probing each QEMU binary.
+		// Report a timeout as an incomplete check: a newly started libvirtd is slow while it probes QEMU.
 		return err
 	}
 	if err != nil {

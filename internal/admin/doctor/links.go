@@ -53,7 +53,7 @@ func redundancy(ctx context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// bond checks a bond that carries a cluster link.
+// bond checks the member interfaces, mode and link monitoring of a bond on the cluster network.
 func (all interfaces) bond(say *notes, d device) {
 	var how struct {
 		Mode   string `json:"mode"`

@@ -16,7 +16,7 @@ import (
 // foreign lists the system services that conflict with cmand.
 var foreign = []string{"corosync", "pacemaker"}
 
-// services checks which system services start at boot.
+// services reports conflicting system services that start at boot, and a cmand that does not.
 func services(_ context.Context, h *host, say *notes) error {
 	for _, name := range foreign {
 		if h.starts(name) {
@@ -82,7 +82,8 @@ func fenceMethods(_ context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// powerButton checks whether this node would respond to fencing with a graceful shutdown.
+// powerButton reports a node that would shut down gracefully, and so delay fencing, if its BMC simulated a
+// press of the power button.
 func powerButton(_ context.Context, h *host, say *notes) error {
 	if !h.exists("/run/systemd/system") {
 		return nil

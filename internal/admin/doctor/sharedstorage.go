@@ -47,7 +47,8 @@ func lockManager(ctx context.Context, h *host, say *notes) error {
 	return err
 }
 
-// gfs2 checks the file systems that fstab, the mount table and cluster.conf name.
+// gfs2 checks the superblocks of the GFS2 file systems in fstab, the mount table and cluster.conf. It also
+// reports GFS2 entries in fstab that lack noauto.
 func gfs2(ctx context.Context, h *host, say *notes) error {
 	files := storage.Host{Root: h.Root}
 	for _, m := range files.ConfiguredMounts() {
@@ -61,7 +62,7 @@ func gfs2(ctx context.Context, h *host, say *notes) error {
 	}
 	checked := map[string]bool{}
 	for _, m := range mounts {
-		// A missing device, such as an inactive logical volume, is left to the nodes that use it.
+		// Skip a missing device, such as an inactive logical volume. The nodes that have it check it.
 		if checked[m.Point] || !h.exists(m.Device) {
 			continue
 		}

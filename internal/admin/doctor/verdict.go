@@ -11,7 +11,7 @@ type packet struct {
 	device   string // the input or output interface
 	from, to netip.Addr
 	port     int
-	first    bool // true for an outgoing packet that is not a reply; false for an incoming packet
+	first    bool // true if outgoing (conntrack state "new"); false if incoming (state unknown)
 }
 
 func (p packet) hook() string {
@@ -21,8 +21,8 @@ func (p packet) hook() string {
 	return "input"
 }
 
-// outcome is the set of possible verdicts for a packet. It is a set because a rule may depend on information
-// that this package lacks.
+// outcome is the set of possible firewall verdicts for a packet. It is a set because this package cannot
+// evaluate every rule.
 type outcome int
 
 const (

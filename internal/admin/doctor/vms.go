@@ -97,7 +97,7 @@ var effects = map[cluster.Severity]struct{ severity, text string }{
 	cluster.StartBlocker:        {cluster.FoundError, " cannot start on this node"},
 	cluster.MigrationBlocker:    {cluster.FoundAdvice, " cannot be live-migrated"},
 	readiness.RelocationBlocker: {cluster.FoundAdvice, " cannot be relocated"},
-	// Unchecked is only advice, because an administrator could never clear such a warning.
+	// Unchecked is advice rather than a warning, because an administrator cannot fix it.
 	cluster.Unchecked: {cluster.FoundAdvice, ""},
 }
 

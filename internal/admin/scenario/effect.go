@@ -18,7 +18,7 @@ func (w *World) carryOut(a rgmanager.Action) {
 		return
 	}
 	word, _, _ := strings.Cut(a.String(), " ")
-	// A new operation on a service cancels any held operation on that service on the same node.
+	// A new operation on a service cancels any hanging operation on that service on the same node.
 	if name := service(a); name != "" {
 		w.stuckActions = slices.DeleteFunc(w.stuckActions, func(b rgmanager.Action) bool { return b.Node() == a.Node() && service(b) == name })
 	}
@@ -251,7 +251,7 @@ func (w *World) lastTry(f rgmanager.Fence) bool {
 }
 
 // settle completes fence attempts and expires timers until nothing is pending. It returns early if fencing, or
-// a search for a service, keeps failing and would be retried forever.
+// asking the nodes where a service runs, keeps failing and would be retried forever.
 func (w *World) settle() {
 	failed, timersLeft := false, 10*len(w.m.Conf().Nodes)
 	for w.broken == nil && timersLeft > 0 {

@@ -13,12 +13,12 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// World is a real manager with a simulation of everything around it: the nodes, their services, and the
-// outcomes of operations. It performs actions immediately, except for fencing and timers. The zero World
-// needs the command `cluster` first.
+// World is a real rgmanager.Manager with a simulation of everything around it: the nodes, their services, and
+// the outcomes of operations. It performs the manager's actions immediately, except for fencing and timers.
+// The first command for a zero World must be `cluster`.
 type World struct {
-	// Check repeats each step on a replica that was restored from a snapshot, and requires identical results.
-	// That is slow in large clusters.
+	// Check repeats each event on a copy of the manager, restored from a snapshot, and requires identical
+	// results. That is slow in large clusters.
 	Check bool
 	// Auto recomputes quorum when nodes join or leave, lets fencing succeed if a device is configured, and
 	// expires timers. The cluster then reaches a stable state after each command.
@@ -30,7 +30,7 @@ type World struct {
 	config  string          // text of the active cluster.conf
 	up      cluster.NodeIDs // nodes whose cmand is a member
 	reached cluster.NodeIDs // nodes in the corosync membership
-	started cluster.NodeIDs // nodes whose cmand has started since the latest view
+	started cluster.NodeIDs // nodes whose cmand has started since the last membership event
 	ring    uint64
 	quorate bool
 	unclean bool
@@ -250,7 +250,7 @@ func (w *World) repeatView() {
 		w.step(rgmanager.DiskEpoch{Ring: ev.Ring, Epoch: w.diskStamp.Epoch, Missed: w.diskStamp.Missed})
 		w.repeatView()
 	}
-	// When no member is left, no replica is left, so the replicated state is lost.
+	// The manager's state exists only in the members' memory, so it is lost when the last member leaves.
 	if len(w.up) == 0 && w.broken == nil {
 		w.m, w.broken = rgmanager.New(w.config)
 	}
@@ -273,7 +273,7 @@ func (w *World) memberLeft(id cluster.NodeID, why cluster.Reason) {
 	w.forget(id)
 }
 
-// forget discards the pending fence attempts, timers and held operations of a node's cmand.
+// forget discards the pending fence attempts, timers and hanging operations of a node's cmand.
 func (w *World) forget(id cluster.NodeID) {
 	w.fences = slices.DeleteFunc(w.fences, func(f rgmanager.Fence) bool { return f.On == id })
 	w.timers = slices.DeleteFunc(w.timers, func(a rgmanager.Wait) bool { return a.On == id })

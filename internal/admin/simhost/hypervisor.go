@@ -88,7 +88,7 @@ func (h Hypervisor) Check(_ context.Context, svc conf.Service, deep bool) (clust
 	return h.check(svc.FullName(), deep)
 }
 
-// StartFrom starts a VM from a record, after the simulated delay.
+// StartFrom starts a VM from its record (stored definition and state), after the simulated delay.
 func (h Hypervisor) StartFrom(_ context.Context, svc conf.Service, record vmrecord.Record) error {
 	h.w.pass()
 	return h.Host.Start(svc.FullName(), record.Definition)

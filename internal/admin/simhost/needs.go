@@ -20,10 +20,11 @@ var needs = map[string]cluster.Problem{
 	"uplink":  {Need: cluster.Need{Kind: cluster.NeedUplink, Name: "br0"}, Severity: cluster.Failing, Text: "the uplink has no carrier"},
 }
 
-// NeedNames lists the needs that SetNeed accepts.
+// NeedNames lists the host resources that SetNeed can break.
 func NeedNames() []string { return slices.Sorted(maps.Keys(needs)) }
 
-// SetNeed breaks or repairs a need of the given VMs on this host. It ignores services that are not VMs.
+// SetNeed marks a host resource (see NeedNames) as broken or repaired for the given VMs on this host. It
+// ignores services that are not VMs.
 func (h *Host) SetNeed(need string, broken bool, services ...string) {
 	for _, name := range services {
 		h.broken[need] = slices.DeleteFunc(h.broken[need], func(o string) bool { return o == name })
@@ -33,7 +34,7 @@ func (h *Host) SetNeed(need string, broken bool, services ...string) {
 	}
 }
 
-// Broken reports whether any of the given needs is broken for a VM on this host.
+// Broken reports whether any of the named host resources is broken for a VM on this host.
 func (h *Host) Broken(service string, needs ...string) bool {
 	return slices.ContainsFunc(needs, func(need string) bool { return slices.Contains(h.broken[need], service) })
 }
@@ -52,7 +53,7 @@ func (h *Host) Health() (report cluster.NodeHealth) {
 	return report
 }
 
-// unmet returns an error if one of the required needs is broken for the service.
+// unmet returns an error if one of the required host resources is broken for the service.
 func (h *Host) unmet(service string, required ...string) error {
 	for _, need := range required {
 		if h.Broken(service, need) {
