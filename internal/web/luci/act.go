@@ -69,7 +69,7 @@ func (q *request) formAction(p picture, service string) (action, error) {
 		if verb == cluster.Migrate && node == "" {
 			ctx, cancel := context.WithTimeout(q.Context(), 2*pulse)
 			defer cancel()
-			// Query cmand directly, because the node ratings cached by feed.suits can be out of date.
+			// Query cmand directly, because the node eligibility cached by feed.suits can be out of date.
 			candidates, err := q.site.feed.cmand.Candidates(ctx, service)
 			if err != nil {
 				return action{}, problem{http.StatusBadGateway, explain(err)}
@@ -103,8 +103,8 @@ func (q *request) formAction(p picture, service string) (action, error) {
 	return w, nil
 }
 
-// migrationTarget proposes an eligible node other than the owner, or 0. It prefers a node that
-// passes the readiness check, then the best rating, then the most free memory.
+// migrationTarget proposes an eligible node other than the owner, or 0. It prefers a node that passes the
+// readiness check, then the best failover domain score, then the most free memory.
 func (p picture) migrationTarget(s cluster.Service, candidates []cluster.Candidate) cluster.NodeID {
 	candidates = slices.DeleteFunc(slices.Clone(candidates), func(c cluster.Candidate) bool { return c.Node == s.Owner || verdictOf(c).Class == "never" })
 	if len(candidates) == 0 {
@@ -170,7 +170,7 @@ func (q *request) try() error {
 	return q.show("try", w.Title(), false, p, preview{w, answer})
 }
 
-// act performs the action that the form requests, as a task.
+// act performs the action that the form requests, as a background task.
 func (q *request) act() error {
 	p, _ := q.site.feed.now(q.Context())
 	if len(q.Form["service"]) > 1 {

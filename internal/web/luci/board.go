@@ -69,7 +69,7 @@ type line struct {
 	Cells []cell
 }
 
-// cell describes the role of one node for one service.
+// cell is one square of the matrix. It shows whether a service runs, or may run, on one node.
 type cell struct {
 	Class string // CSS class: runs, target, first, next or never
 	Words string
@@ -201,7 +201,7 @@ func verdictOf(c cluster.Candidate) verdict {
 	return v
 }
 
-// suits caches the rated candidate nodes of each service, for all pages.
+// suits caches each node's eligibility to run each service, for all pages.
 type suits struct {
 	mu    sync.Mutex
 	all   map[string][]cluster.Candidate
@@ -213,8 +213,8 @@ type suits struct {
 // query's duration, so cmand spends about 5% of its time on it.
 const share = 20
 
-// suits returns the rated candidate nodes of each service. It refreshes the cache after each change, but may
-// return older ratings if the query is expensive.
+// suits returns each node's eligibility to run each service. It queries cmand again after each status change,
+// but returns the cached result during the pause that follows a query; see `share`.
 func (f *feed) suits(ctx context.Context) map[string][]cluster.Candidate {
 	f.mu.Lock()
 	now, silent := f.changes, f.err != nil

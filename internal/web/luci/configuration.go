@@ -27,7 +27,7 @@ type pushed struct {
 	By string // the user who activated it, if the history records that
 }
 
-// configuration shows the draft, section by section, and the configuration history.
+// configuration shows the draft (this session's edited cluster.conf) by section, and the earlier versions.
 func (q *request) configuration() error {
 	d, root, err := q.drafted()
 	if err != nil {

@@ -15,7 +15,7 @@ type examination struct {
 	Found []cluster.Finding
 }
 
-// doctor shows the findings of this session's latest examination.
+// doctor shows the findings from the last time that this session ran the diagnostic checks.
 func (q *request) doctor() error {
 	p, _ := q.site.feed.now(q.Context())
 	q.session.mu.Lock()

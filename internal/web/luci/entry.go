@@ -12,7 +12,7 @@ import (
 // A history entry stores its reason as text, which clustat prints unchanged. The functions in this file
 // shorten such reasons for luci's pages. A reason in an unknown format is shown unchanged.
 
-// keepsPlacement reports whether an entry left its service running where it was.
+// keepsPlacement reports whether a history entry, such as a freeze, left its service running where it was.
 func keepsPlacement(e cluster.Entry) bool {
 	return slices.Contains([]string{"freeze", "unfreeze", "degraded", "convalesce"}, e.What)
 }
@@ -49,7 +49,7 @@ func (p picture) foundRunning(e cluster.Entry) bool {
 
 var fenceAttempt = regexp.MustCompile(`(?s)^method "[^"]*", device "([^"]*)"(?:, agent \S+?)?: (.*)`)
 
-// Reason describes the result and the cause of an entry.
+// Reason describes the result and the cause of a history entry.
 func (p picture) Reason(e cluster.Entry) string {
 	switch {
 	case p.foundRunning(e):
@@ -71,5 +71,5 @@ func (p picture) Reason(e cluster.Entry) string {
 	return strings.TrimSuffix(e.Result.String()+": "+e.Reason, ": ")
 }
 
-// target names the node that an entry is about, even if it has been removed since.
+// target names the node that a history entry is about, even if the node has been removed since.
 func (p picture) target(e cluster.Entry) string { return cmp.Or(e.NodeName, p.NodeName(e.To)) }

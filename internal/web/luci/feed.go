@@ -31,7 +31,7 @@ type feed struct {
 	protection *cluster.Protection
 	usage      measurement
 
-	usageWanted chan struct{} // signaled when a page wants a new measurement
+	usageWanted chan struct{} // signaled when a page wants new CPU and memory figures
 	candidates  suits
 	drawn       list
 }

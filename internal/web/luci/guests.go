@@ -91,8 +91,8 @@ func (p picture) guestLines() (lines []guestLine) {
 	return lines
 }
 
-// managedDomains returns the libvirt domains of all services. After an update, nodes report a newly managed
-// domain as unmanaged until their next measurement, so callers filter by this list.
+// managedDomains returns the libvirt domains of all services. After a configuration update, a node reports a
+// newly managed domain as unmanaged until it next lists its domains, so callers filter by this list.
 func (p picture) managedDomains() (domains []string) {
 	for _, s := range p.Status.Services {
 		domains = append(domains, domainsOf(s)...)
@@ -100,7 +100,8 @@ func (p picture) managedDomains() (domains []string) {
 	return domains
 }
 
-// protect adds unmanaged guests to the draft and redirects to its review. A guest that is shut off stays off.
+// protect adds the selected unmanaged VMs to the draft configuration and redirects to its review page. A VM
+// that is not running gets autostart="0".
 func (q *request) protect() error {
 	p, _ := q.site.feed.now(q.Context())
 	unmanaged := p.unmanaged(p.managedDomains())

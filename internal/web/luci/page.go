@@ -52,7 +52,7 @@ type view struct {
 	Page    any
 }
 
-// Drafted returns the data for the template named "draft".
+// Drafted pairs a summary of the draft configuration with the CSRF token, for the template "draft".
 func (v view) Drafted(r review) any {
 	return struct {
 		Token string

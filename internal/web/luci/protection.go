@@ -50,7 +50,8 @@ func (v view) Healthy() bool {
 	return protected && len(v.Banners) == 0 && !slices.ContainsFunc(v.Status.Services, unsettled)
 }
 
-// RisksOf returns the risks that concern a node or a service.
+// RisksOf returns the failover risks (services that would not survive a node failure) that concern the named
+// node or service.
 func (p picture) RisksOf(name string) (risks []cluster.Risk) {
 	if p.Protection == nil {
 		return nil

@@ -251,7 +251,7 @@ func (p picture) Way(e cluster.Entry) string {
 	return ""
 }
 
-// Verdicts returns the verdict for each candidate node.
+// Verdicts describes, for each candidate node, whether it is eligible and why.
 func (v view) Verdicts(all []cluster.Candidate) (said []verdict) {
 	for _, c := range all {
 		said = append(said, verdictOf(c))

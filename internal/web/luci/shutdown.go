@@ -30,7 +30,7 @@ func (q *request) shutdownGuide() error {
 	stopping := underWay || p.Status.Manager.Stopping && !down
 	st := p.Status
 	if ended && down {
-		// The last status from cmand may predate the stop of the last services, so correct it.
+		// cmand may have exited before it reported the last stops, so keep only the frozen services.
 		st.Manager.Stopping = true
 		st.Services = slices.DeleteFunc(slices.Clone(st.Services), func(s cluster.Service) bool { return s.Flags&cluster.Frozen == 0 })
 	}

@@ -14,7 +14,7 @@ const (
 	usageMaxAge   = 3 * usageInterval // older figures are not shown
 )
 
-// measurement is the latest load of the nodes.
+// measurement is the latest CPU and memory use of the nodes.
 type measurement struct {
 	at    time.Time
 	nodes map[cluster.NodeID]cluster.Usage

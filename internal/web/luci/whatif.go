@@ -150,7 +150,7 @@ func play(config string, now cluster.Status, up []string) (cluster.Status, []str
 		if s.Flags&cluster.Frozen != 0 {
 			record = append(record, "frozen")
 		}
-		// Without "changed", the service would count as never started, and autostart would apply.
+		// Without the option "changed", the service would count as never started, and autostart would apply.
 		record = append(record, "restarts", fmt.Sprint(s.Restarts), "changed", fmt.Sprint(s.LastTransition))
 		do("service", record...)
 	}

@@ -112,7 +112,7 @@ func (e *exporter) Collect(ch chan<- prometheus.Metric) {
 	}
 }
 
-// teller emits one sample.
+// teller sends one metric value, with its labels, to Prometheus.
 type teller func(m metric, value float64, labels ...string)
 
 func truth(b bool) float64 {
@@ -142,8 +142,8 @@ func (e *exporter) ring(ctx context.Context, tell teller) error {
 	return nil
 }
 
-// linkHealth exports the state of this node's links. It exports no links if corosync does not report which
-// nodes they reach.
+// linkHealth exports the state of this node's corosync links. It exports no links if corosync does not report
+// which nodes they reach.
 func linkHealth(votes cluster.VoteTable, tell teller) {
 	var faulty []bool // indexed by link number
 	var addresses []string
