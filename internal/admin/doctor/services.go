@@ -16,7 +16,7 @@ import (
 // foreign lists the system services that conflict with cmand.
 var foreign = []string{"corosync", "pacemaker"}
 
-// services reports conflicting system services that start at boot, and a cmand that does not.
+// services reports conflicting system services that start at boot, and reports if cmand is not enabled at boot.
 func services(_ context.Context, h *host, say *notes) error {
 	for _, name := range foreign {
 		if h.starts(name) {

@@ -21,8 +21,8 @@ type abort struct {
 	By      string // the user and node that requested the abort
 }
 
-// AbortMigration asks the source node to abort the migration of a VM. The VM keeps running there, unless it
-// has already arrived. The reply to the original migration request reports the outcome.
+// AbortMigration asks the source node to abort the migration of a VM. The VM keeps running there, unless
+// the migration has already completed. The reply to the original migration request reports the outcome.
 func (d *Daemon) AbortMigration(ctx context.Context, service string) error {
 	var source cluster.NodeID
 	by := server.Caller(ctx) // the user lookup can be slow, so it must not run on the loop

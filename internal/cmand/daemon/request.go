@@ -165,7 +165,7 @@ func suggestNodes(nodes []conf.Node, name string) string {
 	return "; did you mean " + strings.Join(matches, " or ") + "?"
 }
 
-// userAtNode returns a user's name with this node's, such as root@node1. It runs on the loop.
+// userAtNode returns user@node for this node, such as root@node1. It runs on the loop.
 func (l *link) userAtNode(user string) string {
 	name := l.self.String()
 	if n := l.conf().NodeByID(l.self); n != nil {

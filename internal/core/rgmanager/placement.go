@@ -65,7 +65,7 @@ func (m *Manager) rival(s *service, id cluster.NodeID, taken func(*service, clus
 	return ""
 }
 
-// has reports whether the service runs on a node.
+// has reports whether the service is started or starting on a node.
 func (s *service) has(id cluster.NodeID) bool {
 	return s.Owner == id && (s.State == cluster.Started || s.State == cluster.Starting)
 }
@@ -95,7 +95,7 @@ func (s *service) headedFor(id cluster.NodeID) bool {
 }
 
 // noneFree reports whether placement.LeastLoaded would make a service wait rather than start it. It considers
-// only the nodes that are in both lists, and returns false if there is no such node.
+// only the nodes of `ids` that are also in `willing`, and returns false if there is no such node.
 func (m *Manager) noneFree(ids, willing cluster.NodeIDs) bool {
 	left := filter(ids, willing.Has)
 	return len(left) > 0 && placement.LeastLoaded(loads{m}, left, m.conf.Limits.Starts) == 0

@@ -24,7 +24,7 @@ var ErrNotInstalled = errors.New("not found")
 // AgentError describes a fence agent that failed or could not be started.
 type AgentError struct {
 	Status int    // exit status; -1 if the agent was killed or did not start
-	Stderr string // end of the agent's standard error, with secrets redacted; at most 1 KiB
+	Stderr string // end of the first 64 KiB of the agent's standard error, with secrets redacted; at most 1 KiB
 	Cause  error  // why the agent has no exit status; nil if it exited normally
 }
 
@@ -49,7 +49,8 @@ func (f *Fencer) folders() string { return cmp.Or(f.Path, os.Getenv("PATH")+":/u
 // plus the agent's own delays. The agent's standard output goes to `out`, unless `out` is nil.
 //
 // Many fence devices accept only one login at a time, so run first waits for any other run on the same
-// fencedevice. The other run may hang, so this wait is limited to the same timeout.
+// fencedevice. The other run may hang, so this wait is limited to the same timeout. After that,
+// the agent runs anyway.
 func (f *Fencer) run(ctx context.Context, l line, cfg *conf.Config, out io.Writer) error {
 	path, err := find(l.agent, f.folders())
 	if err == nil {

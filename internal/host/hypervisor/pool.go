@@ -96,8 +96,8 @@ func (h *Host) bypassPools(ctx context.Context, c *conn, images []domxml.Disk) m
 }
 
 // nameVolumes undoes bypassPools in the live definition: it replaces each device path with the pool and volume
-// name from the configured definition. Comparing the two definitions then shows whether a disk has moved off
-// such a volume.
+// name from the configured definition. Comparing the two definitions then shows whether a disk no longer uses
+// its configured volume.
 func (h *Host) nameVolumes(l *link, live, configured *domxml.Document) {
 	for _, defined := range configured.Images() {
 		for i := range live.Disks {

@@ -144,8 +144,8 @@ func readAndSync(path string) (data []byte, modified int64, err error) {
 	return data, info.ModTime().UnixMilli(), errors.Join(err, f.Sync())
 }
 
-// writeStateFiles writes a recorded UEFI variable store or TPM state to disk, unless this node already has the
-// same or a newer one, or accesses it on shared storage.
+// writeStateFiles writes a recorded UEFI variable store or TPM state to disk. It keeps the existing files if they
+// are on shared storage, have the same content, or supersede the recorded ones (State.Supersedes).
 func writeStateFiles(s *vmrecord.State) error {
 	if !s.Exists() {
 		return nil

@@ -30,7 +30,7 @@ func (c change) action() Action {
 }
 
 // apply updates the matching actions, and returns the messages that RHCS printed for such updates. It
-// returns nil if no action matches or there is nothing to change.
+// returns nil if no action matches, or if a change for all depths sets nothing.
 func (c change) apply(actions *[]Action) (said []string) {
 	if c.all && c.timeout == nil && c.interval == nil {
 		return nil

@@ -6,8 +6,8 @@
 // may be running on this node.
 //
 // A tree is built from the agents' metadata (Agents), which may differ from node to node, and from the
-// elements below <rm> in cluster.conf (Reader). Building a tree, ordering its operations and comparing
-// two trees start or stop nothing. A Runner walks a tree and calls a function to run each agent. In
+// elements below <rm> in cluster.conf (Reader). Building, ordering and comparing trees
+// never starts or stops a resource. A Runner walks a tree and calls a function to run each agent. In
 // production, that function is Program.Run.
 //
 // The code that decides where a service runs does not use this package. The daemon on the service's node:
@@ -22,6 +22,6 @@
 //     service that has been removed from cluster.conf is stopped with Undo. Host.Settle stops each
 //     service once after a boot, and when the service is added.
 //
-// A vm resource inside a service has no agent. The function that runs calls must pass those of type vm to
-// the hypervisor.
+// A vm resource inside a service has no agent. The function that a Runner uses to run agents must pass
+// vm resources to the hypervisor instead.
 package resource

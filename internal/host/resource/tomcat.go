@@ -18,7 +18,7 @@ setsid setpriv --reuid "$TOMCAT_USER" --regid "$group" --init-groups sh -c 'exec
 echo $! >"$pidfile"
 sleep 1 # a JVM with wrong paths or options exits at once`
 
-// tomcat runs the Tomcat installation that the configuration file names, regardless of its version.
+// tomcat runs the Tomcat installation that the configuration file names, whatever the Tomcat version.
 func (t *task) tomcat() error {
 	file := t.pidFile()
 	mark := "-Dcluster.pidfile=" + file

@@ -91,7 +91,7 @@ func Probe(ctx context.Context, root string, t Target) error {
 var ioErrors = []unix.Errno{unix.EIO, unix.ENXIO, unix.ENODEV, unix.ENODATA, unix.ENOLINK, unix.EREMOTEIO, unix.EUCLEAN, unix.ESTALE,
 	unix.ENOTCONN, unix.ECONNABORTED, unix.ECONNREFUSED, unix.ESHUTDOWN, unix.ETIMEDOUT, unix.EHOSTDOWN, unix.EHOSTUNREACH}
 
-// classify converts one of the ioErrors into an *Outage whose text names no file. It returns other errors
+// classify converts one of the ioErrors into an *Outage whose message omits the file path. It returns other errors
 // unchanged.
 func classify(t Target, err error) error {
 	if errno, ok := errors.AsType[unix.Errno](err); ok && slices.Contains(ioErrors, errno) {
@@ -100,8 +100,8 @@ func classify(t Target, err error) error {
 	return err
 }
 
-// open opens a file for reading. It does not follow symbolic links, because they could lead to other
-// storage.
+// open opens a file for reading. It refuses symbolic links, because they could lead to other
+// storage. Without openat2, it detects a link only in the last element of the path.
 func open(path string, flags int) (int, error) {
 	flags |= unix.O_RDONLY | unix.O_CLOEXEC | unix.O_NOFOLLOW
 	fd, err := unix.Openat2(unix.AT_FDCWD, path, &unix.OpenHow{Flags: uint64(flags), Resolve: unix.RESOLVE_NO_SYMLINKS})

@@ -16,8 +16,8 @@ type Change struct {
 	Payload  []byte
 	Modified int64
 	Running  bool // the VM runs on this node
-	Edit     bool // a stopped VM was defined or edited on a node other than the holder
-	Partial  bool // this node's libvirt lacks some of the state
+	Edit     bool // the change to a stopped VM comes from a node other than the holder
+	Partial  bool // the payload contains state that this node's libvirt does not have
 	// OnlyMoved is set if the record differs from its predecessor only in node-specific fields.
 	OnlyMoved bool
 }
@@ -29,7 +29,7 @@ type NextRefresh int
 const (
 	Never      NextRefresh = iota // the node has no state of the VM
 	InNextRole                    // when the node's RecordRole changes, because the new role may require an action
-	Soon                          // after a short delay, because the domain was in transition or the newest record had not arrived
+	Soon                          // after a short delay, because the domain was unreadable or in transition, or the newest record had not arrived
 )
 
 // Refresh compares the VM's state in this node's libvirt with the record. Depending on the node's role,
@@ -97,9 +97,9 @@ func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.Reco
 	var unreadable error
 	if r.Unreadable = local.Unreadable != nil; r.Unreadable {
 		switch neverRead := r.NVRAM != nil && !r.NVRAM.Exists() || r.TPM != nil && !r.TPM.Exists(); {
-		// This node lacks the newest generation, perhaps because its record store is on the same failing
-		// disk. Do not propose a change that is based on an older one.
 		case outdatedBase:
+			// This node lacks the newest generation, perhaps because its record store is on the same failing
+			// disk. Do not propose a change that is based on an older one.
 			return nil, local.Unreadable
 		case neverRead:
 			return nil, fmt.Errorf("%w: %w", ErrUnrecordable, local.Unreadable)
