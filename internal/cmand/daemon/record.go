@@ -24,10 +24,10 @@ import (
 // node acts in a new quorum.
 type Record struct {
 	Cluster      string          // name of the cluster to which Epochs, Version and Members belong
-	epoch.Epochs                 // epochs of this node's latest quorums; zero if there was none
+	epoch.Epochs                 // the promised and the established epoch; zero if this node never had quorum
 	Version      int             // the last config_version that this node saw active in that quorum
 	Members      cluster.NodeIDs // members of that quorum
-	Host         string          // Self.Host when cmand last ran; empty if it never did
+	Host         string          // the host's boot ID when cmand last ran; empty if it never did
 	Clean        bool            // whether the last run of cmand left the cluster gracefully
 }
 
@@ -45,8 +45,9 @@ func (r Record) text() ([]byte, error) {
 	return append(text, '\n'), err
 }
 
-// After returns the record that a Persist writes. host is the current Self.Host. If the Persist only
-// establishes the recorded quorum, only the epochs change, because the active version may not be on disk yet.
+// After returns the record that a Persist task writes. host is the current boot ID. If the task carries no
+// cluster.conf and only marks the promised epoch as established, only the epochs change. Version then stays,
+// because that cluster.conf may not be on disk yet.
 func (r Record) After(a local.Persist, host string) Record {
 	if a.Config == "" && a.Promised != 0 && a.Promised == r.Promised && a.Cluster == r.Cluster {
 		r.Epochs = a.Epochs
@@ -56,7 +57,7 @@ func (r Record) After(a local.Persist, host string) Record {
 }
 
 // Unclean reports whether the host went down while cmand was running, for example because it was fenced.
-// host is the current Self.Host.
+// host is the current boot ID.
 func (r Record) Unclean(host string) bool { return !r.Clean && r.Host != "" && r.Host != host }
 
 // Claim returns the epochs that a node with the configuration c may claim. There are none if c is nil or the

@@ -50,7 +50,7 @@ func (c *Core) stopIfIsolated() {
 		c.log(LevelError, "corosync delivers no messages; stopping the service, because other nodes may recover it",
 			"service", name, "for", c.now.Sub(c.replica.LastHeard(c.local)).Round(time.Second))
 		stop := rgmanager.Stop{On: c.local, Service: name, Hard: true}
-		// Queue the stop directly. Core.execute would drop a start that waits for the Persist, although the
+		// Queue the stop directly. Core.execute would drop a start that waits for a Persist task, although the
 		// manager still awaits the result of that start.
 		if c.persisting > 0 {
 			c.queue(c.task(stop, name))

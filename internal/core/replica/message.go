@@ -102,7 +102,7 @@ func (c *Codec) Decode(data []byte) (*Message, error) {
 // hello is the message in which a member describes its state during a view change.
 type hello struct {
 	Key  string // identifies the view change
-	Boot string // Self.Boot
+	Boot string // ID of the sender's cmand run
 	rgmanager.Member
 	LastOp  uint64 // the greatest rgmanager.Op.N that the sender has seen
 	Oldest  int    `json:"State"`      // oldest protocol version that the sender supports

@@ -35,8 +35,8 @@ func (m *Manager) nodeLost(id cluster.NodeID, delay time.Duration) {
 	}
 }
 
-// ringLost handles the nodes whose corosync has left the membership after their cmand. A node that is
-// still in its GraceTime must be fenced. A fencing whose agent has reported success can be confirmed.
+// ringLost handles nodes that lost cmand earlier and have now left the corosync membership. It schedules
+// fencing for those within GraceTime, and confirms fencing where the agent has reported success.
 func (m *Manager) ringLost(delay time.Duration) {
 	for _, id := range m.nodeIDs() {
 		if n := m.node(id); n.State == lost && !n.Online {
@@ -110,7 +110,7 @@ type victim struct {
 	// Since is when the fencing was scheduled, and Why is the reason.
 	Since Time
 	Why   reason.Reason
-	// Op is the operation of the running Fence. It is only used while the node's State is fencing.
+	// Op identifies the Fence action in progress. It is only used while the node's State is fencing.
 	Op Op
 	// By is the member that runs the fence agents, or that ran them last.
 	By cluster.NodeID
@@ -121,7 +121,7 @@ type victim struct {
 	// Watchdog is set if the current method waits for the victim's own watchdog, which may also leave the
 	// victim powered on.
 	Watchdog bool `json:",omitempty"`
-	// ByHand names the user whose fence_node succeeded. It is empty if cmand ran the agent itself.
+	// ByHand is the user who fenced the node with fence_node. It is empty if cmand ran the agent itself.
 	ByHand string `json:",omitempty"`
 	// Attempts counts the failed rounds. In one round, one member tries all methods.
 	Attempts int

@@ -11,7 +11,7 @@ import (
 )
 
 // In maintenance mode a node keeps its services running without quorum. Fabric fencing, watchdog fencing and
-// clean_start assume the opposite, and a partition during the switch can leave the two sides in different
+// clean_start assume the opposite, and a partition during a mode change can leave the two sides in different
 // modes. One rule still prevents a service from running on two nodes:
 //
 //	A node disarms itself only after all members of a quorum have stored a Disarmed set that includes the

@@ -114,7 +114,7 @@ type node struct {
 	storage
 	// Shared is the state of the node's DLM, shared volume groups and GFS2 mounts.
 	Shared sharedStorage `json:",omitzero"`
-	// Unfence is the operation of the Unfence in progress, or zero.
+	// Unfence identifies the Unfence action in progress, or is zero.
 	Unfence Op
 	// Problem is the reason why the node gets no services, for clustat.
 	Problem reason.Reason `json:",omitzero"`

@@ -19,7 +19,7 @@ const (
 	usageQuery  = "/usage"    // key that serializes the libvirt calls of Usage; see sizeQuery
 )
 
-// counters holds the counters of a host and its running domains. CPU times are in nanoseconds.
+// counters is one sample of the resource usage of a host and its running domains. CPU times are in nanoseconds.
 type counters struct {
 	at     time.Time
 	busy   uint64

@@ -17,7 +17,7 @@ import (
 	"fangnetz/internal/sys/mounts"
 )
 
-// fileDriver handles every path that no other driver recognizes. Its targets are mounts.
+// fileDriver handles every path that no other driver recognizes. It probes the mount that holds the file.
 type fileDriver struct{}
 
 func (fileDriver) name() string { return "file" }

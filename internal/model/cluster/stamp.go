@@ -4,7 +4,8 @@ package cluster
 // cluster.conf, is current. It counts in epochs: each new quorum gets a higher epoch number (package epoch).
 type Stamp struct {
 	Epoch uint64 // the latest epoch
-	// Missed is the epoch that began when some node last missed a change of the durable state. A node that
+	// A new epoch begins when a node first misses a change of the durable state. Missed is the latest such
+	// epoch. A node that
 	// was up to date in that epoch or a later one has missed nothing. If Missed is 0, Epoch is used instead,
 	// because release 0.3 did not store this field.
 	Missed uint64 `json:",omitempty"`

@@ -10,8 +10,8 @@ import (
 
 // Merge performs a three-way merge, so that concurrent edits are not lost. `mine` and `theirs` are two edited
 // versions of `base`. Merge applies the changes made in `mine` to `theirs`. If both versions changed the same
-// item, `mine` wins, and `conflicts` describes the overridden change. The config_version of `theirs` is not
-// changed.
+// item, `mine` wins, and `conflicts` describes the overridden change, unless it is to a secret attribute.
+// The config_version of `theirs` is not changed.
 func Merge(base, mine, theirs *Editor) (conflicts []string) {
 	version, _ := theirs.Root().Attr("config_version")
 	m := &merger{}

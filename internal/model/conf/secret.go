@@ -80,7 +80,7 @@ func (s *Secrets) Redact(text string) string {
 	return text
 }
 
-// hideWord replaces word where neither a letter nor a digit adjoins it.
+// hideWord replaces word where no letter, digit, underscore or non-ASCII character adjoins it.
 func hideWord(text, word string) string {
 	var b strings.Builder
 	for rest, at := text, 0; ; {
