@@ -39,7 +39,7 @@ type host interface {
 	status(ctx context.Context) (cluster.Status, cluster.VoteTable, error)
 	// readKeys reads the host's corosync key from file. An empty name means the default file.
 	readKeys(ctx context.Context, file string) (keyState, error)
-	// writeKeys creates the host's key files. It fails if they exist.
+	// writeKeys creates the host's corosync key files. It fails if they exist.
 	writeKeys(ctx context.Context, file string, keys keyPair) error
 	// start starts cmand and, if enable is set, enables it at boot. stop does the reverse.
 	start(ctx context.Context, enable bool) error
@@ -62,8 +62,8 @@ type shellHost struct {
 	down   func(err error) bool // reports whether an error from client means that cmand is not running
 
 	stateDir string
-	// lastRead is the SHA-256 of the file that the command read last. All hosts share it,
-	// because a node may be read under one name and written under another.
+	// lastRead is the SHA-256 of the cluster.conf that ccs read last, from any host. All shellHosts share it,
+	// because ccs may read a node's file under one host name and write it under another.
 	lastRead *string
 }
 

@@ -25,7 +25,7 @@ func listFenceDevices(c *command, root *etree.Element) {
 }
 
 // listFenceInstances lists each node's fence methods and devices. If an operand names a node, the list omits
-// only the first node with a different name. The filter is therefore correct only in a two-node cluster.
+// only the first other node, as in RHCS. The filter is therefore correct only in a two-node cluster.
 func listFenceInstances(c *command, root *etree.Element) {
 	nodes := children(child(root, "clusternodes"), "clusternode")
 	if len(c.q.operands) > 0 {

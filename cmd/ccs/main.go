@@ -2,8 +2,8 @@
 // the ccs command of RHEL 6; see ccs(8). When invoked as ccs_sync, it acts as that program (ccssync.go).
 //
 // As in RHCS, all output goes to stdout, including error messages. Only messages that RHCS did not have
-// go to stderr: the reasons for a refused update, and the findings about a configuration that is being
-// activated.
+// go to stderr, such as the reasons for a refused update and the warnings about a configuration that is
+// being activated.
 //
 // The exit status is 0 on success, 1 if the request was refused or failed, and 2 for a usage error.
 package main

@@ -7,8 +7,8 @@ import (
 	"github.com/beevik/etree"
 )
 
-// dictionary returns names in the iteration order of a 64-bit Python 2 dict into which they were
-// inserted in the given order. RHCS printed lists in that order, and scripts that parse them depend on
+// dictionary inserts names into an emulated 64-bit Python 2 dict, and returns them in its iteration
+// order. RHCS printed lists in that order, and scripts that parse them depend on
 // it (docs/dev/rhcs/ccs.md, "Lists and their order").
 func dictionary(names []string) []string {
 	names = once(names)

@@ -13,8 +13,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// send stores a configuration on one host as a pending edit. If `activate` is true, send activates the
-// configuration on all nodes instead, as --sync --activate does.
+// send stores a configuration on one host as a pending edit: a cluster.conf that is marked as not activated.
+// If `activate` is true, send activates the configuration on all nodes instead, as --sync --activate does.
 func (c *command) send(ctx context.Context, name, text string, activate bool) error {
 	h, err := c.reach(ctx, name)
 	if err != nil {
@@ -166,8 +166,8 @@ func (c *command) install(ctx context.Context, nodes []string, text string, stop
 	return nil
 }
 
-// deliver copies the configuration text to the nodes that are not members, together with the corosync key of
-// the member named by source. An unreachable node gets the file when it rejoins.
+// deliver copies the configuration text, and the corosync key of the member `source`, to the nodes that are
+// not members. An unreachable node gets the file when it rejoins.
 func (c *command) deliver(ctx context.Context, source string, nodes, members []string, text string) {
 	configured := nodesOf(text)
 	for _, name := range nodes {

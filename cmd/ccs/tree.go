@@ -204,7 +204,7 @@ func sorted(e *etree.Element) []etree.Attr {
 	return slices.SortedFunc(slices.Values(e.Attr), func(a, b etree.Attr) int { return strings.Compare(a.FullKey(), b.FullKey()) })
 }
 
-// fileText serializes e for a file, with each node on its own line.
+// fileText serializes e for a file, with each XML node on its own line.
 func fileText(e *etree.Element) string {
 	var b strings.Builder
 	for line := range strings.Lines(pretty.write(e)) {

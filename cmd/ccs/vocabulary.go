@@ -21,8 +21,8 @@ var builtIn = sync.OnceValue(func() resource.Agents {
 // schema returns the built-in grammar, which validates a file given with -f.
 var schema = sync.OnceValue(func() grammar { return newGrammar(builtIn()) })
 
-// newGrammar combines the constraints with the elements and attributes of cluster.conf(5)
-// and of the resource types, so that ccs accepts what cmand reads.
+// newGrammar extends the RHEL 6 schema's rules (`constraints`) with the elements and attributes of
+// cluster.conf(5) and of the resource agents, so that ccs accepts what cmand reads.
 func newGrammar(agents resource.Agents) grammar {
 	g := maps.Clone(constraints)
 	var types string
@@ -67,7 +67,8 @@ func (g grammar) addChild(element, name string) {
 	g[element] = r
 }
 
-// withWord appends name and the suffix mark to a rule's list, unless the list already has that name.
+// withWord appends name to a space-separated list of attributes or child elements, unless the list already has
+// that name. `mark` follows the name: "*" for an element that may repeat, otherwise "".
 func withWord(list, name, mark string) string {
 	listed := slices.ContainsFunc(strings.Fields(list), func(word string) bool {
 		word, _, _ = strings.Cut(word, ":")

@@ -36,8 +36,8 @@ func findings(w io.Writer, faults conf.Faults) {
 	}
 }
 
-// permissions adds a warning to faults if the wrong users can read or write the file. cmand cannot check
-// that, because it receives only the text.
+// permissions adds warnings to faults if the wrong users can read or write the file, or the corosync key file
+// that it names. cmand cannot check the file's mode, because it receives only the text.
 func permissions(file string, text []byte, faults conf.Faults) conf.Faults {
 	doc, err := conf.Parse(file, text)
 	if err != nil || file == "-" {

@@ -17,7 +17,7 @@ type form struct {
 
 	queries     bool // has the query subcommand
 	resources   bool // has the subcommands for services, resources and failover domains
-	distributes bool // runs an update after each edit, and has the upgrade subcommand
+	distributes bool // runs "ccs_tool update" after each edit, and has the upgrade subcommand
 	needsFence  bool // addnode requires a fence device
 	serialised  bool // "create" uses the same XML format as the editing subcommands
 	oneTooFew   bool // "create" omits the last node

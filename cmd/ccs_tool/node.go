@@ -13,8 +13,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// section returns the child of root with the given name, or an error if it is missing. The last argument is
-// the word before the file name in that error. It is "in " or "", because some RHCS commands omit the word.
+// section returns the child of root with the given name, or an error if it is missing. In that error, `in`
+// precedes the file name. It is "in ", or "" for the commands whose RHCS message omits the word.
 func section(root conf.Element, name, file, in string) (conf.Element, error) {
 	e, ok := root.First(name)
 	if !ok {
@@ -23,8 +23,8 @@ func section(root conf.Element, name, file, in string) (conf.Element, error) {
 	return e, nil
 }
 
-// addNode adds a clusternode, with one fence method for -f (docs/dev/rhcs/ccs_tool.md, "addnode,
-// delnode").
+// addNode adds a <clusternode>. With -f, the node gets one fence method that uses the named device
+// (docs/dev/rhcs/ccs_tool.md, "addnode, delnode").
 func addNode(root conf.Element, q options) error {
 	name := q.words[0]
 	nodes, err := section(root, "clusternodes", q.config, "in ")

@@ -224,7 +224,7 @@ func (c *command) read(path string) ([]byte, error) {
 	return conf.ReadFile(path)
 }
 
-// save writes the draft to path, where "-" means stdout.
+// save writes the edited configuration to path, where "-" means stdout.
 func (c *command) save(draft *conf.Editor, path string) int {
 	text := draft.Bytes()
 	if path == "-" {
@@ -246,9 +246,9 @@ func (c *command) save(draft *conf.Editor, path string) int {
 	return 0
 }
 
-// tell activates the written file, as ccs_tool update does, if the emulated release activated files after an
-// edit. Activation happens if the file was edited in place without -C, or if -F is given. A failure is
-// printed but does not affect the exit status (docs/dev/rhcs/ccs_tool.md, "RHEL 5: differences in editing").
+// tell runs the equivalent of ccs_tool update on the written file, if the emulated release did so after an
+// edit. It does this if the file was edited in place without -C, or if -F is given. A failure is printed
+// but does not affect the exit status (docs/dev/rhcs/ccs_tool.md, "RHEL 5: differences in editing").
 func (c *command) tell(q options) {
 	if !c.form.distributes || !q.has('F') && (q.has('C') || q.output != q.config) {
 		return

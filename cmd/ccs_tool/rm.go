@@ -217,7 +217,7 @@ func addFDomain(root conf.Element, q options) error {
 	return nil
 }
 
-// member parses NODE or NODE=PRIORITY. place is the default priority.
+// member parses a failover domain member, given as NODE or NODE=PRIORITY. `place` is the default priority.
 func member(nodes conf.Element, word string, place int, file string) (node, priority string, err error) {
 	if _, ok := nodes.Find("clusternode", "name", word); ok {
 		return word, strconv.Itoa(place), nil

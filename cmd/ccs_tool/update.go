@@ -125,8 +125,8 @@ func (c *command) flaws(file, path string, text []byte) string {
 	return ""
 }
 
-// outcome prints cmand's answer and returns an error message, or "" on success. It lists the members
-// that did not accept the new version on stderr, whether or not the update failed.
+// outcome prints cmand's answer and returns an error message, or "" on success. On stderr, it lists the
+// members that did not accept the new version, whether or not the update failed.
 func (c *command) outcome(path string, answer wire.UpdateAnswer) string {
 	for _, warning := range answer.Warnings {
 		fmt.Fprintln(c.stderr, warning)

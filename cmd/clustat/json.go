@@ -135,7 +135,7 @@ type jsonFencing struct {
 	Since     int64          `json:"since"`    // seconds since the epoch
 	Attempts  int            `json:"attempts"` // number of finished attempts, all of which failed
 	LastError string         `json:"last_error"`
-	Tried     []jsonAttempt  `json:"tried"` // the attempts of the latest round, in order
+	Tried     []jsonAttempt  `json:"tried"` // the agent runs of the latest pass through the fence methods, oldest first
 }
 
 type jsonAttempt struct {

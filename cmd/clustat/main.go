@@ -1,6 +1,6 @@
 // Clustat shows the members and services of the cluster. See clustat(8).
 //
-// The requested output, the resource manager's refusals and the usage message go to stdout. Option errors
+// The requested output, `... states unavailable: ...` and the usage message go to stdout. Option errors
 // (`clustat: ...`), `Could not connect to CMAN: ...` and warnings go to stderr. An example of a warning is a
 // service that is active on several nodes.
 //

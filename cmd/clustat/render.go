@@ -17,7 +17,7 @@ type options struct {
 	fast    bool
 	xml     bool
 	json    bool // takes precedence over xml
-	watch   bool // --watch was given, so the output may include warnings that RHCS did not print
+	watch   bool // --watch was given, so warnings appear in the text output instead of on stderr
 	user    bool // the user is not root, so members are listed as corosync reports them
 	columns int
 	form    form
@@ -35,7 +35,7 @@ func render(w io.Writer, st cluster.Status, opts options, now time.Time) int {
 	}
 	v := newView(st, opts)
 	if opts.xml {
-		// The caller prints refusals on stderr, so that no text precedes the XML document.
+		// The caller prints "states unavailable" on stderr, so that no text precedes the XML document.
 		return renderXML(w, st, v, opts, now.Location())
 	}
 	refusals(w, st, opts)

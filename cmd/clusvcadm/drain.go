@@ -155,9 +155,9 @@ func (m *moves) count() string {
 	return fmt.Sprintf("[%d/%d moved] ", max(0, m.total-m.left()), m.total)
 }
 
-// progress describes the combined progress of all migrations, followed by each running one. A VM that
-// has not started to migrate, or that finished before its first progress report, is assumed to have the
-// mean size of the others.
+// progress formats the combined progress of all migrations, followed by the percentage of each running one.
+// A VM that has not started to migrate, or that finished before its first progress report, is assumed to
+// have the mean memory size of the others.
 func (m *moves) progress(ev wire.Event) string {
 	var all cluster.Progress
 	var parts []string

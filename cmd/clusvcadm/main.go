@@ -172,8 +172,8 @@ func (c *command) usage(program string) int {
 	return 1
 }
 
-// fullName adds the prefix "service:" to a name that has no type, and then truncates it to 63 bytes
-// (docs/dev/rhcs/clusvcadm.md, "Service names").
+// fullName returns a name that has a type unchanged. It prefixes any other name with "service:" and truncates
+// the result to 63 bytes (docs/dev/rhcs/clusvcadm.md, "Service names").
 func fullName(name string) string {
 	if strings.Contains(name, ":") {
 		return name

@@ -14,7 +14,7 @@ import (
 
 // follow shows the progress of the service's migration on an extra line. `words` is the unfinished line that
 // the caller has printed above the extra line. The returned function stops the display and erases the extra
-// line. follow does nothing if stdout is not a terminal or an older release is emulated.
+// line. follow does nothing if stdout is not a terminal or RHCS_COMPAT selects an older RHCS release.
 func (c *command) follow(ctx context.Context, words, service string) (end func()) {
 	f, columns, ok := c.terminal()
 	if !ok || c.form.release != cluster.Release318 {

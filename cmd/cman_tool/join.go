@@ -123,8 +123,8 @@ type starter struct {
 // installed is the starter with the paths of a real installation.
 var installed = starter{"/run/systemd/system", "systemctl", "cmand", "/var/log/cluster/cmand.log"}
 
-// start starts cmand without waiting for it to become ready. If cmand fails to start, the channel
-// receives a one-line reason, which may be empty.
+// start starts cmand. With systemd it waits for systemctl start; otherwise it returns immediately. If cmand
+// fails to start, the channel receives a one-line reason, which may be empty.
 func (s starter) start(ctx context.Context) <-chan string {
 	failed := make(chan string, 1)
 	if _, err := os.Stat(s.systemd); err == nil {

@@ -16,7 +16,7 @@ import (
 )
 
 // leave makes this node leave the cluster, after which cmand exits. cmand refuses while services run on
-// this node, unless force is given. The services are then stopped and started on other nodes.
+// this node, unless force is given. With force, the services are stopped here and started on other nodes.
 //
 // With -w, leave waits until cmand has exited. As in RHCS 3.x, -w also waits until no services run on this
 // node: leave repeats a refused request instead of printing the refusal

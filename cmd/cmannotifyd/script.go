@@ -18,8 +18,8 @@ import (
 // (docs/dev/rhcs/fencing-quorum.md, "Start script variables, notifications, small tools").
 var leftovers = []string{"~", ",", ".cfsaved", ".rpmsave", ".rpmorig", ".rpmnew", ".swp", ",v", ".dpkg-old", ".dpkg-dist", ".dpkg-new"}
 
-// scripts returns the executable files in dir, sorted bytewise by name. A missing directory has no
-// scripts.
+// scripts returns the executable files in dir, sorted bytewise by name. It skips names with a suffix in
+// `leftovers`. A missing directory has no scripts.
 func scripts(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -71,8 +71,8 @@ func openedBy(path string) string {
 	return ""
 }
 
-// checkIdle fails if any node still writes heartbeats to the device. It watches for three heartbeat
-// intervals.
+// checkIdle fails if any node still writes heartbeats to the device. If a status block shows an active
+// node, it watches for three heartbeat intervals, but at most three minutes.
 func checkIdle(device *qdisk.Device) error {
 	before, err := device.Read()
 	if err != nil {

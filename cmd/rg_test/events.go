@@ -17,7 +17,7 @@ const (
 	defaultLevel = 100
 )
 
-// event is one script that the resource manager runs with central processing.
+// event is one script that RHCS runs with central processing. Fangnetz only lists these scripts.
 type event struct {
 	name   string
 	level  int

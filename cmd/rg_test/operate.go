@@ -100,7 +100,7 @@ func (c *command) status(ctx context.Context, runner *resource.Runner, places []
 	return 0
 }
 
-// runner returns a Runner that runs the agents or, if noop is set, only prints the calls.
+// runner returns a Runner that runs the agents or, if noop is set, only prints each action and resource.
 func (c *command) runner(noop bool) (*resource.Runner, error) {
 	// An empty path keeps the journal of resource operations in memory, so that cmand's journal is untouched.
 	journal, err := resource.OpenJournal("")

@@ -86,8 +86,9 @@ func (b Backup) Encode() ([]byte, error) {
 	return archive.Bytes(), nil
 }
 
-// ReadBackup reads and verifies an archive. It never returns a path taken from the archive: it accepts a VM
-// record only at the path that RecordFile returns for a VM in the archive's cluster.conf.
+// ReadBackup reads and verifies an archive. Entry names are not trusted: a VM record is accepted only under
+// the name that RecordFile gives for a VM in the archive's cluster.conf, and no entry name is returned as a
+// path.
 func ReadBackup(r io.Reader) (Backup, error) {
 	m, files, err := unpack(r)
 	if err != nil {

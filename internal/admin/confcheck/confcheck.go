@@ -21,8 +21,8 @@ type Proposal struct {
 	Next   *conf.Document
 	Active *conf.Document  // nil if the cluster is not running
 	Status *cluster.Status // nil if it is not known
-	// Applying is true if Next is being activated, and false if it is only being checked. A mere check does
-	// not run fence agents outside the agent directories unless the active configuration uses them.
+	// Applying is true if Next is being activated, and false if it is only being checked. If it is false,
+	// a fence agent outside the agent directories is run only if the active configuration uses that agent.
 	Applying bool
 }
 

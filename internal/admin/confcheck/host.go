@@ -173,8 +173,8 @@ func (h *Host) fencing(ctx context.Context, p Proposal, c, now *conf.Config) con
 	return faults
 }
 
-// metadata asks a fence agent for its metadata. An agent outside the host's agent
-// directories is run only if it is trusted.
+// metadata asks a fence agent for its metadata. An agent outside the host's agent directories is run only if
+// `trusted` is set: the active configuration uses it, or the proposed one is being activated.
 func (h *Host) metadata(ctx context.Context, agent string, trusted bool) (*fence.Metadata, error) {
 	if trusted || !filepath.IsAbs(agent) || slices.Contains(filepath.SplitList(h.Fence.Path), filepath.Dir(agent)) {
 		return h.Fence.Metadata(ctx, agent)

@@ -19,8 +19,9 @@ func digest(text []byte) string {
 	return hex.EncodeToString(sum[:])
 }
 
-// comparison defines the finding for a subject on which the nodes differ. In its messages, %[1]s is the item
-// that is compared, and %[2]s lists the nodes with their values. An empty message disables that check.
+// comparison defines how one kind of fact is compared across the nodes. `subject` is its key in
+// Examination.Facts, such as "disk". In the messages, %[1]s is the item that is compared, such as a disk's path,
+// and %[2]s lists the nodes with their values. An empty message disables that check.
 type comparison struct {
 	subject  string
 	severity string

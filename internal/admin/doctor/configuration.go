@@ -22,7 +22,7 @@ func severity(s conf.Severity) string {
 	return cluster.FoundAdvice
 }
 
-// configuration checks the file that this node would start from, as ccs_tool check does.
+// configuration checks the cluster.conf on this node's disk, as ccs_tool check does.
 func configuration(_ context.Context, h *host, say *notes) error {
 	text, err := conf.ReadFile(h.path(h.File))
 	if err != nil {

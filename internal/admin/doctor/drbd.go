@@ -8,8 +8,9 @@ import (
 	"fangnetz/internal/host/drbd"
 )
 
-// drbdProtected matches the DRBD settings that make a node suspend writes until a disconnected peer is unable
-// to take over. `drbdsetup show` omits the defaults, which are "fencing dont-care" and "quorum off".
+// drbdProtected matches the DRBD settings that keep a disconnected peer from taking over with stale data: a
+// fencing policy or quorum. `drbdsetup show` omits the defaults, which are "fencing dont-care" and "quorum
+// off".
 var drbdProtected = regexp.MustCompile(`(?m)^\s*(fencing\s+resource-|quorum\s+(majority|all|[2-9]))`)
 
 // replicas reports DRBD resources whose copies can diverge unnoticed (drbd.conf(5)).

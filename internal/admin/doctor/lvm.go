@@ -42,8 +42,8 @@ func volumeGroups(ctx context.Context, h *host, say *notes) error {
 			}
 			say.fault(fix, "volume group %s is shared (%s), but lvmlockd is not running, so this node cannot activate its volumes", g.Group, g.LockType)
 		case !shared && g.SystemID == "":
-			// Identify the group by both UUID and disk, because cloned hosts have the same UUID on separate
-			// disks.
+			// Identify the group by both UUID and disk, because cloned hosts have separate local groups with
+			// the same UUID.
 			if id := h.survey.DeviceID(ctx, g.Device); id != "" && !strings.Contains(id, "QEMU") {
 				say.fact("volume group", g.GroupUUID+" on "+id, g.Group)
 			}

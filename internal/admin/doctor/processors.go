@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// processors records this node's CPU model for each VM that uses host-passthrough.
+// processors records this node's CPU model for each VM that uses host-passthrough and may run on other
+// nodes. Compare warns if the models differ, because live migration may then crash the guest.
 func processors(_ context.Context, h *host, say *notes) error {
 	model := ""
 	for line := range strings.Lines(h.read("/proc/cpuinfo")) {

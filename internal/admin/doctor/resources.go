@@ -17,8 +17,8 @@ var units = map[string][]string{
 	"named": {"named", "bind9"}, "openldap": {"slapd"},
 }
 
-// resources reports cluster resources that this node also mounts or starts by itself at boot. A file system
-// that two nodes mount is corrupted. It also reports missing scripts and agents.
+// resources reports cluster resources that this node also mounts or starts by itself at boot; mounting a file
+// system on two nodes corrupts it. resources also reports missing scripts and agents.
 func resources(ctx context.Context, h *host, say *notes) error {
 	text, err := conf.ReadFile(h.path(h.File))
 	if errors.Is(err, fs.ErrNotExist) {

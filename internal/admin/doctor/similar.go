@@ -19,8 +19,8 @@ type Series struct {
 	Others []string
 }
 
-// Condense groups similar findings in the result of Merge into a Series each. The series are in the order of
-// their first findings.
+// Condense turns each group of at least minSeries similar findings in the result of Merge into one Series.
+// Every other finding becomes a Series without Others. The series are in the order of their first findings.
 func Condense(merged []cluster.Finding) (all []Series) {
 	texts, commands := make([][]string, len(merged)), make([][]string, len(merged))
 	for i, f := range merged {
@@ -61,8 +61,8 @@ func Condense(merged []cluster.Finding) (all []Series) {
 	return all
 }
 
-// differences returns the words of b that differ from those of a, without punctuation. It reports false if
-// the lengths differ or more than limit words differ.
+// differences returns the words of b that differ from those of a, without punctuation or duplicates. It
+// reports false if the lengths differ or the result would have more than limit words.
 func differences(a, b []string, limit int) (words []string, ok bool) {
 	if len(a) != len(b) {
 		return nil, false

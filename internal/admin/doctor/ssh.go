@@ -9,11 +9,11 @@ import (
 	"fangnetz/internal/host/readiness"
 )
 
-// loginTime is the timeout of an SSH login. It is shorter than checkTime, so that a hung node is reported by
-// name.
+// loginTime is the timeout of an SSH login. It is shorter than the timeout of the whole check (checkTime), so
+// that a hung node is reported by name.
 const loginTime = 45 * time.Second
 
-// logins logs in to other nodes as a migration would.
+// logins checks that this node can log in to the other nodes over SSH, as a VM migration does.
 func logins(ctx context.Context, h *host, say *notes) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, loginTime, fmt.Errorf("timed out after %v", loginTime))
 	defer cancel()

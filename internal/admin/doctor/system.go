@@ -19,7 +19,8 @@ import (
 // maxOutput is the maximum size of a command's output that is kept, in bytes.
 const maxOutput = 8 << 20
 
-// Command implements the Run field of [Host]. When ctx is done, it kills the program and its children.
+// Command runs a program and returns its standard output. When ctx is done, it kills the program and its
+// children. It implements the Run field of [Host].
 func Command(ctx context.Context, argv ...string) (string, error) {
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Env = append(os.Environ(), "LC_ALL=C")
@@ -75,7 +76,8 @@ type Space struct {
 	Inodes, FreeInodes uint64 // Inodes is 0 if the file system does not count inodes
 }
 
-// Measure implements the Space field of [Host].
+// Measure returns the size and free space of the file system that contains path. It implements the Space field
+// of [Host].
 func Measure(path string) (Space, error) {
 	var s unix.Statfs_t
 	if err := unix.Statfs(path, &s); err != nil {

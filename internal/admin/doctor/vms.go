@@ -46,7 +46,8 @@ func disks(ctx context.Context, h *host, say *notes) error {
 	return nil
 }
 
-// vmReadiness turns the result of the readiness check into findings.
+// vmReadiness checks that this node has what its VMs need, such as storage and bridges, and records the
+// problems as findings.
 func vmReadiness(ctx context.Context, h *host, say *notes) error {
 	vms := readiness.VMsOf(h.Conf, h.Node.ID)
 	if len(vms) == 0 {

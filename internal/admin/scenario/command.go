@@ -11,13 +11,13 @@ import (
 	"fangnetz/internal/sys/getopt"
 )
 
-// verb is one command of the language.
+// verb is one command of the scenario language.
 type verb struct {
 	name, form, help string
 	text             string // the kind of inline text that may follow the command; empty if it takes none
 	run              func(w *World, v string, a *args) error
 	answer           func(w *World, a *args) string // set instead of run for a query, which changes nothing
-	silent           bool                           // true for a setup command, which prints nothing unless World.Auto is set
+	silent           bool                           // true for a setup command, which prints nothing in manual mode
 }
 
 // verbs lists all commands except otherVerbs, in the order of the manual.
@@ -93,8 +93,8 @@ func TakesText(c Command) bool {
 	})
 }
 
-// shown formats the actions of the latest command. If `all` is true, the output includes log lines, history
-// entries and probes.
+// shown formats the actions that the manager returned during the latest command. If `all` is true, the output
+// includes log lines, history entries and probes.
 func (w *World) shown(all bool) string {
 	var b strings.Builder
 	for _, a := range w.actions {

@@ -45,7 +45,8 @@ func (w *World) votes() bool {
 	return len(w.reached) > 0 && (t.EnoughWithoutDevice() || t.Enough() && !w.deviceDown)
 }
 
-// storeEpochs writes the epoch to the disks of the members, and to the quorum disk.
+// storeEpochs writes the epoch (the sequence number of the quorum) to the simulated disks of the members, and
+// to the simulated quorum disk unless it is down.
 func (w *World) storeEpochs() {
 	if !w.m.Quorate || w.m.Roster.IsZero() {
 		return

@@ -158,8 +158,8 @@ func (w *World) found(a rgmanager.Find) rgmanager.Found {
 	return ev
 }
 
-// definition returns a node's definition of a VM. It is empty unless the scenario has used the defined
-// command.
+// definition returns a node's definition of a VM. It is empty unless the scenario has used the command
+// "defined SERVICE NODE".
 func (w *World) definition(h *simhost.Host, name string) rgmanager.Definition {
 	if !w.defined {
 		return rgmanager.Definition{}

@@ -12,7 +12,7 @@ var (
 	// owner. Two result texts contain a colon and must be tried first.
 	resultLine = regexp.MustCompile(`^(?:reply to \S+|history: .+?): (?:` +
 		regexp.QuoteMeta(cluster.FrozenService.String()) + `|` + regexp.QuoteMeta(cluster.ExclusiveConflict.String()) + `)?.*?(?:: |$)`)
-	// ratingLine matches a line of `eligibility` up to the end of its score.
+	// ratingLine matches an output line of the scenario command `eligibility` up to the end of the node's rating.
 	ratingLine = regexp.MustCompile(`^\S+ (?:illegal|good|better|best): `)
 	// continuation matches a continuation line of an explanation, which is indented or begins with a service
 	// name.

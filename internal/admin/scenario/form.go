@@ -101,8 +101,8 @@ func (w *World) option(a *args, options, words []string) (int, error) {
 	return 0, unfit
 }
 
-// value parses one word as the value of a placeholder, such as NODE, and stores the result in `a`. `kind`
-// names the placeholder, and `key` is the map key for the result.
+// value parses word as the value of the placeholder `kind`, such as NODE, and stores the result in `a` under
+// `key`. The key is the first word of the option, such as "on", or else the placeholder itself.
 func (w *World) value(a *args, kind, key, word string) error {
 	switch kind {
 	case "NODE":

@@ -68,9 +68,9 @@ func (w *World) resume(a rgmanager.Resume) {
 	}
 }
 
-// wait stores a timer for World.elapse to expire. Unless the scenario has used the backoff command, retry
-// timers are dropped and the timer that ends a crash loop expires at once. No retry is then made, and each
-// crash counts as the first.
+// wait stores a timer for World.elapse to expire. Backoff timers are stored only if the scenario has used the
+// backoff command. Otherwise a retry timer is dropped, so nothing is retried, and the timer after which a VM
+// counts as stable expires at once, so each crash counts as the first.
 func (w *World) wait(a rgmanager.Wait) {
 	switch {
 	case w.backoff || a.Backoff == rgmanager.NoBackoff:

@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// questionVerbs are the queries, which change nothing.
+// questionVerbs are the scenario commands that print information and change nothing.
 var questionVerbs = []verb{
 	{name: "status", help: "show each service's owner, state and current operation", answer: func(w *World, _ *args) string { return w.status() }},
 	{name: "states", help: "show each service's state as a service command", answer: func(w *World, _ *args) string { return w.states() }},
@@ -104,7 +104,7 @@ func (w *World) status() string {
 	return b.String()
 }
 
-// states returns, for each service, the service command that would recreate its state.
+// states returns, for each service, the scenario command `service ...` that would recreate its state.
 func (w *World) states() string {
 	var b strings.Builder
 	for _, s := range w.m.Status(0).Services {

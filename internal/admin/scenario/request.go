@@ -187,7 +187,7 @@ func (w *World) sight(_ string, a *args) error {
 }
 
 // setOutcome sets the outcome of an operation. The subject is normally a service. It is a node for fence and
-// unfence, and the word "configuration" for stage and activate.
+// unfence, and the word "configuration" for stage and activate. For probe, it may also be "libvirtd".
 func (w *World) setOutcome(v string, a *args) error {
 	op, subject, how := a.words["OPERATION"], a.words["SUBJECT"], simhost.Works
 	var err error

@@ -7,9 +7,9 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// dashes is the separator that ends a command and its inline text. The lines that follow, up to an empty
-// line, are the expected output. Expected output that contains empty lines is enclosed in two pairs of
-// separators.
+// dashes is the separator line that ends a command and its inline text, such as a cluster.conf. The lines
+// that follow, up to an empty line, are the expected output. Expected output that contains empty lines has
+// two separator lines before it and two after it.
 const dashes = "----"
 
 // Script executes a scenario, line by line.

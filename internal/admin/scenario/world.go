@@ -36,7 +36,7 @@ type World struct {
 	unclean bool
 	left    []cluster.Departure
 
-	backoff bool // set by the backoff command, which enables retry timers; see World.wait
+	backoff bool // set by the scenario command `backoff`, which enables retry timers; see World.wait
 
 	deviceDown bool
 	confirmed  map[cluster.NodeID]rgmanager.IntentStored
@@ -44,7 +44,7 @@ type World struct {
 	diskStamp  cluster.Stamp
 	epochs     map[cluster.NodeID]epoch.Epochs // the epochs that each node has stored
 
-	hosts        *simhost.World  // the simulated hosts; Run.ByHand marks services unknown to the cluster
+	hosts        *simhost.World  // the simulated hosts; Run.ByHand marks a manual start not yet detected
 	defined      bool            // true if the scenario says where VMs are defined; else all nodes define them
 	known        map[string]bool // the services of all configurations so far
 	stuck        map[string]bool // types of operation that hang, such as "start"
@@ -193,7 +193,7 @@ func (w *World) twin() *rgmanager.Manager {
 	return nil
 }
 
-// compare verifies that the copy twin produces the same actions and the same state for ev as the manager did.
+// compare verifies that ev produces the same actions and state in twin, the restored copy, as in the manager.
 func (w *World) compare(ev rgmanager.Event, twin *rgmanager.Manager, actions []rgmanager.Action) {
 	if others := twin.Step(ev); !reflect.DeepEqual(actions, others) {
 		w.broken = fmt.Errorf("after %s a replica from a snapshot differs: %v, not %v", ev, others, actions)

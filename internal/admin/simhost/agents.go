@@ -8,7 +8,8 @@ import (
 )
 
 // Agents simulates the resource agents of a host, for package daemon. Each <service> is a single unit that is
-// running, stopped, or left partly started by a failed agent (see the Outcome [Anyway]).
+// running, stopped, or partly started. It is partly started if an injected failure lets its start take effect
+// but report an error (see [Anyway]).
 type Agents struct{ *Host }
 
 // Settle does nothing. On a real host it stops resources that were started outside the cluster, such as at
@@ -55,7 +56,8 @@ func (a Agents) Check(_ context.Context, _, name string) (cluster.Health, error)
 	return a.check(name, false)
 }
 
-// Convalesce restores a service's health.
+// Convalesce marks a running service as healthy, subject to injected failures. On a real host it restarts the
+// service's failed resources.
 func (a Agents) Convalesce(_ context.Context, _, name string) error {
 	a.w.Lock()
 	defer a.w.Unlock()

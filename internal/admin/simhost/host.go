@@ -15,7 +15,7 @@ type World struct {
 	sync.Mutex
 
 	// The hook Begins is called before a service starts running on a host, even if the service already runs
-	// elsewhere. The hook Ends is called when a service exits or is stopped.
+	// elsewhere. The hook Ends is called when a service exits or is stopped, but not by PowerOff.
 	Begins func(h *Host, name string, r *Run)
 	Ends   func(h *Host, name string)
 	// Reaches reports whether one host can migrate a VM to another.
@@ -45,7 +45,7 @@ type Host struct {
 	MutedUntil int64 // libvirtd does not respond until this time
 	Boots      int   // boot counter; the caller that boots the host increments it
 
-	broken map[string][]string // the VMs for which each host resource is broken; see `needs`
+	broken map[string][]string // the affected VMs, by broken host resource (a key of `needs`)
 	w      *World
 	watch  func(cluster.VMEvent)
 }
@@ -55,7 +55,7 @@ type Run struct {
 	Since       int64 // time at which it began to run on this host
 	ByHand      bool  // started manually, without the cluster's knowledge
 	Health      cluster.Health
-	Plain, Deep int // numbers of ordinary and of deep status checks so far
+	Plain, Deep int // numbers of status checks so far, without and with status_program
 }
 
 // NewWorld returns a World without hosts. By default, all hosts can reach each other and the time is 0.

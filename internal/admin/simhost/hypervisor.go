@@ -116,8 +116,8 @@ func (h Hypervisor) Resume(_ context.Context, name string) error {
 	return nil
 }
 
-// Migrate migrates a VM to node. If World.Takes is set, it reports progress halfway, and ctx can abort it
-// until the handover.
+// Migrate migrates a VM to node. If operations take simulated time (World.Takes is set), it reports progress
+// halfway, and ctx can abort it until the handover.
 func (h Hypervisor) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (here bool, err error) {
 	if h.w.Takes != nil {
 		h.w.pass()

@@ -63,7 +63,7 @@ func (h *Host) unmet(service string, required ...string) error {
 	return nil
 }
 
-// Refusal returns the reason why this host rejects the migration of a VM, or nil if it accepts it.
+// Refusal returns the reason why this host rejects an incoming migration of a VM, or nil if it accepts it.
 func (h *Host) Refusal(service string) error {
 	return h.unmet(service, "disk", "io", "iso", "storage", "uplink")
 }

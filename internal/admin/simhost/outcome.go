@@ -41,8 +41,9 @@ type operation struct {
 	on         cluster.NodeID
 }
 
-// Tell sets the outcome of later operations on the host with the given ID. With ID 0, the outcome applies to
-// all hosts that have no injected failure of their own.
+// Tell sets the outcome of later operations on the host with the given ID. `verb` is the operation, such as
+// start or migrate, and `name` is its subject, such as vm:web. With ID 0, the outcome applies to all hosts
+// that have no injected failure of their own.
 func (w *World) Tell(verb, name string, on cluster.NodeID, how Outcome) {
 	w.Lock()
 	defer w.Unlock()

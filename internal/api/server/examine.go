@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// serveExamine runs the diagnostic checks on all members.
+// serveExamine runs the checks of cmand doctor on all members.
 //
 //	> POST /v1/examine
 //	< 200 {"nodes":[{"node":"node1","findings":[{"severity":"warning","node":"node1","check":"modes",...}],"facts":{...}}]}

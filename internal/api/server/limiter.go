@@ -21,9 +21,9 @@ import (
 type limits struct {
 	all      int // connections in total
 	reserved int // number of connections, out of the total, that only root may use
-	user     int // connections per unprivileged user
-	watchers int // event streams per unprivileged user
-	requests int // requests served concurrently per unprivileged user
+	user     int // connections per user who has only read-only permission
+	watchers int // event streams per user other than root
+	requests int // read-only requests served concurrently per user other than root
 }
 
 // reservedDescriptors is the number of file descriptors kept for cmand's own work, above all fencing.
@@ -56,7 +56,7 @@ const (
 type connLimiter struct {
 	net.Listener
 	limits   limits
-	admin    func(*caller) bool // reports whether a caller is privileged; may block on a group lookup
+	admin    func(*caller) bool // reports whether a caller has more than read-only permission; may block on a group lookup
 	log      *slog.Logger
 	accepted chan net.Conn
 	closed   chan struct{}
@@ -195,8 +195,8 @@ func (d *connLimiter) release(id uint32) {
 	}
 }
 
-// refuse sends an error response to a caller that is over a limit. A privileged caller is exempt from
-// the per-user limit, and is admitted instead if the total allows it.
+// refuse sends an error response to a caller that is over a limit. A caller with more than read-only
+// permission is exempt from the per-user limit, and is admitted instead if the total allows it.
 func (d *connLimiter) refuse(c net.Conn, cred *caller) {
 	id := uid(cred)
 	if cred != nil && d.admin(cred) {

@@ -6,7 +6,8 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// inspecting adapts a handler that needs an optional interface, such as wire.Inspector.
+// inspecting wraps a handler that needs the backend to implement an optional interface T, such as
+// wire.Inspector. If the backend does not, the request is refused as unsupported.
 func inspecting[T any](serve func(T, *http.Request) (any, error)) func(wire.Backend, *http.Request) (any, error) {
 	return func(b wire.Backend, r *http.Request) (any, error) {
 		if i, ok := b.(T); ok {

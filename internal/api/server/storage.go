@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/api/wire"
 )
 
-// serveStorage starts or stops a storage service on this node.
+// serveStorage starts or stops the service clvmd or gfs2 on this node.
 //
 //	> POST /v1/storage
 //	> {"service":"clvmd","action":"start"}
@@ -15,7 +15,7 @@ func serveStorage(b wire.Backend, r *http.Request, req wire.StorageRequest) (any
 	return struct{}{}, b.ControlStorage(r.Context(), req)
 }
 
-// serveDLMFence answers when DLM may release the locks of a failed node.
+// serveDLMFence blocks until DLM may release the locks of a failed node.
 //
 //	> POST /v1/fence/dlm
 //	> {"node":2}

@@ -66,13 +66,13 @@ func routes() []route {
 //	< 200 {"cluster":{"name":"alpha",...},"local":1,"quorate":true,"members":[...],...}
 func serveStatus(b wire.Backend, r *http.Request) (any, error) { return b.Status(r.Context()) }
 
-// serveMembership returns the cluster.VoteTable.
+// serveMembership returns the corosync membership and its votes (cluster.VoteTable).
 //
 //	> GET /v1/membership
 //	< 200 {"cluster":{"name":"alpha",...},"local":1,"quorate":true,"expected_votes":3,"nodes":[...],...}
 func serveMembership(b wire.Backend, r *http.Request) (any, error) { return b.Membership(r.Context()) }
 
-// serveHistory returns the history as a list of cluster.Entry.
+// serveHistory returns the past operations that clustat --history shows, as a list of cluster.Entry.
 //
 //	> GET /v1/history?service=vm:web
 //	< 200 [{"began":1262304000000,"ended":1262304004000,"service":"vm:web","what":"migrate",...}]
@@ -92,7 +92,7 @@ func serveCandidates(b wire.Backend, r *http.Request) (any, error) {
 	return b.Candidates(r.Context(), r.URL.Query().Get("service"))
 }
 
-// serveCounters returns the cluster.Counters.
+// serveCounters returns this cmand's operation counts and latencies (cluster.Counters).
 //
 //	> GET /v1/counters
 //	< 200 {"since":1262304000,"done":[{"what":"migrate","service":"vm:web","result":0,"number":3,"seconds":9.4}],...}

@@ -8,7 +8,7 @@ import (
 
 // ExamineBackend is the part of [Backend] that diagnoses problems on nodes.
 type ExamineBackend interface {
-	// Examine runs the diagnostic checks on every member, including this node.
+	// Examine runs the checks of `cmand doctor` on every member, including this node.
 	Examine(ctx context.Context) (ExamineAnswer, error)
 }
 

@@ -92,7 +92,8 @@ const NotMember = "the node is not a member"
 // RehearsalAnswer is the response to a Rehearsal.
 type RehearsalAnswer struct {
 	Runs []FenceRun `json:"runs"` // by member, node, method and device, in cluster.conf's order
-	// Silent lists the members that did not answer, and why.
+	// Silent lists the members that did not answer, and why. With Rehearsal.All, it also lists the nodes
+	// that are not members.
 	Silent []NodeProblem `json:"silent,omitempty"`
 }
 

@@ -14,7 +14,7 @@ const (
 
 // StorageBackend is the part of [Backend] that concerns shared storage.
 type StorageBackend interface {
-	// ControlStorage returns when a storage service has started or stopped on this node.
+	// ControlStorage starts or stops clvmd or gfs2 on this node, and returns when that is done.
 	ControlStorage(ctx context.Context, r StorageRequest) error
 	// FenceForDLM returns nil when DLM may release the locks of a failed node. It has no timeout.
 	FenceForDLM(ctx context.Context, r DLMFenceRequest) error

@@ -16,7 +16,8 @@ type VoteBackend interface {
 	// KillNode evicts a node from the cluster membership, so that the other nodes fence it.
 	KillNode(ctx context.Context, node string) error
 	// LeaveCluster makes this node leave the cluster, as SIGTERM does, and does not wait until it has
-	// left. Unless l.Force is set, it fails with [Busy] while services run on this node.
+	// left. Unless l.Force is set, it fails with [Busy] while services run on this node or, with l.All,
+	// on any node.
 	LeaveCluster(ctx context.Context, l Leaving) error
 }
 

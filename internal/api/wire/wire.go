@@ -76,7 +76,7 @@ type Backend interface {
 	// Act returns when the action has been carried out or refused. A stop or a migration may take
 	// minutes; a dry run returns at once. server.Caller identifies the user from ctx.
 	Act(ctx context.Context, a Action) (Answer, error)
-	// AbortMigration aborts the migration of a VM and does not wait until it has stopped. The client
+	// AbortMigration aborts the migration of a VM, without waiting for the migration to end. The client
 	// that requested the migration receives the outcome.
 	AbortMigration(ctx context.Context, service string) error
 	// Update activates the given cluster.conf on all nodes. `file` is the name to show in error messages.

@@ -14,7 +14,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// configureDevice starts and stops the processes of the quorum device.
+// configureDevice starts or stops corosync-qdevice and qdiskd to match the configuration.
 func (n *node) configureDevice(c *conf.Config) error {
 	n.arbiter.Configure(c.Arbiter)
 	return n.qdisk.Configure(c)

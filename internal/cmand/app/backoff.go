@@ -39,8 +39,8 @@ func (b backoff) count() (n int, since time.Time) {
 	return max(n, 1), info.ModTime()
 }
 
-// unchangedSince reports whether a failure is recorded and file has not changed since then. After such a
-// failure, the log asks the administrator to replace that file (cluster.conf).
+// unchangedSince reports whether a failure is recorded and `file` (cluster.conf) has not changed since the
+// last one. After a failure, the log asks the administrator to replace that file.
 func (b backoff) unchangedSince(file string) bool {
 	n, since := b.count()
 	var now unix.Stat_t
@@ -53,8 +53,8 @@ func (b backoff) note() error {
 	return atomicfile.WriteFile(string(b), fmt.Appendln(nil, n+1), 0o644)
 }
 
-// joined records the outcome of a join attempt. A split membership counts as a failure, and success resets
-// the count.
+// joined records the outcome of a join attempt. It counts a failure if a node was reachable but formed no
+// membership with this one. Success resets the count, and other errors leave it unchanged.
 func (b backoff) joined(err error, log *slog.Logger) {
 	var outside *corosync.SplitRingError
 	var ferr error
@@ -101,7 +101,8 @@ func (b backoff) wait(ctx context.Context, local cluster.NodeID, first time.Dura
 	}
 }
 
-// ring adds the join backoff to corosync, for the daemon's Ring option.
+// ring is the corosync driver that the daemon uses, extended so that leaving the membership delays the next
+// join.
 type ring struct {
 	*corosync.Corosync
 	backoff backoff

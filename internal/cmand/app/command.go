@@ -87,8 +87,8 @@ type usageError struct{ error }
 type configError struct{ error }
 
 // exitStatus returns the exit status for err (sysexits.h). Status 78 means that a restart would not help.
-// The status is never 2, which Go uses for a crash, because systemd must restart cmand after a crash.
-// systemd restarts cmand for every status that RestartPreventExitStatus does not list.
+// systemd restarts cmand for every status that RestartPreventExitStatus does not list. Usage errors get 64
+// instead of 2, because a Go program that crashes exits with 2, and a crash must lead to a restart.
 func exitStatus(err error) int {
 	const usage, config = 64, 78
 	switch {
@@ -247,8 +247,8 @@ func (e *ending) end(why purpose) {
 	e.hung = e.node.hung()
 }
 
-// result converts the error of the node into cmand's final error. It returns nil after a clean leave or an
-// aborted startup.
+// result converts the error with which startup or the daemon ended into cmand's final error. It returns nil
+// after a clean leave or an aborted startup.
 func (e *ending) result(err error) error {
 	switch {
 	case errors.Is(err, local.ErrLeft):

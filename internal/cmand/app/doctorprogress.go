@@ -12,7 +12,7 @@ import (
 	"golang.org/x/term"
 )
 
-// progress keeps one line on a terminal up to date with the steps that are running.
+// progress shows the running steps of cmand doctor on one terminal line, which it redraws every second.
 // A nil progress shows nothing.
 type progress struct {
 	out   io.Writer

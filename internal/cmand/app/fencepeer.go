@@ -105,7 +105,7 @@ func checkSurvivor(ctx context.Context, resource, host string) (primary bool, er
 	return devices[0].IsPrimary(), nil
 }
 
-// peerNode returns the node that has the given host name. In a two-node cluster, it returns the other node.
+// peerNode returns the other node that has the given host name. In a two-node cluster, the name is ignored.
 func peerNode(status cluster.Status, host string) (cluster.Member, error) {
 	others := slices.DeleteFunc(slices.Clone(status.Members), func(m cluster.Member) bool {
 		return !m.Configured || m.QuorumDevice || m.ID == status.Local

@@ -43,9 +43,9 @@ func inUse(p paths, c *conf.Config) string {
 	return file
 }
 
-// startRing starts corosync and joins the cluster. A pending key is tried first, and works if all other
-// nodes are stopped or use the same key. If the other nodes use a different key, they must still have the
-// old one. This node then falls back to the old key, and the new key stays pending.
+// startRing starts corosync and joins the cluster. If a new authentication key is pending, it tries that key
+// first, which works if all other nodes are stopped or already use it. Otherwise it assumes that they still
+// use the old key and falls back to that one; the new key stays pending.
 func startRing(ctx context.Context, p paths, c *conf.Config, o corosync.Options, log *slog.Logger) (*corosync.Corosync, error) {
 	file := keyFile(p, c)
 	waits := exists(pendingKey(file))
@@ -157,7 +157,7 @@ func (k *ringKey) Keep() (bool, error) {
 }
 
 // source returns the file that holds the key of the running corosync. If corosync uses a new key, that is the
-// pending file until Keep has made the key permanent.
+// pending file until Keep has moved the key to the regular key file.
 func (k *ringKey) source(p paths, c *conf.Config) string {
 	if k != nil {
 		waits := pendingKey(keyFile(p, c))

@@ -35,8 +35,8 @@ func (g *watchdogProcess) setDisarmed(disarmed bool) error {
 	return err
 }
 
-// send configures the watchdog process for the current mode. If `next` is nil, it repeats the last
-// configuration.
+// send sends a configuration to the watchdog process, with the timeout suspended if maintenance mode has
+// disarmed the watchdog. If `next` is nil, it repeats the last configuration.
 func (g *watchdogProcess) send(ctx context.Context, next *watchdog.Config) (watchdog.Armed, error) {
 	g.sending.Lock()
 	defer g.sending.Unlock()

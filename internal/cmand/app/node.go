@@ -103,7 +103,8 @@ type channel interface {
 	Close(ctx context.Context) error
 }
 
-// run serves the control socket and runs the daemon. When the daemon exits, run leaves the cluster cleanly.
+// run serves the control socket and runs the daemon. When the daemon exits, run leaves the cluster cleanly,
+// unless ctx was canceled or the shutdown timed out while a VM or service may still be running here.
 func (n *node) run(ctx context.Context) error {
 	serving, stop := context.WithCancel(ctx)
 	served := make(chan error, 1)
@@ -114,8 +115,8 @@ func (n *node) run(ctx context.Context) error {
 	stop()
 	n.host.Close()
 	if ctx.Err() != nil {
-		// cmand was stopped immediately, as by a second signal. corosync and the watchdog process keep
-		// running, and the other nodes fence this node unless cmand is restarted.
+		// cmand was told to exit at once, for example by a second signal. corosync and the watchdog process
+		// keep running, and the other nodes fence this node unless cmand is restarted.
 		return nil
 	}
 	left := errors.Is(err, local.ErrLeft)

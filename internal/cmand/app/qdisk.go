@@ -43,8 +43,8 @@ func (b *beginning) requireQuorumDisk() error {
 	return nil
 }
 
-// quorumDiskObjections returns the reasons to refuse an update that names a new disk which this node cannot
-// use.
+// quorumDiskObjections returns the reasons to refuse a configuration update. It objects only if the update
+// names a different quorum disk and this node cannot use that disk.
 func quorumDiskObjections(active, next *conf.QuorumDisk) []string {
 	if next == nil || active != nil && active.Label == next.Label && active.Device == next.Device {
 		return nil
@@ -55,8 +55,8 @@ func quorumDiskObjections(active, next *conf.QuorumDisk) []string {
 	return nil
 }
 
-// qdiskdCommand is the quorum disk process, which only cmand starts. The init script and the systemd unit use
-// the options --pid and --wait to follow that process.
+// qdiskdCommand returns the hidden subcommand that runs the quorum disk daemon, which only cmand starts. With
+// --pid or --wait it monitors the running daemon instead, for the init script and the systemd unit.
 func qdiskdCommand(p *paths, stdout, stderr io.Writer) *cli.Command {
 	return &cli.Command{
 		Name: "qdiskd", Hidden: true, HideHelpCommand: true,

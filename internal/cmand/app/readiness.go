@@ -25,7 +25,8 @@ func startDefinition(p paths, svc conf.Service) (string, error) {
 	return text, err
 }
 
-// readinessNode returns the readiness.Node that describes this node.
+// readinessNode gives package readiness access to this node's VM definitions, its libvirtd, and SSH logins to
+// other nodes.
 func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
 	return readiness.Node{
 		Definition: func(svc conf.Service) (string, error) { return startDefinition(p, svc) },
@@ -36,7 +37,7 @@ func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
 	}
 }
 
-// checkReadiness runs the readiness check in this process.
+// checkReadiness checks whether this node could start the requested VMs. It runs in the calling process.
 func checkReadiness(ctx context.Context, p paths, req readiness.Request) readiness.Report {
 	h := hypervisor.Open(hypervisor.Options{})
 	defer h.Disconnect()

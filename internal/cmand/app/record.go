@@ -23,7 +23,9 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// recordCommand is `cmand record`. Only its subcommand restore needs a running daemon.
+// recordCommand is `cmand record`, which manages VM records: the definition, disk chains, UEFI variables, TPM
+// state and snapshot metadata that the cluster stores for each VM. Only its subcommand restore needs a running
+// daemon.
 func recordCommand(p *paths, stdout io.Writer) *cli.Command {
 	files := func() vmrecord.Files { return vmrecord.InStateDir(p.stateDir, atomicfile.Disk{}) }
 	list := recordSubcommand("list", "VM", "list this node's copies of a VM's record", func(_ *cli.Context, service string) error {
@@ -133,7 +135,7 @@ func nextStart(p paths, svc conf.Service) (text string, differences []string, er
 	if err != nil {
 		return "", nil, err
 	}
-	record, err := stored.ForFile(file, 0) // choose the record as a failover would
+	record, err := stored.ForFile(file, 0) // node 0: assume that the VM last ran on another node, as in a failover
 	if err != nil || record.File.Other {
 		return text, nil, err
 	}

@@ -33,7 +33,8 @@ type rhcsLog struct {
 	failing             map[string]bool             // log files whose last write failed; used only by the goroutine of the files sink
 }
 
-// rhcsOrigin marks a line as a message of an RHCS daemon.
+// rhcsOrigin holds what is needed to write a log line in the name of an RHCS daemon (rgmanager or fenced),
+// including that daemon's <logging> settings.
 type rhcsOrigin struct {
 	daemon   string
 	at       time.Time
@@ -69,7 +70,8 @@ var (
 	startFailure  = regexp.MustCompile(`^#68: Failed to start .+?;`)
 )
 
-// translate assigns a message to its RHCS daemon, and restores the RHCS wording of agent failures.
+// translate attributes a log message to fenced if it is about fencing, and otherwise to rgmanager. It rewrites
+// resource agent failures in the RHCS wording.
 func (l *rhcsLog) translate(text string, priority conf.Priority, at time.Time) line {
 	name := "rgmanager"
 	if fencedMessage.MatchString(text) {

@@ -58,7 +58,7 @@ func (h scrubber) WithGroup(name string) slog.Handler {
 	return scrubber{h.Handler.WithGroup(name), h.known}
 }
 
-// attr leaves numbers and times unchanged; every other value is redacted as text.
+// attr leaves numbers, booleans, times and durations unchanged; every other value is redacted as text.
 func (h scrubber) attr(a slog.Attr) slog.Attr {
 	switch v := a.Value.Resolve(); v.Kind() {
 	case slog.KindGroup:

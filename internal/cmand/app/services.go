@@ -16,7 +16,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// servicesDir returns the directory that holds the journals of the services running on this node.
+// servicesDir returns the directory that holds a journal of started resources for each service that runs on
+// this node.
 func servicesDir(p paths) string { return filepath.Join(p.runDir, "services") }
 
 // openServices returns the resource.Host that runs this node's services. It learns which services are running
@@ -103,7 +104,7 @@ func machineOf(c resource.Call) (conf.Service, error) {
 	if err != nil {
 		return conf.Service{}, err
 	}
-	// The faults are ignored, because a document without nodes always has some.
+	// Validation errors are ignored, because a cluster.conf without nodes always has some.
 	config, _ := read.Config()
 	svc := config.Service("vm:" + strings.TrimPrefix(c.Resource, "vm:"))
 	if svc == nil {

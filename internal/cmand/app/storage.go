@@ -53,8 +53,8 @@ func (n *node) watchForShutdown(ctx context.Context) {
 	}
 }
 
-// awaitUnitJob waits for a systemd job from queueUnitJob to finish. That job repeats the previous request, so
-// it would undo a new request that ran before it.
+// awaitUnitJob waits up to a minute for a systemd job from queueUnitJob to finish. That job repeats the
+// previous start or stop of the storage, so it would undo a newer one that ran before it.
 func awaitUnitJob(ctx context.Context, service storage.Service) {
 	name := string(service) + ".service"
 	if cgroup, _ := os.ReadFile("/proc/self/cgroup"); !exists("/run/systemd/system") || strings.Contains(string(cgroup), "/"+name) {

@@ -86,7 +86,7 @@ func fenceForDLM(ctx context.Context, client *wire.Client, request io.Reader) er
 	return usageError{errors.New("expected node=ID on standard input")}
 }
 
-// storageScript produces the output of the RHEL 6 init script of a service.
+// storageScript produces the output of the RHEL 6 init script clvmd or gfs2.
 type storageScript struct {
 	service storage.Service
 	host    storage.Host
@@ -158,10 +158,10 @@ func (s storageScript) stop(ctx context.Context) error {
 	return err
 }
 
-// stopUnit is the ExecStop of the service's unit.
+// stopUnit is the ExecStop of the systemd unit for clvmd or gfs2.
 func (s storageScript) stopUnit(ctx context.Context) error {
 	if jobs, _ := systemctl(ctx, "list-jobs", "--no-legend", unit); strings.Contains(jobs, " stop ") {
-		return nil // cmand stops the storage itself, after the cluster services
+		return nil // cmand is stopping too, and stops the storage itself after the cluster services
 	}
 	err := s.stop(ctx)
 	if err != nil {

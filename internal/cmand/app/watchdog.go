@@ -33,7 +33,7 @@ type watchdogProcess struct {
 	*watchdog.Client
 	*watchdog.Processes
 	device   string
-	services string // directory of the service journals
+	services string // directory with one file for each service that may be running on this node
 	log      *slog.Logger
 
 	disarmedFile string
@@ -85,8 +85,8 @@ func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger
 	return g, nil
 }
 
-// Running returns the PIDs of the running VMs. An error means that the list may be incomplete, or names the
-// services that may still be running.
+// Running returns the PIDs of the running VMs. It also returns an error if the list may be incomplete, or if
+// services may still be running; the error then names those services.
 func (g *watchdogProcess) Running(machines []string) ([]int, error) {
 	pids, err := g.Processes.Running(machines)
 	services, serr := watchdog.Services(g.services)
@@ -163,8 +163,8 @@ func (g *watchdogProcess) leave(ctx context.Context, inOrder bool) {
 	}
 }
 
-// watchdogCommand is the watchdog process, which only cmand starts. It sets its own process name, so that
-// `pidof cmand` finds only the daemon.
+// watchdogCommand returns the hidden subcommand that runs the watchdog process, which only cmand starts. The
+// process renames itself, so that `pidof cmand` finds only the daemon.
 func watchdogCommand(stderr io.Writer) *cli.Command {
 	return &cli.Command{
 		Name: "watchdog", Hidden: true, HideHelpCommand: true,

@@ -63,8 +63,8 @@ type unresolvedError struct{ error }
 // host name and addresses. It then compares the host's addresses with the resolved node names, which RHCS did
 // not do. Reverse lookups come last, because they are slow if a resolver is unreachable.
 //
-// For a name that does not resolve, whoAmI uses the last known address. It returns an unresolvedError if a
-// name without any address is, or might be, this host's.
+// For a name that does not resolve, whoAmI uses the last known address. If there is none, and the name is
+// or might be this host's, it returns an unresolvedError.
 func (s self) whoAmI(ctx context.Context, c *conf.Config) (*conf.Node, error) {
 	var texts []string
 	for _, a := range s.addrs {

@@ -10,7 +10,8 @@ import (
 	"fangnetz/internal/core/rgmanager"
 )
 
-// carryOut carries out one effect of the core. An error stops the loop.
+// carryOut performs one effect that local.Core has requested, such as sending a message or starting a task.
+// An error stops the event loop.
 func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 	switch e := e.(type) {
 	case local.Send:
@@ -102,8 +103,8 @@ func (d *Daemon) begin(ctx context.Context, t *local.Task) {
 	})
 }
 
-// perform runs a task. It handles the tasks that write state files itself, and passes all other tasks to the
-// Executor.
+// perform runs a task. The daemon itself handles the tasks that write cluster.conf or state files, and the
+// Executor handles all others.
 func (d *Daemon) perform(ctx context.Context, t *local.Task) rgmanager.Event {
 	switch a := t.Action.(type) {
 	case rgmanager.Stage:

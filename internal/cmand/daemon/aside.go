@@ -14,15 +14,16 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// aside is a message between daemons that no manager sees. A daemon that joins later does not receive it.
+// aside is a message between daemons that bypasses the replicated state machine. A daemon that joins later
+// does not receive it.
 type aside struct {
 	Removal  *removal          `json:",omitempty"`
 	Rehearse *rehearseQuestion `json:",omitempty"`          // asks for the status of fence devices
 	Examine  *question         `json:",omitempty"`          // asks to run the checks of cmand doctor
 	Check    *checkQuestion    `json:",omitempty"`          // asks for a readiness check of VMs
 	Abort    *abort            `json:",omitempty"`          // asks to abort a migration
-	Sync     *recordSync       `json:",omitempty"`          // asks to multicast the changes to a VM; local.Core answers
-	Observe  *observation      `json:",omitempty"`          // asks for the load or for a screenshot
+	Sync     *recordSync       `json:",omitempty"`          // asks to multicast a VM's changes in libvirt (clusvcadm --sync); local.Core answers
+	Observe  *observation      `json:",omitempty"`          // asks for the node's resource usage or for a VM screenshot
 	Answer   *answer           `json:"Rehearsed,omitempty"` // answers any of the questions above
 	KeyStep  *keyStep          `json:",omitempty"`
 	KeyDone  *keyDone          `json:",omitempty"`
@@ -34,8 +35,8 @@ type aside struct {
 // removal announces that the sender is leaving permanently, so that its votes should no longer be expected.
 type removal struct{ Votes int }
 
-// question is the common part of the asides that ask one member for an answer. The field On identifies that
-// member.
+// question is the common part of the requests to a single member. They are multicast, but only node On
+// answers.
 type question struct {
 	ID   string
 	On   cluster.NodeID
@@ -53,7 +54,7 @@ type answer struct {
 	Problem string               `json:",omitempty"` // why the request failed
 }
 
-// awaited is a question that waits for its answer.
+// awaited is a question that this node has sent and that is still unanswered.
 type awaited struct {
 	on     cluster.NodeID
 	answer chan answer // has capacity 1
@@ -125,8 +126,8 @@ func (d *Daemon) heard(ctx context.Context, a local.Aside) {
 	d.heardOfKey(ctx, a.From, what)
 }
 
-// viewed passes a new view to the components that track votes, key changes and health, and fails the
-// questions to members that have left. It runs on the loop.
+// viewed passes a new membership to the components that track votes, corosync key changes and health, and
+// fails the pending questions to members that have left. It runs on the event loop.
 func (d *Daemon) viewed(ctx context.Context, v cluster.View) {
 	for id, q := range d.asked {
 		if !v.Members.Has(q.on) {

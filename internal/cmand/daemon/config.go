@@ -26,15 +26,15 @@ import (
 type configHistory struct {
 	*link
 	o        *Options
-	proposed rgmanager.Proposed // the latest proposed update; owned by the loop
-	changes  series             // orders the writes of updates in quick succession; owned by the loop
+	proposed rgmanager.Proposed // the latest proposed cluster.conf update; owned by the event loop
+	changes  series             // keeps the background writes in order; owned by the event loop
 	mu       sync.Mutex         // guards the files
 }
 
 // keptConfigs is the number of configurations in the history.
 const keptConfigs = 50
 
-// shownChanges is the maximum number of changes that an entry lists.
+// shownChanges is the maximum number of changes that a history entry lists.
 const shownChanges = 5
 
 func configFile(stateDir, name string) string { return filepath.Join(stateDir, "config", name) }
@@ -47,7 +47,7 @@ func LastConfig(stateDir string) []byte {
 		return nil
 	}
 	last := entries[len(entries)-1].Version
-	// The log is discarded here, because the function New already logs a damaged record.
+	// The log is discarded here, because the function New already logs a damaged claim.json.
 	if r, _ := readRecord(Options{StateDir: stateDir, Log: slog.New(slog.DiscardHandler)}); last < r.Version {
 		return nil // a later version became active but was not saved here; cluster.conf has it
 	}
@@ -55,7 +55,8 @@ func LastConfig(stateDir string) []byte {
 	return text
 }
 
-// keepConfig adds the newly activated configuration to the history, in the background. It runs on the loop.
+// keepConfig adds the newly activated configuration to the history, in the background. It is called on
+// the event loop.
 func (h *configHistory) keepConfig(files *sync.WaitGroup) {
 	text, entry := h.core.Text(), wire.ConfigEntry{Since: time.Now().Unix()}
 	if p := h.proposed; p.Text == text {
@@ -157,7 +158,7 @@ func configEntries(stateDir string) ([]wire.ConfigEntry, error) {
 	return entries, nil
 }
 
-// pruneConfigs removes the texts that have no entry.
+// pruneConfigs removes the VERSION.conf files whose version is not in entries.
 func (h *configHistory) pruneConfigs(entries []wire.ConfigEntry) error {
 	files, err := os.ReadDir(configFile(h.o.StateDir, ""))
 	for _, f := range files {

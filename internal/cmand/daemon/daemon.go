@@ -1,9 +1,9 @@
 // Package daemon is the event loop of cmand. It connects the deterministic local.Core with corosync, the
 // drivers and the clients, and makes no cluster decisions itself.
 //
-// One goroutine owns the Core, passes deliveries to it and carries out its effects (loop.go). Each task runs
-// in its own goroutine (action.go, executor.go). Requests from the socket wait for the manager's Reply
-// (request.go).
+// One goroutine owns the Core, passes it the messages and membership changes that corosync delivers, and
+// executes the effects that it returns (loop.go). Each task, such as starting a VM or fencing a node, runs in
+// its own goroutine (action.go, executor.go). API requests wait for their rgmanager.Reply (request.go).
 package daemon
 
 import (
@@ -27,7 +27,7 @@ import (
 	"fangnetz/internal/sys/atomicfile"
 )
 
-// Channel delivers messages and views to all nodes in the same order (package corosync).
+// Channel delivers messages and membership changes to all nodes in the same order (package corosync).
 type Channel interface {
 	Local() cluster.NodeID
 	// Send multicasts data. It returns when corosync has accepted the message.
@@ -77,8 +77,8 @@ type Hypervisor interface {
 // Services runs this node's <service>s (package resource), which it identifies by their full names. In
 // every method, `text` is the active cluster.conf. An error never proves that a service is not running.
 type Services interface {
-	// Settle stops resources that may have been started outside the cluster, such as at boot. This initial
-	// stop runs only once, and skips the services that the method Running lists.
+	// Settle stops resources that may have been started outside the cluster, such as at boot. It does so
+	// only once, and skips the services that Services.Running lists.
 	Settle(ctx context.Context, text string) error
 	// Running returns the sorted names of the services that may have resources running on this node.
 	Running() []string
@@ -122,7 +122,8 @@ type Options struct {
 	Watchdog   Watchdog // may be nil
 	// Storage supervises DLM, shared volume groups and GFS2. If it is nil, they are not used.
 	Storage *storage.Supervisor
-	// SetDisarmed disarms or arms the watchdog, and records that for Self.Disarmed. It may be nil.
+	// SetDisarmed disarms the watchdog for maintenance mode, or arms it again. It records the setting in a
+	// file, from which a restarted cmand sets Self.Disarmed. It may be nil.
 	SetDisarmed func(disarmed bool) error
 	// Reconfigure is called when a new configuration becomes active on this node, or when an administrator
 	// sets the expected votes. If `expected` is 0, the votes of c apply.
@@ -138,9 +139,11 @@ type Options struct {
 	Quorum Quorum
 	// Ring reports which nodes are reachable while no membership forms. It may be nil.
 	Ring Ring
-	// EpochStore is the quorum disk, which is used only while cluster.conf has one.
+	// EpochStore stores the latest epoch (the sequence number of a quorum) on the quorum disk. It is used
+	// only while cluster.conf has a quorum disk.
 	EpochStore EpochStore
-	// SetOutdated tells the quorum device whether this node waits for newer state. It does not block.
+	// SetOutdated tells the quorum device whether this node is waiting for an absent node that may have
+	// newer cluster state, and so must give up the device's vote. It does not block.
 	SetOutdated func(outdated bool)
 	// Device returns the status of the quorum device, or nil if there is none. It may be nil.
 	Device func(ctx context.Context) *cluster.QuorumDevice
@@ -153,7 +156,7 @@ type Options struct {
 	Examine func(ctx context.Context) (cluster.Examination, error)
 	// Prober checks whether this node can run its VMs. If it is nil, no problems are reported.
 	Prober health.Prober
-	// HostTargets are the node-wide requirements that Prober checks.
+	// HostTargets are the objects that Prober checks for all VMs, such as libvirtd and the system disk.
 	HostTargets []readiness.Target
 	// Sizer measures this node and its VMs. If it is nil, their sizes stay unknown.
 	Sizer Sizer
@@ -191,7 +194,7 @@ type Daemon struct {
 	lastView      time.Time             // when the membership last changed
 	device        *cluster.QuorumDevice // nil without a quorum device
 	late          lag
-	decisions     int                          // number of deliveries processed
+	decisions     int                          // number of corosync deliveries processed
 	deciding      time.Duration                // total time that the core spent on deliveries
 	watchers      map[chan struct{}]bool       // channels that are signaled when the status may have changed
 	migrations    map[string]cluster.Migration // migrations in progress, by service

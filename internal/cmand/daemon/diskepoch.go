@@ -9,11 +9,12 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// EpochStore keeps the cluster's stamp (its latest epoch; see cluster.Stamp) on the quorum disk.
+// EpochStore keeps the cluster's stamp on the quorum disk. The stamp holds the latest epoch (the sequence
+// number of a quorum), from which a node learns whether its stored state is current.
 type EpochStore interface {
 	// Epoch returns the latest stamp that any node has stored.
 	Epoch(ctx context.Context) (cluster.Stamp, error)
-	// StoreEpoch writes this node's stamp. After a failure, the next heartbeat writes it.
+	// StoreEpoch writes this node's stamp. If that fails, the next disk heartbeat writes it.
 	StoreEpoch(ctx context.Context, stamp cluster.Stamp) error
 }
 
@@ -37,7 +38,7 @@ func (x *Executor) readDiskEpoch(ctx context.Context, a local.ReadDiskEpoch) rgm
 	return nil
 }
 
-// StoreDiskEpoch writes the epoch of a Persist to the quorum disk, after the local quorum record is durable.
+// StoreDiskEpoch writes a new epoch to the quorum disk, after it has been stored durably on the local disk.
 // A failure only delays the acknowledgement of requests. Nodes that need the disk's vote lose that vote
 // unless a later disk heartbeat succeeds.
 func (x *Executor) StoreDiskEpoch(ctx context.Context, a local.Persist) {

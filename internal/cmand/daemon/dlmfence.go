@@ -34,9 +34,9 @@ func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error 
 	err := d.requestDLMFence(ctx, r.Node, 0)
 	timeout := time.NewTicker(dlmRejoinTimeout)
 	defer timeout.Stop()
-	var member uint64 // the node's incarnation while it is a member
+	var member uint64 // identifies the node's cmand process while the node runs or starts DLM; otherwise 0
 	var last rgmanager.LockHolder
-	overdue := false // whether the two variables above have not changed for dlmRejoinTimeout
+	overdue := false // member and last have not changed for dlmRejoinTimeout
 	for err == nil {
 		holder, incarnation := d.lockHolder(ctx, r.Node)
 		if incarnation != member || holder != last {
@@ -66,9 +66,10 @@ func (d *Daemon) FenceForDLM(ctx context.Context, r wire.DLMFenceRequest) error 
 	return err
 }
 
-// lockHolder returns whether a node may hold DLM locks. It also returns the node's incarnation if the node
-// runs DLM or is about to. FenceForDLM then waits for DLM to cancel its fencing request, because dlm_controld
-// evicts a node that joins while the answer to that request is in transit.
+// lockHolder returns whether a node may hold DLM locks. If the node runs DLM or is about to, it also returns
+// the node's incarnation, which identifies one run of its cmand. FenceForDLM then waits for DLM to cancel its
+// fencing request instead of answering it, because dlm_controld evicts a node that joins while the answer is in
+// transit.
 func (d *Daemon) lockHolder(ctx context.Context, id cluster.NodeID) (holder rgmanager.LockHolder, incarnation uint64) {
 	d.query(ctx, func() {
 		if m := d.core.Manager(); m != nil {

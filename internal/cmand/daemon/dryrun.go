@@ -29,7 +29,7 @@ func (h *healthChecks) Preview(ctx context.Context, actions []wire.Action) ([]wi
 
 // dryRuns predicts the results of consecutive actions. The members first check the VMs that the actions may
 // move, so that the simulation starts from fresh health reports. The simulation runs on a copy of the
-// manager, because a drain may take thousands of steps.
+// manager, outside the event loop, because a drain may take thousands of steps.
 func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wire.Answer, error) {
 	questions := map[cluster.NodeID]health.Question{}
 	for _, a := range actions {
@@ -142,8 +142,8 @@ func (p *preview) refuse(a rgmanager.Action) string {
 	return ""
 }
 
-// report returns a node's report about a VM, and collects its warnings. It omits problems with logins to
-// nodes other than peer.
+// report returns a node's report about a VM, and collects its warnings. Of the failed SSH logins, it
+// keeps only the one to peer, the migration target.
 func (p *preview) report(service string, node cluster.NodeID, peer string) (r readiness.Report) {
 	a, asked := p.answers[node]
 	if !asked || !strings.HasPrefix(service, "vm:") {
@@ -162,7 +162,7 @@ func (p *preview) report(service string, node cluster.NodeID, peer string) (r re
 	return r
 }
 
-// Objections returns the reasons for which an update to this cluster.conf would be refused.
+// Objections returns the reasons why the cluster would refuse text as its new cluster.conf.
 func (d *Daemon) Objections(ctx context.Context, text []byte) ([]string, error) {
 	text = conf.Portable(text)
 	var now *conf.Config

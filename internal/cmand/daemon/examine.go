@@ -15,7 +15,7 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// examineTime is how long a member may take to examine itself. It exceeds the duration of the checks.
+// examineTime is the timeout of cmand doctor on one member. It is longer than the checks take.
 const examineTime = 80 * time.Second
 
 var errExamining = errors.New("cmand doctor is already running on that node")
@@ -73,7 +73,7 @@ func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 	return all, nil
 }
 
-// examineFor examines this node for another member, and sends the answer.
+// examineFor runs the checks on this node at another member's request, and sends the answer.
 func (e *examiner) examineFor(ctx context.Context, q question) {
 	a := e.examine(ctx)
 	a.ID = q.ID

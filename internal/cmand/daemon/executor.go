@@ -28,12 +28,12 @@ type Executor struct {
 	Records      *vmrecord.Store
 	Cipher       vmrecord.Cipher
 	RecordStored func(service string)                    // called after a VM's record has been written to disk
-	Kept         func(svc *conf.Service) (string, int64) // see vmrecord.Keeper.Legacy
+	Kept         func(svc *conf.Service) (string, int64) // a VM definition from release 0.2.0; see vmrecord.Keeper.Legacy
 	Progress     func(cluster.Migration)                 // called frequently during a migration
 	Log          func(text string, args ...any)          // logs routine messages
 	Warn         func(text string, args ...any)          // logs problems
 	Health       Health                                  // if nil, storage is not probed
-	meter        *meter                                  // if nil, sizes are not measured
+	meter        *meter                                  // if nil, node and VM sizes are not measured
 	vmLead       time.Duration                           // maximum wait of awaitVMs; 0 in simulations, where tasks take no real time
 }
 
@@ -165,8 +165,8 @@ func (x *Executor) askEach(ctx context.Context, services []conf.Service, machine
 	return cmp.Or(errs...)
 }
 
-// fewSought is the maximum number of services that a Find queries by name. Each such query needs its own
-// connection to libvirtd.
+// fewSought is the maximum number of services that a Find queries by name instead of listing all VMs. Each
+// such query needs its own connection to libvirtd.
 const fewSought = 4
 
 // soughtMachines is like Executor.machines, but avoids a full listing if the Find asks for only a few
@@ -202,8 +202,8 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 	if x.Health != nil {
 		x.Health.AwaitFirst(ctx)
 	}
-	// Stop the resources that were started outside the cluster before listing the VMs, because that may stop
-	// libvirtd.
+	// First stop the resources that were started outside the cluster. This must precede the listing of the
+	// VMs, because one of the resources may be libvirtd.
 	if x.Services != nil {
 		if err := x.Services.Settle(ctx, t.Text); err != nil {
 			x.Warn("cannot determine which services run on this node; it receives no services until the probe succeeds", "err", err)
@@ -250,7 +250,7 @@ func (x *Executor) probe(ctx context.Context, a rgmanager.Probe, t *local.Task) 
 	return ev
 }
 
-// look reads the state of one VM, or of all services.
+// look lists the running <service>s, and reads the state of the VM a.Machine, or of all VMs if that is empty.
 func (x *Executor) look(ctx context.Context, a local.Look, c *conf.Config) rgmanager.Event {
 	seen := local.Looked{Services: x.services()}
 	if a.Machine == "" {

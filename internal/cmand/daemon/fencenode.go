@@ -19,12 +19,13 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// FenceRunner runs fence agents, one method at a time (package fence). The attempts are in the order of the
-// devices in cluster.conf, and omit devices that did not run. A misconfigured method has a single attempt,
-// for the faulty device, which need not be the first. Canceling ctx kills the agent.
+// FenceRunner runs fence agents, one method at a time (package fence). The returned attempts, one per agent
+// run, are in the order of the devices in cluster.conf, and omit devices that did not run. A misconfigured
+// method has a single attempt, for the faulty device, which need not be the first. Canceling ctx kills the
+// agent.
 type FenceRunner interface {
-	// Method runs the devices of a node's method, counted from 0, until one fails. This package passes a
-	// selfFence of 0, because fence_node does not wait for the victim's watchdog.
+	// Method runs the devices of a node's fence method until one fails. `index` counts the methods from 0.
+	// This package passes a selfFence of 0, because fence_node does not wait for the victim's watchdog.
 	Method(ctx context.Context, c *conf.Config, node cluster.NodeID, index int, selfFence time.Duration) ([]cluster.Attempt, error)
 	// Unfence runs all devices of <unfence>, even after one has failed.
 	Unfence(ctx context.Context, c *conf.Config, node cluster.NodeID) ([]cluster.Attempt, error)
@@ -42,7 +43,7 @@ type fenceCommands struct {
 // errNoRunner refuses a request for which this daemon has no driver.
 var errNoRunner = &wire.Refusal{Code: wire.Unsupported, Message: "Operation not supported"}
 
-// byFenceNode follows the user's name in the history entries of fence_node.
+// byFenceNode is appended to the user's name in the history entries of fence_node.
 const byFenceNode = " (fence_node)"
 
 // Fence runs the fence devices of a node for fence_node. Fencing that the cluster has started continues
@@ -55,7 +56,7 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 	case f.runner == nil:
 		return wire.FenceAnswer{}, errNoRunner
 	}
-	var incarnation uint64 // the victim's incarnation before the agent runs
+	var incarnation uint64 // identifies the victim's cmand process before the agent runs
 	if !f.query(ctx, func() {
 		if m := f.core.Manager(); m != nil {
 			incarnation = m.Incarnation(node.ID)
@@ -101,8 +102,8 @@ func (f *fenceCommands) Fence(ctx context.Context, q wire.FenceRequest) (wire.Fe
 
 // survives waits until a node that was reported as fenced goes offline, for at most the time that corosync
 // needs to detect a dead node. The agent's report is not enough, because callers such as DRBD rely on the
-// node being off. The first result is true if the node is still online. The second is true if the node's
-// cmand has restarted since the given incarnation.
+// node being off. `back` is true if the node's cmand is no longer the process that `incarnation` identifies.
+// `there` is true if the node is still online and `back` is false.
 func (f *fenceCommands) survives(ctx context.Context, c *conf.Config, id cluster.NodeID, incarnation uint64) (there, back bool) {
 	for end := time.Now().Add(c.RingTimeout() + time.Second); ; {
 		there = false
@@ -297,8 +298,8 @@ func (r fenceRun) ask(ctx context.Context, method int) []wire.FenceRun {
 	return runs
 }
 
-// runs matches the attempts of one method with its devices. A misconfigured device may have the only
-// attempt, even if other devices precede it.
+// runs returns one result entry for each attempt of a method. It matches attempts with devices by name,
+// because a misconfigured method has a single attempt, which need not be for its first device.
 func (r fenceRun) runs(method int, devices []conf.Device, tried []cluster.Attempt) []wire.FenceRun {
 	var runs []wire.FenceRun
 	next := 0

@@ -65,8 +65,8 @@ func (x *Executor) powerOn(ctx context.Context, a rgmanager.PowerOn, c *conf.Con
 type Network interface {
 	// Reaches reports whether a node is in this node's membership, and whether packets arrive from it.
 	Reaches(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error)
-	// ReachedRecently is like Reaches, but answers at once if the node has already sent nothing for the
-	// duration of a probe.
+	// ReachedRecently is like Reaches, but also counts the time without packets before the call. It returns
+	// immediately if the node has already sent nothing for as long as Reaches would wait.
 	ReachedRecently(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error)
 }
 

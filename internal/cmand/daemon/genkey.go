@@ -20,8 +20,8 @@ import (
 )
 
 // Keyring stores the corosync authentication key on this node. A new key is stored by all members or by
-// none. A stored key is pending until the online switch (keyswitch.go), or else until all nodes have been
-// stopped.
+// none. A stored key is pending until the running cluster switches to it (keyswitch.go), or else until all
+// nodes have been stopped.
 type Keyring interface {
 	// File returns the path of the key file that persists across restarts.
 	File() string
@@ -29,7 +29,7 @@ type Keyring interface {
 	Store(key []byte) error
 	// Drop removes the pending key, if there is one.
 	Drop() error
-	// Stage copies the pending key, which must have this sum, next to corosync's key file.
+	// Stage copies the pending key, whose SHA-256 must be sum, next to the key file that corosync reads.
 	Stage(sum string) error
 	// Load renames the staged key to corosync's key file, unless that file already has the given sum.
 	Load(sum string) error
@@ -47,8 +47,8 @@ const (
 	keySize  = 256              // length of a key in bytes
 	keyRound = 20 * time.Second // timeout for all members to complete one step
 	keyLook  = 10 * time.Second // interval between checks of a pending key
-	// keyAlone is how long this node must have quorum before it makes a pending key permanent while other
-	// nodes are offline.
+	// keyAlone applies while other nodes are offline: this node must have had quorum for this long before it
+	// makes permanent a pending key that corosync already uses.
 	keyAlone = 5 * time.Minute
 )
 
@@ -96,7 +96,7 @@ type (
 	}
 )
 
-// keyRotation distributes a new corosync key. Only the loop may use its state.
+// keyRotation distributes a new corosync key. Only the event loop may use its state.
 type keyRotation struct {
 	*link
 	keyring Keyring // may be nil
@@ -106,10 +106,10 @@ type keyRotation struct {
 	pending *newKey    // the key that is being distributed, or nil
 	wait    *keyWait   // the step whose answers this node awaits as the initiator
 	leading bool       // whether this node is the initiator of a key change
-	known   bool       // whether this node knows if all members stored its pending key; if not, it sends keyLeft
+	known   bool       // false while this node must ask, with keyLeft, whether the others have its pending key
 }
 
-// keyWait collects the answers to a step for the initiator. The loop owns it.
+// keyWait collects the answers to a step on the node that initiated the key change. The event loop owns it.
 type keyWait struct {
 	id, do  string
 	members cluster.NodeIDs
@@ -125,7 +125,7 @@ func keySuite() (hpke.KEM, hpke.KDF, hpke.AEAD) {
 	return hpke.DHKEM(ecdh.X25519()), hpke.HKDFSHA256(), hpke.ChaCha20Poly1305()
 }
 
-// KeySum identifies a key in the calls of a Keyring.
+// KeySum returns the hexadecimal SHA-256 of a key, by which the Keyring methods identify it.
 func KeySum(key []byte) string {
 	sum := sha256.Sum256(key)
 	return hex.EncodeToString(sum[:])

@@ -29,7 +29,8 @@ type healthChecks struct {
 	monitor *health.Monitor
 }
 
-// checkQuestion asks a member to check VMs now. The member submits its health before it answers.
+// checkQuestion asks a member to check now whether it could run some VMs. The member multicasts its updated
+// health report before it answers.
 type checkQuestion struct {
 	question
 	health.Question
@@ -40,8 +41,8 @@ func (h *healthChecks) SubmitHealth(ctx context.Context, report cluster.NodeHeal
 	h.runOnLoop(context.WithoutCancel(ctx), func() []local.Effect { return h.core.SetHealth(time.Now(), report) })
 }
 
-// askChecks asks members in parallel, and returns their answers. The local state then includes
-// the health of each member that has answered with a report.
+// askChecks asks the members in `questions` to run a readiness check, in parallel, and returns their answers.
+// This node's replica then has the current health report of each member whose check completed.
 func (h *healthChecks) askChecks(ctx context.Context, limit time.Duration, questions map[cluster.NodeID]health.Question) map[cluster.NodeID]answer {
 	var members cluster.NodeIDs
 	h.query(ctx, func() { members = h.core.View().Members })
@@ -75,8 +76,8 @@ func (h *healthChecks) answerCheck(ctx context.Context, q checkQuestion) {
 		if err != nil {
 			return nil // without an answer, the question times out on the node that asked
 		}
-		// Send the answer through the core, so that it cannot overtake the health report that CheckNow has
-		// submitted.
+		// SendAside queues the answer behind this node's earlier events, so that it cannot overtake the health
+		// report that CheckNow has submitted.
 		return h.core.SendAside(time.Now(), data)
 	})
 }

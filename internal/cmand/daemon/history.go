@@ -19,15 +19,15 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// historyMode is the mode of the history file. Other users get the history from cmand.
+// historyMode is the mode of the history file. Users who cannot read it get the history through cmand's API.
 const historyMode = 0o640
 
 // historySize is how many entries are kept.
 const historySize = 2000
 
 // history holds the cluster operations that this node has seen. It keeps them in memory and in a file, with
-// one line of JSON per entry. The file is written off the loop and is not synced, because the other nodes
-// have the entries that a power failure loses.
+// one line of JSON per entry. The file is written outside the event loop. Appends are not synced: if a power
+// failure loses entries, the other nodes still have them.
 type history struct {
 	path string
 	log  *slog.Logger
@@ -72,7 +72,7 @@ func openHistory(path string, secrets *conf.Secrets, log *slog.Logger) *history 
 // stale is the age in milliseconds above which history.add corrects the time of an entry.
 const stale = 5000
 
-// add records an entry that has just ended, without waiting for the disk. An outdated timestamp is replaced
+// add records a finished operation, without waiting for the disk. An outdated timestamp is replaced
 // with the current time. The manager takes its time from the latest message, and a membership change
 // carries no timestamp, so the entry for such a change could otherwise look hours old.
 func (h *history) add(e cluster.Entry) {

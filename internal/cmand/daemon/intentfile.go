@@ -16,8 +16,9 @@ import (
 
 func intentFile(o Options) string { return filepath.Join(o.StateDir, "intent.json") }
 
-// readIntent returns the administrators' stored settings (rgmanager.Intent). The result is empty if the file
-// is missing, unreadable or from another cluster.
+// readIntent returns the saved enable, disable, freeze, drain and lock settings (rgmanager.Intent). The
+// result is empty if the file is missing, unreadable or from another cluster. A file that was restored from a
+// backup gets the current boot ID (Self.Host), as if it had been written during this boot.
 func readIntent(o Options, c *conf.Config) (saved local.SavedIntent) {
 	text, err := os.ReadFile(intentFile(o))
 	if errors.Is(err, fs.ErrNotExist) || c == nil {

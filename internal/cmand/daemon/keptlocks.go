@@ -10,9 +10,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// keptLocks returns why the relocation of a VM would only restart it on its current owner, because that node
-// would keep the locks on the VM's storage. It returns "" if no such reason is known. Only an owner with DLM
-// lockspaces is asked, so other relocations do not wait for a check.
+// keptLocks checks whether a VM's owner would keep the locks on the VM's storage during a relocation, which
+// would then only restart the VM on the same node. It returns the reason, or "" if none is known. Only an
+// owner with DLM lockspaces is asked, so other relocations do not wait for a check.
 func (h *healthChecks) keptLocks(ctx context.Context, a wire.Action) string {
 	if a.Verb != cluster.Relocate || !strings.HasPrefix(a.Service, "vm:") {
 		return ""

@@ -14,7 +14,7 @@ const (
 )
 
 // lag tracks the delays of the event loop: the duration of each iteration, plus the time by which its timer
-// was overdue. The loop owns it.
+// was overdue. Only the event loop accesses it.
 type lag struct {
 	slots [lagSlots]time.Duration // the longest delay of each interval, the newest first
 	since time.Time               // start of the newest interval

@@ -11,7 +11,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// loop is the event loop, and the only goroutine that touches the core while it runs.
+// loop is the event loop. While it runs, no other goroutine may access d.core, this node's state machine.
 func (d *Daemon) loop(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -113,7 +113,7 @@ func (d *Daemon) watch(ctx context.Context) {
 	}
 }
 
-// series runs functions off the loop, one at a time and in order. The loop owns it.
+// series runs functions in the background, one at a time and in order. Only the event loop may use it.
 type series struct {
 	last chan struct{} // closed when the latest function has returned; nil before the first
 }

@@ -16,7 +16,8 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Sizer measures this node (package hypervisor).
+// Sizer reports the size, meaning the memory and CPU count, of this node and of its VMs. Package hypervisor
+// implements it.
 type Sizer interface {
 	HostSize() cluster.Size
 	Guests(ctx context.Context) ([]cluster.Guest, error)
@@ -102,8 +103,9 @@ func (m *meter) vmSize(ctx context.Context, k vmrecord.Keeper, svc conf.Service,
 	return size
 }
 
-// measureForStart returns the sizes of this node and of the selected services for a Probe or a Find. It
-// measures nothing unless services are placed by memory.
+// measureForStart returns the sizes of this node and of the selected services for the reply to a query
+// of which services this node runs (rgmanager.Probe or Find). It measures nothing unless services are placed
+// by memory.
 func (x *Executor) measureForStart(ctx context.Context, c *conf.Config, wanted func(service string) bool) rgmanager.Measurement {
 	if x.meter == nil || !c.Placement.ByMemory {
 		return rgmanager.Measurement{}

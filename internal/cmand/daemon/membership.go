@@ -21,7 +21,8 @@ type joinTime struct {
 	seq uint64    // sequence number of the corosync ring that it joined
 }
 
-// note updates the times from a view.
+// note records `at` as the join time of the nodes that are newly online in v, and clears the time of those
+// that are offline.
 func (e joinTimes) note(v cluster.View, at time.Time) {
 	for id, in := range e {
 		if !v.Online.Has(id) {
@@ -83,8 +84,8 @@ func (d *Daemon) Membership(ctx context.Context) (cluster.VoteTable, error) {
 	return m, nil
 }
 
-// membership computes the vote table from cluster.conf and a view, without the changes to the votes that were
-// made in the running corosync.
+// membership computes the nodes and votes for cman_tool from cluster.conf and the online nodes in v. It
+// ignores votes that were changed at run time in corosync.
 func membership(c *conf.Config, v cluster.View, entered joinTimes) cluster.VoteTable {
 	m := cluster.VoteTable{
 		Cluster: cluster.Info{Name: c.Name, ID: c.ClusterID, Generation: v.Ring.Seq, ConfigVersion: c.Version},

@@ -23,8 +23,8 @@ func (d *Daemon) note(ctx context.Context, a rgmanager.Note) {
 	d.log.Log(context.WithValue(ctx, priorityKey{}, priority), level, a.Text)
 }
 
-// LogPriority returns the syslog priority of a log record. The trace of events and actions
-// counts as debugging output.
+// LogPriority returns the syslog priority of a log record. The records that trace the manager's events,
+// actions and history entries count as debugging output.
 func LogPriority(ctx context.Context, r slog.Record) conf.Priority {
 	priority, given := ctx.Value(priorityKey{}).(conf.Priority)
 	switch {

@@ -26,8 +26,8 @@ const (
 	ackTime = 30 * time.Second
 )
 
-// override serves the pipe of fence_ack_manual while a node may need a manual confirmation: from the first
-// failed fence attempt until no node awaits fencing.
+// override serves the named pipe at override_path, to which fence_ack_manual writes a node's name to confirm
+// that the node is fenced. The pipe exists from the first failed fence attempt until no node awaits fencing.
 func (f *fenceCommands) override(ctx context.Context, open func(path string) (Pipe, error), watch func(context.Context, func(wire.Event) error) error) {
 	path := ""
 	f.query(ctx, func() { path = f.conf().FenceDaemon.OverridePath })
@@ -87,7 +87,7 @@ type pipeFor struct {
 	victims []string
 }
 
-// overrider maintains the pipe. It does all work that can block, so that the loop does none.
+// overrider maintains the pipe. It does all work that can block, so that the event loop does none.
 type overrider struct {
 	open func(path string) (Pipe, error)
 	ack  func(ctx context.Context, name string) error
@@ -96,7 +96,7 @@ type overrider struct {
 	said string // the error that was logged last
 }
 
-// run maintains the pipe that the latest value from the channel wanted describes, until ctx is canceled.
+// run creates, reads and removes the pipe until ctx is canceled. It follows the latest value from `wanted`.
 func (o *overrider) run(ctx context.Context, wanted <-chan pipeFor) {
 	var now pipeFor
 	var pipe Pipe

@@ -25,7 +25,8 @@ const (
 	stageTime = 30 * time.Second
 )
 
-// stateFiles writes cluster.conf, the quorum record and the intent, in order and off the loop.
+// stateFiles writes cluster.conf, the record of the latest quorum, and the saved enable, disable, freeze,
+// drain and lock settings. It writes in order, and outside the event loop.
 type stateFiles struct {
 	o              *Options
 	storeDiskEpoch func(context.Context, local.Persist)
@@ -57,7 +58,8 @@ func inTime(ctx context.Context, limit time.Duration, f func(ctx context.Context
 	return err
 }
 
-// persist runs a Persist. It retries for persistTime, because a full disk may soon have space again.
+// persist saves the cluster.conf, quorum record or watchdog mode that a holds. It retries for persistTime,
+// because a full disk may soon have space again.
 func (s *stateFiles) persist(ctx context.Context, a local.Persist) error {
 	deadline := time.Now().Add(persistTime)
 	for said := false; ; said = true {

@@ -13,7 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Pipe is the named pipe to which an administrator writes the names of nodes that are certainly off.
+// Pipe is the named pipe for manual fence confirmation (override_path). An administrator, or
+// fence_ack_manual, writes to it the names of nodes that are certainly off.
 type Pipe interface {
 	io.ReadCloser
 	// SetReadDeadline sets the time at which Read fails with os.ErrDeadlineExceeded.

@@ -6,8 +6,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// powerOff announces that the sender had to destroy a VM in order to stop it. It is an
-// aside because it changes no decision: the stop has succeeded either way.
+// powerOff announces that the sender had to destroy a VM in order to stop it. It is sent as an aside, a
+// message that changes no replicated state, because the stop has succeeded either way.
 type powerOff struct{ Service, Reason string }
 
 // ReportPowerOff logs that a stop ended in a forced power-off, and adds that to the
@@ -23,7 +23,8 @@ func (d *Daemon) recordPowerOff(node cluster.NodeID, p powerOff) {
 		Result: cluster.Success, Reason: "forced power-off: " + d.conf().Secrets.Redact(p.Reason)})
 }
 
-// CheckStorage returns an error if the forced power-off of a VM would block libvirtd.
+// CheckStorage returns an error if the forced power-off of a VM would block libvirtd, because the VM's
+// storage hangs.
 func (d *Daemon) CheckStorage(ctx context.Context, service string) error {
 	return d.executor.gate(ctx, service)
 }

@@ -11,8 +11,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// protectionMaxAge is the maximum age of a cached report. It is needed because some inputs, such as the
-// quorum device, change without an event.
+// protectionMaxAge is the maximum age of the cached result of Daemon.Protection. It is needed because some
+// inputs, such as the quorum device, change without an event.
 const protectionMaxAge = 30 * time.Second
 
 // protectionCache lets all clients share one report until something changes.
@@ -24,7 +24,8 @@ type protectionCache struct {
 	at     time.Time
 }
 
-// Protection predicts the effect of each node's failure. The loop only copies the state.
+// Protection predicts the effect of each node's failure. It works on a copy of the replicated state, so that
+// the computation does not delay the event loop.
 func (d *Daemon) Protection(ctx context.Context) (report cluster.Protection, err error) {
 	cache := &d.protection
 	cache.mu.Lock()

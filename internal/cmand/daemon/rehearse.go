@@ -15,18 +15,18 @@ import (
 )
 
 const (
-	// rehearseTime is how long one member may take to query all devices of all nodes.
+	// rehearseTime is how long one member may take to query the status of all fence devices of all nodes.
 	rehearseTime = 5 * time.Minute
-	// rehearseAtOnce is how many methods are queried concurrently. No device gets two queries at once,
+	// rehearseAtOnce is how many fence methods are queried concurrently. No device gets two queries at once,
 	// because many accept only one session.
 	rehearseAtOnce = 8
-	// maxRehearsed is how many bytes from the end of an agent's output an answer includes.
+	// maxRehearsed is how many bytes from the end of a fence agent's output are sent to the member that asked.
 	maxRehearsed = 400
 )
 
 var errRehearsing = errors.New("fence_check is already running on that node")
 
-// rehearseQuestion asks a member to query the devices of one node, or of all if Victim is 0.
+// rehearseQuestion asks a member to query the fence devices of node Victim, or of all nodes if Victim is 0.
 type rehearseQuestion struct {
 	question
 	Victim cluster.NodeID `json:",omitempty"`
@@ -80,7 +80,7 @@ func (f *fenceCommands) Rehearse(ctx context.Context, q wire.Rehearsal) (wire.Re
 	return answer, nil
 }
 
-// rehearseFor queries the devices for another member, and sends the answer.
+// rehearseFor queries fence devices on behalf of another member's fence_check, and sends the answer.
 func (f *fenceCommands) rehearseFor(ctx context.Context, q rehearseQuestion) {
 	answer := answer{ID: q.ID}
 	c, err := f.ActiveConfig(ctx)

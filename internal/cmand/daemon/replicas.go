@@ -12,8 +12,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// CheckRivals returns an error if another member has a disconnected DRBD replica of a VM's disks, or does
-// not answer. Neither node then knows which copy is newer.
+// CheckRivals is called before a VM starts on a disconnected DRBD replica. It returns an error if another
+// member does not answer, or also has a disconnected replica of the VM's disks: that copy may be newer.
 func (h *healthChecks) CheckRivals(ctx context.Context, service string) error {
 	questions, names := map[cluster.NodeID]health.Question{}, map[cluster.NodeID]string{}
 	if !h.query(ctx, func() {
@@ -35,7 +35,7 @@ func (h *healthChecks) CheckRivals(ctx context.Context, service string) error {
 	return nil
 }
 
-// awaitDown returns nil when a node has been fenced or has left the cluster. Such a node cannot
+// awaitDown waits until a node has been fenced or has left the cluster. Such a node cannot
 // write to DRBD, because its own fence-peer handler fails without a quorate cmand.
 func (d *Daemon) awaitDown(ctx context.Context, id cluster.NodeID) error {
 	changed, known := make(chan struct{}, 1), false

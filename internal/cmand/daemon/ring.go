@@ -17,14 +17,15 @@ type Ring interface {
 	// Peers lists the other nodes in this node's corosync membership, and the nodes from which packets
 	// arrive.
 	Peers(ctx context.Context) (inRing, heard cluster.NodeIDs, err error)
-	// Leave stops this node's corosync. The next cmand waits before it tries to join again.
+	// Leave stops this node's corosync. After its restart, cmand backs off before it joins again.
 	Leave(ctx context.Context) error
 }
 
-// peersMargin is how long corosync may take to answer Ring.Peers, beyond the probe itself.
+// peersMargin is added to the duration of the network probe to give the timeout of Ring.Peers.
 const peersMargin = 5 * time.Second
 
-// watchRing probes which nodes are reachable while this node is stalled, and passes the results to the core.
+// watchRing probes which nodes are reachable, and passes the results to the core. It does so while this node
+// has no quorate membership that delivers its messages (Core.Stalled), and once afterwards.
 func (d *Daemon) watchRing(ctx context.Context) {
 	if d.o.Ring == nil {
 		return

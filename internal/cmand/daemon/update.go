@@ -76,11 +76,11 @@ func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.Upd
 	return answer, err
 }
 
-// hostCheckTime limits the checks of a configuration that run programs on this host.
+// hostCheckTime is the timeout for those configuration checks that run programs on this host.
 const hostCheckTime = 30 * time.Second
 
-// objections returns the reasons why this node cannot stage a configuration. A check that times out counts as
-// such a reason.
+// objections returns the reasons why this node refuses to stage a new cluster.conf, that is, to store it for
+// activation. A check that times out counts as such a reason.
 func (d *Daemon) objections(ctx context.Context, now *conf.Config, text string) []string {
 	against, err := d.findObjections(ctx, now, text)
 	if err != nil {
@@ -90,7 +90,7 @@ func (d *Daemon) objections(ctx context.Context, now *conf.Config, text string) 
 }
 
 // findObjections returns the reasons why this node cannot apply a configuration while it is running. The
-// only error is errUnchecked.
+// only error is errUnchecked, which means that the check timed out or was canceled.
 func (d *Daemon) findObjections(ctx context.Context, now *conf.Config, text string) (against []string, err error) {
 	doc, err := conf.Parse("cluster.conf", []byte(text))
 	if err != nil {

@@ -12,7 +12,8 @@ import (
 )
 
 // Validator checks a new configuration as a replacement for the active one; see package confcheck.
-// `applying` is true for an update, and false if the file is only being checked.
+// `applying` is true for an update, and false if the file is only being checked. `findings` are the
+// problems in the file itself, and `effects` are the consequences of activating it in the running cluster.
 type Validator func(ctx context.Context, next, active *conf.Document, st *cluster.Status, applying bool) (findings, effects conf.Faults)
 
 // verdict is a Validator's result, and the configuration that was active then.
@@ -35,7 +36,8 @@ func (d *Daemon) Check(ctx context.Context, text []byte) (wire.CheckAnswer, erro
 var errUnchecked = &wire.Refusal{Code: wire.Busy,
 	Message: fmt.Sprintf("the node could not check the file within %v; try again, or check its load, disks and agents", hostCheckTime)}
 
-// validate runs the Validator outside the loop. If it hangs, as on a failed disk, the error is errUnchecked.
+// validate runs the Validator outside the event loop. If it hangs, as on a failed disk, the error is
+// errUnchecked.
 func (d *Daemon) validate(ctx context.Context, next *conf.Document, applying bool) (verdict, error) {
 	text, err := d.Config(ctx, 0)
 	if err != nil {

@@ -19,20 +19,22 @@ import (
 )
 
 const (
-	// syncTime limits clusvcadm --sync.
+	// syncTime is the timeout of clusvcadm --sync.
 	syncTime = 60 * time.Second
-	// syncPoll is the interval at which clusvcadm --sync makes the daemon read the local replica.
+	// syncPoll is the interval at which the daemon checks, for clusvcadm --sync, whether all members have
+	// stored the VM's record.
 	syncPoll = 20 * time.Millisecond
 )
 
-// recordSync asks a member to multicast its changes to a VM, and then to answer. Package local decodes it,
-// so both packages must agree on the JSON.
+// recordSync asks a member to reread a VM's state from libvirt, multicast any change, and then answer.
+// Package local decodes it, so both packages must agree on the JSON.
 type recordSync struct {
 	question
 	Service string
 }
 
-// recordSyncer connects this node's store of VM records with the executor and the clients.
+// recordSyncer connects this node's store of VM records (the replicated definition, UEFI variables and TPM
+// state of each VM) with the executor and the API clients.
 type recordSyncer struct {
 	*link
 	executor    *Executor
@@ -41,7 +43,8 @@ type recordSyncer struct {
 	checked     sync.Map             // by service, a hash of the definition and disks at the last call of `redefined`
 }
 
-// openRecords opens the record store and connects it to the executor and to o.Self.
+// openRecords opens the record store and hands it to the executor. It also fills in the fields of o.Self that
+// describe this node's stored records and its public key.
 func (s *recordSyncer) openRecords(o *Options) {
 	store, err := vmrecord.Open(vmrecord.InStateDir(o.StateDir, o.Disk), s.self)
 	if err != nil {
@@ -53,19 +56,19 @@ func (s *recordSyncer) openRecords(o *Options) {
 	o.Self.Leftovers = store.Leftovers()
 }
 
-// recordStored runs off the loop after a new version of a VM's record has been written to disk.
+// recordStored runs outside the event loop after a new version of a VM's record has been written to disk.
 func (s *recordSyncer) recordStored(service string) {
 	s.definitions.remove(service)
 	stored, _ := s.executor.Records.Newest(service) // the start of the VM reports an unreadable record
 	requirements := vmrecord.Hash(fmt.Append(nil, stored.Definition, stored.Disks))
-	// Recheck the VM only if its definition or disks have changed, and not after every change to its TPM
-	// state.
+	// Repeat the VM's readiness check only if its definition or disks have changed, and not after every
+	// change to its TPM state.
 	if before, _ := s.checked.Swap(service, requirements); before != requirements {
 		s.redefined(service)
 	}
 }
 
-// awaitRecord waits for the record that a task needs.
+// awaitRecord waits up to RecordWait for this node to receive the version of a VM record that a task needs.
 func (s *recordSyncer) awaitRecord(ctx context.Context, t *local.Task) {
 	if service, version := t.NeedsRecord(); !version.IsZero() {
 		ctx, cancel := context.WithTimeout(ctx, RecordWait)
@@ -112,7 +115,7 @@ func (s *recordSyncer) SyncRecord(ctx context.Context, service string) (wire.Ans
 	return s.awaitStored(ctx, service, c)
 }
 
-// recordSources returns the nodes on which a VM can have changed. It runs on the loop.
+// recordSources returns the nodes whose libvirt may have unrecorded changes to a VM. It runs on the loop.
 func (s *recordSyncer) recordSources(service string) (cluster.NodeIDs, wire.Answer) {
 	m, members := s.core.Manager(), s.core.Members()
 	sources := m.MayRunOn(service)

@@ -29,7 +29,7 @@ type voting struct {
 	*link
 	quorum   Quorum                        // nil if corosync's votes are not available
 	counting chan struct{}                 // semaphore for querying corosync's votes
-	leaving  map[cluster.NodeID]*departing // members that have announced their removal; owned by the loop
+	leaving  map[cluster.NodeID]*departing // members that announced that they leave permanently; owned by the event loop
 }
 
 const (
@@ -77,8 +77,8 @@ func count(m *cluster.VoteTable, t cluster.Tally) {
 	}
 }
 
-// change calls f, which changes something in corosync. It converts an error to a refusal with the C
-// library's message.
+// change calls f, which changes something in corosync. It converts an error to an API refusal with the
+// strerror(3) text.
 func (q *voting) change(ctx context.Context, what string, f func(ctx context.Context) error) error {
 	if q.quorum == nil {
 		return errNoVotes
@@ -117,8 +117,9 @@ func (q *voting) SetExpected(ctx context.Context, n int) error {
 		return errStopping
 	}
 	if votes > 0 && !dissolves(n, votes) {
-		// The members are waiting for newer state, and so do not use the arbiter's vote. This request ends
-		// the wait and restores that vote, so the expected votes must include it.
+		// The members are waiting for an absent node that may have newer state, and have given up the
+		// arbiter's vote meanwhile. This request ends the wait and restores that vote, so the expected votes
+		// must include it.
 		q.runOnLoop(ctx, func() []local.Effect { return q.core.Expect(time.Now(), max(n, votes), by) })
 		return nil
 	}
@@ -133,8 +134,8 @@ func (q *voting) SetExpected(ctx context.Context, n int) error {
 	return q.expect(ctx, n, by)
 }
 
-// votesAfterWait returns the votes of the online nodes and the arbiter while the members wait for newer
-// state, and otherwise 0. It runs on the loop.
+// votesAfterWait returns the votes of the online nodes and the arbiter while the members wait for an absent
+// node that may have newer state, and otherwise 0. It runs on the event loop.
 func (q *voting) votesAfterWait() int {
 	if m, c := q.core.Manager(), q.conf(); m != nil && m.Outdated() && c.Arbiter != nil {
 		return c.VotesOf(q.core.View().Online) + c.Arbiter.Votes

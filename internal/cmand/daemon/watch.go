@@ -46,8 +46,9 @@ func (d *Daemon) Watch(ctx context.Context, emit func(wire.Event) error) error {
 	}
 }
 
-// event returns the current event for all watchers. It builds the event on the first call after a change,
-// and returns the same pointer as long as the content is equal. It runs on the loop.
+// event returns the current status and running migrations, which all Watch calls share. It rebuilds them on
+// the first call after a change, and returns the same pointer as long as the content is equal. It runs on
+// the event loop.
 func (d *Daemon) event() *wire.Event {
 	if d.shown != nil && !d.stale {
 		return d.shown
@@ -62,7 +63,8 @@ func (d *Daemon) event() *wire.Event {
 	return d.shown
 }
 
-// changed invalidates the cached reports, drops finished migrations, and notifies the watchers.
+// changed invalidates the cached status and protection report, drops finished migrations, and wakes the
+// Watch calls.
 func (d *Daemon) changed() {
 	d.protection.current.Store(false)
 	d.stale = true

@@ -9,8 +9,9 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// feed feeds the watchdog while the loop answers, and either Core.Feeds allows it or no VM runs on this
-// node. If the watchdog process fails to kill the VMs in time, feed kills them.
+// feed sends keepalives to the watchdog process as long as the event loop responds. It withholds them while a
+// VM may be running and this node is inquorate, fabric-fenced or not receiving its own messages (Core.Feeds).
+// If the watchdog process then fails to kill the VMs in time, feed kills them.
 func (d *Daemon) feed(ctx context.Context) {
 	if d.o.Watchdog == nil {
 		return

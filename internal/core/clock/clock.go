@@ -1,10 +1,11 @@
 // Package clock derives one cluster time from the timestamps of ordered messages.
 //
 // Cluster time begins with the first timestamp and never goes back. It advances by the time that has passed
-// on a sender's clock. A clock that jumps further than the longest pause between two messages does not
-// advance cluster time, and is calibrated against cluster time again.
+// on a sender's clock. To measure that, each clock is calibrated: its offset from cluster time is stored. A
+// clock that jumps by more than 30 seconds (maxAdvance) does not advance cluster time, and is calibrated
+// again.
 //
-// Administrators see the time of the median clock, which is cluster time plus a shift.
+// Administrators see the median of the members' clocks, which is cluster time plus Shared.Shift.
 package clock
 
 // Time is a time or a duration in milliseconds.
@@ -36,7 +37,8 @@ type Shared struct {
 type Node struct {
 	Base Time // the offset at the latest calibration
 	Last Time // the offset at the latest timestamp
-	// Told is the skew that was last logged, or 0 if the clock counts as synchronized.
+	// Told is the skew (the difference from the median clock) that was last logged, or 0 if the clock counts
+	// as synchronized.
 	Told Time `json:",omitempty"`
 	// Stamp is the node's latest timestamp. 0 means that the next timestamp sets Last directly, without the
 	// correction for delayed messages (see Shared.Observe).
@@ -55,9 +57,9 @@ func (s *Shared) NewNode(at Time, others []*Node) *Node {
 // Observe advances cluster time by a timestamp, and updates the sender's offset and the shift. `all` lists
 // every known clock in the order of the node IDs. `members` lists the clocks of the cluster members.
 //
-// Messages that corosync held back during a membership change arrive with old timestamps. Such timestamps
-// still follow each other at regular intervals, which distinguishes them from those of a clock that was set
-// back.
+// Messages that corosync held back during a membership change arrive with old timestamps, as if the sender's
+// clock had been set back. Unlike in that case, the timestamps still increase in steps of at most stampGap.
+// After such a regular step, the sender's offset therefore falls no faster than maxDrift allows.
 func (s *Shared) Observe(sender *Node, at Time, all, members []*Node) {
 	interval := at - sender.Stamp
 	regular := sender.Stamp != 0 && interval >= 0 && interval <= stampGap

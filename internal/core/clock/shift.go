@@ -2,7 +2,8 @@ package clock
 
 import "slices"
 
-// pastShift is the value that Shared.Shift had up to and including a cluster time.
+// pastShift is an earlier value of Shared.Shift, the offset of the median clock from cluster time. It applies
+// up to and including the cluster time Until.
 type pastShift struct{ Until, Shift Time }
 
 const (
@@ -11,13 +12,13 @@ const (
 	shiftTolerance = 1000
 	// maxPastShifts limits Shared.PastShifts. Synchronized clocks add no entries.
 	maxPastShifts = 256
-	// A clock's skew is logged when it has changed by more than the threshold skewed, or when it has fallen
-	// to the threshold synchronized. Both are in milliseconds.
+	// A clock's skew is logged when it differs from the last logged value by more than `skewed`, or when a
+	// skewed clock is back within `synchronized` of the median clock. Both are in milliseconds.
 	skewed, synchronized = 5000, 4000
 )
 
-// median returns the offset of the median clock. With an even number of clocks, it uses the earlier of the
-// two middle ones.
+// median returns how far the median of the members' clocks is ahead of cluster time. With an even number of
+// clocks, it uses the earlier of the two middle ones.
 func (s *Shared) median(members []*Node) Time {
 	if len(members) == 0 {
 		return s.Shift

@@ -6,10 +6,11 @@ import (
 )
 
 // Epochs is what each node stores about the quorums that it was in. An epoch numbers a quorum, like
-// a term in Raft. Where a roster is kept, each change of the roster begins an epoch too.
+// a term in Raft. If a Roster (the members and the unfenced lost nodes) is kept, each change of it begins an
+// epoch too.
 type Epochs struct {
-	// Epoch is the latest established epoch: a majority has stored it. Of two nodes, the one with the higher
-	// Epoch has the newer state.
+	// Epoch is the latest established epoch, that is, one that a majority has stored. Of two nodes, the one
+	// with the higher Epoch has the newer state.
 	Epoch uint64
 	// Promised is the latest epoch that has begun, but may not be established yet. 0 means the same as Epoch.
 	// Promised does not prove that the state is newer, because the other members may have been lost before
@@ -28,7 +29,7 @@ type Epochs struct {
 // Latest returns the highest epoch that has begun. It is 0 if there has been no numbered quorum.
 func (e Epochs) Latest() uint64 { return max(e.Epoch, e.Promised) }
 
-// Stamp returns the stamp that must be written to the quorum disk.
+// Stamp returns the epochs to write to the quorum disk, from which a node can tell whether its state is current.
 func (e Epochs) Stamp() cluster.Stamp { return cluster.Stamp{Epoch: e.Latest(), Missed: e.Missed} }
 
 // Numbered reports whether the quorums of a cluster get epochs. With two_node they do not by
@@ -80,7 +81,7 @@ func (t *Tracker) MembersChanged(v View, left cluster.NodeIDs, latest uint64) {
 }
 
 // StateChanged records that the absent nodes, if any, have missed a change. It must be called after every
-// change of the durable state.
+// change of the durable state: cluster.conf, the administrators' settings or a VM record.
 func (t *Tracker) StateChanged(v View) {
 	if len(v.absent()) > 0 {
 		t.changeMissed(v)

@@ -2,8 +2,9 @@ package epoch
 
 import "fangnetz/internal/model/cluster"
 
-// The rules in this file decide which nodes are on the roster, and how much of the durable state each one has
-// (its Holding).
+// The rules in this file decide which nodes are on the roster (the members and the unfenced lost nodes), and
+// how much of the durable state each one has (its Holding). That state is cluster.conf, the administrators'
+// settings and the VM records.
 
 // setRoster recomputes the roster, and begins an epoch if the roster has changed. `failed` is a node that
 // could not store a change, or 0.
@@ -56,8 +57,8 @@ func (t *Tracker) hasAllRecords(v View, n Node) bool {
 
 // joinStored reports whether the existing nodes have stored the roster that includes the newly joined
 // members. Until then, an existing node could restart alone, believing that no other node has the state.
-// Each join begins a revision of the intent. A node confirms that revision only after storing the roster.
-// With a quorum disk, the result is always true.
+// The evidence is Node.HasIntent: each join begins a new revision of the administrators' settings (the intent),
+// which a node confirms only after storing the roster. With a quorum disk, the result is always true.
 func (t *Tracker) joinStored(v View) bool {
 	unconfirmed := func(n Node) bool { return t.Roster.Of(n.ID) == Complete && n.Online && !n.HasIntent }
 	return !v.ProvesByRoster() || !v.any(unconfirmed)
@@ -70,7 +71,8 @@ func (t *Tracker) leftBeforeJoinStored(v View) bool {
 }
 
 // LostSyncedNodes reports whether every node that had received the state has gone offline. The remaining
-// nodes joined too recently to have the state, so they must pass Prove again to keep their quorum.
+// nodes joined too recently to have the state, so they keep their quorum only if they prove again that
+// their state is current (see Prove).
 func (t *Tracker) LostSyncedNodes(v View) bool {
 	return v.any(func(n Node) bool { return t.Roster.synced(n.ID) }) && !v.any(t.staysSynced)
 }

@@ -9,10 +9,11 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Holding says how much of the durable state a node has.
+// Holding says how much of the durable state (cluster.conf, the administrators' settings and the VM
+// records) a node has.
 type Holding int
 
-// The holdings, from the least to the most.
+// The values of Holding, in increasing order.
 const (
 	Unlisted Holding = iota // the node is not on the roster
 	Joining                 // the node has not received the state yet

@@ -7,7 +7,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// View holds the facts about the cluster on which the rules depend.
+// View is the part of the cluster's state from which a Tracker updates its epochs and roster.
 type View struct {
 	Conf *conf.Config
 	Ring cluster.RingID
@@ -30,11 +30,12 @@ type Node struct {
 	Online     bool // the node's corosync is in the membership
 	Member     bool // the node's cmand has joined
 	Down       bool // the node was fenced, or has left cleanly
-	HasIntent  bool // the node has stored the latest revision of the intent
+	HasIntent  bool // the node has stored the latest intent: administrators' settings, such as disabled services
 	Unreported bool // the node is a member that has not yet reported its VM records
 }
 
-// Missing describes the VM records that a node has not stored.
+// Missing describes the VM records (replicated definitions, disk chains, UEFI and TPM state) that a node has
+// not stored.
 type Missing struct {
 	Any        bool
 	Obtainable bool // another node has stored one of the missing records
@@ -73,9 +74,9 @@ func (v View) hasStoredAll(n Node) bool {
 
 func (v View) keepsRoster() bool { return v.Conf.WaitsIfStale() }
 
-// ProvesByRoster reports whether the roster is the only evidence of whether the members' state is current,
-// because there is no quorum disk.
+// ProvesByRoster reports whether the members must rely on the Roster alone to prove that their state is
+// current, because there is no quorum disk.
 func (v View) ProvesByRoster() bool { return v.keepsRoster() && v.Conf.QuorumDisk == nil }
 
-// StampsDisk reports whether the quorum disk must record the changes that a node misses.
+// StampsDisk reports whether a new epoch must be written to the quorum disk when a node misses a state change.
 func (v View) StampsDisk() bool { return v.Quorate && v.keepsRoster() && v.Conf.QuorumDisk != nil }

@@ -8,14 +8,15 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Aside is the effect for a message between daemons that changes no replicated state.
+// Aside hands the daemon a received message that changes no replicated state.
 type Aside struct {
 	From cluster.NodeID
 	Data []byte // JSON, which the daemon decodes
 }
 
-// syncQuestion asks node On to multicast its changes to a VM, and then to answer. It is the only
-// aside that Core handles. Package daemon sends it and reads the answer, so both packages must agree on the JSON.
+// syncQuestion asks node On to multicast the changes that were made to a VM in its libvirt, and then to answer
+// (clusvcadm --sync). It is the only aside that Core handles. Package daemon sends it and reads the answer, so
+// both packages must agree on the JSON.
 type syncQuestion struct {
 	ID      string
 	On      cluster.NodeID
@@ -28,8 +29,8 @@ type syncAnswer struct {
 	Problem string `json:",omitempty"`
 }
 
-// SendAside multicasts an aside, given as JSON. Like an event it waits for a running Persist, so it
-// cannot overtake the events that this node has sent before.
+// SendAside multicasts an aside, given as JSON. Like an event, it is held back while cluster.conf or the
+// epoch is being written to disk (Persist), so it cannot overtake this node's earlier events.
 func (c *Core) SendAside(now time.Time, data []byte) []Effect {
 	c.begin(now)
 	c.sendAside(data)

@@ -35,12 +35,12 @@ type Checked struct {
 
 // checks is the state of the status checks on this node. Its maps are keyed by service.
 type checks struct {
-	due      []string // services that wait for a check, the most overdue first
+	due      []string // services that wait for a check, the least recently checked first
 	running  map[string]*Task
 	last     map[string]time.Time // when the latest check began
-	graceEnd map[string]time.Time // when the grace period of a destroyed VM ends; see rebootGrace
+	graceEnd map[string]time.Time // until when the recovery of a destroyed VM is delayed; see rebootGrace
 	stopped  map[string]bool      // VMs that libvirt has reported as stopped; see confirmStops
-	deep     map[string]time.Time // when the latest deep check (depth 10) began
+	deep     map[string]time.Time // when the latest check that runs status_program began
 	said     map[string]string    // the problem that was logged last; empty if the service is healthy
 }
 
@@ -48,8 +48,8 @@ func newChecks() checks {
 	return checks{stopped: map[string]bool{}, graceEnd: map[string]time.Time{}, running: map[string]*Task{}, last: map[string]time.Time{}, deep: map[string]time.Time{}, said: map[string]string{}}
 }
 
-// check returns the next check of a service. The second result is false if no check is due, if the service
-// should not run on this node, or if it is frozen.
+// check returns the next check of a service. The second result is false if no check is due, if one is in
+// progress, if the service is frozen or should not run on this node, or in maintenance mode.
 func (c *Core) check(name string) (a Check, due bool) {
 	if c.paused() {
 		return a, false
@@ -88,8 +88,8 @@ func (c *Core) gather() {
 	c.checkNext()
 }
 
-// followServices checks the local <service>s now. A check applies a new configuration to the service, and
-// completes an operation that was interrupted.
+// followServices starts the checks that are due, unless all services are VMs. Each local <service> is always
+// due. A check applies a new configuration to the service, and completes an operation that was interrupted.
 func (c *Core) followServices() {
 	if hasServices(c.Conf()) {
 		c.gather()
@@ -153,7 +153,8 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	case text == said:
 		return
 	case text == "" && c.replica.Manager().Resuming(a.Service):
-		// Do not log the recovery yet, because the VM was resumed repeatedly and may pause again at once.
+		// Do not log the recovery yet, because the VM has had to be resumed repeatedly after storage errors
+		// and may pause again at once.
 		return
 	case text == "":
 		c.log(LevelInfo, "running again", "service", a.Service, "was", said)

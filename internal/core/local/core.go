@@ -22,12 +22,12 @@ type Core struct {
 	born    time.Time // when this daemon started
 	ended   bool      // whether Exit was emitted; no effect may follow it
 
-	persisting int      // number of unfinished Persists
+	persisting int      // number of unfinished Persist tasks, which write cluster.conf and the quorum record
 	deferred   []Effect // effects that wait for the unfinished Persists; see Core.defers
 
 	intent intentStore
 
-	health, healthSent cluster.NodeHealth // the monitor's latest report, and the latest one sent
+	health, healthSent cluster.NodeHealth // the health monitor's latest report, and the latest one multicast
 	healthSentAt       time.Time
 
 	lastID  uint64                     // number of the latest request
@@ -36,7 +36,7 @@ type Core struct {
 	leaving  bool      // this node was asked to leave gracefully
 	host     bool      // this node leaves because the host is shutting down
 	leaveBy  time.Time // deadline for leaving; zero if there is none
-	left     int       // remaining services and stop steps when leaveBy was set
+	left     int       // services on this node plus the cluster's remaining stop work, when leaveBy was set
 	released bool      // the manager has allowed this node to leave
 	overdue  bool      // this node runs no services, and its wait for other nodes has timed out
 
@@ -57,14 +57,14 @@ type Core struct {
 	isolation isolation
 	lostAt    time.Time // when quorum was lost; zero while this node has quorum
 	hadQuorum bool      // this node has had quorum since the daemon started
-	expected  int       // expected votes in the latest ConfigActivated
+	expected  int       // votes set by cman_tool expected, as last emitted in ConfigActivated; 0 if not set
 
-	absentSinceFence bool // this node was out of contact after the latest Fence by any member; see watchAbsence
+	absentSinceFence bool // this node has lost contact with the cluster since any member last began fencing; see watchAbsence
 
 	work    map[string][]*Task     // task queues, by Task.key; the first task of each is running
 	fencing map[rgmanager.Op]*Task // running Fence and PowerOn tasks
 	probing *Task                  // the latest probe, running or waiting
-	looking map[string]*Task       // running Look tasks, by VM name; the key "" is the task that checks all services
+	looking map[string]*Task       // tasks that are checking what runs on this node, by VM name; "" checks all services
 	checks  checks
 	records vmRecords
 	codec   *replica.Codec
@@ -98,7 +98,8 @@ func (c *Core) end() []Effect {
 	return effects
 }
 
-// emit adds an effect to the result of the current call, or defers it until all Persists have finished.
+// emit adds an effect to the result of the current call, or defers it until all pending disk writes
+// (Persist tasks) have finished.
 func (c *Core) emit(e Effect) {
 	switch {
 	case c.ended:

@@ -18,7 +18,8 @@ func (a ReadDiskEpoch) Node() cluster.NodeID { return a.On }
 
 func (ReadDiskEpoch) String() string { return "read the epoch on the quorum disk" }
 
-// requestDiskEpoch reads the quorum disk once per heartbeat while the manager waits for its epoch.
+// requestDiskEpoch starts a read of the quorum disk while the manager waits for the epoch stored there. Reads
+// start at least half a heartbeat interval apart.
 func (c *Core) requestDiskEpoch() {
 	if m := c.replica.Manager(); c.InStep() && c.persisting == 0 && m.AwaitsDiskEpoch() && !c.now.Before(c.diskEpochAt) {
 		c.diskEpochAt = c.now.Add(replica.HeartbeatInterval / 2)
@@ -26,8 +27,8 @@ func (c *Core) requestDiskEpoch() {
 	}
 }
 
-// reportStoreFailure multicasts that this node could not store the intent or a VM record. The node may then
-// not form a cluster by itself, because its stored state is incomplete.
+// reportStoreFailure multicasts that this node could not store a VM record or the administrators' settings
+// (rgmanager.Intent). The node must then not form a cluster by itself, because its stored state is incomplete.
 func (c *Core) reportStoreFailure() {
 	if c.InStep() && c.replica.Manager().CountsAsComplete(c.local) {
 		c.multicast(rgmanager.StoreFailed{Node: c.local})

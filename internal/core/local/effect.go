@@ -14,7 +14,7 @@ type (
 	// Send multicasts Data.
 	Send struct {
 		Data  []byte
-		event bool // whether Data is an event, or must not overtake one; see Core.defers
+		event bool // Data is a manager event or an Aside; both wait for pending state writes (Core.defers)
 	}
 	// Applied reports an event that the manager has applied.
 	Applied struct{ Event rgmanager.Event }

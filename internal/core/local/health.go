@@ -15,7 +15,8 @@ func (c *Core) SetHealth(now time.Time, h cluster.NodeHealth) []Effect {
 	return c.end()
 }
 
-// syncHealth sends the report if the replicated state has a different one.
+// syncHealth multicasts this node's health report if it differs from the one in the replicated state, or from
+// the one that was sent last.
 func (c *Core) syncHealth() {
 	m := c.replica.Manager()
 	if m == nil || m.Member(c.local).Incarnation == 0 {
@@ -32,7 +33,8 @@ func (c *Core) syncHealth() {
 // have discarded it.
 const healthResend = time.Second
 
-// reportFault multicasts a change in the fault of a VM that runs on this node.
+// reportFault multicasts that a VM on this node has a new fault, such as being paused by an I/O error, or
+// that its fault has cleared.
 func (c *Core) reportFault(service string, op rgmanager.Op, h cluster.Health) {
 	if c.replica.Manager().Fault(service) != h.Fault {
 		c.multicast(rgmanager.Impaired{Node: c.local, Service: service, Op: op, Fault: h.Fault, Detail: c.Conf().Secrets.Redact(h.Detail)})

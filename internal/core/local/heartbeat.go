@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/core/replica"
 )
 
-// nextHeartbeat returns a time at most one interval from now.
+// nextHeartbeat returns when to send the next heartbeat, at most replica.HeartbeatInterval from now.
 //
 // After any message, corosync passes the token around 30 times before it becomes idle
 // (seqno_unchanged_const). Members that send heartbeats at different times would keep corosync busy, at a
@@ -29,8 +29,8 @@ func (c *Core) heartbeat() {
 	}
 }
 
-// hears reports whether this node has received one of its own messages within the time that a membership
-// change can take.
+// hears reports whether corosync is still delivering messages: this node has received one of its own within
+// the time that a membership change can take, plus two heartbeat intervals.
 func (c *Core) hears(now time.Time) bool {
 	return now.Sub(c.replica.LastHeard(c.local)) <= c.timeouts().Stale
 }

@@ -11,7 +11,8 @@ import (
 // IntentFormat is the version of the format of SavedIntent.
 const IntentFormat = 1
 
-// SavedIntent is the content of intent.json in the state directory.
+// SavedIntent is the content of intent.json in the state directory. The intent is the administrators'
+// persistent settings, such as which services are disabled or frozen.
 type SavedIntent struct {
 	Format  int
 	Cluster string // the cluster's name
@@ -22,14 +23,15 @@ type SavedIntent struct {
 	rgmanager.Intent
 }
 
-// intentTimeout is how long a reply waits for a quorum to store the request.
+// intentTimeout is how long a reply waits for a quorum to write the request's effect to disk.
 const intentTimeout = 15 * time.Second
 
 // intentPause is the time between a failed write of the intent and the next attempt.
 const intentPause = 5 * time.Second
 
-// StoreIntent is the task that writes the administrator's intent to disk. Unlike Persist it delays only
-// replies, so a full disk does not block a failover. Its result is rgmanager.Done.
+// StoreIntent is the task that writes the administrator's intent to disk. Unlike Persist, which writes
+// cluster.conf and the epoch, it delays only replies to clients, so a full disk does not block a failover.
+// Its result is rgmanager.Done.
 type StoreIntent struct {
 	On cluster.NodeID
 	SavedIntent
@@ -48,7 +50,7 @@ type intentStore struct {
 	held    []heldReply
 }
 
-// heldReply is a successful reply that waits until a revision is durable.
+// heldReply is a successful reply that waits until enough nodes have stored a revision of the intent.
 type heldReply struct {
 	reply    rgmanager.Reply
 	manager  *rgmanager.Manager
@@ -66,12 +68,14 @@ func changesIntent(ev rgmanager.Event) bool {
 	return false
 }
 
-// answer sends the reply to a request, or holds it for releaseReplies.
+// answer sends the reply to a request, or holds it until enough nodes have stored the change (see
+// releaseReplies).
 func (c *Core) answer(request rgmanager.Event, r rgmanager.Reply) {
 	m := c.replica.Manager()
 	_, isUpdate := request.(rgmanager.Proposed)
-	// The reply to a configuration update is held only if Config.WaitsIfStale is true. In other clusters, a
-	// majority has already staged the new file on disk.
+	// The reply to a configuration update is held only if two quorums can be disjoint and nodes wait rather
+	// than use stale state (Config.WaitsIfStale). In other clusters, a quorum has already staged the new file
+	// on disk.
 	mustBeStored := changesIntent(request) || isUpdate && m.Conf().WaitsIfStale()
 	if r.Result != cluster.Success || !mustBeStored || m.Durable(m.Revision) {
 		c.emit(r)
@@ -102,8 +106,8 @@ func (c *Core) releaseReplies() {
 	})
 }
 
-// syncIntent writes the intent if the disk is behind, and releases replies. Changes made during
-// a write are combined in the next one.
+// syncIntent writes the intent if the copy on disk is out of date, and sends the held replies that are ready.
+// Changes made during a write are combined in the next one.
 func (c *Core) syncIntent() {
 	c.releaseReplies()
 	m, store := c.replica.Manager(), &c.intent

@@ -7,7 +7,8 @@ import (
 	"fangnetz/internal/model/timing"
 )
 
-// isolation tracks a corosync that delivers nothing, and so cannot report the loss of quorum.
+// isolation is the state for stopping the local <service>s when corosync delivers no messages. Such a
+// corosync does not report the loss of quorum either.
 type isolation struct {
 	// notBefore is the earliest possible deadline for stopping the <service>s. It gives a cmand that was
 	// itself paused the time to read its pending messages.
@@ -16,8 +17,8 @@ type isolation struct {
 	stopping bool
 }
 
-// isolationDeadline is when the local <service>s must be stopped unless corosync delivers a
-// message of this node. It is zero if there is no deadline.
+// isolationDeadline is when the local <service>s must be stopped unless this node receives one of its own
+// messages first. It is zero if there is no deadline.
 func (c *Core) isolationDeadline() time.Time {
 	if c.Disarmed() {
 		return time.Time{}
@@ -50,8 +51,8 @@ func (c *Core) stopIfIsolated() {
 		c.log(LevelError, "corosync delivers no messages; stopping the service, because other nodes may recover it",
 			"service", name, "for", c.now.Sub(c.replica.LastHeard(c.local)).Round(time.Second))
 		stop := rgmanager.Stop{On: c.local, Service: name, Hard: true}
-		// Queue the stop directly. Core.execute would drop a start that waits for a Persist task, although the
-		// manager still awaits the result of that start.
+		// Queue the stop directly. Core.execute would drop a start that waits for a disk write (Persist),
+		// although the manager still awaits the result of that start.
 		if c.persisting > 0 {
 			c.queue(c.task(stop, name))
 		} else {

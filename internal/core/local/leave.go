@@ -24,7 +24,7 @@ func (c *Core) Leave(now time.Time, host bool) []Effect {
 	c.log(LevelInfo, "Shutting down")
 	if c.replica.Manager() == nil {
 		// The other members may already count this node as a member. Core.loaded announces the departure once
-		// there is a manager.
+		// this node has the replicated state.
 		c.patience()
 		return c.end()
 	}
@@ -121,8 +121,8 @@ func (c *Core) followLeaveAll(events []rgmanager.Event) {
 }
 
 // depart stops the daemon once the manager has allowed this node to leave, or the wait for other nodes has
-// timed out. It first waits until no Stop task remains, no member needs a snapshot from this node, and DLM has
-// stopped.
+// timed out. It first waits until no Stop task remains, no member needs the replicated state from this node,
+// and DLM has stopped.
 func (c *Core) depart() {
 	if !c.released && !c.overdue {
 		return

@@ -11,7 +11,8 @@ import (
 )
 
 const (
-	// lostTime is how long a cmand that starts without quorum lets the VMs that it finds keep running.
+	// lostTime is how long a newly started cmand waits for its first quorum before it stops the services that
+	// it finds running.
 	lostTime = 30 * time.Second
 	// lookPause is how long a node without quorum waits before it checks again for VMs that it could not
 	// stop.
@@ -76,8 +77,8 @@ func (c *Core) Changed(now time.Time, ev cluster.VMEvent) []Effect {
 }
 
 // confirmStops checks the VMs that libvirt has reported as stopped while the cluster still shows them as
-// started here. The first report is discarded if another operation is in progress, such as the probe of all
-// nodes for the VM, which begins when a manual migration arrives on another node.
+// started here. The check is repeated because the first report of a stop is discarded while another operation
+// on the VM is in progress. For example, all nodes are probed for a VM that was manually migrated away.
 func (c *Core) confirmStops() {
 	m := c.replica.Manager()
 	if m == nil || c.paused() {

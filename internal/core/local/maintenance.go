@@ -16,9 +16,9 @@ func (c *Core) Disarmed() bool { return c.self.Disarmed }
 // restart resources.
 func (c *Core) paused() bool { return c.Disarmed() || c.replica.Manager().Maintenance.Active() }
 
-// followMaintenance arms or disarms this node's watchdog when maintenance mode changes. The Persist task
-// holds back all later events, so this node's next probe result proves to the other members that the change
-// has been made.
+// followMaintenance arms or disarms this node's watchdog when maintenance mode changes. This node
+// multicasts no events until the Persist task has made the change (see Core.defers). Its next answer to a
+// probe therefore proves to the other members that the change has been made.
 func (c *Core) followMaintenance() {
 	m := c.replica.Manager()
 	if m == nil {

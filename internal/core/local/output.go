@@ -68,8 +68,8 @@ func (c *Core) applyOutput(out replica.Output) {
 			c.viewChangeAt = c.now.Add(replica.ViewChangeTimeout)
 		}
 	}
-	// Check the <service>s after this node's probe, because the previous cmand may have left a start
-	// incomplete.
+	// Check the <service>s once this node has reported what it runs, because the previous cmand may have left a
+	// start incomplete.
 	if slices.ContainsFunc(out.Events, c.probed) {
 		c.followServices()
 	}
@@ -99,8 +99,8 @@ func (c *Core) configActivated() {
 	c.followServices()
 }
 
-// loaded runs when this node has a new manager. It repeats the announcement of a departure, and answers the
-// requests whose replies this node may have missed.
+// loaded runs when this node's state machine is new, and may reflect events that this node never applied. If
+// this node is leaving, it announces that again. It answers the requests whose replies it may have missed.
 func (c *Core) loaded() {
 	if c.leaving { // the other members may have missed the announcement
 		c.multicast(rgmanager.Leaving{Node: c.local, At: c.stamp(), Host: c.host})
@@ -144,7 +144,7 @@ func (c *Core) cancelFencing() {
 	}
 }
 
-// probed reports whether ev is the result of this node's probe.
+// probed reports whether ev is this node's report of the services that it runs.
 func (c *Core) probed(ev rgmanager.Event) bool {
 	p, ok := ev.(rgmanager.Probed)
 	return ok && p.Node == c.local

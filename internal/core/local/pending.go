@@ -17,7 +17,7 @@ type pendingRequest struct {
 }
 
 // Request starts an administrator's request. The given callback builds the event for the ID that the Reply
-// will carry. `ok` is false if there is no manager.
+// will carry. `ok` is false if this node has no copy of the cluster state yet.
 //
 // A stalled corosync delivers queued messages later, perhaps after minutes. Request therefore first
 // multicasts only the request's ID (an echo), and the event only when the echo has been delivered. Until then
@@ -34,8 +34,8 @@ func (c *Core) Request(now time.Time, event func(id string) rgmanager.Event) (id
 	return id, c.end(), true
 }
 
-// Withdraw cancels a request whose caller has stopped waiting. It returns false if that is too late, and the
-// request may have taken effect or may still do so.
+// Withdraw cancels a request whose caller has stopped waiting. It returns false if the event was already
+// multicast; the request may then have taken effect, or may still do so.
 func (c *Core) Withdraw(id string) bool {
 	if c.HandedOn(id) {
 		return false
@@ -48,8 +48,9 @@ func (c *Core) Withdraw(id string) bool {
 // whose reply may still be waiting for a disk write.
 func (c *Core) HandedOn(id string) bool { return c.pending[id] == nil || c.pending[id].sent }
 
-// markOrdered processes one of this node's own messages. For an echo it multicasts the request's event. For
-// that event it marks the request as delivered.
+// markOrdered processes a message that corosync has delivered back to this node. If it is the ID of a pending
+// request (an echo), markOrdered multicasts the request's event. If it is that event, the request is marked as
+// delivered.
 func (c *Core) markOrdered(data []byte) {
 	msg, err := c.codec.Decode(data)
 	if err != nil {

@@ -12,8 +12,8 @@ func (c *Core) watchAbsence() {
 }
 
 // beginPowerOn powers a victim on again, as the second half of a fence reboot. It refuses if this node was
-// out of contact since the fencing, because the manager's knowledge is then outdated: an administrator may
-// have switched the victim off since.
+// out of contact since the fencing, because its copy of the cluster state is then outdated: an administrator
+// may have switched the victim off since.
 func (c *Core) beginPowerOn(a rgmanager.PowerOn) {
 	if c.absentSinceFence {
 		c.multicast(rgmanager.PoweredOn{Op: a.Op, Error: "the node that was to switch it on had lost contact with the cluster"})

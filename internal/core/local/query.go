@@ -51,8 +51,9 @@ func (c *Core) Applied() uint64 { return c.replica.Applied() }
 // timeouts returns the safety timeouts of the active configuration.
 func (c *Core) timeouts() timing.Timeouts { return timing.Derive(c.Conf().Timing()) }
 
-// SetAge sets st.Age to the time since this node last received one of its own messages. If that time is
-// longer than a membership change takes, services may have moved, so SetAge marks the status with TryAgain.
+// SetAge sets st.Age to the time since this node last received one of its own multicasts from corosync. If
+// that is longer than a membership change takes, services may have moved, so SetAge marks the status as
+// unavailable with the result TryAgain.
 func (c *Core) SetAge(st *cluster.Status, now time.Time) {
 	heard := c.replica.LastHeard(c.local)
 	if heard.IsZero() {

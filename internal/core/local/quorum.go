@@ -15,7 +15,7 @@ func (c *Core) watchQuorum(v cluster.View) {
 		c.lostAt, c.hadQuorum = time.Time{}, true
 	case c.lostAt.IsZero():
 		c.lostAt = c.now
-		c.lookAgain() // find services that the manager does not order to stop
+		c.lookAgain() // check for running services, because the manager may not stop them all
 	}
 }
 
@@ -26,8 +26,8 @@ func (c *Core) Expect(now time.Time, votes int, by string) []Effect {
 	return c.end()
 }
 
-// deviceLossDelay is how long a quorum device must not vote before it is reported as lost. A device normally
-// stops voting briefly while it decides on a new membership.
+// deviceLossDelay is how long a quorum device's vote may be missing before the device is reported as lost. A
+// device normally stops voting briefly while it decides on a new membership.
 const deviceLossDelay = 5 * time.Second
 
 // SetDevice records the status of the quorum device. device is nil if there is none.
@@ -39,7 +39,7 @@ func (c *Core) SetDevice(now time.Time, device *cluster.QuorumDevice) {
 	}
 }
 
-// syncDevice multicasts whether the quorum device votes for this node, if the manager needs that update.
+// syncDevice multicasts whether this node has lost the quorum device's vote, if the replicated state differs.
 func (c *Core) syncDevice() {
 	ev := rgmanager.DeviceChanged{Node: c.local, Lost: !c.deviceLostAt.IsZero() && c.now.Sub(c.deviceLostAt) >= deviceLossDelay}
 	if m := c.replica.Manager(); m != nil && m.AwaitsDevice(ev) {

@@ -15,10 +15,10 @@ type Self struct {
 	Boot     string                        // ID that changes each time cmand starts
 	Host     string                        // ID that changes each time the host boots
 	Unfenced bool                          // the node has been unfenced since the host booted
-	Intent   SavedIntent                   // as read from disk
+	Intent   SavedIntent                   // administrative settings, such as disabled and frozen services, as read from disk
 	Disarmed bool                          // maintenance mode has disarmed the watchdog since the host booted
 	Unclean  bool                          // this host went down before cmand had left the cluster
-	Epochs   epoch.Epochs                  // as read from disk
+	Epochs   epoch.Epochs                  // sequence numbers of this node's latest quorums, as read from disk
 	Expected int                           // votes set by cman_tool expected since the host booted; 0 means as in cluster.conf
 	InForce  bool                          // this node's cluster.conf was active in its latest quorum
 	Clock    func(now time.Time) time.Time // lets tests skew this node's clock; may be nil
@@ -29,10 +29,10 @@ type Self struct {
 	// leave it unset, to cover all phases of the nodes.
 	AlignHeartbeats bool
 
-	Storage *cluster.Storage // the latest report of the storage supervisor; nil if there is no supervisor
+	Storage *cluster.Storage // the latest state of DLM, shared volume groups and GFS2 mounts; nil if they are not supervised
 
-	Records     map[string]cluster.RecordVersion // the VM records on this node's disk, by service
-	RecordKey   []byte                           // the public key for which other nodes encrypt VM records
+	Records     map[string]cluster.RecordVersion // versions of the VM records (definition, UEFI and TPM state) on this node's disk, by service
+	RecordKey   []byte                           // the public key with which other nodes encrypt VM records for this node
 	Definitions []string                         // services with a definition that release 0.1 or 0.2 stored
 	Leftovers   []string                         // services whose outdated state is still in this node's libvirt
 }

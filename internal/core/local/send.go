@@ -17,7 +17,7 @@ func (c *Core) Multicast(now time.Time, ev rgmanager.Event) []Effect {
 	return c.end()
 }
 
-// Unfenced multicasts that an administrator has unfenced a node.
+// Unfenced multicasts that the administrator named in `by` has unfenced a node.
 func (c *Core) Unfenced(now time.Time, node cluster.NodeID, by string) []Effect {
 	c.begin(now)
 	c.multicast(rgmanager.Unfenced{Node: node, At: c.stamp(), ByHand: by})

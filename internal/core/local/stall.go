@@ -23,8 +23,8 @@ func (c *Core) Stalled(now time.Time) time.Duration {
 	switch {
 	case c.lostAt.IsZero():
 	case c.hadQuorum:
-		// Count from the loss of quorum without an allowance, because the other nodes have been waiting since
-		// before that loss.
+		// Do not subtract the time for a membership change, because the other nodes have been waiting since
+		// before this node lost quorum.
 		stalled = max(stalled, now.Sub(c.lostAt))
 	default:
 		stalled = max(stalled, now.Sub(c.lostAt)-t.Membership)
@@ -62,8 +62,9 @@ func (p peers) inTheWay() bool { return len(p.unheard) > 0 && len(p.outside) > 0
 
 // patience returns how long a node that blocks the others (see inTheWay) stays stalled before it stops its
 // corosync. Two nodes that cannot reach each other must not both stop. A node therefore waits one step for
-// each other node in its membership, and the one with the lower ID waits one more to break a tie. A step is
-// the time that the others need to form a membership after one node has left.
+// each other node in its membership. To break a tie, a node that is not alone waits one more step if its ID is
+// lower than those of the unreachable nodes. A step is the time that the others need to form a membership
+// after one node has left.
 func (p peers) patience(c *conf.Config, local cluster.NodeID) time.Duration {
 	steps := p.inside - 1
 	if steps > 0 && len(p.unheard) > 0 && local < p.unheard[0] {

@@ -27,12 +27,13 @@ const (
 // Task is an operation that the caller runs outside the event loop. The caller must report its end to
 // Core.Ended exactly once.
 type Task struct {
-	Action rgmanager.Action // an action of the manager, or one of this package, such as Look or Persist
+	Action rgmanager.Action // an action of the manager, or a node-local one of this package, such as Persist
 	Conf   *conf.Config     // the configuration that was active when the task was created
 	Text   string           // the cluster.conf text of Conf
 
 	Recipients [][]byte // public keys for which VM records are encrypted
-	// Isolated is set while the node stops only its <service>s; see Core.stopIfIsolated.
+	// Isolated is set while an isolated node stops its <service>s. The watchdog process kills its VMs later;
+	// see Core.stopIfIsolated.
 	Isolated bool
 
 	// recordLost is set if no member has the VM record that the task needs, so that waiting for it is
@@ -45,7 +46,7 @@ type Task struct {
 	replaced bool
 	aborted  bool // whether Core.abortMigrations has canceled this task
 	records  map[string]rgmanager.Record
-	// unverified is set on a Fence whose victim may still be sending packets.
+	// unverified is set on a power Fence until its victim is known to have stopped sending packets.
 	unverified bool
 }
 
@@ -146,7 +147,8 @@ func (c *Core) queue(t *Task) {
 	}
 }
 
-// probe starts the latest probe, once no task remains that could start or stop a service.
+// probe starts the manager's latest query of which services this node runs, once no task remains that could
+// start or stop a service.
 func (c *Core) probe() {
 	idle := !slices.ContainsFunc(slices.Collect(maps.Keys(c.work)), func(key string) bool { return key != configKey && key != unfenceKey })
 	if t := c.probing; t != nil && !t.begun && idle {
@@ -163,7 +165,7 @@ func (c *Core) Ended(now time.Time, t *Task, ev rgmanager.Event) []Effect {
 	return c.end()
 }
 
-// endTask begins the task that waited for t, and multicasts t's result.
+// endTask starts the task that is queued behind t, and multicasts t's result.
 func (c *Core) endTask(t *Task, ev rgmanager.Event) {
 	c.next(t)
 	if c.endLocalTask(t, ev) {
@@ -264,7 +266,7 @@ func (c *Core) endLocalTask(t *Task, ev rgmanager.Event) bool {
 	return true
 }
 
-// next begins the task that waited for t.
+// next removes t from the head of its queue, and starts the task behind it.
 func (c *Core) next(t *Task) {
 	tasks := c.work[t.key]
 	if t.key == "" || len(tasks) == 0 || tasks[0] != t {
@@ -278,7 +280,7 @@ func (c *Core) next(t *Task) {
 	c.probe()
 }
 
-// Compute is the task that runs a replica.Job.
+// Compute is the task that runs a replica.Job, such as encoding a snapshot, outside the event loop.
 type Compute struct {
 	On cluster.NodeID
 	replica.Job

@@ -11,7 +11,8 @@ import (
 // auditTime is how often the replicas compare their state.
 const auditTime = time.Minute
 
-// timer is a pending rgmanager.Wait.
+// timer is a delay that the manager has requested with rgmanager.Wait. When it expires, Tick multicasts
+// rgmanager.Elapsed.
 type timer struct {
 	at    time.Time
 	id    rgmanager.Op
@@ -70,8 +71,8 @@ func (c *Core) Tick(now time.Time) []Effect {
 	}
 	if due(&c.heartbeatAt) {
 		if !c.hears(now) {
-			// This node is out of contact, so another member has taken over the fencing. Cancel the local
-			// agents, because a late one could fence a node that has rejoined.
+			// corosync no longer delivers this node's messages, so another member has taken over the fencing.
+			// Cancel the local fence agents, because a late one could fence a node that has rejoined.
 			c.cancelFencing() // Core.Ended reports the operations as failed
 		}
 		c.heartbeat()

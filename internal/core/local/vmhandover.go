@@ -11,8 +11,9 @@ import (
 // endRecordTask processes the result of a task that concerns VM records. It returns false if the caller must
 // still process the result as usual.
 //
-// The results of a Stop and of a Find are delayed until this node has multicast its changes. Every start
-// follows a Find on all nodes, so the VM starts with the final state of its previous run.
+// The results of a Stop and of a Find (a probe for running services) are delayed until this node has multicast
+// its changes to the VM's record. Every start follows a Find on all nodes, so the VM starts with the final
+// state of its previous run.
 func (c *Core) endRecordTask(t *Task, ev rgmanager.Event) bool {
 	switch a := t.Action.(type) {
 	case RefreshRecord:
@@ -61,9 +62,9 @@ func (t *Task) isVM(service string) bool {
 	return svc != nil && svc.VM != nil
 }
 
-// answerAfterRefresh sends the result of a Find once this node has multicast any changes to the stopped VMs
-// that the Find names. If this node holds the newest state of a VM and cannot read it, the result has an error
-// for that VM.
+// answerAfterRefresh rereads the stopped VMs that a Find names from libvirt, multicasts any changes to their
+// records, and then sends the Find's result. If a VM was last run or edited on this node and its state cannot be
+// read, the result has an error for that VM.
 func (c *Core) answerAfterRefresh(t *Task, a rgmanager.Find, found rgmanager.Found) {
 	found.Services = slices.Clone(found.Services)
 	var names []string

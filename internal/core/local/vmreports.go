@@ -8,7 +8,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// sendBatch is the maximum number of records in one message. The executor also limits their total size.
+// sendBatch is the maximum number of VM records in one message. The SendRecords task also limits their total
+// size.
 const sendBatch = 100
 
 // reportQueue allows this node at most one undelivered RecordsReported event, and merges later reports into
@@ -21,7 +22,7 @@ type reportQueue struct {
 	loading   bool     // a SendRecords task is in progress
 }
 
-// queueRecords schedules records to be sent to the members that lack them.
+// queueRecords schedules the VM records of these services to be sent to the members that lack them.
 func (c *Core) queueRecords(services []string) {
 	q := &c.records.reports
 	q.requested = slices.Compact(slices.Sorted(slices.Values(slices.Concat(q.requested, services))))
@@ -37,7 +38,8 @@ func (c *Core) recordsLoaded(a rgmanager.SendRecords, ev rgmanager.Event) {
 	c.reportRecords(ev)
 }
 
-// reportRecords queues the result of StoreRecords or SendRecords.
+// reportRecords merges the result of a StoreRecords or SendRecords task into the next RecordsReported event,
+// and updates the list of record versions that are on this node's disk.
 func (c *Core) reportRecords(ev rgmanager.Event) {
 	report, _ := ev.(rgmanager.RecordsReported)
 	next := &c.records.reports.next
@@ -62,8 +64,9 @@ func (c *Core) reportRecords(ev rgmanager.Event) {
 	c.flushReports()
 }
 
-// flushReports sends the next report, without the versions that the manager already knows, and loads the
-// next batch of requested records.
+// flushReports multicasts the queued report, unless an earlier one is still undelivered. It omits the stored
+// versions for which the manager already counts this node as up to date. It then starts to load the next batch
+// of requested records.
 func (c *Core) flushReports() {
 	q, m := &c.records.reports, c.replica.Manager()
 	if m == nil {

@@ -54,7 +54,7 @@ type Node struct {
 type Verdict struct {
 	Node  cluster.NodeID
 	Score Score
-	Rival string      // as in Node
+	Rival string      // a service on the node that conflicts through exclusive=, if any
 	Full  bool        // the node is rejected only because of Node.NoRoom
 	Rule  reason.Code // the first rule that rejects the node or lowers its score, if any
 }
@@ -62,8 +62,9 @@ type Verdict struct {
 // Allowed reports whether the service may run on the node.
 func (v Verdict) Allowed() bool { return v.Score != Illegal && v.Rival == "" }
 
-// Fit applies all filters to one node: node state, exclusive services, failover domain, hung health probes,
-// and room (free memory and strict anti-affinity). `online` lists the nodes that the caller chooses from.
+// Fit applies all filters to one node: exclusive services, failover domain, a missing report from libvirtd,
+// hung health probes, free memory and strict anti-affinity. `online` lists the nodes that the caller chooses
+// from; any other node is rejected. Node.Unavailable rejects no node by itself, and only sets Verdict.Rule.
 func Fit(s Service, n Node, online cluster.NodeIDs) Verdict {
 	v := Verdict{Node: n.ID, Rival: n.Rival}
 	if online.Has(n.ID) {

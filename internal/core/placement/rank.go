@@ -12,12 +12,13 @@ import (
 type Facts interface {
 	Loads
 	Node(cluster.NodeID) Node
-	// Fitness returns Node.Fitness without computing the other fields of Node.
+	// Fitness rates a node by its worst health problem. It equals Node.Fitness, but does not compute the
+	// other fields of Node.
 	Fitness(cluster.NodeID) Fitness
 	// Peers counts the other members of the service's anti-affinity group on a node.
 	Peers(cluster.NodeID) int
 	// Memory returns the memory utilization that a node would have with the service added. It returns 0
-	// without memory placement.
+	// if placement by free memory is off.
 	Memory(cluster.NodeID) int64
 }
 
@@ -98,9 +99,9 @@ func Move(s Service, f Facts, candidates, online cluster.NodeIDs) cluster.NodeID
 }
 
 // Start chooses where to start a service among equally suitable nodes, or returns 0 if the service must wait
-// for running starts to finish. A service with Service.Constrained set always gets a node at once, so that no
-// later service can take the memory that it needs, or the last node without a member of its anti-affinity
-// group. maxStarts is the limit of concurrent starts on a node.
+// for running starts to finish. A service that is subject to memory placement or anti-affinity always gets a
+// node at once, so that no later service can take the memory that it needs, or the last node without a member
+// of its anti-affinity group. maxStarts is the limit of concurrent starts on a node.
 func Start(s Service, f Facts, ids cluster.NodeIDs, maxStarts int) cluster.NodeID {
 	if !s.Constrained {
 		return LeastLoaded(f, ids, maxStarts)

@@ -7,11 +7,12 @@ import (
 )
 
 // Claim describes how recent a member's state is. In a view change, the member with the greatest claim
-// becomes the coordinator, and all members adopt its state and cluster.conf. No acknowledged change is lost,
-// because every quorum contains a member of the latest quorum.
+// becomes the coordinator, and all members adopt its state and cluster.conf. No acknowledged change is lost
+// if the new quorum contains a member of the latest quorum. Majorities always overlap; package epoch handles
+// two_node and quorum devices, whose quorums need not.
 type Claim struct {
 	Live     bool           // the member is in a running cluster, and had quorum until this view
-	Epoch    uint64         // epoch of its latest established quorum
+	Epoch    uint64         // number of its latest established quorum: one whose epoch a majority stored
 	Version  int            // config_version that was active in that quorum, or that of its cluster.conf
 	InForce  bool           // the field Version was active in that quorum, and is not a local edit
 	Promised uint64         // epoch of the latest quorum that it joined, established or not

@@ -15,8 +15,8 @@ const (
 	heartbeatTimeout = 15 * time.Second
 )
 
-// Silent is a member that must be evicted, because it has sent no heartbeat. The field For holds for how
-// long.
+// Silent is a member that must be evicted, because its heartbeats have stopped. For is how long it has sent
+// nothing.
 type Silent struct {
 	Node        cluster.NodeID
 	For         time.Duration
@@ -28,9 +28,9 @@ func (s Silent) Evict() Message {
 	return Message{Evict: &evict{Node: s.Node, Incarnation: s.incarnation}}
 }
 
-// Silent returns the members that this node must evict. Call it once per HeartbeatInterval. Only the
-// responsive member with the lowest ID evicts. A node that does not receive its own messages evicts nobody,
-// because the fault may be its own.
+// Silent returns the members that this node must evict. Call it once per HeartbeatInterval. The responsive
+// member with the lowest ID evicts every silent member. The others evict only those with an ID below that
+// member's. A node that does not receive its own messages evicts nobody, because the fault may be its own.
 func (r *Replica) Silent(now time.Time) []Silent {
 	if !r.InStep() || now.Sub(r.heard[r.local]) > 2*HeartbeatInterval {
 		r.alone = now
@@ -47,7 +47,7 @@ func (r *Replica) Silent(now time.Time) []Silent {
 		switch quiet := now.Sub(last); {
 		case incarnation == 0:
 		case quiet <= heartbeatTimeout:
-			judge = judge && (id >= r.local || r.recovering[id] != "") // a recovering member cannot evict
+			judge = judge && (id >= r.local || r.recovering[id] != "") // a member that awaits a snapshot cannot evict
 		case judge:
 			silent = append(silent, Silent{id, quiet, incarnation})
 		}

@@ -23,7 +23,7 @@ type Message struct {
 	Progress json.RawMessage `json:",omitempty"` // progress of an operation, for the daemons; the manager does not see it
 	Aside    json.RawMessage `json:",omitempty"` // other data for the daemons; also passed on during a view change
 	Evict    *evict          `json:"Expel,omitempty"`
-	Echo     string          `json:",omitempty"` // ID of a request that the sender submits once it receives this message
+	Echo     string          `json:",omitempty"` // ID of a request; its sender multicasts the request only after corosync has delivered this message
 	Beat     rgmanager.Time  `json:",omitempty"` // the sender's clock; a message with only this field is a heartbeat
 
 	event rgmanager.Event // the decoded Event; nil if err is set
@@ -104,7 +104,7 @@ type hello struct {
 	Key  string // identifies the view change
 	Boot string // ID of the sender's cmand run
 	rgmanager.Member
-	LastOp  uint64 // the greatest rgmanager.Op.N that the sender has seen
+	LastOp  uint64 // the highest operation number (rgmanager.Op.N) that the sender has seen
 	Oldest  int    `json:"State"`      // oldest protocol version that the sender supports
 	Newest  int    `json:",omitempty"` // newest version that the sender supports; 0 from a release that supports only Oldest
 	Votes   int    `json:",omitempty"` // the sender's votes
@@ -113,26 +113,26 @@ type hello struct {
 	Version int    // the active config_version, or that of Config
 	epoch.Epochs
 	Expected int    // expected votes set by cman_tool expected; 0 means as in cluster.conf
-	Chain    []byte // the sender's Replica.digest
+	Chain    []byte // the sender's hash of all deliveries, in order (Replica.digest)
 	Applied  uint64 // number of events that the sender's manager has applied
 	Quorate  bool   // the sender had quorum until this view
 	Unclean  bool   `json:"Wary"`       // the sender's host went down before cmand had left the cluster
 	CutOff   bool   `json:",omitempty"` // the sender knows that it is fabric-fenced
 	InForce  bool   `json:",omitempty"` // Version was active in the sender's latest quorum
 
-	Intent rgmanager.Intent `json:",omitzero"`  // the sender's Self.Intent; omitted by members of a running cluster
-	Warm   bool             `json:",omitempty"` // the sender's Self.Warm
+	Intent rgmanager.Intent `json:",omitzero"`  // the administrators' settings on the sender's disk; omitted by members of a running cluster
+	Warm   bool             `json:",omitempty"` // the sender has stored Intent since its host booted
 }
 
 func (h hello) versions() Versions { return Versions{h.Oldest, max(h.Oldest, h.Newest)} }
 
-// claim returns the Claim of the sender, whose node ID is id.
+// claim returns the sender's Claim, which ranks how current its state is. id is the sender's node ID.
 func (h hello) claim(id cluster.NodeID) Claim {
 	return Claim{Live: !h.Blank && h.Quorate, Epoch: h.Epoch, Version: h.Version, InForce: h.InForce, Promised: h.Promised, CutOff: h.CutOff, Stateful: !h.Blank, Applied: h.Applied, Node: id}
 }
 
-// restarted returns the sender as a Member with incarnation 0. The manager then gives that member a new
-// incarnation, and ignores the operations that it had begun.
+// restarted returns the sender as a Member with incarnation 0. The manager then treats that member as a new
+// run of cmand: it assigns a new incarnation number, and ignores the operations that the member had begun.
 func (h hello) restarted(id cluster.NodeID) rgmanager.Member {
 	h.Node, h.Incarnation = id, 0
 	return h.Member
@@ -142,7 +142,7 @@ func (h hello) restarted(id cluster.NodeID) rgmanager.Member {
 type snapshot struct {
 	Key      string                    // identifies the view change or resync that it answers
 	State    []byte                    // the result of rgmanager.Manager.Snapshot
-	Awaiting map[cluster.NodeID]string // the sender's Replica.recovering
+	Awaiting map[cluster.NodeID]string // the Key of the snapshot that each member awaits (Replica.recovering)
 	Behind   cluster.NodeIDs           // the keys of Awaiting, exchanged with releases that lack that field
 	Chain    []byte
 	Applied  uint64
@@ -165,7 +165,7 @@ type resync struct{ Key string }
 // that cmand counts as dead.
 type evict struct {
 	Node        cluster.NodeID
-	Incarnation uint64 // the incarnation that stopped sending
+	Incarnation uint64 // identifies the run of cmand that stopped sending
 }
 
 // plain is a fast path for a message that contains only an Event, which it decodes in one pass. It returns

@@ -24,14 +24,15 @@ import (
 // concurrent use.
 //
 // When a member joins, a view change begins, and no event is applied until it ends. Each member sends a
-// hello with its Claim and a digest of everything that was delivered to it. Two managers with the same
-// digest have the same state. The member with the greatest claim becomes the coordinator. A member whose
-// digest differs from the coordinator's discards its manager and waits for the coordinator's snapshot.
+// hello message with its Claim (how recent its state is) and a digest of everything that was delivered to it.
+// Two managers with the same digest have the same state. The member with the greatest claim becomes the
+// coordinator. A member whose digest differs from the coordinator's discards its manager and waits for the
+// coordinator's snapshot.
 type Replica struct {
 	local  cluster.NodeID
 	self   Self
 	config string       // the active cluster.conf, or the one that this node started with
-	epochs epoch.Epochs // the epochs that are on this node's disk, or are being written
+	epochs epoch.Epochs // the quorum sequence numbers that are on this node's disk, or are being written
 
 	status  Status
 	view    cluster.View
@@ -59,7 +60,7 @@ type Replica struct {
 
 	recovering map[cluster.NodeID]string // key of the snapshot that each member awaits; equal on all current replicas
 	making     []string                  // keys of the snapshots that this node is encoding for members of this view
-	audited    audit                     // the manager's hash and event count at the latest audit
+	audited    audit                     // the manager's hash and event count at the latest check for diverged replicas
 
 	heard map[cluster.NodeID]time.Time // when the latest message of each member was delivered
 	alone time.Time                    // until this time, this node may have missed heartbeats
@@ -72,7 +73,7 @@ type Replica struct {
 type Self struct {
 	rgmanager.Member
 	Boot     string           // ID that changes each time cmand starts
-	Intent   rgmanager.Intent // the latest intent that this node has stored
+	Intent   rgmanager.Intent // the administrators' settings, such as disabled services, as last stored here
 	Warm     bool             // Intent was stored since the host booted
 	Unclean  bool             // this host went down before cmand had left the cluster
 	Epochs   epoch.Epochs     // the epochs read from disk
@@ -93,16 +94,16 @@ type Output struct {
 	InForce  bool               // a different configuration has become active
 	Send     []Message          // messages to multicast
 	Encoded  []byte             // if not nil, an encoded snapshot to multicast
-	Jobs     []Job              // jobs to run; pass their results to Replica.Finished
+	Jobs     []Job              // slow work to run off the event loop; pass the results to Replica.Finished
 	Events   []rgmanager.Event  // events that the manager has applied, for the log
 	Actions  []rgmanager.Action // actions to carry out, including those for other nodes
 	Refused  []rgmanager.Event  // this node's events that were dropped because an older release has joined (ErrNotYet)
 	Loaded   bool               // the manager is new, and may reflect events that this node never applied
-	Progress json.RawMessage    // a member's Message.Progress
+	Progress json.RawMessage    // a member's progress report on an operation, for the daemon
 	Asides   []Aside            // messages for the daemon, which no manager sees
 }
 
-// Aside is a delivered Message.Aside with its sender.
+// Aside is a message between daemons that changes no replicated state, with its sender.
 type Aside struct {
 	From cluster.NodeID
 	Data json.RawMessage
@@ -168,8 +169,9 @@ func (r *Replica) output() Output {
 // remember asks the caller to store e if it is newer than this node's stored epochs. A promised epoch never
 // decreases.
 func (r *Replica) remember(e epoch.Epochs) {
-	// If this node has just failed to store state (Complete became Lagging), do not write to its failing
-	// disk. The older epoch that remains on that disk is not accepted as proof that this node is up to date.
+	// If this node has just failed to store state (its roster entry went from Complete to Lagging), do not
+	// write to its failing disk. The older epoch that remains on that disk is not accepted as proof that this
+	// node is up to date.
 	storeFailed := r.epochs.Roster.Of(r.local) == epoch.Complete && e.Roster.Of(r.local) == epoch.Lagging
 	if storeFailed && e.QuorateIn == r.epochs.QuorateIn && e.Roster.HasComplete() {
 		return
@@ -279,7 +281,8 @@ func (r *Replica) step(ev rgmanager.Event) {
 	r.out.Actions = append(r.out.Actions, r.manager.Step(ev)...)
 	_, expected := ev.(rgmanager.Expected)
 	_, diskRead := ev.(rgmanager.DiskEpoch)
-	// These events can complete a quorum, so apply the current view again.
+	// New expected votes, or the epoch read from the quorum disk, can complete a quorum, so apply the current
+	// view again.
 	if expected || diskRead && !r.manager.StampsDisk() {
 		r.membership(rgmanager.View{}, nil)
 	}
@@ -296,7 +299,8 @@ func (r *Replica) Alone() bool {
 }
 
 // membership passes the current membership to the manager as a View event. ev describes how the view came
-// about. The members in `restarted` get a new incarnation, so that the operations they had begun are ignored.
+// about. The members in `restarted` get a new incarnation (the ID of one run of cmand), so that the operations
+// they had begun are ignored.
 func (r *Replica) membership(ev rgmanager.View, restarted map[cluster.NodeID]rgmanager.Member) {
 	r.step(r.members(ev, restarted))
 }

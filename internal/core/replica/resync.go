@@ -17,8 +17,8 @@ func (r *Replica) Audit() Output {
 	return r.output()
 }
 
-// resync makes a member whose state differs load a snapshot from the first other member with current state.
-// If there is no such member, the sender keeps its state.
+// resync handles a snapshot request from member `from`, whose state differs. The first other member with
+// current state sends the snapshot. If there is no such member, `from` keeps its state.
 func (r *Replica) resync(from cluster.NodeID, key string) {
 	synced := slices.DeleteFunc(r.synced(), func(id cluster.NodeID) bool { return id == from })
 	if len(synced) == 0 {
@@ -33,14 +33,14 @@ func (r *Replica) resync(from cluster.NodeID, key string) {
 	}
 }
 
-// await stops using the manager until the snapshot with this key arrives. It drops the backlog, because the
-// snapshot includes its effects.
+// await stops using the manager until the snapshot with this key arrives. It drops the deliveries that
+// have not been applied yet (the backlog), because the snapshot includes their effects.
 func (r *Replica) await(key string) {
 	r.status, r.awaited, r.backlog = Recovering, key, nil
 }
 
-// recover adds a message to the backlog. If the message is the awaited snapshot, it also starts a job that
-// decodes the snapshot.
+// recover queues a message to be applied after the awaited snapshot. If the message is that snapshot, recover
+// also starts a background Job that decodes it.
 func (r *Replica) recover(d cluster.Delivery) {
 	r.backlog = append(r.backlog, d)
 	if key, ok := snapshotKey(d.Message.Data); ok && key == r.awaited {
@@ -50,7 +50,7 @@ func (r *Replica) recover(d cluster.Delivery) {
 }
 
 // compare checks this node's hash from the previous audit against the sender's, and requests a snapshot if
-// they differ. It then starts a job that computes the hash for the next audit.
+// they differ. It then starts a background Job that computes the hash for the next audit.
 func (r *Replica) compare(from cluster.NodeID, a audit) {
 	if r.audited.Hash != "" && a.Applied == r.audited.Applied && a.Hash != r.audited.Hash {
 		r.warn("this node's state differs from node %d's; loading a snapshot", from)

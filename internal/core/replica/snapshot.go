@@ -33,7 +33,7 @@ type (
 		manager *rgmanager.Manager
 		err     error
 	}
-	// hashed is the hash of a manager, for an audit.
+	// hashed is the hash of a manager's state, which the members compare to detect divergence (an audit).
 	hashed struct {
 		rgmanager.Event
 		of    *rgmanager.Manager
@@ -88,8 +88,8 @@ func (r *Replica) Finished(ev rgmanager.Event) Output {
 	return r.output()
 }
 
-// install adopts a manager that was decoded from a snapshot, and replays the deliveries since the snapshot
-// was taken.
+// install adopts a manager that was decoded from a snapshot, and replays what corosync has delivered since
+// the snapshot was taken.
 func (r *Replica) install(end restored) {
 	r.reading = false
 	if end.err != nil {
@@ -114,8 +114,8 @@ func (r *Replica) install(end restored) {
 	}
 }
 
-// snapshotKey reports whether a message is a snapshot, and returns its key. It reads only the start of the
-// message, which may be large.
+// snapshotKey reports whether a message is a snapshot, and returns its key, which identifies the view change
+// or resync request that it answers. It reads only the start of the message, which may be large.
 func snapshotKey(data []byte) (key string, ok bool) {
 	rest, ok := bytes.CutPrefix(data, []byte(`{"Snapshot":{"Key":`))
 	if !ok {

@@ -8,7 +8,8 @@ const (
 	// Recovering means that the replica has no current state. It has just started, or it is waiting for a
 	// snapshot or decoding one.
 	Recovering Status = iota
-	// ViewChange means that the members are exchanging their claims, usually because one has joined.
+	// ViewChange means that the members are comparing how recent their states are (see Claim), usually because
+	// one has joined.
 	ViewChange
 	// Normal means that the manager applies each event as it is delivered.
 	Normal

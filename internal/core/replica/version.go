@@ -45,8 +45,8 @@ func (v Versions) Has(version int) bool { return v.Oldest <= version && version 
 // Meets reports whether the ranges overlap, so that both releases can share a cluster.
 func (v Versions) Meets(w Versions) bool { return v.Oldest <= w.Newest && w.Oldest <= v.Newest }
 
-// Later is implemented by an event that is unknown to the oldest supported protocol version, or that has a
-// field which is unknown to that version.
+// Later is implemented by an event that was added, or gained a field, after the oldest supported protocol
+// version.
 type Later interface {
 	rgmanager.Event
 	Since() int // the protocol version that introduced the event or the field
@@ -148,13 +148,13 @@ type compatibleSet struct {
 	members cluster.NodeIDs
 	live    int   // votes of the members that are in a running cluster
 	votes   int   // votes of all members of the set
-	most    Claim // the greatest claim in the set
+	most    Claim // the claim of the member with the most recent state
 }
 
 // compatible returns the members that stay in the cluster, all of which support one protocol version. It
-// prefers the set that contains the running cluster, then the one with the most votes, then the one with the
-// greatest claim. A set with quorum contains a member of the latest quorum, so no acknowledged change is lost.
-// A set without quorum starts nothing.
+// prefers the set that contains the running cluster, then the one with the most votes, then the one with the most
+// recent state (the greatest Claim). A set with quorum contains a member of the latest quorum, so no
+// acknowledged change is lost. A set without quorum starts nothing.
 func (v *viewChange) compatible(members cluster.NodeIDs) compatibleSet {
 	var best compatibleSet
 	for _, id := range members {
@@ -206,8 +206,8 @@ func (p compatibleSet) compare(q compatibleSet) int {
 	return cmp.Or(cmp.Compare(p.live, q.live), cmp.Compare(p.votes, q.votes), p.most.Compare(q.most), cmp.Compare(p.version, q.version))
 }
 
-// setProtocol records the versions that the remaining members support. It warns if the cluster switches to
-// an older version than this release's newest.
+// setProtocol records the versions that each member supports; `hellos` omits the incompatible nodes. It warns
+// if the cluster switches to an older version than this release's newest.
 func (r *Replica) setProtocol(hellos map[cluster.NodeID]hello) {
 	before := r.Protocol()
 	r.spoken = map[cluster.NodeID]Versions{}

@@ -11,22 +11,23 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// ViewChangeTimeout is how long the members wait for a hello before they continue without its sender. They
-// wait three times as long if they have all just started; see Replica.Timeout. The timeout is shorter than
-// rgmanager.GraceTime, so that a hung daemon delays the cluster no longer than a dead one.
+// ViewChangeTimeout is how long the members wait for another member to send its hello (the description of
+// its state) before they continue without that member. They wait three times as long if they have all just
+// started; see Replica.Timeout. The timeout is shorter than rgmanager.GraceTime, so that a hung daemon delays
+// the cluster no longer than a dead one.
 const ViewChangeTimeout = 10 * time.Second
 
 // ringStep is the step of corosync's ring sequence numbers. A new ring gets the greatest number that its
 // members know, plus this step.
 const ringStep = 4
 
-// viewChange collects the hellos of a view.
+// viewChange is a view change in progress. It collects the hello in which each member describes its state.
 type viewChange struct {
 	key      string
 	left     []cluster.Departure // departures since the last view that the manager applied
 	hellos   map[cluster.NodeID]hello
 	quorate  bool // this node had quorum until this view
-	upToDate bool // the status was Normal before the view change
+	upToDate bool // this replica's status was Normal before the view change
 	backlog  int  // length of Replica.backlog before this view
 	timeouts int  // how often ViewChangeTimeout has expired
 }
@@ -38,8 +39,8 @@ func (r *Replica) enter(v cluster.View) {
 	joined := len(v.Joined) > 0 ||
 		slices.ContainsFunc(v.Members, func(id cluster.NodeID) bool { return !before.Members.Has(id) })
 	if !joined && len(v.Left) == 0 && v.Ring == before.Ring && slices.Equal(v.Online, before.Online) && v.Quorate == before.Quorate {
-		// Ignore a view that changes nothing. Other nodes may not receive it, so it must not enter the
-		// digest.
+		// Ignore a view that changes nothing. Other nodes might not receive it, so it must not enter the
+		// digest of deliveries, which the members compare.
 		return
 	}
 	r.extendDigest(0, fmt.Appendln(nil, v.Ring, v.Online, v.Members, v.Quorate))
@@ -120,8 +121,8 @@ func (r *Replica) claimed(from cluster.NodeID, h hello) {
 
 // awaitsNodes reports whether a forming cluster should wait for a node that could change the outcome. An
 // online node whose cmand has not joined yet may have a newer cluster.conf, which was acknowledged before all
-// cmands died. Such a node can join until the view change times out. The cluster also waits while
-// viewChange.mustWait returns true.
+// cmands died. Such a node can join until the view change times out. The cluster also waits while its members
+// run incompatible releases and those that would stay have no quorum (viewChange.mustWait).
 func (r *Replica) awaitsNodes() bool {
 	for _, h := range r.change.hellos {
 		if !h.Blank {
@@ -159,8 +160,8 @@ func (r *Replica) Timeout(key string) Output {
 }
 
 // endViewChange chooses the members that stay in the cluster and their coordinator, which is the one with the
-// greatest claim. All members make the same choice, because they received the same hellos. Each then forms a
-// new cluster, waits for the coordinator's snapshot, or continues with its own state.
+// newest state (the greatest Claim). All members make the same choice, because they received the same hellos.
+// Each then forms a new cluster, waits for the coordinator's snapshot, or continues with its own state.
 func (r *Replica) endViewChange() {
 	change := r.change
 	party := change.compatible(r.view.Members)
@@ -213,8 +214,8 @@ func (r *Replica) endViewChange() {
 	}
 }
 
-// newestIntent returns the newest intent in the members' hellos. coldStart is true if no member has current
-// cluster state or has stored an intent since its host booted.
+// newestIntent returns the newest intent (stored administrative state) in the members' hellos. coldStart is
+// true if no member has current cluster state or has stored an intent since its host booted.
 func (v *viewChange) newestIntent() (newest rgmanager.Intent, coldStart bool) {
 	coldStart = true
 	for _, id := range slices.Sorted(maps.Keys(v.hellos)) {
@@ -236,9 +237,10 @@ func (v *viewChange) greatest(number func(hello) uint64) uint64 {
 	return most
 }
 
-// compareTo marks the members whose state differs from the coordinator's as waiting for its snapshot. The
-// first result holds the members that get a new incarnation. The second is true if a cluster is forming, and
-// all its hosts went down before cmand had left.
+// compareTo marks the members whose state differs from the coordinator's as waiting for its snapshot.
+// `restarted` holds the members that the manager must treat as newly started cmands: the marked ones, or all
+// if a cluster is forming. `unclean` is true if a cluster is forming and each member's host went down before
+// its cmand had left the cluster.
 func (r *Replica) compareTo(coordinator cluster.NodeID, change *viewChange) (restarted map[cluster.NodeID]rgmanager.Member, unclean bool) {
 	first := change.hellos[coordinator]
 	r.recovering = map[cluster.NodeID]string{}

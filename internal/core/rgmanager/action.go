@@ -23,7 +23,8 @@ type (
 	Probe struct {
 		Op Op
 		On cluster.NodeID
-		// VMsOptional allows the node to answer with Probed.VMsUnknown set.
+		// VMsOptional allows the node to answer without its VMs (Probed.VMsUnknown) if libvirtd does not
+		// respond.
 		VMsOptional bool `json:",omitempty"`
 	}
 
@@ -32,7 +33,7 @@ type (
 	Find struct {
 		On       cluster.NodeID
 		Services []Sought
-		Quiet    bool // see func Quiet
+		Quiet    bool // part of an endless retry, so the daemon does not log it
 	}
 
 	// Start starts a service. It succeeds if the service is already running. Definition is the libvirt XML
@@ -43,7 +44,7 @@ type (
 		Service    string
 		Definition string
 		Record     StartRecord
-		Quiet      bool // see func Quiet
+		Quiet      bool // part of an endless retry, so the daemon does not log it
 	}
 
 	// Stop stops a service. It succeeds if the service is not running. Hard skips the graceful shutdown.
@@ -53,10 +54,10 @@ type (
 		On      cluster.NodeID
 		Service string
 		Hard    bool
-		// Guarded tells the node to do nothing, and to set Done.Unstarted, if the stop would block
-		// libvirtd.
+		// Guarded tells the node to do nothing, and to set Done.Unstarted, if the VM's storage hangs, because
+		// the stop would then block libvirtd. A hard stop is also skipped if libvirtd does not respond.
 		Guarded bool
-		Quiet   bool // see func Quiet
+		Quiet   bool // part of an endless retry, so the daemon does not log it
 	}
 
 	// Resume resumes a VM that an I/O error has paused. The node sends no answer.
@@ -138,8 +139,8 @@ type (
 		ID  Op
 		On  cluster.NodeID
 		For time.Duration
-		// Backoff is set if the timer is the delay before a retry or a resume, or the time after which a
-		// VM counts as stable.
+		// Backoff is set for two kinds of timer: the delay before retrying an operation or resuming a paused
+		// VM, and the time that a VM must run to count as stable.
 		Backoff BackoffKind
 	}
 

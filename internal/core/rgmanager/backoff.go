@@ -33,13 +33,13 @@ type backoff struct {
 	// Attempts counts the retries since the service last ran, or the resumes since the VM last worked for
 	// resumeTime.
 	Attempts int `json:",omitempty"`
-	// Crashes counts the recoveries since the VM was last stable.
+	// Crashes counts the recoveries since the VM last worked for stableTime.
 	Crashes int `json:",omitempty"`
 	// Reported is set once a failed start is in the log and the history. Failed retries are then not
 	// reported.
 	Reported bool `json:",omitempty"`
-	// Origin is the node on which a delayed recovery began, or 0 if no recovery is delayed. Relocating is
-	// set if that recovery is to start the service on another node.
+	// Origin is the node on which the VM failed, while its recovery waits for the back-off delay; otherwise 0.
+	// Relocating is set if that recovery is to start the VM on another node.
 	Origin     cluster.NodeID `json:",omitempty"`
 	Relocating bool           `json:",omitempty"`
 }
@@ -106,7 +106,8 @@ func (m *Manager) backoffPurpose(s *service) (purpose, time.Duration) {
 	return "", 0
 }
 
-// supervise starts and cancels the back-off and fault timers of the services to match their state.
+// supervise starts and cancels two timers per service to match its state: the back-off timer, and the timer
+// after which a VM's fault is remedied (fault_timeout).
 func (m *Manager) supervise() {
 	if !m.Quorate {
 		return
@@ -203,7 +204,8 @@ func (m *Manager) noteAttempt(s *service, id cluster.NodeID, level, format strin
 	}
 }
 
-// BackoffKind identifies the purpose of a Wait that belongs to the back-off of a service.
+// BackoffKind tells what a timer (the action Wait) waits for: the next start or resume attempt, or the time at
+// which a VM counts as stable. It is NoBackoff for all other timers.
 type BackoffKind int
 
 // The kinds of back-off waits.
@@ -232,7 +234,7 @@ func Quiet(x fmt.Stringer) bool {
 	case Elapsed:
 		return x.Quiet
 	case Broken:
-		return x.ProgramFailed // if the failure causes a recovery, the recovery logs its own messages
+		return x.ProgramFailed // a failed status_program; if it causes a recovery, the recovery logs its own messages
 	case Resume, Impaired:
 		return true
 	}

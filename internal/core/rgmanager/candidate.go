@@ -28,7 +28,8 @@ func (m *Manager) Candidates(name string) []cluster.Candidate {
 	return list
 }
 
-// explain returns the reason for a verdict.
+// explain describes the placement rule that rejected the node in v or lowered its score. The result is zero
+// if no rule did.
 func (m *Manager) explain(s *service, v placement.Verdict) reason.Reason {
 	switch v.Rule {
 	case "":

@@ -23,8 +23,8 @@ func (m *Manager) rank() {
 	})
 }
 
-// footprint returns the nodes on which a service needs capacity: those that may be running it, the node
-// that its job has chosen, and the node to which a failed move would return it.
+// footprint returns the nodes on which a service's memory and CPUs count as allocated: those that may be
+// running it, the node that its job has chosen, and the node to which a failed move would return it.
 func (s *service) footprint() cluster.NodeIDs {
 	j := s.Job
 	if j == nil || j.Kind == look {
@@ -45,8 +45,8 @@ func (s *service) keepsPlace(id cluster.NodeID) bool {
 	return s.Owner == id || s.Job != nil && s.Job.From == id
 }
 
-// ledger holds the capacity of each node that has reported its size. It is computed on demand, and is valid
-// until the next Manager.freeSlot call or the end of Manager.Step.
+// ledger caches the total and allocated memory and CPUs of each member that has reported its totals. It is
+// computed on demand. Manager.freeSlot, Manager.tryNextNode and the end of Manager.Step discard it.
 type ledger map[cluster.NodeID]*cluster.Capacity
 
 func (l ledger) add(ids cluster.NodeIDs, size cluster.Size) {
@@ -57,7 +57,8 @@ func (l ledger) add(ids cluster.NodeIDs, size cluster.Size) {
 	}
 }
 
-// capacity returns a node's total and allocated memory and CPUs, or nil if the node's size is unknown.
+// capacity returns a node's total and allocated memory and CPUs, or nil if the node is not a member or has
+// not reported its totals.
 func (m *Manager) capacity(id cluster.NodeID) *cluster.Capacity {
 	if m.ledger != nil {
 		return m.ledger[id]
@@ -91,7 +92,7 @@ func (m *Manager) book(s *service) {
 	}
 }
 
-// freeFor returns the memory of a node that no other service claims. A node of unknown size
+// freeFor returns the memory of a node that no other service claims. A node whose total memory is unknown
 // has no limit, so that a missing measurement never prevents a recovery.
 func (m *Manager) freeFor(s *service, id cluster.NodeID) cluster.MiB {
 	switch c := m.capacity(id); {

@@ -7,8 +7,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Clock advances cluster time by the timestamp of a message, and returns the warnings about the
-// sender's clock. All nodes must call it at the same place in the order of events.
+// Clock updates cluster time, the clock that all nodes share, from the timestamp of a message. It returns
+// any log messages about the sender's clock. All nodes must call it at the same place in the order of events.
 func (m *Manager) Clock(from cluster.NodeID, at Time) []Action {
 	m.actions, m.finds = nil, nil
 	n := m.node(from)

@@ -14,8 +14,8 @@ import (
 //	no member runs a service or DLM.
 //
 // In the second case the whole cluster is stopping: nothing starts or migrates, and all members stop their
-// services as if they were leaving. The Intent does not change, so the next quorum starts the services
-// again. The cluster resumes as soon as enough nodes return.
+// services as if they were leaving. The administrators' persistent settings (Intent) do not change, so the
+// next quorum starts the services again. The cluster resumes as soon as enough nodes return.
 
 var (
 	whyClusterStopping = reason.Define("cluster-stopping", "the cluster is stopping, because the nodes that stay would have no quorum")
@@ -52,7 +52,8 @@ func (m *Manager) AwaitsDevice(ev DeviceChanged) bool {
 // withdraws reports whether the cluster is about to lose the node's vote through a planned stop.
 func (n *node) withdraws() bool { return n.leaves() || n.Departed }
 
-// stays reports whether the node's vote can be relied on.
+// stays reports whether the node will keep voting: it is a member that is neither leaving nor evicted, or its
+// corosync keeps running after its cmand has left.
 func (n *node) stays() bool { return n.takesPart() && !n.leaves() && !n.evicted() || n.Lingers }
 
 // mayStay is like node.stays, but also accepts a node whose cmand may be starting or restarting.
@@ -100,9 +101,9 @@ func (m *Manager) Empties(id cluster.NodeID) bool {
 	return n.leaves() || m.Stopping && n.takesPart() && !m.Maintenance.On
 }
 
-// mustStop reports whether a planned stop has to remove a service from a node. A leaving node keeps frozen
-// and disabled services running. A node that is not leaving but is about to lose quorum stops those services
-// too, because quorum loss would destroy them.
+// mustStop reports whether a planned stop has to remove a service from a node. A leaving node does not stop
+// frozen, disabled or failed services. A node that is not leaving but is about to lose quorum stops the frozen
+// and disabled ones too, because quorum loss would destroy them.
 func (m *Manager) mustStop(s *service, id cluster.NodeID) bool {
 	stranded := m.Empties(id) && !m.node(id).leaves()
 	return s.MayRun.Has(id) && (!unmanaged(s) || stranded && s.State != cluster.Failed)
@@ -167,9 +168,9 @@ func (m *Manager) stopsCluster(id cluster.NodeID) bool {
 }
 
 // stopsLater reports whether a planned stop must stop other services before s. The services that depend on s
-// stop first. VMs also stop first, because they may use s without declaring a dependency, unless s or one of
-// its dependencies has a VM. Normally s waits only for the VMs on its own node; while the cluster is
-// stopping, it waits for all VMs.
+// stop first. VMs also stop first, because they may use s without declaring a dependency, but s does not wait
+// for them if s or one of its dependencies is or contains a VM. Normally s waits only for the VMs on its own
+// node; while the cluster is stopping, it waits for all VMs.
 func (m *Manager) stopsLater(s *service, id cluster.NodeID) bool {
 	if !m.Empties(id) {
 		return false

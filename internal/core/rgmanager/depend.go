@@ -46,7 +46,7 @@ func (m *Manager) enforceDependencies() {
 		if j := s.Job; j != nil && j.Phase == queued && j.Then == migrating {
 			j.addReason(reason.New(whyDependencyStopped, s.conf.Depend))
 			m.finish(s, cluster.DependencyRule)
-			continue // the service is checked again after the deferred work of this step
+			continue // Manager.finishStep calls enforceDependencies again after running the deferred work
 		}
 		if s.Job == nil {
 			m.note(s.Owner, "warning", "Stopping service %s: Dependency missing", s.name)

@@ -114,8 +114,8 @@ func (m *Manager) updateHome(s *service, j *job) {
 	}
 }
 
-// bringBack moves a service back to its home node, unless that node is still drained. If the move is only
-// temporarily impossible, the service keeps its home node and returns later.
+// bringBack moves a service back to its home node, the node that it had to leave, unless that node is still
+// drained. If the move is only temporarily impossible, the service keeps its home node and returns later.
 func (m *Manager) bringBack(s *service) {
 	id := s.Home
 	n := m.node(id)
@@ -193,7 +193,7 @@ func (m *Manager) unmanagedGuests(id cluster.NodeID) (warnings []string) {
 	return warnings
 }
 
-// remains lists the outstanding services of a drain or undrain whose moves have all ended, one line each.
+// remains describes the services that a finished drain or undrain has not moved, one line each.
 // `failed` lists the services that may still run on the drained node, or whose move has failed. `later`
 // lists the services that will return to the undrained node later, which is not a failure.
 func (m *Manager) remains(id cluster.NodeID) (failed, later []string) {

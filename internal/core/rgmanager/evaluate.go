@@ -8,9 +8,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// evaluate considers starting every service on the eligible nodes, lowest node ID first
-// (docs/dev/rhcs/rgmanager.md, "Events and what they trigger"). The service with the lowest priority number
-// is considered first.
+// evaluate considers starting every service on the eligible nodes (docs/dev/rhcs/rgmanager.md, "Events and
+// what they trigger"). The service with the lowest priority number is considered first. Among equally
+// suitable nodes, the least loaded one is preferred, and then the lowest node ID.
 func (m *Manager) evaluate() { m.considerThose(func(*service) bool { return true }) }
 
 // considerThose is like Manager.evaluate, but only for the services that the predicate selects.
@@ -34,23 +34,23 @@ func transitional(st cluster.State) bool {
 }
 
 // unaccounted reports whether a service needs a job of kind look, which asks all nodes whether they run it.
-// That is the case if the service may be running somewhere, and no start is coming that would ask them.
+// Every start asks them too, so the job is needed if the service may be running and is not about to start.
 // `blocked` is true if no service can start at present.
 func (m *Manager) unaccounted(s *service, blocked bool) bool {
 	if s.State != cluster.Uninitialized {
 		return s.State == cluster.Stopped && s.removed && len(s.MayRun) > 0
 	}
 	held := s.Frozen || blocked
-	// Placement needs the nodes' answers, which give the size of the service and show where it is not
-	// running.
+	// Placement by memory or anti-affinity needs the nodes' answers first. They give the memory size of the
+	// service and show where it is not running.
 	unmeasured := m.constrained(s)
 	return len(s.MayRun) > 0 && (s.removed || held || unmeasured || m.unwanted(s))
 }
 
 // consider starts a stopped service. If the state of the service is unknown, for example because its job was
-// abandoned when a node went down, `consider` asks all nodes whether they run it instead. If Manager.blockers
-// returns any nodes, `consider` does nothing, and is called again when those nodes have answered or are
-// fenced.
+// abandoned when a node went down, `consider` asks all nodes whether they run it instead. It does nothing
+// while a node that cannot be queried may be running the service or may have a newer VM record
+// (Manager.blockers). It is called again when those nodes have answered or are fenced.
 func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	if !m.Quorate || s.Job != nil || len(s.DuplicateOn) > 1 || len(m.blockers(s, 0)) > 0 {
 		return
@@ -86,7 +86,7 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 		}
 		return
 	}
-	if slices.Contains(ids, s.Home) { // the service's home node is available again
+	if slices.Contains(ids, s.Home) { // the node that a drain or shutdown moved it from is available again
 		ids = cluster.NodeIDs{s.Home}
 	}
 	chosen := placement.Start(m.toPlace(s), facts{loads{m}, s}, ids, m.conf.Limits.Starts)
@@ -97,8 +97,8 @@ func (m *Manager) consider(s *service, online cluster.NodeIDs) {
 	m.begin(s, &job{Kind: start, Origin: chosen, Why: m.why(s, chosen, online)})
 }
 
-// considerLater calls Manager.consider later in this step, after the requests that were queued behind the
-// service's job.
+// considerLater calls Manager.consider once the current event handler has returned, after the requests that
+// were queued behind the service's job.
 func (m *Manager) considerLater(s *service) {
 	m.laterWith(s, func() { m.consider(s, m.eligible()) })
 }
@@ -128,8 +128,9 @@ func (m *Manager) stay(id cluster.NodeID) {
 	}
 }
 
-// failback moves services to a node that has become available, if it is their home node or suits them
-// better. A service that has a job is checked when the job ends.
+// failback moves services to a node that has become available, if it scores better than their owner or is
+// their home node: the one that a drain or shutdown moved them from. A service that has a job is checked when
+// the job ends.
 func (m *Manager) failback(id cluster.NodeID) {
 	for _, s := range m.ranked {
 		m.offerNode(s, id)
@@ -158,7 +159,7 @@ func (m *Manager) stopsToo(s *service) bool {
 }
 
 // moveTo moves a running service to a node that has a better placement score than its owner. An owner that
-// has not answered its probe yet is scored as if it had.
+// has not reported its services yet, or whose shared storage is not ready, is scored as if it were available.
 func (m *Manager) moveTo(s *service, id cluster.NodeID) {
 	if m.paused() || m.onProbation(id) || m.awaitsLibvirt(s, s.Owner) || m.storageHangs(s) || !m.safeToMove(s, id) {
 		return

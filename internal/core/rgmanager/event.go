@@ -62,7 +62,7 @@ type (
 		// Lapsed is set if the state comes from members that were not continuously in the quorum, such as
 		// a node that hung. Other nodes may have made decisions in the meantime.
 		Lapsed bool `json:",omitempty"`
-		// Intent is the newest intent that any member has stored.
+		// Intent is the newest copy of the administrators' persistent settings that any member has stored.
 		Intent Intent `json:",omitzero"`
 		// ColdStart is set if no member has been in a quorum since its host booted.
 		ColdStart bool `json:",omitempty"`
@@ -97,7 +97,7 @@ type (
 		Unstarted bool `json:",omitempty"`
 		// Failure describes the resource that failed. It is nil if that is unknown.
 		Failure *cluster.ResourceFailure `json:",omitempty"`
-		Quiet   bool                     `json:",omitempty"` // see func Quiet
+		Quiet   bool                     `json:",omitempty"` // part of an endless retry, so not logged
 	}
 
 	// Found answers a Find. It reports which of the listed services a node runs.
@@ -105,10 +105,10 @@ type (
 		Node     cluster.NodeID
 		At       Time
 		Services []Sighting
-		// Measurement is set with memory placement, so that a start uses the latest sizes of the node and its
-		// VMs.
+		// Measurement holds the memory and CPU counts of the node and its VMs. It is set with
+		// <rm placement="memory">, so that a start uses the latest values.
 		Measurement Measurement `json:",omitzero"`
-		Quiet       bool        `json:",omitempty"` // see func Quiet
+		Quiet       bool        `json:",omitempty"` // part of an endless retry, so not logged
 	}
 
 	// Fenced reports the result of the operation Op, which ran one fence method against Victim.
@@ -156,7 +156,7 @@ type (
 		At          Time
 		Running     []string              // full names, sorted
 		Definitions map[string]Definition // by full name
-		// Measurement is set with memory placement, so that sizes are known before any start.
+		// Measurement is set as in Found, so that the node's capacity is known before any start.
 		Measurement Measurement     `json:",omitzero"`
 		Storage     cluster.Storage `json:",omitzero"`
 		// VMsUnknown is set if libvirtd did not respond. Running then has no information about VMs.
@@ -217,8 +217,8 @@ type (
 		At   Time
 		By   string // as in Request
 		Node cluster.NodeID
-		// Incarnation is the node's incarnation at the time of the confirmation. The confirmation does not
-		// apply to a later incarnation.
+		// Incarnation identifies the run of the node's cmand at the time of the confirmation. The
+		// confirmation does not apply to a later run.
 		Incarnation uint64
 	}
 
@@ -234,7 +234,7 @@ type (
 	Elapsed struct {
 		Wait  Op
 		At    Time
-		Quiet bool `json:",omitempty"` // see func Quiet
+		Quiet bool `json:",omitempty"` // part of an endless retry, so not logged
 	}
 )
 
@@ -244,7 +244,7 @@ type ByHand struct {
 	From   cluster.NodeID
 	By     string // as in Request
 	Method int    // zero-based index of the method that succeeded
-	// Incarnation is the victim's incarnation before the agent ran.
+	// Incarnation identifies the run of the victim's cmand before the agent ran.
 	Incarnation uint64
 }
 

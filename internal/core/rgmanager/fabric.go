@@ -1,8 +1,9 @@
 package rgmanager
 
-// storage is a node's fabric fencing state (docs/dev/rhcs/fencing-quorum.md, "Unfencing").
+// storage is a node's fabric fencing state: whether a fence agent such as fence_scsi has blocked its access to
+// shared storage (docs/dev/rhcs/fencing-quorum.md, "Unfencing").
 type storage struct {
-	// Host is the boot ID that the other fields refer to.
+	// Host is the node's boot ID. The other fields describe the node since that boot.
 	Host string `json:",omitempty"`
 	// Access is changed only by storage.apply.
 	Access access `json:",omitempty"`

@@ -20,11 +20,12 @@ var whyOwnerUnfit = reason.Define("owner-unfit", "fault_timeout expired on {0}: 
 // fault of only the owner.
 const minFaultTimeout = 30 * time.Second
 
-// Impaired reports a change in the fault of a started VM.
+// Impaired reports that a started VM has stopped working, for example because an I/O error paused it, or that
+// its fault has changed. An empty Fault means that the VM works again.
 type Impaired struct {
 	Node    cluster.NodeID
 	Service string
-	Op      Op // as in Broken
+	Op      Op // the service's latest operation; the report is ignored if another has begun since
 	Fault   cluster.Fault
 	Detail  string
 }
@@ -129,8 +130,8 @@ func (m *Manager) remedy(s *service) (remedy, cluster.NodeID) {
 	return noRemedy, 0
 }
 
-// faultPurpose returns the purpose and duration of the fault timer that a service needs. The purpose is
-// empty if it needs none.
+// faultPurpose returns the kind and duration of the timer after which a VM's fault is remedied. The kind is
+// empty if the service needs no such timer.
 func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 	if s.Impairment.ProgramFails && !m.ownerFault(s) {
 		s.Impairment.ProgramFails = false

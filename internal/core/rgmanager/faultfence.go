@@ -34,8 +34,8 @@ func (m *Manager) fencesFor(s *service) bool {
 	return m.conf.FaultFencing && s.conf.VM != nil && !s.removed && s.conf.VM.FaultTimeout > 0
 }
 
-// condemn marks a node for fault_fencing, which first migrates its VMs away. It only logs the reason if
-// Manager.fencingObstacle forbids fencing the node.
+// condemn marks a node for fault_fencing, which first migrates its VMs away. If Manager.fencingObstacle
+// forbids fencing the node, condemn logs the reason instead.
 func (m *Manager) condemn(id cluster.NodeID, s *service) {
 	n := m.node(id)
 	if n.Condemned != nil {
@@ -101,7 +101,7 @@ func (m *Manager) fencingObstacle(id cluster.NodeID) string {
 func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 	limit := placement.Unshared
 	if m.storageHangs(s) {
-		limit = placement.Healthy // the VM cannot migrate
+		limit = placement.Healthy // the VM cannot migrate, so it must restart on a node without problems
 	}
 	switch {
 	case !s.MayRun.Has(id) || s.Job != nil:
@@ -171,7 +171,8 @@ func (m *Manager) evict(id cluster.NodeID) {
 }
 
 // recoverFailed moves a VM from failed to stopped, so that it can start again. It applies with
-// fault_fencing, if the VM's stop failed on a node that has since been confirmed off.
+// fault_fencing, if the VM's stop failed on a node that has since been confirmed off. The VM stays failed if
+// an administrator had requested the stop (clusvcadm -s or -d).
 func (m *Manager) recoverFailed(s *service, id cluster.NodeID) {
 	onlyThere := s.State == cluster.Failed && s.Job == nil && slices.Equal(s.MayRun, cluster.NodeIDs{id}) && s.PendingMigration == nil
 	requested := s.StoppedBy == stop || s.StoppedBy == disable

@@ -71,7 +71,8 @@ func (m *Manager) checkFenceNode(id cluster.NodeID) {
 	n.ByHand = nil
 }
 
-// fencedByHand completes a victim's current fencing attempt with the success that fence_node has reported.
+// fencedByHand applies the success that fence_node has reported to a node that is waiting to be fenced, as if
+// the cluster's own fence agent had succeeded.
 func (m *Manager) fencedByHand(id cluster.NodeID) {
 	n := m.node(id)
 	v := &n.Victim
@@ -86,7 +87,7 @@ func (m *Manager) fencedByHand(id cluster.NodeID) {
 	m.fencingClaimed(id)
 }
 
-// forgetByHand discards a node's fence_node result, so that it cannot apply to a later incarnation.
+// forgetByHand discards a node's fence_node result, so that it cannot apply after the node has rejoined.
 func (m *Manager) forgetByHand(id cluster.NodeID) {
 	m.stopTimer(byHandTimer, id)
 	m.node(id).ByHand = nil

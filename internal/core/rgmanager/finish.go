@@ -72,7 +72,9 @@ func (m *Manager) finished(s *service, j *job) {
 }
 
 // stays reports whether a service stays on a drained node after a job, because a move has failed and
-// another attempt would fail too. If the move failed because its target was lost, another target may work.
+// another attempt would fail too. If the move failed because its target was lost, another target may work, so
+// stays clears s.Vacated to allow a new migration. A service that cannot migrate also stays if it has
+// restarted on its original node as a last resort.
 func (m *Manager) stays(s *service, j *job) bool {
 	failed := j.Drain == s.Owner
 	lost := j.Target != 0 && j.Target != s.Owner && !m.eligible().Has(j.Target)

@@ -12,13 +12,13 @@ func (m *Manager) toPlace(s *service) placement.Service {
 }
 
 // nodeFacts returns the facts about a node that are needed to place a service. `occupies` decides which
-// services count as being on the node for the exclusive rule.
+// services count as being on the node when checking for conflicts with exclusive services.
 func (m *Manager) nodeFacts(s *service, id cluster.NodeID, occupies func(*service, cluster.NodeID) bool) placement.Node {
 	return placement.Node{ID: id, Unavailable: m.unavailable(id), Rival: m.rival(s, id, occupies),
 		AwaitsLibvirt: m.awaitsLibvirt(s, id), Fitness: m.fitness(s, id), NoRoom: m.noRoom(s, id)}
 }
 
-// loads implements placement.Loads.
+// loads implements placement.Loads: a node's number of services, and whether it may begin another start.
 type loads struct{ m *Manager }
 
 func (l loads) Services(id cluster.NodeID) int  { return l.m.serviceCount(id) }
@@ -43,8 +43,8 @@ func (m *Manager) fit(s *service, id cluster.NodeID, online cluster.NodeIDs) pla
 	return m.fitBeside(s, id, online, (*service).takes)
 }
 
-// fitBeside is like Manager.fit, but `occupies` decides which services count as being on the node for the
-// exclusive rule.
+// fitBeside is like Manager.fit, but `occupies` decides which services count as being on the node when
+// checking for conflicts with exclusive services.
 func (m *Manager) fitBeside(s *service, id cluster.NodeID, online cluster.NodeIDs, occupies func(*service, cluster.NodeID) bool) placement.Verdict {
 	return placement.Fit(m.toPlace(s), m.nodeFacts(s, id, occupies), online)
 }

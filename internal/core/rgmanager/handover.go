@@ -26,7 +26,7 @@ func (m *Manager) handover(c *conf.Config) string {
 			}
 		}
 	}
-	orphan := map[string]string{} // maps a resource name to the orphan that reserves it
+	orphan := map[string]string{} // by resource: the service that still reserves it, having been removed while frozen
 	for _, name := range slices.Sorted(maps.Keys(m.Orphans)) {
 		for _, resource := range m.Orphans[name].Resources {
 			orphan[resource] = name

@@ -19,7 +19,8 @@ var (
 	whyReturnsWhenFit = reason.Define("returns-when-fit", "will move back when the node is ready for it: {0}")
 )
 
-// HealthChanged replaces the list of a node's problems. A joining node sends it before its Probed.
+// HealthChanged replaces the list of a node's problems. A joining node sends it before it reports which
+// services it runs (Probed).
 type HealthChanged struct {
 	Node   cluster.NodeID
 	Health cluster.NodeHealth
@@ -181,7 +182,7 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 	if !m.Quorate || !n.answers() {
 		return
 	}
-	m.freeSlot() // queued operations chose their nodes using the old report
+	m.freeSlot() // re-evaluate the queued operations, which chose their nodes using the old report
 	improved := filter(m.ranked, func(s *service) bool { return n.Health.fitness(s) < before.fitness(s) })
 	if slices.ContainsFunc(improved, func(s *service) bool { return before.fitness(s) >= placement.Failing }) {
 		m.noteNodeFailed(ev.Node)

@@ -20,7 +20,7 @@ func (m *Manager) recordJob(s *service, j *job, r cluster.Result, owner cluster.
 		return // the owner is unchanged, and no new duplicate instance was found
 	}
 	if j.Retry && s.State == cluster.Stopped {
-		return // a failed retry is not recorded; the service's incident shows the latest cause
+		return // a failed retry is not recorded; the service's status shows the latest cause (its incident)
 	}
 	e := cluster.Entry{Began: j.Began, Service: s.name, What: j.what(), From: j.From, To: owner, Result: r, Reason: j.Why.Summary(),
 		Failure: m.shownFailure(s, j.Began)}

@@ -4,8 +4,9 @@ import "slices"
 
 // The result of an operation can arrive when it is obsolete. The node's replica may have discarded the
 // state that ordered the operation, for example after a partition, or may have lost track of its
-// operations. Each action is therefore stamped with the incarnation of its node, and the answer echoes the
-// stamp. Manager.current is the only place that drops answers from earlier incarnations.
+// operations. Each action is therefore stamped with the incarnation of its node, a number that changes
+// whenever the node's cmand restarts or loses its state. The answer echoes the stamp. Manager.current is
+// the only place that drops answers from earlier incarnations.
 
 // stamped returns the action stamped with the current incarnation of its node. An action that is not an
 // operation is returned unchanged.

@@ -65,8 +65,8 @@ func (m *Manager) shouldRun(s *service) bool {
 	return !s.removed && !m.unwanted(s) && s.StoppedBy != stop
 }
 
-// noteStopper sets StoppedBy at the end of a job, to record whether a request or a recovery left the
-// service off.
+// noteStopper records in StoppedBy why a finished job left the service without an owner: a stop request, a
+// failed disable, or a recovery.
 func (m *Manager) noteStopper(s *service, j *job) {
 	if j.Kind == look {
 		return

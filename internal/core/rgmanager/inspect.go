@@ -45,7 +45,7 @@ func (m *Manager) MustBeFenced(id cluster.NodeID) bool {
 	return m.node(id).victim()
 }
 
-// TimerPending reports whether the timer of a Wait has neither expired nor been cancelled.
+// TimerPending reports whether the timer that Wait action id started has neither expired nor been cancelled.
 func (m *Manager) TimerPending(id Op) bool {
 	w := m.Timers[id.N]
 	return w != nil && w.Op == id
@@ -63,9 +63,9 @@ func (m *Manager) BestTarget(name string, without cluster.NodeIDs) (cluster.Node
 	return m.bestTarget(s, candidates, online)
 }
 
-// StartCandidates returns the nodes that would start a stopped service automatically, sorted. For the
-// exclusive rule, services that are about to start do not count as running, as if all nodes decided at the
-// same moment.
+// StartCandidates returns the nodes that would start a stopped service automatically, sorted. When checking
+// for conflicts with exclusive services, it ignores services that are only about to start, as if all nodes
+// decided at the same moment.
 func (m *Manager) StartCandidates(name string) cluster.NodeIDs {
 	s := m.Services[name]
 	if s == nil {

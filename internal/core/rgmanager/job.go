@@ -28,7 +28,8 @@ const (
 
 // phase identifies the result that a job is waiting for. A start goes through the phases finding and
 // starting. A relocation begins with the phase stopping, and then continues like a start. A migration has the
-// phase migrating, followed by the phase settling if its outcome is uncertain.
+// phase migrating, followed by the phase settling if its outcome is uncertain. A slot is one of the starts,
+// stops or migrations that a node may run concurrently.
 type phase string
 
 const (
@@ -55,9 +56,9 @@ type job struct {
 	Target cluster.NodeID
 	// Tried lists the nodes on which the job has failed.
 	Tried cluster.NodeIDs
-	// Relocating is set if the service cannot start on Origin, so that other nodes are tried in turn. In a
-	// job of kind disable, the field instead means that the service becomes disabled even if the stop fails,
-	// as when a failed service is disabled.
+	// Relocating is set if other nodes are tried in turn, because the service cannot start on Origin or its
+	// recovery must move it. In a job of kind disable, the field instead means that the service becomes
+	// disabled even if the stop fails, as when a failed service is disabled.
 	Relocating bool
 	// LastResort is set if no other node could start the service, and Origin is tried once more.
 	LastResort bool
@@ -68,7 +69,8 @@ type job struct {
 	Drain cluster.NodeID `json:",omitempty"`
 	// Retry is set if an earlier start has failed. This job is then reported only if it succeeds.
 	Retry bool `json:",omitempty"`
-	// Remedy is set if the expiry of the service's fault timer caused the job.
+	// Remedy is set if the job began because a fault of the running VM, such as lost storage, outlasted
+	// fault_timeout.
 	Remedy bool `json:",omitempty"`
 
 	Began Time
@@ -82,7 +84,7 @@ type job struct {
 	// Phase is the current phase. If it is queued, Then is the phase to enter when a slot is free.
 	Phase phase
 	Then  phase `json:",omitempty"`
-	// Op is the operation of the current phase.
+	// Op is the ID of the current phase's operation. A node's result carries the same ID.
 	Op Op
 	// Node is the node that carries out the current phase, or that will do so when a slot is free.
 	Node cluster.NodeID
@@ -97,8 +99,8 @@ type job struct {
 	// Suspect is set if Node may have been running the service before the Start, because the preceding Find
 	// could not rule that out. It is only used in the phase starting.
 	Suspect bool `json:",omitempty"`
-	// AlreadyReported is set if the service was already reported as active on the same set of multiple nodes.
-	// It is only used in a job of kind look.
+	// AlreadyReported is set if the service runs on several nodes, and exactly these nodes were reported
+	// before. It is only used in a job of kind look.
 	AlreadyReported bool `json:",omitempty"`
 }
 
@@ -128,9 +130,9 @@ func (j *job) addReason(r reason.Reason) {
 }
 
 // begin starts a job on a service that has none. It never finishes the job: a job that can complete
-// immediately does so later in the step.
+// immediately does so later, while the same event is being processed.
 func (m *Manager) begin(s *service, j *job) {
-	if m.placed != nil { // keep the cached service counts of this step current
+	if m.placed != nil { // update the cached number of services on each node
 		placed := m.placed
 		placed[s.location()]--
 		defer func() { placed[s.location()]++ }()
@@ -179,7 +181,7 @@ func (m *Manager) begin(s *service, j *job) {
 	}
 }
 
-// opOf allocates the Op for the job's next operation, and records it as the service's latest.
+// opOf allocates the ID of the job's next operation, and records it as the service's latest.
 func (m *Manager) opOf(s *service) Op {
 	s.LastOp = m.nextOp()
 	s.Job.Op = s.LastOp

@@ -53,8 +53,9 @@ func (m *Manager) forgetVacated(id cluster.NodeID) {
 	}
 }
 
-// depart removes the services from each node that a planned stop is emptying. It lets the cmand of a leaving
-// node exit once the node runs no managed service and its vote is not needed, or if there is no quorum.
+// depart removes the services from each node that is leaving, or that is about to lose quorum because others
+// leave. It lets the cmand of a leaving node exit once the node runs no managed service and its vote is not
+// needed, or if there is no quorum.
 func (m *Manager) depart() {
 	m.followStop()
 	for _, id := range m.nodeIDs() {
@@ -151,8 +152,8 @@ func (m *Manager) holdFor(id cluster.NodeID, s *service) {
 	}
 }
 
-// thaw unfreezes and starts a service that holdFor froze, after its node has returned and reported its
-// services.
+// thaw unfreezes and starts a service that the shutdown policy froze (see holdFor), after its node has
+// returned and reported its services.
 func (m *Manager) thaw(s *service, id cluster.NodeID) {
 	// The node must first be unfenced and have its shared storage ready.
 	if n := m.node(id); s.FrozenUntil != id || n.takesPart() && !n.cutOff() && (m.keptOut(id) || n.Shared.FailbackDue) {
@@ -167,8 +168,8 @@ func (m *Manager) thaw(s *service, id cluster.NodeID) {
 	}
 }
 
-// departAgain asks the nodes again about each service that may still be running on node id and so blocks its
-// planned stop.
+// departAgain retries a blocked planned stop of node id: it probes the nodes again for each service that may
+// still be running there.
 func (m *Manager) departAgain(id cluster.NodeID) {
 	if n := m.node(id); !n.leaves() && !m.Empties(id) || !n.answers() || !m.Quorate {
 		return

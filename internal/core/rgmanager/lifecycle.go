@@ -8,9 +8,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Lifecycle is the state of a node. It shows whether the node's cmand is a member and, if not, the
-// progress of the fencing that allows its services to start elsewhere. It is stored once per node, and
-// only Manager.move changes it. Predicates such as node.takesPart are derived from it.
+// Lifecycle is the state of a node. It shows whether the node's cmand is a member and, if not, how far the
+// node's fencing has progressed. Fencing allows its services to start elsewhere. The state is stored once per
+// node, and only Manager.move changes it. Predicates such as node.takesPart are derived from it.
 type Lifecycle string
 
 // The states of a node. The diagram is in README.md.
@@ -64,8 +64,8 @@ var lifecycleMoves = map[Lifecycle][]Lifecycle{
 }
 
 // lifecycleTimers lists the node states in which each kind of timer may run. The timer is cancelled when
-// the node leaves those states. A timer that is not listed has another owner, such as a job or
-// node.ByHand, and is cancelled with that owner.
+// the node leaves those states. A timer that is not listed has another owner, such as a job or a
+// fence_node result (node.ByHand), and is cancelled with that owner.
 var lifecycleTimers = map[purpose][]Lifecycle{
 	graceTimer:    {lost},
 	fenceTimer:    {fencePending},
@@ -120,7 +120,7 @@ func (l Lifecycle) victim() bool {
 // clears the fields that only the old state uses.
 //
 // A transition that lifecycleMoves does not list is still made, because a panic would crash every cmand at
-// once. Manager.Lifecycle reports such a transition to scenarios and simulations.
+// once. Manager.Lifecycle returns it as an error, which test scenarios and simulations check.
 func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
 	n := m.node(id)
 	from := n.State
@@ -156,9 +156,9 @@ func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
 	}
 }
 
-// Lifecycle returns a node's state. It also returns an error if an unlisted transition has occurred, or if
-// the node's other data is inconsistent with its state. Scenarios and simulations check for that error
-// after each event.
+// Lifecycle returns a node's state. It also returns an error if any node has made a transition that
+// lifecycleMoves does not list, or if the node's other data is inconsistent with its state. Scenarios and
+// simulations check for that error after each event.
 func (m *Manager) Lifecycle(id cluster.NodeID) (Lifecycle, error) {
 	n := m.node(id)
 	state := n.State

@@ -28,24 +28,26 @@ type Manager struct {
 	groups                              []*group
 	// ids caches the sorted keys of state.Nodes. nil means that it must be rebuilt.
 	ids []cluster.NodeID
-	// agenda caches which services an event can affect. It is nil unless keepsAgenda accepted the latest
-	// event.
+	// agenda caches which services an event can affect. It is nil unless the latest event is one of the
+	// frequent types that accompany a VM start (see keepsAgenda).
 	agenda *agenda
 
 	// The following fields are valid for one Step only.
 
 	actions []Action
-	// finds maps a node to the index of its Find in actions.
+	// finds maps a node to the index in actions of its Find, the action that probes the node for services.
 	finds map[cluster.NodeID]int
 	// work is the FIFO queue of deferred work. See work.go.
 	work []func()
-	// slotUse counts the slots in use. nil means that it is recomputed on demand.
+	// slotUse counts the concurrent starts, stops and migrations (slots) on each node. nil means that it is
+	// recomputed on demand.
 	slotUse slotUse
 	// placed counts the services that each node runs or is about to run. nil means that it is recomputed on
 	// demand.
 	placed map[cluster.NodeID]int
 	ledger ledger
-	// slotFreed is set if a waiting service may be able to proceed (see Manager.freeSlot).
+	// slotFreed is set if a service that waits for a slot or for memory may be able to proceed (see
+	// Manager.freeSlot).
 	slotFreed bool
 
 	// unlisted records the first invariant violation, such as a state transition that is missing from the
@@ -159,7 +161,8 @@ func (m *Manager) Step(ev Event) []Action {
 	m.apply(ev)
 	m.finishStep()
 	m.completeReboots()
-	// Most events of a failover are Found events, which change no timer unless they free a slot.
+	// Most events of a failover are probe results (Found). They change no timer unless they let a waiting
+	// service proceed.
 	if _, searched := ev.(Found); !searched || m.slotFreed {
 		m.supervise()
 	}

@@ -6,9 +6,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// The central safety rule: a service starts on a node only when no other node is in the service's MayRun
-// set. Only this file assigns that set, and a test enforces this. Adding a node is always safe. Removing
-// one requires evidence.
+// The central safety rule: a service starts on a node only when no other node is in MayRun, the set of
+// nodes that may be running it. Only this file assigns that set, and a test enforces this. Adding a node is
+// always safe. Removing one requires evidence.
 
 // evidence is the reason why a node is known not to run a service.
 type evidence string
@@ -20,11 +20,11 @@ const (
 	knownDown    evidence = "down"     // the node was fenced, or has left cleanly
 )
 
-// suspect records that nodes may run the service.
+// suspect records that the given nodes may be running the service.
 func (s *service) suspect(ids ...cluster.NodeID) { s.MayRun = union(s.MayRun, ids) }
 
-// suspectAtFormation records, when a quorum forms, that every node that is not known to be down may run the
-// service. MayRun is empty rather than nil afterwards, because replicas compare its encoding.
+// suspectAtFormation is called when a quorum forms. It adds to MayRun every node that is not known to be
+// down. MayRun is empty rather than nil afterwards, because replicas compare its encoding.
 func (s *service) suspectAtFormation(notDown cluster.NodeIDs) {
 	s.MayRun = union(append(cluster.NodeIDs{}, notDown...), s.MayRun)
 }
@@ -59,13 +59,14 @@ func (m *Manager) lostWithTarget(s *service, target cluster.NodeID) {
 	s.MayRun = nil
 }
 
-// forgetExceptLocation drops all observations except the state and where the service may run.
+// forgetExceptLocation resets what operations and probes have established about the service, except its
+// state, MayRun and a pending migration.
 func (s *service) forgetExceptLocation() {
 	s.observed = observed{State: s.State, MayRun: s.MayRun, PendingMigration: s.PendingMigration}
 }
 
-// makeOrphan stores o as the orphan record of a service that stops being managed. The orphan inherits the
-// service's MayRun set.
+// makeOrphan stores o as an orphan: a service that the cluster no longer manages but that may still be
+// running. The orphan inherits the service's MayRun set.
 func (m *Manager) makeOrphan(s *service, o orphan) {
 	o.MayRun = s.MayRun
 	m.setOrphan(s.name, o)

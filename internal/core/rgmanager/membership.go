@@ -8,9 +8,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// membership applies a new view. A member whose incarnation has changed left and rejoined between two
-// views. A node that cluster.conf does not list is not accepted as a member, because it could not be
-// fenced.
+// membership applies a new view (set of members). If a member's incarnation has changed, its cmand has left
+// and rejoined since the previous view. A node that cluster.conf does not list is not accepted as a member,
+// because it could not be fenced.
 func (m *Manager) membership(ev View) {
 	m.interruptSwitch("the cluster membership changed")
 	m.speak(ev.Protocol)
@@ -61,7 +61,9 @@ func (m *Manager) membership(ev View) {
 		m.Tracker.MembersChanged(m.epochView(), left, ev.Latest)
 	}
 	if m.quorumView().ProvesByRoster() && len(joined) > 0 {
-		m.intentChanged() // a node's confirmation of this revision proves that it has stored the new roster
+		// Start a new revision of the Intent. By confirming it, a node proves that it has stored the new
+		// roster, the list of members and nodes that have yet to be fenced.
+		m.intentChanged()
 	}
 	delay := m.conf.FenceDaemon.PostFailDelay
 	if len(joined) > 0 { // as in fenced, a simultaneous join selects post_join_delay
@@ -124,8 +126,8 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 	return left, joined
 }
 
-// join starts a new incarnation of a node. A fabric-fenced node stops counting as fenced if its host has
-// rebooted since it was fenced.
+// join makes a node a member and gives its cmand a new incarnation number. A fabric-fenced node stops counting
+// as fenced if its host has rebooted since it was fenced.
 func (m *Manager) join(id cluster.NodeID, member Member) {
 	n := m.node(id)
 	if n.SaidOff && !n.cutOff() && n.Host == member.Host && member.Host != "" {
@@ -183,10 +185,11 @@ func (m *Manager) KeepsQuorum(ring, rest cluster.NodeIDs) bool {
 	return m.Quorate && (kept.EnoughWithoutDevice() || len(rest) == len(ring) || !had.Enough())
 }
 
-// establish marks the current epoch as established once enough members have stored it. A node that has
-// answered its probe has stored the epoch, because its daemon sends no event before that write
-// (local.Persist) is durable. Every later quorum includes one of these members and therefore gets a higher
-// epoch. If the members' votes are not enough for quorum, all online nodes must have stored the epoch.
+// establish marks the current epoch (the sequence number of this quorum) as established once the members that
+// have stored it have enough votes for quorum, or else once all online nodes have stored it. Every later
+// quorum includes one of these members and therefore gets a higher epoch. A node that has reported its
+// services has stored the epoch, because its daemon sends no event before that write (local.Persist) is
+// durable.
 func (m *Manager) establish() {
 	heard, online := m.nodesWhere((*node).answers), m.online()
 	if m.tally(m.conf, heard).Enough() || len(heard) == len(online) {
@@ -204,8 +207,8 @@ func (m *Manager) trustedOff(id cluster.NodeID) bool {
 // node has reported what it runs, has been fenced, or is trusted through clean_start
 // (docs/dev/rhcs/rgmanager.md, "Daemon life cycle, quorum, fencing").
 //
-// `unclean` is set in a two-node cluster if the members did not shut down cleanly. Such a node does not
-// fence its peer: the peer may have fenced it, and the two would fence each other forever. The node waits
+// `unclean` is set in a two-node cluster if the members did not shut down cleanly. A lone member then does not
+// fence its peer: the peer may have fenced it, and the two would fence each other forever. The member waits
 // until the peer joins or an administrator acknowledges that the peer is off.
 func (m *Manager) form(unclean bool) {
 	m.state.Formed = true

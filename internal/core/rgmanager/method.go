@@ -61,8 +61,8 @@ func (m *Manager) methods(id cluster.NodeID) []conf.FenceMethod {
 	return nil
 }
 
-// tryMethod runs the victim's next method that can be effective, or fails the round if none is left. For a
-// node without methods it still issues one Fence per round, so that the failure is logged.
+// tryMethod runs the victim's next fence method, skipping ineffective ones, or fails the round if none is
+// left. For a node without methods it still issues one Fence action per round, so that the failure is logged.
 func (m *Manager) tryMethod(id cluster.NodeID) {
 	if m.Maintenance.On {
 		// In maintenance mode, tryMethod is called only after a fence_node that had no effect.
@@ -202,8 +202,8 @@ func (m *Manager) selfCutOff(id cluster.NodeID) {
 	m.admit(id)
 }
 
-// attempted appends the result of one fence agent call to Victim.Tried. Each distinct failure is added to the
-// history only once, because attempts may continue for days.
+// attempted records the result of one fence agent call among the attempts of the current round. Each distinct
+// failure is added to the history only once, because attempts may continue for days.
 func (m *Manager) attempted(id cluster.NodeID, a cluster.Attempt, failure reason.Reason) {
 	v := &m.node(id).Victim
 	a.By, a.At, a.Error = v.By, m.Shown(m.Now), failure.Text

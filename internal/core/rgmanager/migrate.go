@@ -9,8 +9,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// migrateOn migrates a running VM to the target of its job, as soon as the source and the target both have
-// a free slot.
+// migrateOn migrates a running VM to the target of its job, as soon as the source and the target both have a
+// free slot, that is, are below their limit of concurrent migrations.
 func (m *Manager) migrateOn(s *service) {
 	j := s.Job
 	j.Node = s.Owner
@@ -46,9 +46,9 @@ type pendingMigration struct {
 	From, To cluster.NodeID
 }
 
-// migrationResolved clears the pending migration of a service if its source is the given node. The function
-// is called when the source is down or has no migration in progress. Earlier answers of the target are
-// stale, so the target must be asked again.
+// migrationResolved clears the pending migration of a service if `from` is its source. Call it when that node
+// is down or has no migration in progress. The VM may have arrived since the target was last probed, so the
+// target must be probed again.
 func (m *Manager) migrationResolved(s *service, from cluster.NodeID) {
 	if s.PendingMigration == nil || s.PendingMigration.From != from {
 		return
@@ -108,9 +108,10 @@ func (m *Manager) migrated(s *service, ev Done) {
 	m.locate(s, settling, m.ends(j))
 }
 
-// tryNextTarget retries a refused migration with another target, if the job accepts any target. It reports
-// whether it found one. A migration that has transferred memory is not retried, because the guest is then
-// the likely cause of the failure.
+// tryNextTarget retries a refused migration with another target, and reports whether it found one. It does so
+// only for jobs that accept any target: those that move the VM off its owner because of a drain, a shutdown
+// or fault_timeout. A migration that has transferred memory is not retried, because the guest is then the
+// likely cause of the failure.
 func (m *Manager) tryNextTarget(s *service) bool {
 	j, owner := s.Job, m.node(s.Owner)
 	if j.rebalances() && m.Rebalance != nil {
@@ -198,7 +199,8 @@ func (m *Manager) resolveMigration(s *service) {
 	}
 }
 
-// askEndsAgain queries the source and target of a failed migration again when the timer op expires.
+// askEndsAgain queries the source and target of a failed migration again. op identifies the expired timer,
+// which resolveMigration started.
 func (m *Manager) askEndsAgain(op Op) {
 	for _, s := range m.order {
 		if s.Job != nil && s.Job.Phase == settling && s.Job.Op == op {

@@ -10,7 +10,7 @@ import (
 
 // done handles the result of an operation.
 func (m *Manager) done(ev Done) {
-	if ev.Op == (Op{}) || m.updateDone(ev) { // a zero Op is a Stop from Manager.Resume, which has no job
+	if ev.Op == (Op{}) || m.updateDone(ev) { // a Stop from Manager.Resume has a zero Op and no job
 		return
 	}
 	for _, s := range m.awake() {
@@ -46,8 +46,9 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 			m.noteAttempt(s, j.Node, "warning", "#68: Failed to start %s; %s", s.name, ev.Error)
 			m.disown(s, j.Node, cluster.Recoverable)
 			if j.Phase = cleaning; ev.Unstarted {
-				// Skip the cleanup: that Stop could go unanswered too, which would mark the service failed.
-				if !j.Suspect { // with Suspect set, the service may have run there before the Start
+				// The Start had no effect, so skip the cleanup Stop. It could go unanswered too, which would
+				// mark the service failed.
+				if !j.Suspect { // otherwise the service may have been running on the node before the Start
 					m.ruleOut(s, j.Node, stoppedThere)
 				}
 				m.tryNext(s)
@@ -75,7 +76,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 			m.tryNext(s)
 			return
 		}
-		j.Phase = "" // release the slot
+		j.Phase = "" // the job no longer counts toward the node's limit on concurrent operations
 		m.afterStop(s)
 	case migrating:
 		m.migrated(s, ev)
@@ -86,7 +87,7 @@ func (m *Manager) endOperation(s *service, ev Done, cause reason.Reason) {
 
 // tryNext continues a job after a failed start that left nothing running.
 func (m *Manager) tryNext(s *service) {
-	s.Job.Phase = "" // release the slot
+	s.Job.Phase = "" // the job no longer counts toward the node's limit on concurrent operations
 	m.transition(s, cluster.Recovering)
 	s.Changed = m.Now
 	m.startFailed(s)
@@ -102,7 +103,7 @@ func (m *Manager) stopFailed(s *service, why string) {
 	m.note(j.Node, "crit", "#12: RG %s failed to stop; intervention required: %s", s.name, why)
 	m.noteState(s)
 	switch {
-	case j.Kind == disable && j.Relocating: // the service was already failed
+	case j.Kind == disable && j.Relocating: // the service was already failed, or the cluster is stopping
 		m.transition(s, cluster.Disabled)
 		result = cluster.Warning
 		// The administrator is responsible for any resources that are still active.
@@ -110,8 +111,8 @@ func (m *Manager) stopFailed(s *service, why string) {
 		m.note(j.Node, "alert", "Marking %s as 'disabled', but some resources may still be allocated!", s.name)
 	case j.Kind == stop || j.Kind == disable || j.Kind == enableByDomain,
 		j.Phase == cleaning && (j.Node != j.Origin || j.LastResort):
-		// The last condition matches the cleanup of a start that was not the job's first attempt on its
-		// origin.
+		// The last condition matches the cleanup after a failed start on another node than the job's first
+		// one (Origin), or after the final retry on Origin.
 		result = cluster.Failure
 	}
 	if j.Phase == cleaning || j.Kind == relocate {

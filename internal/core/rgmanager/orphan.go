@@ -9,7 +9,7 @@ import (
 
 // orphan is a service that the cluster does not manage but that may be running: it was frozen or disabled
 // when it was deleted from cluster.conf, or a probe found it running although cluster.conf does not list it.
-// If the service is added again, it inherits MayRun.
+// If the service is added again, it inherits MayRun, the nodes that may be running it.
 type orphan struct {
 	MayRun cluster.NodeIDs
 	// A frozen orphan keeps its Resources reserved, and the nodes in MayRun cannot be removed from

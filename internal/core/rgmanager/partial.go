@@ -46,7 +46,7 @@ func (m *Manager) convalesceOn(s *service) {
 	m.do(Convalesce{Op: m.opOf(s), On: s.Owner, Service: s.name})
 }
 
-// convalesced handles the result of a Convalesce.
+// convalesced handles the result of restarting a service's stopped resources (clusvcadm -c).
 func (m *Manager) convalesced(s *service, ev Done) cluster.Result {
 	if ev.Error != "" {
 		m.note(s.Owner, "warning", "Failed to repair %s", s.name)

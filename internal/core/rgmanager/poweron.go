@@ -15,7 +15,8 @@ import (
 // before it reports. Only the agent's metadata shows whether a method can be split into the two steps, so
 // PowerOn does nothing for other methods.
 
-// PowerOn completes the reboot that a Fence with Split may have begun. The node responds with PoweredOn.
+// PowerOn tells member On to power a fenced node on again, after a Fence action that may have run only the
+// power-off step (Fence.Split). The member responds with PoweredOn.
 type PowerOn struct {
 	Op     Op
 	On     cluster.NodeID
@@ -67,9 +68,9 @@ func (m *Manager) beginReboot(id cluster.NodeID) {
 	}
 }
 
-// poweredOff drops the pending power-on unless the agent ran only the power-off step. The power-on does not
-// depend on confirmed fencing: a miswired device has powered off the wrong host, and that host must be
-// powered on again.
+// poweredOff keeps the pending power-on if the agent ran only the power-off step, and drops it otherwise. The
+// power-on does not depend on confirmed fencing: if a miswired device has powered off the wrong host, that
+// host must be powered on again.
 func (m *Manager) poweredOff(ev Fenced) {
 	if !ev.LeftOff {
 		m.dropReboots(func(r *reboot) bool { return r.Off == ev.Op })

@@ -24,8 +24,8 @@ func (m *Manager) vmsOptional(n *node) bool {
 	return plainService && (!n.answers() || n.VMsUnknown)
 }
 
-// awaitsLibvirt reports whether s contains a VM and the node has so far reported only the services that
-// contain no VM.
+// awaitsLibvirt reports whether s is or contains a VM, and the node has not reported its VMs yet because its
+// libvirtd did not respond.
 func (m *Manager) awaitsLibvirt(s *service, id cluster.NodeID) bool {
 	n := m.Nodes[id]
 	return n != nil && n.VMsUnknown && s.hasGuest()
@@ -103,7 +103,7 @@ func (m *Manager) nodeAvailable(id cluster.NodeID) {
 }
 
 // runsByHand logs that a disabled or failed service is running, presumably started manually. For a disabled
-// service it also records the node in UnmanagedOn.
+// service it also records the node on which it runs, in service.UnmanagedOn.
 func (m *Manager) runsByHand(s *service, id cluster.NodeID) {
 	if s.State == cluster.Disabled {
 		m.setUnmanagedOn(s, id)

@@ -13,8 +13,8 @@ import (
 )
 
 // Protection simulates the failure of each node in a copy of the manager, and reports the started services
-// that would not recover. Operations in progress are completed first. `deviceProblem` says why the quorum
-// device is unreliable; it is the only input that is not replicated.
+// that would not recover. The simulation first completes the operations in progress. `deviceProblem` says why
+// the quorum device is unreliable; it is the only input that is not replicated.
 func (m *Manager) Protection(deviceProblem string) (cluster.Protection, error) {
 	report := cluster.Protection{Risks: []cluster.Risk{}}
 	t, err := m.forecast()
@@ -180,8 +180,8 @@ func (m *Manager) whyLost(s *service) (cluster.RiskKind, string) {
 	return kind, strings.Join(causes, "; ")
 }
 
-// forecast returns a simulation (see type trial) on a copy of the manager, without a request. A rebalance in
-// progress does not continue in the copy.
+// forecast returns a simulation on a copy of the manager. Unlike a dry run, it simulates no user request. A
+// rebalance in progress does not continue in the copy.
 func (m *Manager) forecast() (*trial, error) {
 	copied, err := m.clone()
 	if err == nil {
@@ -191,8 +191,8 @@ func (m *Manager) forecast() (*trial, error) {
 }
 
 // clone is a faster equivalent of Snapshot followed by Restore. Idle services without a restart history are
-// copied shallowly instead of being encoded. A shallow copy is safe because, of the data that a service
-// references, only the restart history is modified in place.
+// copied shallowly instead of being encoded. That is safe because the restart history is the only data of an
+// idle service that is modified in place.
 func (m *Manager) clone() (*Manager, error) {
 	c := &Manager{protocol: m.protocol, conf: m.conf, state: state{Services: make(map[string]*service, len(m.Services))}}
 	rest := m.state

@@ -7,7 +7,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// slotWait describes the slot that a service is waiting for.
+// slotWait describes what a queued service waits for: a slot, which is one of the concurrent starts, stops
+// or migrations that a node may run.
 type slotWait struct {
 	Slot slot
 	On   []cluster.NodeID
@@ -47,8 +48,8 @@ type waiter struct {
 	name  string
 }
 
-// lines groups Manager.Queued by the condition that each entry waits for. Entries that have stopped waiting
-// form one line of their own.
+// lines splits Manager.Queued into sub-queues, one for each condition that entries wait for. Entries that
+// have stopped waiting form a sub-queue of their own.
 func (m *Manager) lines() []*line {
 	if m.agenda != nil && m.agenda.lines != nil {
 		return m.agenda.lines
@@ -107,8 +108,8 @@ func (m *Manager) dispatchQueue() {
 	}
 }
 
-// takeWaiter finds the first waiter that can leave the queue, and removes it from its line. The search
-// begins at the given queue position.
+// takeWaiter finds the first waiter that can leave the queue, and removes it from its sub-queue. The search
+// begins at the given queue position. `willing` lists the nodes that accept services.
 func (m *Manager) takeWaiter(lines []*line, from int, willing cluster.NodeIDs) (waiter, bool) {
 	type head struct {
 		waiter

@@ -134,7 +134,7 @@ func (m *Manager) absence(id cluster.NodeID) string {
 	}
 }
 
-// hostProblem describes the problems that make a node unfit for every VM.
+// hostProblem describes the first problem that makes a node unfit for every VM, or returns "".
 func (m *Manager) hostProblem(id cluster.NodeID) string {
 	for _, p := range m.node(id).Health.Problems {
 		if len(p.Services) == 0 && harmsRunningVM(&p) {

@@ -2,10 +2,10 @@ package rgmanager
 
 import "fangnetz/internal/core/reason"
 
-// These are the reason codes. The codes and their arguments are part of the protocol, but their wording is
-// not.
+// These codes explain the manager's decisions in the replicated state. The codes and their arguments are part
+// of the protocol, but their wording is not.
 var (
-	// Lists.
+	// Formats that join two reasons.
 	whyComma  = reason.Define("comma", "{0}, {1}")
 	whyDetail = reason.Define("detail", "{0}: {1}")
 	whyAside  = reason.Define("aside", "{0} ({1})")

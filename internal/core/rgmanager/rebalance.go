@@ -13,11 +13,12 @@ import (
 )
 
 // A rebalance performs the best single live migration, waits for it, and repeats until no migration helps.
-// Each migration reduces either the anti-affinity violations or the higher load of its two nodes. A
-// rebalance therefore terminates, and a second run finds nothing to do.
+// Each migration reduces either the anti-affinity violations or the higher load (memory utilization) of its
+// two nodes. A rebalance therefore terminates, and a second run finds nothing to do.
 
 // These limits ensure that a migration is worth its cost. They cap the load of the target before and after
-// the migration, as a percentage of the load of the source.
+// the migration, as a percentage of the load of the source. They do not apply if the source's memory is
+// overcommitted, or if the migration reduces anti-affinity violations.
 const (
 	maxTargetLoadBefore = 80
 	maxTargetLoadAfter  = 95
@@ -33,7 +34,8 @@ type rebalance struct {
 	Target  cluster.NodeID
 	// Failed maps each VM whose last migration failed to the target of that migration.
 	Failed map[string]cluster.NodeID
-	// Refused maps a VM to the targets that refused it. A failed migration is retried only after a refusal.
+	// Refused maps a VM to the targets to which its migration failed before any memory was transferred. Only
+	// after such a failure is the migration retried, with another target.
 	Refused map[string]cluster.NodeIDs `json:",omitempty"`
 }
 

@@ -11,9 +11,9 @@ import (
 // therefore simulates node failures (Manager.Protection) for each planned migration. It skips a migration
 // that adds a risk, that is, a new way in which a service could fail to recover.
 
-// riskBudget limits the protection reports computed for one event: reports × services × nodes may not exceed
-// it, except that one migration is always checked. Reports run on the event loop, and each takes about 10 µs
-// per service and node.
+// riskBudget limits the migrations checked for one event: migrations × services × nodes may not exceed it,
+// except that one is always checked. Each needs a protection report, and the current state may need one more.
+// Reports run on the event loop, and each takes about 10 µs per service and node.
 const riskBudget = 50_000
 
 // riskyMoves maps a target to the memory size of the smallest VM whose migration there adds a risk.
@@ -50,7 +50,7 @@ func (m *Manager) safeImprovement() (next improvement, skipped []string) {
 	return improvement{}, skipped
 }
 
-// risksAfter returns the risks in the protection report after a migration. For the zero improvement it
+// risksAfter returns the risks in the protection report after a migration. If move is the zero value, it
 // returns the current risks.
 func (m *Manager) risksAfter(move improvement) []cluster.Risk {
 	t, err := m.forecast()

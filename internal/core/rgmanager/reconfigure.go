@@ -19,8 +19,8 @@ func (m *Manager) reconfigure(text string) {
 		return // the text was validated when it was proposed
 	}
 	m.note(0, "notice", "Reconfiguring")
-	m.intentChanged() // the intent refers to nodes, services and autostart
-	m.freeSlot()      // the limits may have changed
+	m.intentChanged() // the stored administrative state refers to nodes, services and autostart
+	m.freeSlot()      // the limits on concurrent operations may have changed
 	for _, n := range m.conf.Nodes {
 		if !m.lists(n.ID) {
 			// A new node has never run a managed service, so it counts as down.
@@ -59,7 +59,7 @@ func (m *Manager) reconfigure(text string) {
 	for _, s := range m.order {
 		id := s.FrozenUntil
 		if n := m.node(id); id != 0 && (m.conf.NodeByID(id) == nil || n.State == ready && !m.keptOut(id)) {
-			m.thaw(s, id) // the node was removed, or has stopped needing unfencing
+			m.thaw(s, id) // the freeze awaited a node that was removed or no longer needs unfencing
 		}
 	}
 	for _, id := range m.ready() {
@@ -84,7 +84,8 @@ func (m *Manager) reconfigure(text string) {
 // dropNode forgets a node that was removed from cluster.conf.
 func (m *Manager) dropNode(id cluster.NodeID) {
 	m.forgetByHand(id)
-	// The cluster cannot query or fence a removed node, so its orphans are left to the administrator.
+	// The cluster cannot query or fence a removed node, so any unmanaged services (orphans) that it may still
+	// run are left to the administrator.
 	for name := range m.Orphans {
 		m.ruleOutOrphan(name, id, knownDown)
 	}
@@ -98,7 +99,7 @@ func (m *Manager) dropNode(id cluster.NodeID) {
 }
 
 // lose handles a service that was removed from cluster.conf by marking it for Manager.stopRemoved. A frozen
-// service keeps running as an orphan, and no other service may use its resources.
+// service keeps running unmanaged (as an orphan), and no other service may use its resources.
 func (m *Manager) lose(s *service) {
 	if !s.Frozen {
 		m.note(s.Owner, "notice", "%s was removed from the config", s.name)

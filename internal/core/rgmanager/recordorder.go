@@ -9,7 +9,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// The rules in this file order the generations of a VM record that different quorums have created
+// A VM record is the replicated definition, UEFI variables and TPM state of a VM, and each change creates a
+// new generation of it. The rules in this file order the generations that different quorums have created
 // (internal/model/vmrecord/README.md, "Order of generations").
 
 // branch describes the changes that the current quorum has made to a record. It is zero if there are none.
@@ -19,8 +20,8 @@ type branch struct {
 }
 
 // quorumTerm returns the lowest term that the current quorum may give a generation. A term is the most
-// significant part of a record's version. The term's upper 32 bits are the epoch. If quorums have no
-// epochs, the lower 32 bits are the time in seconds, as in a Revision.
+// significant part of a record's version. Its upper 32 bits are the quorum's sequence number (epoch). If
+// quorums are not numbered, which is the default with two_node, the lower 32 bits are the time in seconds.
 func (m *Manager) quorumTerm() uint64 {
 	term := m.Latest() << 32
 	if !epoch.Numbered(m.conf) {
@@ -71,7 +72,8 @@ func (m *Manager) inUse(name string) bool {
 }
 
 // reconcile compares a joining node's version of a VM record with the cluster's version. The cluster's
-// version wins if Manager.inUse is true. Otherwise the later version wins.
+// version wins if the current quorum has changed the record or runs the VM (see Manager.inUse). Otherwise
+// the later version wins.
 func (m *Manager) reconcile(name string, id cluster.NodeID, theirs cluster.RecordVersion) {
 	r := m.VMRecords[name]
 	ours := r.Version

@@ -34,8 +34,8 @@ func (m *Manager) tryNextNode(s *service) {
 		// The target has become unsuitable since it was chosen.
 		j.Tried = j.Tried.With(j.Target)
 	}
-	// In an automatic move, such as a failback, the service was healthy on its origin, so the origin remains
-	// a candidate.
+	// In an automatic move, such as a failback, the service was healthy on the source node (Origin), so that
+	// node remains a candidate.
 	own := j.Kind == relocate && j.Request == nil
 	others := slices.DeleteFunc(slices.Clone(online), func(id cluster.NodeID) bool {
 		return j.Tried.Has(id) || id == j.Origin && j.Kind != enableByDomain && !own
@@ -59,8 +59,8 @@ func (m *Manager) tryNextNode(s *service) {
 }
 
 // alone reports whether no other node is left to try, in which case the service stays stopped. It returns
-// false if an untried node is ready but not eligible, such as a drained node, or if the service ran on an
-// origin that is drained. Both cases lead to Manager.lastResort.
+// false if an untried node is up but accepts no services, such as a drained node, or if the service ran on
+// the job's first node (Origin) and that node is drained. In both cases Manager.lastResort tries Origin again.
 func (m *Manager) alone(j *job, others cluster.NodeIDs) bool {
 	if len(others) > 0 {
 		return false
@@ -71,7 +71,7 @@ func (m *Manager) alone(j *job, others cluster.NodeIDs) bool {
 	return !slices.ContainsFunc(m.ready(), func(id cluster.NodeID) bool { return id != j.Origin && !j.Tried.Has(id) })
 }
 
-// lastResort starts a service on the job's origin after no other node could start it.
+// lastResort starts a service on the job's first node (Origin) after no other node could start it.
 func (m *Manager) lastResort(s *service) {
 	j := s.Job
 	unfit := j.From != j.Origin && m.fit(s, j.Origin, m.eligible()).Score == placement.Illegal
@@ -85,8 +85,8 @@ func (m *Manager) lastResort(s *service) {
 	m.startOn(s, j.Origin)
 }
 
-// giveUp finishes a job and leaves the service stopped until it is next evaluated. A disabled or failed
-// service keeps its state.
+// giveUp finishes a job and leaves the service stopped until the manager next considers starting it
+// (Manager.evaluate). A disabled or failed service keeps its state.
 func (m *Manager) giveUp(s *service, r cluster.Result) {
 	if s.State != cluster.Disabled && s.State != cluster.Failed {
 		m.transition(s, cluster.Stopped)

@@ -190,7 +190,8 @@ func (m *Manager) plan(r Request, s *service) (*job, cluster.Result) {
 	return nil, cluster.InvalidOperation
 }
 
-// lock sets or clears the administrator's lock (docs/dev/rhcs/clusvcadm.md, "Locking").
+// lock handles clusvcadm -l and -u, which set and clear the cluster-wide lock against service starts
+// (docs/dev/rhcs/clusvcadm.md, "Locking").
 func (m *Manager) lock(r Request) {
 	if !m.Quorate {
 		m.refuse(&r, cluster.NoQuorum, 0, "")
@@ -239,7 +240,8 @@ func (m *Manager) freeze(s *service, frozen bool) cluster.Result {
 }
 
 // planEnable plans clusvcadm -e. The service starts on the requested node, or by default on the node that
-// made the request. If an exclusive service conflicts with it there, it starts on another node.
+// made the request. If an exclusive service conflicts with it there, it starts on another node, unless it is
+// disabled or uninitialized; the request is then refused.
 func (m *Manager) planEnable(r Request, s *service) (*job, cluster.Result) {
 	origin := r.From
 	if r.Target != 0 && r.Target != r.From {
@@ -251,7 +253,7 @@ func (m *Manager) planEnable(r Request, s *service) (*job, cluster.Result) {
 		}
 		origin = r.Target
 	}
-	// Without an explicit target, any other node is acceptable.
+	// Without an explicit target, use another node if the requesting one is drained or unhealthy.
 	elsewhere := r.Target == 0 && (m.node(origin).Drained || m.passedOver(s, origin))
 	v := m.fit(s, origin, m.eligible())
 	conflict := elsewhere || v.Rival != ""
@@ -356,8 +358,8 @@ func (m *Manager) planMigrate(r Request, s *service) (*job, cluster.Result) {
 	case s.Owner == r.Target && s.State == cluster.Started:
 		return nil, cluster.Success
 	case s.State != cluster.Started:
-		// For a service without an owner, RHCS forwarded the request to the target, which was not the owner
-		// either.
+		// As in RHCS, which forwarded a request for a service without an owner to the target. The target did
+		// not own the service either, so it could not migrate it.
 		return nil, cluster.TryAgain
 	case s.Frozen:
 		return nil, cluster.FrozenService
@@ -386,7 +388,7 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 		return nil, cluster.Failure
 	case on == 0 && s.LastOwner != 0 && s.MayRun.Has(s.LastOwner):
 		on = s.LastOwner // a failed service is stopped on its last owner
-	case on == 0 && len(s.MayRun) > 0 && s.State != cluster.Disabled: // these nodes have not reported on it yet
+	case on == 0 && len(s.MayRun) > 0 && s.State != cluster.Disabled: // the nodes in MayRun have not reported its status yet
 		if blocked := m.blockers(s, 0); len(blocked) > 0 && s.State != cluster.Failed {
 			return nil, m.whyBlocked(blocked)
 		}

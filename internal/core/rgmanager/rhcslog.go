@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// noteForMonitors logs an RHCS message that log monitors match.
+// noteForMonitors logs a message on node id in the exact wording of RHCS, because log monitors match that text.
 func (m *Manager) noteForMonitors(id cluster.NodeID, format string, args ...any) {
 	m.do(Note{On: id, Level: "notice", Text: fmt.Sprintf(format, args...), ForMonitors: true})
 }

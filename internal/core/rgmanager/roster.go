@@ -7,14 +7,15 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// StoreFailed reports that a node could not write the intent or a VM record.
+// StoreFailed reports that a node could not write a VM record or the administrators' settings (Intent) to its
+// disk.
 type StoreFailed struct{ Node cluster.NodeID }
 
 func (StoreFailed) kind() string     { return "store failed" }
 func (e StoreFailed) String() string { return fmt.Sprintf("store failed on %d", e.Node) }
 
-// CountsAsComplete reports whether the roster may treat a node's stored state as complete. Such a node must
-// send StoreFailed after a failed write.
+// CountsAsComplete reports whether the quorum relies on a node to have all durable state on its disk. Such a
+// node must send StoreFailed after a failed write.
 func (m *Manager) CountsAsComplete(id cluster.NodeID) bool {
 	return m.Tracker.CountsAsComplete(m.quorumView(), id)
 }
@@ -26,7 +27,8 @@ func (m *Manager) quorumView() epoch.View {
 		Updating: m.Update != nil, Shrinks: m.Update != nil && m.Update.LowersQuorum}
 }
 
-// epochView returns the facts that package epoch needs. It is valid until the state changes.
+// epochView returns the facts about the quorum and its nodes from which package epoch decides whether the
+// stored state is current. The result is valid until the manager's state changes.
 func (m *Manager) epochView() epoch.View {
 	v := m.quorumView()
 	if !m.conf.DisjointQuorums() {

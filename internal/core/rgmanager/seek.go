@@ -26,7 +26,7 @@ func (m *Manager) startOn(s *service, id cluster.NodeID) {
 }
 
 // locate asks nodes whether they run a service, and Manager.located acts on their answers. This is called a
-// "search". A node that cannot be queried stays in MayRun.
+// "search". A node that cannot be queried stays in MayRun, the set of nodes that may be running the service.
 func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	j := s.Job
 	ids = slices.DeleteFunc(slices.Clone(ids), func(id cluster.NodeID) bool { return m.awaitsLibvirt(s, id) })
@@ -45,8 +45,8 @@ func (m *Manager) locate(s *service, p phase, ids cluster.NodeIDs) {
 	}
 }
 
-// answerLost stops waiting for the answer to a Find from a node whose cmand has left. If that node has
-// already reported the service as running, the report is discarded.
+// answerLost stops waiting for a node whose cmand has left to report whether it runs the service. If that
+// node has already reported the service as running, the report is discarded.
 func (m *Manager) answerLost(s *service, id cluster.NodeID) {
 	j := s.Job
 	if j != nil && j.RunningOn.Has(id) {
@@ -145,8 +145,8 @@ func (m *Manager) suspectLastOwner(s *service) {
 	}
 }
 
-// startNodeLost reports whether the node chosen for a start has become unusable while the job waited for the
-// answers to its Find.
+// startNodeLost reports whether the node chosen for a start has become unusable while the nodes were being
+// asked whether they already run the service.
 func (m *Manager) startNodeLost(s *service) bool {
 	id, online := s.Job.Node, m.eligible()
 	switch {
@@ -166,17 +166,18 @@ func (m *Manager) askAgain(id cluster.NodeID) {
 	}
 }
 
-// lookAgain reconsiders only the services that may be running on a node. It skips the others, because a
-// service that an administrator has stopped must stay stopped until a node joins or leaves.
+// lookAgain re-evaluates the services that may be running on a node, when the timer of askAgain expires. It
+// skips the others, because a service that an administrator has stopped must stay stopped until a node joins
+// or leaves.
 func (m *Manager) lookAgain(id cluster.NodeID) {
 	m.considerThose(func(s *service) bool { return s.MayRun.Has(id) })
 }
 
-// find adds a query to the node's Find action. All queries from one event share one action per node.
+// find asks a node whether it runs a service. All queries from one event share one Find action per node.
 func (m *Manager) find(id cluster.NodeID, q Sought, quiet bool) {
 	if i, ok := m.finds[id]; ok {
 		a := m.actions[i].(Find)
-		// Stamp only the new query. The earlier ones are already stamped, and there may be thousands.
+		// Set the incarnation of the new query only. The earlier ones have it, and there may be thousands.
 		q.Op.Incarnation = m.node(id).Incarnation
 		a.Services, a.Quiet = append(a.Services, q), a.Quiet && quiet
 		m.actions[i] = a
@@ -189,7 +190,7 @@ func (m *Manager) find(id cluster.NodeID, q Sought, quiet bool) {
 	m.do(Find{On: id, Services: []Sought{q}, Quiet: quiet})
 }
 
-// found handles a node's answers to a Find.
+// found handles a node's report of whether it runs each of the services that it was asked about.
 func (m *Manager) found(ev Found) {
 	m.measured(ev.Node, ev.Measurement)
 	asked := map[Op]Sighting{}

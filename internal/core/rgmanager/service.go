@@ -6,7 +6,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// service is the record of one service (docs/dev/rhcs/rgmanager.md, "Objects and names"): what cluster.conf
+// service is the state of one service (docs/dev/rhcs/rgmanager.md, "Objects and names"): what cluster.conf
 // says, what the administrator wants, what the nodes report, and the work in progress.
 type service struct {
 	configured
@@ -21,9 +21,9 @@ type service struct {
 	// Demand is the memory and CPUs that the service needs. It is zero if the size is unknown or the service
 	// contains no VM.
 	Demand demand `json:",omitzero"`
-	// booked lists the nodes on which Manager.ledger counts the service.
+	// booked lists the nodes on which Manager.ledger counts the service's memory and CPUs as allocated.
 	booked cluster.NodeIDs
-	// mayBeQueued is false only if the service is not in Manager.Queued, which saves a scan of that list.
+	// mayBeQueued saves a scan of Manager.Queued: if it is false, the service is not in that list.
 	mayBeQueued bool
 }
 
@@ -61,7 +61,8 @@ type observed struct {
 	Partial bool `json:",omitempty"`
 	// FailedResources names the stopped resources. It is only used while Partial is set.
 	FailedResources string `json:",omitempty"`
-	// Impairment is only used while the service is started.
+	// Impairment is the owner's report of a VM that does not work, such as one paused by I/O errors. It is
+	// only used while the service is started.
 	Impairment impairment `json:",omitzero"`
 	// StoppedBy records why the service is not running. It holds a job kind: "stop" after clusvcadm -s,
 	// "recover" if a recovery left the service stopped, and "disable" if the stop of clusvcadm -d failed.
@@ -70,7 +71,8 @@ type observed struct {
 	// MayRun holds every node that may be running the service. The service starts on a node
 	// only when no other node is left in this set.
 	MayRun cluster.NodeIDs
-	// PendingMigration keeps its target in MayRun until the source reports the result.
+	// PendingMigration is a migration whose result the source has not reported. Its target stays in MayRun
+	// until then.
 	PendingMigration *pendingMigration `json:",omitempty"`
 	// DuplicateOn lists the nodes that were seen running the service at the same time.
 	DuplicateOn cluster.NodeIDs `json:",omitempty"`
@@ -78,21 +80,23 @@ type observed struct {
 	// Restarts and Failure cover the time since the last start that was not a recovery.
 	Restarts int
 	Failure  *cluster.ResourceFailure `json:",omitempty"`
-	// History holds the times of local restarts, by node, for max_restarts.
+	// History holds the times of restarts in place, by node, for max_restarts.
 	History map[cluster.NodeID][]Time `json:",omitempty"`
 }
 
 // activity holds the work in progress on a service. It is dropped on quorum loss.
 type activity struct {
 	Job *job `json:",omitempty"`
-	// SlotWait is the slot that the service waits for, with or without a job.
+	// SlotWait is set while a node's limit on concurrent starts, stops or migrations holds the service back.
+	// Job may be nil meanwhile.
 	SlotWait *slotWait `json:",omitempty"`
 	// AwaitsRoom lists the nodes that reject the stopped service only because of memory or strict
 	// anti-affinity. The service starts when it fits on one of them (see room.go).
 	AwaitsRoom cluster.NodeIDs `json:",omitempty"`
 	// Queue holds the requests that wait for Job to finish, oldest first.
 	Queue []Request `json:",omitempty"`
-	// LastOp is the latest operation. A report that names an older one is ignored.
+	// LastOp identifies the latest operation on the service. A node's report that names an older one is
+	// ignored.
 	LastOp Op
 	// Home is the drained or shut-down node to which the service will return, or 0.
 	Home cluster.NodeID `json:",omitempty"`
@@ -118,7 +122,7 @@ func (s *service) setFlags(f cluster.Flags) {
 	s.Frozen, s.Partial = f&cluster.Frozen != 0, f&cluster.Partial != 0
 }
 
-// newService returns the record of a service whose state is unknown.
+// newService returns a service whose state is unknown.
 func newService() *service { return &service{observed: observed{State: cluster.Uninitialized}} }
 
 // migratory reports whether a service can be moved while it runs.

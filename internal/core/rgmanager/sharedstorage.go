@@ -9,8 +9,9 @@ import (
 )
 
 // DLM may release the locks of a failed node only when that node cannot use them. Before a node starts
-// dlm_controld, it therefore sends a report with the flag Storage.DLM set, and waits until the report is
-// applied. Only a later report from that node, or confirmed fencing, clears the flag.
+// dlm_controld, it therefore multicasts a storage report (StorageChanged) with the flag Storage.DLM set, and
+// waits until the manager has applied it. Only a later report from that node, or confirmed fencing, clears
+// the flag.
 
 var (
 	whyStorageNotReady    = reason.Define("storage-not-ready", "storage not ready")
@@ -31,7 +32,8 @@ type sharedStorage struct {
 	Evicted bool `json:",omitempty"`
 }
 
-// StorageChanged reports a node's shared storage. Probed carries the first report.
+// StorageChanged reports the state of a node's shared storage. The first report after the node joins is part
+// of its Probed event instead.
 type StorageChanged struct {
 	Node    cluster.NodeID
 	At      Time
@@ -50,7 +52,8 @@ type DLMFenceRequested struct {
 	ID         string
 	From, Node cluster.NodeID
 	At         Time
-	// Evict is an incarnation of Node that must be fenced even if it is a member, or 0.
+	// Evict, unless it is 0, requests fencing even if Node is a member. It is the incarnation (one run of
+	// cmand) to evict, so a cmand that has restarted since is not affected.
 	Evict uint64 `json:",omitempty"`
 }
 

@@ -8,8 +8,8 @@ import (
 )
 
 // Expects reports whether a node's observation of a service agrees with the manager's state. If it does
-// not, the node sends Sighted. For a service that is active on multiple nodes, each of those nodes sends
-// Sighted on every check. While a service has a job, every observation counts as expected.
+// not, the node reports it in a Sighted event. If a service is active on multiple nodes, each of them does so
+// on every check. While an operation on the service is in progress, every observation counts as expected.
 func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 	s := m.Services[name]
 	switch {
@@ -19,7 +19,7 @@ func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 		return false
 	case !running:
 		movedAway := s.State == cluster.Started && s.Owner != id && s.MayRun.Has(id) && s.PendingMigration == nil
-		return !movedAway // the owner of a service that has stopped sends Broken, not Sighted
+		return !movedAway // the owner reports a stopped service as a failure (Broken) instead
 	case s.State == cluster.Started || s.State == cluster.Stopped:
 		return s.Owner == id
 	case len(s.MayRun) > 1 && all(s.MayRun, func(id cluster.NodeID) bool { return m.node(id).answers() }):
@@ -44,8 +44,8 @@ func (m *Manager) sighted(ev Sighted) {
 	m.begin(s, &job{Kind: look, Origin: ev.Node, Why: reason.New(whySeenOn, m.nodeName(ev.Node))})
 }
 
-// looked finishes a job of kind look, once the nodes have reported whether they run the service. A VM that
-// was moved with virsh is adopted: the node that runs it becomes its owner. A service that is active on
+// looked finishes a job that only locates a service, once the nodes have reported whether they run it. A VM
+// that was moved with virsh is adopted: the node that runs it becomes its owner. A service that is active on
 // multiple nodes raises an alarm.
 func (m *Manager) looked(s *service) {
 	j := s.Job

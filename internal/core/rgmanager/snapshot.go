@@ -47,8 +47,8 @@ func (m *Manager) Hash() (string, error) {
 	return HashOf(data), nil
 }
 
-// Resume returns the actions that a node missed while it had no manager. The node performs them after it
-// has loaded a Snapshot.
+// Resume returns the actions that a node missed while it had no copy of the replicated state, such as timers,
+// fencing and probes. The node performs them after it has loaded a Snapshot.
 func (m *Manager) Resume(local cluster.NodeID) []Action {
 	m.actions, m.finds = nil, nil
 	for _, op := range slices.Sorted(maps.Keys(m.Timers)) {

@@ -11,7 +11,7 @@ import (
 // members with outdated state from forming a quorum.
 
 // DiskEpoch reports the epochs that are stored on the quorum disk (the "stamp", see cluster.Stamp). If there
-// is no quorum, a View must follow this event.
+// is no quorum, the sender must follow this event with a View event.
 type DiskEpoch struct {
 	Ring   cluster.RingID // the membership in which the stamp was read
 	Epoch  uint64
@@ -25,11 +25,11 @@ func (e DiskEpoch) String() string { return fmt.Sprintf("epoch %d on the quorum 
 // after a DiskEpoch, or if the quorum has not yet found its own stamp on the disk.
 func (m *Manager) AwaitsDiskEpoch() bool { return m.Tracker.AwaitsDisk(m.quorumView()) }
 
-// StampsDisk reports whether the quorum disk must record the changes that a node misses.
+// StampsDisk reports whether the quorum disk must record the epoch in which a node first misses a change.
 func (m *Manager) StampsDisk() bool { return m.quorumView().StampsDisk() }
 
-// StampDurable reports whether absent nodes are certain to learn that they have missed the changes so far.
-// No change is acknowledged until then.
+// StampDurable reports whether the absent nodes either cannot form a quorum, or would detect that they have
+// missed the changes so far. No change is acknowledged until then.
 func (m *Manager) StampDurable() bool { return m.Tracker.Durable(m.epochView()) }
 
 // Outdated reports whether the members are waiting for an absent node that may have newer state. During that
@@ -46,8 +46,8 @@ func (m *Manager) resetStaleCheck(ev View) {
 	m.Tracker.ViewChanges(m.quorumView(), ev.Ring, ev.Quorate, members)
 }
 
-// possibleRivals returns the lost nodes that are still to be fenced, if they could form a second quorum with
-// a faulty quorum device that votes for both partitions. Those nodes could be starting any service.
+// possibleRivals returns the offline nodes that await fencing, if they could form a second quorum. That
+// requires a faulty quorum device that votes for both partitions. Those nodes could be starting any service.
 func (m *Manager) possibleRivals() cluster.NodeIDs {
 	if m.conf.Device().Votes == 0 {
 		return nil

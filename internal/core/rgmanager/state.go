@@ -22,7 +22,7 @@ type state struct {
 	ExpectedByHand int `json:"Forced,omitempty"`
 	// Formed is set once the cluster has had quorum. Until then, there is no service state to report.
 	Formed bool
-	// Tracker holds the epochs and the roster.
+	// Tracker holds the epochs (sequence numbers of quorums) and the roster (members and unfenced lost nodes).
 	epoch.Tracker
 	// Locked is set by clusvcadm -l. No service is started while it is set.
 	Locked bool
@@ -31,7 +31,7 @@ type state struct {
 	// Maintenance is the state of maintenance mode, and Switch the pending request to change it.
 	Maintenance Maintenance        `json:",omitzero"`
 	Switch      *maintenanceSwitch `json:",omitempty"`
-	// Revision is the current revision of the Intent.
+	// Revision is the current version of the administrators' persistent settings (Intent).
 	Revision Revision `json:",omitzero"`
 
 	// Nodes holds the nodes in cluster.conf, and those that were removed from it while they were members.
@@ -41,7 +41,8 @@ type state struct {
 	Services map[string]*service
 	// Timers holds the running timers, by Op.N.
 	Timers map[uint64]*timer
-	// Queued names the services that wait for a slot, in dispatch order.
+	// Queued names the services that wait because of a node's limit on concurrent starts, stops or migrations,
+	// in dispatch order.
 	Queued []string `json:",omitempty"`
 	// Removed lists the services that were deleted from Config and may still be running.
 	Removed []conf.Service `json:",omitempty"`
@@ -85,13 +86,13 @@ type node struct {
 	SaidOff bool `json:",omitempty"`
 	// Incarnation identifies the node's latest cmand process that joined. It is 0 if none has joined.
 	Incarnation uint64
-	// Probe is the operation of the latest Probe sent to the node.
+	// Probe identifies the latest Probe action, which asks the node which services it runs.
 	Probe Op
 	// Probed is set if the node has reported its services to the current quorum. It is only used in the
 	// states leaving and released, because every ready node has reported.
 	Probed bool `json:",omitempty"`
 	// VMsUnknown is set if the node has reported only the services that contain no VM. It is only used
-	// while node.answers is true.
+	// while the node is ready or Probed is set.
 	VMsUnknown bool `json:",omitempty"`
 	// Policy is the conf.Config.ShutdownPolicy that applies to the node's services while its host shuts
 	// down. If it is empty, the services are stopped. Until is the deadline for migrating them. Both are
@@ -106,7 +107,7 @@ type node struct {
 
 	// Drained is set if an administrator wants no services to run on the node.
 	Drained bool `json:",omitempty"`
-	// Stored is the revision of the Intent that this incarnation has written to disk.
+	// Stored is the version of the persistent settings (Intent) that the node's current cmand has written to disk.
 	Stored Revision `json:",omitzero"`
 	// Drain is the drain or undrain request for the node that has not been answered yet.
 	Drain *drain `json:",omitempty"`
@@ -130,7 +131,7 @@ type node struct {
 	Condemned *condemnation `json:",omitempty"`
 	// Spared is the latest reason why fault_fencing did not fence the node.
 	Spared string `json:",omitempty"`
-	// Size is zero until the node has reported it.
+	// Size describes the node's hardware and unmanaged VMs. It is zero until the node has reported it.
 	Size HostSize `json:",omitzero"`
 	// Clock is what is known about the node's clock. It is nil until a timestamp from the node has arrived.
 	Clock *clock.Node `json:",omitempty"`

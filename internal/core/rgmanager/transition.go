@@ -22,9 +22,9 @@ var transitions = map[cluster.State][]cluster.State{
 	cluster.Migrating:     {cluster.Stopping}, // this state occurs only in a status loaded from RHEL 5
 }
 
-// transition changes the state of a service, and updates service.Want when the service is started or
-// disabled. A transition that is missing from the table is still made, because a panic would crash every
-// cmand at once. Manager.Lifecycle reports such a transition to the tests.
+// transition changes the state of a service. When the service is started or disabled, it also records whether
+// the service should run (service.Want). A transition that is missing from the table is still made, because a
+// panic would crash every cmand at once. Manager.Lifecycle reports such a transition to the tests.
 func (m *Manager) transition(s *service, to cluster.State) {
 	listed := to == s.State || to == cluster.Uninitialized || slices.Contains(transitions[s.State], to)
 	if !listed && m.unlisted == nil {
@@ -57,7 +57,8 @@ func (m *Manager) reinitialize(s *service) {
 	s.Changed = 0
 }
 
-// forgetObserved drops what a quorum knew about a service, except where it may be running.
+// forgetObserved resets a service to uninitialized and drops its work in progress. It keeps the
+// administrator's settings and the list of nodes that may be running the service.
 func (m *Manager) forgetObserved(s *service) {
 	m.transition(s, cluster.Uninitialized)
 	s.forgetExceptLocation()

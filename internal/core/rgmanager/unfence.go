@@ -15,10 +15,10 @@ const unfencePause = 10 * time.Second
 // fabric-fencing it.
 const contestedPause = 3 * time.Second
 
-// admit probes a member and, if it has an <unfence> section, tells it to unfence itself once per boot of
-// its host (docs/dev/rhcs/fencing-quorum.md, "Unfencing"). The node gets no services until the probe and
-// the unfencing have succeeded. A node that was fabric-fenced and has not rebooted since must not run
-// anything, because its VMs would write stale data after unfencing. A node may not know that it was fenced,
+// admit asks a member which services it runs and, if it has an <unfence> section, tells it to unfence itself
+// once per boot of its host (docs/dev/rhcs/fencing-quorum.md, "Unfencing"). The node gets no services until
+// it has answered and is unfenced. A node that was fabric-fenced and has not rebooted since must not run
+// anything, because its VMs would write stale data after unfencing. A node might not know that it was fenced,
 // so a restart of cmand does not unfence the node. Only a reboot or fence_node -U does.
 func (m *Manager) admit(id cluster.NodeID) {
 	n := m.node(id)
@@ -60,8 +60,8 @@ func (m *Manager) contested() bool {
 	return m.conf.TwoNode && m.anyNode(func(n *node) bool { return !n.takesPart() && !n.down() })
 }
 
-// unfence tells a node to run the devices in its <unfence> section. While Manager.contested is true, it
-// schedules a retry instead.
+// unfence tells a node to run the devices in its <unfence> section. While the peer in a two-node cluster may
+// be fabric-fencing the node, it schedules a retry instead.
 func (m *Manager) unfence(id cluster.NodeID) {
 	n := m.node(id)
 	if m.contested() {

@@ -27,7 +27,7 @@ type update struct {
 	// Active is set once enough members have stored the file and it is active. The update cannot fail after
 	// that.
 	Active bool
-	// Op is the operation of the current phase. Waiting lists the members that have not completed it.
+	// Op is the ID of the current phase's Stage or Activate actions. Waiting lists the members yet to answer.
 	Op      Op
 	Waiting cluster.NodeIDs
 	// Errors holds the errors that members have reported in the current phase.
@@ -112,7 +112,7 @@ func (m *Manager) rejectReason(c *conf.Config) string {
 		up = slices.DeleteFunc(up, func(id cluster.NodeID) bool { return !u.Stored.Has(id) })
 	}
 	if !m.tally(m.conf, online).Enough() {
-		return "" // the current quorum does not rest on the configured votes, so counting them proves nothing
+		return "" // quorum rests on votes that tally does not count, such as those set with cman_tool votes
 	}
 	for _, conf := range []*conf.Config{m.conf, c} {
 		if t := m.tally(conf, up); !t.Enough() && len(up) < len(online) {
@@ -188,7 +188,7 @@ func (m *Manager) updateMembers(joined []cluster.NodeID) {
 			m.Update.Errors[id] = reason.New(whyUpdateMissed)
 		}
 	}
-	for _, id := range joined { // a new incarnation has not staged the file
+	for _, id := range joined { // a newly started cmand has not staged the file
 		m.Update.Stored = m.Update.Stored.Without(id)
 	}
 	m.updateNext()
@@ -234,8 +234,8 @@ func (m *Manager) updateNext() {
 	case !u.Active:
 		m.unstage()
 		if len(u.Errors) == 0 {
-			// Begin a new epoch, so that the old file wins over the aborted one. A member that was just lost
-			// may have activated the aborted file, if it was the last to store it.
+			// A member that was just lost may have activated the aborted file, if it was the last to store it.
+			// State from a later epoch wins, so begin a new epoch to make the old file prevail.
 			m.Tracker.Begin(m.quorumView(), 0)
 		}
 		reply.Result = cluster.Failure

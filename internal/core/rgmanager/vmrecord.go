@@ -9,17 +9,17 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// vmRecord is the replicated metadata of a VM's record (package vmrecord). It survives quorum loss and the
-// removal of the VM from cluster.conf.
+// vmRecord is the replicated metadata of a VM's record: its definition and the other state that libvirt keeps
+// for it (package vmrecord). It survives quorum loss and the removal of the VM from cluster.conf.
 type vmRecord struct {
 	Version cluster.RecordVersion // the newest version
 	Stored  cluster.NodeIDs       `json:",omitempty"` // nodes that have that version on disk
-	// Problem is why the holder (see Manager.holder) cannot record the VM. The record is then known to be
-	// stale.
+	// Problem is why the holder, the node that runs the VM or ran it last, cannot read the VM's state into a
+	// record. The record is then known to be stale.
 	Problem string `json:",omitempty"`
 	Branch  branch `json:",omitzero"`
-	// Renumbered is set from Manager.renumber until a node has stored the new generation, which is
-	// announced without its content.
+	// Renumbered is set when Manager.renumber gives the unchanged content a new version, which is announced
+	// without that content. It is cleared when a node has stored the new version.
 	Renumbered bool `json:",omitempty"`
 }
 
@@ -80,8 +80,8 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 		return cluster.RecordRole{}, false
 	}
 	version := m.VMRecords[name].Version
-	// Before a start, every node is asked about the VM and also reports edits of its definition. A member
-	// that is in MayRun only because it has not answered yet therefore does not prevent an edit.
+	// Before a start, every node is probed for the VM and reports any edit of its definition. An edit is
+	// therefore allowed even if some members have not yet confirmed that they do not run the VM.
 	seenRunning := s.Owner != 0 || s.UnmanagedOn != 0 || s.State == cluster.Failed
 	allReachable := !slices.ContainsFunc(s.MayRun, func(id cluster.NodeID) bool { return !m.node(id).takesPart() })
 	return cluster.RecordRole{
@@ -132,8 +132,9 @@ func (m *Manager) RecordsMissingOn(id cluster.NodeID) []RecordData {
 	return missing
 }
 
-// recordChanged accepts a change of a VM record from the record's holder (see Manager.holder), from the only
-// node that runs the VM, or, while the VM is stopped, from the node with the latest edit.
+// recordChanged accepts a change of a VM record from its holder (see Manager.holder) or from the only node
+// that runs the VM. While the VM is stopped, it also accepts an edit from another node if the edit is newer
+// than the record.
 func (m *Manager) recordChanged(ev RecordChanged) {
 	role, ok := m.RecordRole(ev.Service, ev.Node)
 	latestEdit := ev.Edit && role.Editable && (role.Version.IsZero() || ev.Modified > role.Version.Modified)
@@ -187,8 +188,8 @@ func (m *Manager) recordRestored(ev RecordRestored) {
 	m.do(reply)
 }
 
-// recordsReported records which versions a node has stored, and tells members to send the records that other
-// members lack.
+// recordsReported notes which versions of the VM records a node has stored, and tells members to send the
+// records that other members lack.
 func (m *Manager) recordsReported(ev RecordsReported) {
 	if !m.node(ev.Node).takesPart() {
 		return

@@ -6,7 +6,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// RecordData is one generation of a VM record in transit.
+// RecordData carries one generation of a VM record between nodes. A VM record holds the VM's definition, UEFI
+// variables, TPM state and other metadata (package vmrecord).
 type RecordData struct {
 	Service string
 	Version cluster.RecordVersion
@@ -23,26 +24,27 @@ type (
 		Sealed   []byte
 		Modified int64
 		Running  bool   // the VM runs on Node
-		Edit     bool   // Node is not the holder, and the VM was edited there
+		Edit     bool   // the stopped VM was edited on Node, which is not the holder (cluster.RecordVersion.Holder)
 		Partial  bool   // Node's libvirt lacks some of the state, so Node does not become the holder
-		Problem  string // why Node cannot record the VM
-		// OnlyMoved is set if the VM would start identically from the previous generation.
+		Problem  string // why Node cannot save the VM's state in a record
+		// OnlyMoved is set if only node-specific fields differ from the previous generation, so the VM would
+		// start identically from either.
 		OnlyMoved bool `json:",omitempty"`
 	}
 
-	// RecordRestored asks to make an archived copy the newest generation. The manager responds with a
-	// Reply.
+	// RecordRestored asks to make an archived copy of a VM record the newest generation. The manager responds
+	// with a Reply.
 	RecordRestored struct {
 		ID, By, Copy string
 		Change       RecordChanged
 	}
 
-	// RecordsReported is the result of StoreRecords and SendRecords. With a Key, it is the
-	// complete inventory of a node that has joined.
+	// RecordsReported is the result of StoreRecords and SendRecords. If Key is set, it comes from a node that
+	// has just joined, and Stored lists all VM records on that node.
 	RecordsReported struct {
 		Node    cluster.NodeID
-		Key     []byte                           `json:",omitempty"` // the public key for Sealed
-		Stored  map[string]cluster.RecordVersion `json:",omitempty"` // on Node's disk, by service
+		Key     []byte                           `json:",omitempty"` // the public key with which records are encrypted for Node
+		Stored  map[string]cluster.RecordVersion `json:",omitempty"` // the versions on Node's disk, by service
 		Missing []string                         `json:",omitempty"` // services whose record Node requests
 		Sent    []RecordData                     `json:",omitempty"`
 	}
@@ -53,7 +55,7 @@ type (
 	StoreRecords struct {
 		On      cluster.NodeID // 0 means every node
 		Records []RecordData
-		Resent  bool // the records were requested, and must not be requested again immediately
+		Resent  bool // the records are being sent again, so a node that cannot read one does not report it as missing
 	}
 
 	// SendRecords tells a node to send records that other nodes lack. The node responds with

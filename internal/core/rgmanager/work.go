@@ -1,9 +1,10 @@
 package rgmanager
 
-// A job that finishes can trigger other jobs: for dependent services, for the next queued request, or for a
-// move that had to wait. These follow-up jobs are not started immediately, because a job often finishes in
-// the middle of another decision. They are added to a work list, which Step runs once that decision is
-// complete. As a result, Manager.begin never finishes a job, and Manager.finish never begins one.
+// A job is the operation in progress on a service, such as a start or a relocation. A job that finishes can
+// trigger other jobs: for dependent services, for the next queued request, or for a move that had to wait.
+// These follow-up jobs are not started immediately, because a job often finishes in the middle of another
+// decision. They are added to a work list, which Step runs once that decision is complete. As a result,
+// Manager.begin never finishes a job, and Manager.finish never begins one.
 
 // later queues a function that Manager.finishStep runs after the current event handler has returned.
 func (m *Manager) later(do func()) { m.work = append(m.work, do) }

@@ -26,7 +26,7 @@ func queryStatus(ctx context.Context) (string, error) {
 	return string(output), nil
 }
 
-// observer turns successive outputs of corosync-qdevice-tool into the status of the device.
+// observer turns successive outputs of corosync-qdevice-tool into the status of the quorum device.
 type observer struct {
 	settings  conf.Arbiter
 	since     int64
@@ -62,8 +62,8 @@ func (o *observer) observe(output string, err error, now time.Time) *cluster.Quo
 	return d
 }
 
-// noteDecision records the arbiter's decision if the membership has lost nodes since the arbiter's previous
-// reply.
+// noteDecision records whether this partition won the arbiter's vote, and why, if the membership has lost
+// nodes since the arbiter's previous reply.
 func (o *observer) noteDecision(fields map[string]string, d *cluster.QuorumDevice) {
 	var members cluster.NodeIDs
 	for word := range strings.SplitSeq(fields["Membership node list"], ", ") {

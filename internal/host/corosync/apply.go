@@ -23,7 +23,7 @@ const (
 	// toolTime is the timeout for corosync-cfgtool, which would otherwise wait for corosync forever.
 	toolTime = 30 * time.Second
 	// takeOverTime is the timeout for reloading an already running corosync. That reload happens before
-	// this node rejoins the process group.
+	// this node rejoins cmand's corosync process group (CPG).
 	takeOverTime = 5 * time.Second
 )
 
@@ -181,7 +181,7 @@ func (c *Corosync) load(ctx context.Context, s RingConfig, at Addresses, recount
 		if err := cfgtool(ctx, "-R"); err != nil {
 			return fmt.Errorf("cannot reload corosync: %w", err)
 		}
-		// Only report a failure to remove the marker file: it causes just one extra reload.
+		// Failing to remove the pending-reload marker is not fatal: it causes just one extra reload.
 		if err := c.clearPending(); err != nil {
 			o.note(err.Error())
 		}
@@ -203,8 +203,8 @@ func (s RingConfig) onlyLocal(at Addresses) Addresses {
 
 // checkNoneDropped guards a reload while some nodes have no address. It returns an error if a node in
 // corosync's current list would be dropped because its address is unknown. It also deletes from `at` the
-// nodes that are not in that list yet. A new node must not be added to an incomplete list, because the new
-// node may be in a membership with nodes that the list lacks.
+// nodes that are not in that list yet. A new node must not be added to an incomplete list, because it may
+// already be in a membership with the unlisted nodes.
 func (c *Corosync) checkNoneDropped(s RingConfig, at Addresses, failed map[string]error) error {
 	if len(s.locate(at).nodes) == len(s.Nodes) {
 		return nil

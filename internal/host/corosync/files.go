@@ -53,7 +53,8 @@ func (o Options) writeKey() error {
 }
 
 // prepare resolves the node names and writes corosync's files before corosync starts. It returns an
-// *UnresolvedError if this node's own address is unknown.
+// *UnresolvedError if this node's own address is unknown. If `alone` is true, corosync.conf lists only this
+// node.
 func (c *Corosync) prepare(ctx context.Context, alone bool) error {
 	set := c.opts.Ring
 	if err := set.check(); err != nil {
@@ -70,7 +71,7 @@ func (c *Corosync) prepare(ctx context.Context, alone bool) error {
 	return c.writeFiles(at)
 }
 
-// writeFiles writes the files of a corosync that does not run yet.
+// writeFiles writes corosync.conf and the authentication key before corosync starts.
 func (c *Corosync) writeFiles(at Addresses) error {
 	conf, err := c.conf(c.opts.Ring, at, logTo(c.opts.LogFile))
 	if err != nil {

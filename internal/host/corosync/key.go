@@ -14,8 +14,8 @@ import (
 )
 
 // KeyError means that configured nodes send packets with a different corosync authentication key. The error
-// is returned only if this node's membership has no majority of the votes, or this node's key is new. If this
-// node continued, it might be quorate by itself and fence a member of the real cluster.
+// is returned only if this node's membership has no majority of the votes, or no cluster has used this node's
+// key yet. If this node continued, it might be quorate by itself and fence a member of the real cluster.
 type KeyError struct {
 	Address  netip.Addr // address of one such node
 	Outvoted bool       // those nodes hold at least half of all votes, so waiting cannot help

@@ -41,9 +41,9 @@ func Locate(ctx context.Context, names []string, known Addresses) Addresses {
 	return at
 }
 
-// locate resolves all names concurrently. If a lookup fails, times out or yields no usable address, `failed`
-// holds the reason, and `found` holds the name's previous address from `known`, if any. `alone` means that
-// the cluster has a single node.
+// locate resolves all names concurrently and returns their addresses in `found`. If a lookup fails, times out
+// or yields no usable address, `failed` holds the reason, and the name keeps its previous address from
+// `known`, if any. `alone` means that the cluster has a single node.
 func locate(ctx context.Context, resolve resolver, names []string, known Addresses, alone bool) (found Addresses, failed map[string]error) {
 	ctx, cancel := context.WithTimeout(ctx, unknownTime)
 	defer cancel()

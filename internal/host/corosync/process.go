@@ -16,8 +16,9 @@ import (
 // lockFile is the file that corosync keeps locked while it runs. The path is compiled into corosync.
 const lockFile = "/var/run/corosync.pid"
 
-// fewCPUs is the largest CPU count at which corosync can occupy nearly all CPUs. In a storm of join
-// messages, its main thread and knet's sending and receiving threads are all busy.
+// fewCPUs is the CPU count up to which corosync gets no real-time priority. It could occupy nearly all of
+// those CPUs: in a storm of join messages, its main thread and knet's sending and receiving threads are all
+// busy.
 const fewCPUs = 4
 
 // RealTime reports whether corosync gets real-time priority on this host. On a host with few CPUs, corosync

@@ -34,7 +34,7 @@ type RingConfig struct {
 	MTU       int    // maximum packet size in bytes; 0 lets corosync discover it
 
 	Token     time.Duration // 0 means corosync's default
-	Consensus time.Duration // 0 means cman's default for two nodes, otherwise corosync's
+	Consensus time.Duration // 0 means the default: cman's in a two-node cluster, corosync's in any other
 	Totem     []Option      // further lines of corosync.conf's totem section, in order
 
 	SecAuth bool   // encrypt and sign

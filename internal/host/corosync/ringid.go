@@ -45,7 +45,8 @@ func readRingID(file string) uint64 {
 	return binary.NativeEndian.Uint64(data)
 }
 
-// saveRingIDs copies the sequence number to the disk after every view. It blocks while the disk hangs.
+// saveRingIDs copies the sequence number to the disk after every membership change. It blocks while the disk
+// hangs.
 func (c *Corosync) saveRingIDs(ctx context.Context) {
 	for failed := false; ; {
 		select {

@@ -6,9 +6,9 @@ import (
 )
 
 // Send multicasts data to all members, including this node, in the order of the calls. It returns when
-// corosync has accepted the message. For a multipart message, it waits until the message is delivered
-// locally, and resends it if a view change interrupts it. After an error, the message may or may not be
-// delivered.
+// corosync has accepted the message. For a message that must be split into several frames, it waits until
+// the message is delivered locally, and resends it if a membership change interrupts it. After an error, the
+// message may or may not be delivered.
 func (c *Corosync) Send(ctx context.Context, data []byte) error {
 	if err := tooBig(data); err != nil {
 		return err
@@ -36,7 +36,7 @@ func (c *Corosync) Send(ctx context.Context, data []byte) error {
 }
 
 // outcome is the result of sending a multipart message. done is true if it was delivered, and false if a
-// view change interrupted it and it must be resent.
+// membership change interrupted it and it must be resent.
 type outcome struct{ done bool }
 
 // trackMessage assigns a number to a new multipart message and returns the channel for its outcome.
@@ -54,8 +54,8 @@ func (c *Corosync) untrackMessage() {
 	c.outcome = nil
 }
 
-// sent receives the outcome of a multipart message from the sequencer. Each attempt has at most one
-// outcome, so the buffered channel never blocks.
+// sent tells the waiting Send call whether its multipart message was delivered or interrupted. Each attempt
+// has at most one outcome, so the buffered channel never blocks.
 func (c *Corosync) sent(number uint64, done bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

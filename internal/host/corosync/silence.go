@@ -41,7 +41,8 @@ func (s *silences) sample(node cluster.NodeID, packets uint64, now time.Time, ma
 	return next.observed
 }
 
-// watchSilence reads each node's packet counter once per timing.Timeouts.Sample, until ctx ends.
+// watchSilence reads knet's count of packets from each other node once per timing.Timeouts.Sample, until ctx
+// ends.
 func (c *Corosync) watchSilence(ctx context.Context) {
 	var counters packetCounters
 	defer counters.close()
@@ -63,8 +64,9 @@ func (c *Corosync) watchSilence(ctx context.Context) {
 	}
 }
 
-// ReachedRecently is like Reaches, but also counts the time without packets before the call. It returns
-// immediately if the node has sent nothing for timing.Timeouts.Probe.
+// ReachedRecently reports, like Reaches, whether a node is in the membership and whether packets arrive from
+// it. It also counts the time without packets before the call, so it returns immediately if the node has
+// already sent nothing for four knet ping intervals (timing.Timeouts.Probe).
 func (c *Corosync) ReachedRecently(ctx context.Context, node cluster.NodeID) (inRing, heard bool, err error) {
 	return c.reaches(ctx, node, true)
 }

@@ -32,8 +32,8 @@ const defaultToken = 3 * time.Second
 const minSilence = 480 * time.Millisecond
 
 // pings returns knet's ping interval and the time without a reply after which knet marks a link down. The
-// interval is 1/25 of the token timeout. With two links, a link goes down after four intervals, so that
-// the other can take over.
+// interval is 1/25 of the token timeout, but at least timing.KnetTick. With two links, a link goes down after
+// 4/25 of the token timeout, but at least minSilence, so that the other can take over.
 //
 // A single link stays up for the whole token timeout, because marking it down only delays recovery. A link
 // needs two replies and a few tenths of a second to come back, and carries no token until then. With

@@ -16,10 +16,11 @@ const votePoll = time.Second
 // localVerdict is votequorum's verdict on this node.
 type localVerdict struct {
 	quorumState
-	awaited bool // the view of a new membership is waiting for this verdict
+	awaited bool // a new membership is not delivered to the daemon until a member multicasts a verdict
 }
 
-// announce implements sequencer.announce.
+// announce queues this node's verdict on a new membership for multicast, and reports whether it did. Without
+// a quorum device it does nothing, because all members then reach the same verdict.
 func (c *Corosync) announce(v quorumState) bool {
 	if !c.ringConfig().hasDevice() {
 		return false
@@ -64,9 +65,9 @@ func (c *Corosync) multicastVerdicts(ctx context.Context) {
 	}
 }
 
-// agreedVerdict returns the common verdict for the ring at the head of s.events, given this node's own
-// verdict. `known` is false until a member's verdict arrives. `overtaken` is true if a later ring replaced
-// this one before any verdict arrived.
+// agreedVerdict returns the common verdict for the membership (ring) at the head of the queue s.events, given
+// this node's own verdict. `known` is false until a member's verdict arrives. `overtaken` is true if a later
+// membership replaced this one before any verdict arrived.
 func (s *sequencer) agreedVerdict(local quorumState) (quorate, known, overtaken bool) {
 	if s.announced != local.ring {
 		if s.announce == nil || !s.announce(local) {

@@ -33,8 +33,8 @@ func (c *Corosync) Votes(ctx context.Context) (cluster.Tally, error) {
 }
 
 // SetExpected sets the expected votes, from which quorum is calculated, on all members. The value lasts
-// until a reload, unless [RingConfig.ExpectedByHand] preserves it. SetExpected returns syscall.EINVAL if
-// votequorum rejects n because the members would have too few votes for quorum.
+// until corosync reloads its configuration, unless it is also set in [RingConfig.ExpectedByHand]. SetExpected
+// returns syscall.EINVAL if votequorum rejects n because the members would have too few votes for quorum.
 func (c *Corosync) SetExpected(ctx context.Context, n int) error {
 	err := error(syscall.EINVAL)
 	if n > 0 { // 0 is rejected here, because corosync gives it a special meaning

@@ -195,7 +195,7 @@ func (f *Fencer) OnTarget(ctx context.Context, cfg *conf.Config, n conf.Node) bo
 	})
 }
 
-// attempt returns the cluster.Attempt that describes one run of the line's agent, with the result err.
+// attempt returns the cluster.Attempt that describes this fence agent invocation, with the result err.
 func (l line) attempt(method string, err error) cluster.Attempt {
 	a := cluster.Attempt{Method: method, Device: l.device, Agent: l.agent}
 	if err != nil {

@@ -22,9 +22,9 @@ type Finding struct {
 	Command  string // shell command that installs the missing agent or program
 }
 
-// Findings checks the fencing configuration for problems that cannot be seen in cluster.conf alone. The
-// results are ordered first by fencedevice and then by node, both in file order. `meta` must behave like
-// Fencer.Metadata; it is called once for each agent.
+// Findings checks the fencing configuration for problems that cannot be seen in cluster.conf alone. Findings
+// about each fencedevice come first, then those about each node, both in file order, and last those that
+// compare nodes. `meta` must behave like Fencer.Metadata; it is called once for each agent.
 func Findings(cfg *conf.Config, meta func(agent string) (*Metadata, error)) []Finding {
 	r := &report{cfg: cfg, meta: askOnce(meta)}
 	missing := map[string]bool{}
@@ -78,8 +78,8 @@ func (r *report) say(severity conf.Severity, node, method, device, format string
 	r.found = append(r.found, Finding{Severity: severity, Node: node, Method: method, Device: device, Message: fmt.Sprintf(format, args...)})
 }
 
-// lines returns the lines for the given devices of a node. It skips undefined devices, because the
-// validation of cluster.conf reports those.
+// lines returns one agent invocation for each of the given devices of a node. It skips undefined devices,
+// because the validation of cluster.conf reports those.
 func (r *report) lines(n *conf.Node, devices []conf.Device) []line {
 	var lines []line
 	for _, d := range devices {
@@ -90,7 +90,7 @@ func (r *report) lines(n *conf.Node, devices []conf.Device) []line {
 	return lines
 }
 
-// uses returns the lines for all devices in a node's <fence>.
+// uses returns the agent invocations for all devices in a node's <fence>.
 func (r *report) uses(n *conf.Node) []line {
 	var lines []line
 	for _, m := range n.Fence {
@@ -215,8 +215,8 @@ func (r *report) method(n *conf.Node, m conf.FenceMethod) {
 	}
 }
 
-// everDark simulates the lines of a method in order. It returns the number of power supplies that they
-// switch, and whether all supplies are off at the same time at some point.
+// everDark simulates the agent invocations of a method in order. It returns the number of power supplies that
+// they switch, and whether all supplies are off at the same time at some point.
 func everDark(lines []line) (supplies int, dark bool) {
 	on := map[string]bool{}
 	power := func(l line) bool {
@@ -270,8 +270,9 @@ func (r *report) unfence(n *conf.Node) {
 var beside = []string{"action", "option", "agent", "nodename", "delay", "username", "login", "password", "passwd", "password_script", "passwd_script",
 	"power_wait", "power_timeout", "login_timeout", "shell_timeout", "retry_on", "timeout", "verbose", "quiet", "debug", "debug_file"}
 
-// samePlug warns about two nodes that are fenced through the same plug or address. A line without a plug
-// is skipped if its agent may select the victim by node name, because all nodes can then share one line.
+// samePlug warns about two nodes that are fenced through the same plug or address. A <device> without a plug
+// is skipped if its agent may select the victim by node name, because all nodes can then use the same
+// attributes.
 func (r *report) samePlug() {
 	owner, said := map[string]string{}, map[string]bool{}
 	for i := range r.cfg.Nodes {

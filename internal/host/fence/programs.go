@@ -45,8 +45,8 @@ func install(program string) string {
 	return fmt.Sprintf("apt-get install %s || dnf install %s", p[0], p[1])
 }
 
-// programs returns the paths of the helper programs that the agent runs for l. The agent has a parameter
-// for each of them, such as telnet_path.
+// programs returns the paths of the helper programs that the fence agent runs when it is invoked with l's
+// parameters. The agent has a parameter for each program, such as telnet_path.
 func (l line) programs() []string {
 	if l.meta == nil {
 		return nil
@@ -66,8 +66,8 @@ func (l line) programs() []string {
 	return all
 }
 
-// starts reports whether the agent runs the given helper program for l. program is the name of a
-// parameter without the suffix _path.
+// starts reports whether the fence agent runs a helper program when it is invoked with l's parameters.
+// program is the name of a parameter without the suffix _path.
 func (l line) starts(program string) bool {
 	has := func(name string) bool { return l.meta.parameter(name) != nil }
 	switch program {

@@ -9,10 +9,10 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// rebootsByOffAndOn reports whether the line's action is a reboot that the agent implements as off followed
-// by on. The function fence_action in the fence agents' Python library works that way. Agents that use the
-// library are recognized by the parameter retry_on, which the library adds. fence_virt and fence_xvm do not
-// use the library.
+// rebootsByOffAndOn reports whether the agent invocation l is a reboot that the agent implements as off
+// followed by on. The function fence_action in the fence agents' Python library works that way. Agents that
+// use the library are recognized by the parameter retry_on, which the library adds. fence_virt and fence_xvm
+// do not use the library.
 func (l line) rebootsByOffAndOn() bool {
 	if l.action() != "reboot" || l.meta.parameter("retry_on") == nil || l.meta.Fabric() {
 		return false
@@ -38,8 +38,8 @@ func (l line) setting(name string) string {
 	return value
 }
 
-// lastLine returns the line for the last device of a method, or the zero line if there is none. Only the
-// reboot of the last device can be split into off and on without reordering the method's steps.
+// lastLine returns the agent invocation for the last device of a fence method, or the zero value if there is
+// none. Only the reboot of the last device can be split into off and on without reordering the method's steps.
 func (f *Fencer) lastLine(ctx context.Context, cfg *conf.Config, node cluster.NodeID, index int) (line, error) {
 	n, m, err := methodOf(cfg, node, index)
 	if err != nil || len(m.Devices) == 0 {
@@ -53,7 +53,8 @@ func (f *Fencer) lastLine(ctx context.Context, cfg *conf.Config, node cluster.No
 	return l, err
 }
 
-// Splits reports whether PowerOff followed by PowerOn does the same as Method.
+// Splits reports whether a fence method ends in a reboot that can be split into off and on, so that
+// PowerOff followed by PowerOn does the same as Fencer.Method.
 func (f *Fencer) Splits(ctx context.Context, cfg *conf.Config, node cluster.NodeID, index int) bool {
 	l, err := f.lastLine(ctx, cfg, node, index)
 	return err == nil && l.rebootsByOffAndOn()

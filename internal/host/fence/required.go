@@ -9,7 +9,8 @@ import (
 // plugOptional are agents whose metadata requires a plug, although they work without one.
 var plugOptional = []string{"fence_amt", "fence_drac5", "fence_openstack"}
 
-// required warns of a node's devices that lack an address, a user name or a plug.
+// required warns of a node's fence devices that lack an address, a user name or a plug (the outlet, port or
+// VM to act on).
 func (r *report) required(n *conf.Node) {
 	said := map[[2]string]bool{}
 	for _, l := range slices.Concat(r.uses(n), r.lines(n, n.Unfence)) {
@@ -22,9 +23,9 @@ func (r *report) required(n *conf.Node) {
 	}
 }
 
-// missing returns the required connection parameters that the line lacks, if its agent connects to a
-// network device. Other parameters are not checked, because agents often compute values that their
-// metadata marks as required.
+// missing returns the required connection parameters that this fence agent invocation lacks, if the agent
+// connects to a network device. Other parameters are not checked, because agents often compute values that
+// their metadata marks as required.
 func (l line) missing() (names []string) {
 	if l.meta.parameter("ip") == nil {
 		return nil

@@ -19,8 +19,8 @@ import (
 // the agent's format, with nodeid-1 in place of the position. For nodes listed as 1, 2, 3, ... both schemes
 // agree, so nodes can run different Fangnetz releases.
 //
-// A node upgraded in a cluster where the schemes disagree keeps positional keys, and refuses updates that
-// would change those keys, until cluster.conf sets the keys explicitly.
+// If the schemes disagree in a cluster, a node that is upgraded from an earlier release keeps positional keys
+// until cluster.conf sets the keys explicitly. Until then, it refuses updates that would change those keys.
 
 // keyScheme selects how default keys are derived.
 type keyScheme int
@@ -46,8 +46,8 @@ func normalizeKey(key string) string {
 	return strings.TrimLeft(strings.TrimPrefix(strings.ToLower(strings.TrimSpace(key)), "0x"), "0")
 }
 
-// scsiKey returns the key that a fence_scsi line acts on, or "" for other agents and unknown node names.
-// `derived` is false if cluster.conf sets the key explicitly or selects key_value="hash".
+// scsiKey returns the reservation key that a fence_scsi invocation acts on, or "" for other agents and
+// unknown node names. `derived` is false if cluster.conf sets the key explicitly or selects key_value="hash".
 func (l line) scsiKey(cfg *conf.Config, scheme keyScheme) (key string, derived bool) {
 	if !l.is("fence_scsi") {
 		return "", false
@@ -69,7 +69,7 @@ func (l line) scsiKey(cfg *conf.Config, scheme keyScheme) (key string, derived b
 	return normalizeKey(fmt.Sprintf("%s%04d", shortHash(cfg.Name), number)), true
 }
 
-// keyUse is one fence_scsi line in a node's <fence> or <unfence>.
+// keyUse is the reservation key of one fence_scsi <device> in a node's <fence> or <unfence>.
 type keyUse struct {
 	node, device, key string
 	derived           bool
@@ -182,7 +182,8 @@ func (f *Fencer) Renumbered(cfg *conf.Config) bool {
 	return f.keyScheme() == byNodeID && f.checkOwnKey(cfg) != nil
 }
 
-// withKey adds the derived key to a fence_scsi line.
+// withKey adds the derived key to a fence_scsi invocation. For any action but "on", it fails if this host is
+// registered with an unexpected key.
 func (f *Fencer) withKey(cfg *conf.Config, l line) (line, error) {
 	key, derived := l.scsiKey(cfg, f.keyScheme())
 	if !derived {

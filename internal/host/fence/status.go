@@ -70,8 +70,8 @@ func (f *Fencer) CutOff(ctx context.Context, cfg *conf.Config, node cluster.Node
 	return false
 }
 
-// power runs the agent of a line whose action is status. It returns the power state and the agent's exit
-// status.
+// power runs one fence agent invocation, l, whose action must be status. It returns the power state and the
+// agent's exit status.
 func (f *Fencer) power(ctx context.Context, l line, cfg *conf.Config) (on bool, exit int, err error) {
 	out := proc.Head(64 << 10)
 	err = f.run(ctx, l, cfg, out)

@@ -16,8 +16,8 @@ const (
 	checkInterval = 10 * time.Minute // interval between checks of all VMs
 	checkDelay    = 2 * time.Second  // delay that collects a burst of changes into one check
 	checkTimeout  = time.Minute      // time limit for checking one batch
-	checkBatch    = 200              // VMs per request, which bounds the memory of cmand and its child
-	retryInterval = time.Minute      // recheck interval for VMs with problems, multiplied by their number of batches
+	checkBatch    = 200              // VMs per request, which bounds the memory of cmand and cmand-probe
+	retryInterval = time.Minute      // recheck interval for VMs with problems; grows by this much per checkBatch such VMs
 )
 
 // vm is the latest result of the check of one VM.
@@ -25,7 +25,7 @@ type vm struct {
 	svc        conf.Service
 	problems   readiness.Problems // only the problems whose severity is reported to other nodes
 	uses       []readiness.Target
-	retry      bool   // check again later: the VM has a problem, or a need was not checked
+	retry      bool   // check again later: the VM has a problem, or one of its requirements was not checked
 	unfinished bool   // the check ended early
 	suspected  bool   // a failure was seen once, and a second check must confirm it
 	check      uint64 // sequence number of the check that gave this result; 0 before the first
@@ -53,8 +53,8 @@ func (m *Monitor) recheckWhere(wanted func(*vm) bool) {
 	}
 }
 
-// failsAlone reports whether the check of a VM has found a fault that no probe detects, such as I/O
-// errors in one file. Such a VM is rechecked every probeInterval.
+// failsAlone reports whether the check of a VM has found a fault that the periodic probes miss, such
+// as I/O errors in one file on a working mount. Such a VM is rechecked every probeInterval.
 func (m *Monitor) failsAlone(v *vm) bool {
 	return slices.ContainsFunc(v.problems, func(p readiness.Problem) bool { return isFailing(p) && !m.probeCovers(p) })
 }
@@ -194,7 +194,8 @@ func (v *vm) beginsToFail(found readiness.Problems) bool {
 	return v.check > 0 && slices.ContainsFunc(found, isFailing) && !slices.ContainsFunc(v.problems, isFailing)
 }
 
-// take stores the results of a check. A need that the check could not evaluate keeps its previous result.
+// take stores the results of a check. A need (a requirement of the VM, such as a mount) that the check
+// could not evaluate keeps its previous result.
 func (v *vm) take(found readiness.Problems, uses []readiness.Target) {
 	unknown, unfinished := map[cluster.Need]bool{}, false
 	var problems readiness.Problems

@@ -20,8 +20,8 @@ import (
 )
 
 const (
-	// maxChildren limits the number of processes of a Child. A process that is blocked on storage may
-	// survive SIGKILL.
+	// maxChildren limits the live processes of a Child. Replaced processes can accumulate, because one that
+	// is blocked on storage may survive SIGKILL.
 	maxChildren = 4
 	// childGrace is the time beyond a request's timeout after which the process counts as stuck.
 	childGrace = 10 * time.Second

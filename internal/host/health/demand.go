@@ -14,8 +14,8 @@ import (
 // gateTimeout is how long an operation on a VM waits for the VM's storage to respond.
 const gateTimeout = 5 * time.Second
 
-// Gate probes the storage of a VM immediately. If any of it hangs, Gate submits that problem and returns
-// it. It returns nil if the storage responds, even with an error, or cannot be probed.
+// Gate probes the storage of a VM immediately. If any of it hangs, Gate reports that problem to the cluster
+// and returns it. It returns nil if the storage responds, even with an error, or cannot be probed.
 func (m *Monitor) Gate(ctx context.Context, service string) *cluster.Problem {
 	if m.hungStorage(service) == nil && m.configure(ctx) == nil {
 		m.probeStorage(ctx, service)
@@ -67,8 +67,8 @@ func (m *Monitor) hungStorage(service string) *cluster.Problem {
 	return nil
 }
 
-// probeNow probes needs in parallel. It records each result for which `counts` returns true, without waiting
-// for a second probe to confirm it.
+// probeNow probes needs (what VMs require of the host, such as mounts) in parallel. It records each result for
+// which `counts` returns true, without waiting for a second probe to confirm it.
 func (m *Monitor) probeNow(ctx context.Context, needs []*need, counts func(found *readiness.Problem) bool) {
 	var wg sync.WaitGroup
 	for _, n := range needs {
@@ -82,15 +82,16 @@ func (m *Monitor) probeNow(ctx context.Context, needs []*need, counts func(found
 	wg.Wait()
 }
 
-// Question asks a node for fresh results, on behalf of a dry run, a migration or cmand doctor.
+// Question asks a node to check now whether it can run VMs, on behalf of a dry run, a migration or cmand doctor.
 type Question struct {
 	Services  []string            `json:",omitempty"` // empty means all VMs
-	MigrateTo map[string][]string `json:",omitempty"` // as in readiness.Request
-	Live      string              `json:",omitempty"` // as in readiness.Request
+	MigrateTo map[string][]string `json:",omitempty"` // possible migration targets, by service
+	Live      string              `json:",omitempty"` // XML of a running VM, checked instead of its definition
 }
 
-// CheckNow probes and checks VMs, submits the changes, and returns the problems of all severities. `limit`
-// bounds the total time, of which the probes use up to 5 s.
+// CheckNow probes what the VMs in q require of the host, checks their definitions, and reports this node's
+// problems to the cluster. It returns the VMs' problems of all severities. `limit` bounds the total time, of
+// which the probes use up to 5 s.
 func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration) (readiness.Report, error) {
 	deadline := time.Now().Add(limit)
 	if err := m.configure(ctx); err != nil {

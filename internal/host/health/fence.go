@@ -10,14 +10,14 @@ import (
 )
 
 const (
-	fenceInterval = time.Hour
-	fenceRetry    = 5 * time.Minute // delay after a failure, or after a change of members or configuration
+	fenceInterval = time.Hour       // interval between queries of working fence devices
+	fenceRetry    = 5 * time.Minute // time until the next query after a failure, or a change of members or configuration
 )
 
 // Fencing is what a Monitor needs in order to query fence devices.
 type Fencing interface {
 	FenceView(ctx context.Context) FenceView
-	// QueryDevices asks a node's fence devices for their status, and submits the result if it is new.
+	// QueryDevices asks a node's fence devices for their status, and reports a changed result to the cluster.
 	QueryDevices(ctx context.Context, c *conf.Config, victim conf.Node)
 }
 
@@ -26,7 +26,7 @@ type FenceView struct {
 	Conf    *conf.Config
 	Cluster cluster.Info // changes with the membership and the configuration
 	Members cluster.NodeIDs
-	Working cluster.NodeIDs // nodes whose devices have passed their last query
+	Working cluster.NodeIDs // nodes whose fence devices have passed their last query
 	// Quiet is set if fence devices may be queried: the cluster is quorate and not in maintenance mode, and
 	// no fencing is pending, and fence_check is not running on this node.
 	Quiet bool

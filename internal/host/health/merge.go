@@ -21,7 +21,8 @@ type problemKey struct {
 	text     string
 }
 
-// merge builds the report from the results of probes and checks.
+// merge builds this node's health report from the checks of the VM definitions and the probes of the needs.
+// A need is something that VMs require of the node, such as a mount or a bridge.
 func (m *Monitor) merge() cluster.NodeHealth {
 	affected := map[problemKey][]string{}
 	for _, service := range slices.Sorted(maps.Keys(m.vms)) {
@@ -49,8 +50,8 @@ func (m *Monitor) merge() cluster.NodeHealth {
 	return report
 }
 
-// probeCovers reports whether a probe has found the need of p hung or failing. That fault then explains
-// p, which comes from a check.
+// probeCovers reports whether p, a problem found by the check of a VM definition, is redundant because the
+// probe of the same need hangs or fails.
 func (m *Monitor) probeCovers(p readiness.Problem) bool {
 	n := m.needs[p.Need]
 	return n != nil && (n.hangs() || severityOf(n.problem) == cluster.Failing)

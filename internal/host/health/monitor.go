@@ -1,6 +1,7 @@
-// Package health reports to the cluster what this node lacks for running VMs. It checks VM definitions
-// after changes, and periodically probes each need. A need is something that VMs depend on, such as a
-// mount, a bridge or libvirtd. The package submits the merged problems, and makes no decisions.
+// Package health reports to the cluster what this node lacks for running VMs. It checks VM definitions after
+// changes, and periodically probes each need. A need is something that VMs depend on, such as a mount, a
+// bridge or libvirtd. The package merges the problems that it finds into one report for the daemon, and makes
+// no decisions.
 package health
 
 import (
@@ -50,7 +51,7 @@ type Monitor struct {
 
 	mu       sync.Mutex
 	conf     *conf.Config
-	pinned   []string       // as in readiness.Request
+	pinned   []string       // services that only one node may run, so their disks need not be shared
 	vms      map[string]*vm // keyed by service name
 	needs    map[cluster.Need]*need
 	hooks    bool

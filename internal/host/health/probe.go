@@ -20,7 +20,8 @@ const (
 	probeTimeout = 20 * time.Second
 )
 
-// need is the state of one probed need. Monitor.mu guards it.
+// need is the probe state of something that VMs require of this node, such as a mount, a bridge or libvirtd.
+// Monitor.mu guards it.
 type need struct {
 	target   readiness.Target
 	services []string           // the VMs that use the need, sorted; empty if the whole node does
@@ -68,8 +69,8 @@ func (m *Monitor) assignNeeds() {
 	}
 }
 
-// watch probes a need until ctx is canceled. A change is recorded when two consecutive probes agree on
-// it. A hang needs no confirmation, because it has already lasted for probeTimeout.
+// watch probes a need until ctx is canceled. A change is recorded when two consecutive probes differ from
+// the recorded severity. A hang needs no confirmation, because it has already lasted for probeTimeout.
 func (m *Monitor) watch(ctx context.Context, n *need) {
 	found, known := m.probe(ctx, n, probeTimeout)
 	if known {
@@ -99,8 +100,8 @@ func (m *Monitor) watch(ctx context.Context, n *need) {
 	}
 }
 
-// probe returns the need's problem, or nil if it has none. The bool result is false if the probe gave no
-// result.
+// probe returns the need's problem, or nil if it has none that is severe enough to report to other nodes. The
+// bool result is false if the probe gave no result.
 func (m *Monitor) probe(ctx context.Context, n *need, timeout time.Duration) (found *readiness.Problem, known bool) {
 	m.mu.Lock()
 	target := n.target

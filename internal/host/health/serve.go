@@ -11,8 +11,8 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Serve is the main function of the child process: it answers JSON-RPC requests. It returns as soon
-// as the input ends, which happens when cmand exits for any reason.
+// Serve is the main function of the child process cmand-probe: it answers JSON-RPC requests. It returns as
+// soon as the input ends, which happens when cmand exits for any reason.
 func (l *Local) Serve(ctx context.Context, in io.Reader, out io.Writer) error {
 	server := rpc.NewServer()
 	if err := server.RegisterName("Local", methods{ctx, l}); err != nil {

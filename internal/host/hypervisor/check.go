@@ -33,9 +33,9 @@ var stopReasons = map[string]string{
 }
 
 // Check returns the health of the VM of svc (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions"). The VM
-// counts as running while libvirt reports it as running, idle or paused for any reason, because a QEMU then
-// exists and has the disks open. The VM counts as not running if it is shut off, unknown to libvirt, crashed
-// (even if its QEMU was preserved), suspended by its guest, or still "in shutdown" after
+// counts as running while libvirt reports it as running, idle, "no state" or paused for any reason, because a
+// QEMU then exists and has the disks open. The VM counts as not running if it is shut off, unknown to libvirt,
+// crashed (even if its QEMU was preserved), suspended by its guest, or still "in shutdown" after
 // svc.VM.StatusTimeout.
 //
 // If `deep` is set, the status_program must also succeed within svc.VM.DeepTimeout, unless the VM was paused
@@ -95,7 +95,7 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 	return health, nil
 }
 
-// qemuGone is conn.qemuGone for the libvirtd that the VM belongs to.
+// qemuGone reports whether the VM's QEMU has exited while its libvirtd has not yet cleaned up after it.
 func (h *Host) qemuGone(name string) bool { return h.at(name)[0].qemuGone(name) }
 
 // awaitShutdown looks up the VM and waits while it is "in shutdown", that is, while the guest has shut down

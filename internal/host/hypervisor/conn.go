@@ -27,12 +27,12 @@ type limits struct {
 	button  time.Duration // interval between shutdown requests; a quick repeat makes some guests cancel
 	destroy time.Duration // timeout for killing a QEMU; libvirt's own is about 25 s
 	job     time.Duration // interval between polls of a migration
-	prepare time.Duration // timeout for the target's setup: seconds with AppArmor, a minute if busy
+	prepare time.Duration // timeout until a migration's first byte; the target needs seconds with AppArmor, a minute if busy
 	stall   time.Duration // a migration without progress for this long is aborted
 	abort   time.Duration // timeout from AbortJob to the end of the migration
 	resolve time.Duration // timeout for determining which node has the VM after a migration
-	clean   time.Duration // timeout for removing the target's socket
-	leave   time.Duration // total of the abort, resolve and clean timeouts once the caller has canceled
+	clean   time.Duration // timeout for removing the migration tunnel's socket on the target
+	leave   time.Duration // time left for abort, resolve and clean together once the caller has canceled
 	login   time.Duration // how long an idle SSH connection is kept for the next migration
 }
 
@@ -141,7 +141,8 @@ type answer[T any] struct {
 // receives the context with the limit applied. f must check that context before each call that changes
 // something, so that an abandoned operation does not begin later.
 //
-// If libvirtd's reply is unknown, the error has the type `unanswered` (see isUnanswered).
+// After a timeout or a connection failure, the error has the type `unanswered` (see isUnanswered). After
+// ctx is canceled it does not, although libvirtd's reply is unknown then too.
 func do[T any](ctx context.Context, c *conn, limit time.Duration, f func(context.Context, *link) (T, error)) (T, error) {
 	if limit > 0 {
 		var cancel context.CancelFunc

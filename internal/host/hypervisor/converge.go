@@ -9,7 +9,7 @@ import (
 
 const (
 	initialDowntime = 300 * time.Millisecond // QEMU's default
-	firstRaise      = 500 * time.Millisecond // first increase of the downtime; later steps double it
+	firstRaise      = 500 * time.Millisecond // allowed downtime after the first increase; later steps double it
 
 	// QEMU raises the CPU throttle on every second pass over the guest's memory. With its defaults (20% at
 	// first, then steps of 10%), it reaches the maximum after 18 passes. With these percentages it needs 10.
@@ -29,7 +29,7 @@ type convergence struct {
 
 	began    time.Time        // when the current round began
 	start    cluster.Progress // progress when the current round began
-	least    uint64           // remaining bytes after the last round that reduced them
+	least    uint64           // remaining bytes after the first round, or the latest that cut them by over 10%
 	throttle int              // highest CPU throttle so far, in percent
 	futile   int
 }

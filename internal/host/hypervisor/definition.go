@@ -26,9 +26,9 @@ type source struct {
 	uuid      string // if empty, libvirt uses the existing UUID or generates one
 	transient bool   // xml came from a file, so the domain is created without being defined
 	file      string // path of that file
-	modified  int64  // its modification time, in milliseconds since the epoch
+	modified  int64  // its modification time, in milliseconds since the Unix epoch
 	record    vmrecord.Record
-	devices   map[string]string // device paths by image name, from Host.bypassPools
+	devices   map[string]string // device paths that replace storage pool volumes, by image name (Host.bypassPools)
 }
 
 // fromFile reads a definition from a file. The result has no XML if the file does not exist.
@@ -64,9 +64,9 @@ func namesLibvirtFile(svc conf.Service) bool {
 	})
 }
 
-// sourceOf returns the definition from which to start svc. It uses the first of these that exists: the
-// xmlfile, a file in one of the path directories, and the given XML. A file that exists but cannot be read
-// is an error, because a fallback definition might describe a different VM.
+// sourceOf returns the definition from which to start svc. It reads the xmlfile or, if that attribute is not
+// set, the VM's file in the path directories. If the file does not exist, it uses the given XML. A file that
+// exists but cannot be read is an error, because a fallback definition might describe a different VM.
 func (h *Host) sourceOf(ctx context.Context, svc conf.Service, given string) (source, error) {
 	s, err := h.fileSource(ctx, svc)
 	if err != nil {

@@ -73,7 +73,8 @@ func (c *conn) lookup(ctx context.Context, name string) (m cluster.VM, found boo
 	return m, true, nil
 }
 
-// onDomain is like `do`, but passes the named domain to f. f should make a single libvirt call.
+// onDomain calls f with the named domain, with the timeout handling of `do`. f should make a single libvirt
+// call.
 func onDomain[T any](ctx context.Context, c *conn, limit time.Duration, name string, f func(*libvirt.Domain) (T, error)) (T, error) {
 	return do(ctx, c, limit, withDomain(name, f))
 }
@@ -125,8 +126,7 @@ func readState(d *libvirt.Domain) (cluster.VM, error) {
 		return m, err
 	}
 	m.State, m.Reason = stateWord(state), reasonWord(state, reason)
-	// The QEMU of a crashed domain may or may not have been preserved. IsActive reports whether one
-	// exists.
+	// A crashed domain may or may not still have a QEMU process. IsActive reports whether it has.
 	if m.Running = state == libvirt.DOMAIN_RUNNING; !m.Running {
 		m.Running, err = d.IsActive()
 	}

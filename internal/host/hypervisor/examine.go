@@ -11,7 +11,8 @@ import (
 
 // This file holds the checks that `cmand doctor` runs in addition to those of a running cmand.
 
-// FileDefinition returns the file that svc is created from. Its text is empty if there is none.
+// FileDefinition returns the domain XML file that the VM's xmlfile or path attribute leads to. Its text is
+// empty if there is none.
 func FileDefinition(svc conf.Service) (vmrecord.XMLFile, error) {
 	s, err := findSource(svc)
 	return s.xmlFile(), err

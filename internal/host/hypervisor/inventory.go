@@ -23,7 +23,8 @@ func (h *Host) Inventory(svc conf.Service) (readiness.Libvirt, error) {
 // inventory implements readiness.Libvirt. The readiness check sets the timeouts of its calls.
 type inventory struct{ c *conn }
 
-// inquire is like `do`, but translates libvirt's definite negative replies into readiness.Unmet errors.
+// inquire runs f on a libvirt connection until ctx ends. If libvirt replies that an object does not exist or
+// that the CPU is incompatible, the error is a readiness.Unmet: the requirement is known not to be met.
 func inquire[T any](ctx context.Context, i inventory, f func(*link) (T, error)) (T, error) {
 	v, err := do(ctx, i.c, 0, func(_ context.Context, l *link) (T, error) { return f(l) })
 	if refusal, ok := errors.AsType[fault](err); ok {
@@ -43,8 +44,9 @@ func inquire[T any](ctx context.Context, i inventory, f func(*link) (T, error)) 
 // Host.
 var inquiries gate
 
-// inquireDomain is like onDomain, for a periodic query. It allows one at a time per domain: while libvirtd
-// keeps a domain locked on hung storage, each further lookup would occupy one of its workers.
+// inquireDomain looks up a domain for a periodic query and passes it to f. It allows one query at a time per
+// domain: while libvirtd keeps a domain locked on hung storage, each further lookup would occupy one of its
+// workers.
 func inquireDomain[T any](ctx context.Context, i inventory, vm string, f func(*libvirt.Domain) (T, error)) (T, error) {
 	return do(ctx, i.c, 0, func(ctx context.Context, l *link) (none T, _ error) {
 		leave, err := inquiries.enter(ctx, i.c.uri+" "+vm, i.c.limits.ask)

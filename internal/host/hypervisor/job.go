@@ -96,8 +96,9 @@ func (j *job) poll(ctx context.Context, readings chan<- cluster.Progress) {
 	}
 }
 
-// converge passes a progress sample to j.policy and sets the resulting downtime limit in QEMU. If setting the
-// limit fails, the next sample retries it. A higher value from virsh migrate-setmaxdowntime is kept.
+// converge raises QEMU's downtime limit if a progress sample shows that the migration needs it, and returns an
+// error if the migration cannot converge. If setting the limit fails, the next sample retries it.
+// A higher value from virsh migrate-setmaxdowntime is kept.
 func (j *job) converge(ctx context.Context, p cluster.Progress) error {
 	if err := j.policy.observe(time.Now(), p); err != nil || j.policy.downtime <= max(j.applied, initialDowntime) {
 		return err

@@ -40,7 +40,7 @@ func readMetadata(d *libvirt.Domain) (m vmrecord.Metadata, err error) {
 	return m, ignore(err, libvirt.ERR_NO_SUPPORT)
 }
 
-// without returns the entries of m whose names do not occur in the second argument.
+// without returns the snapshots and checkpoints of m whose names do not occur in `other`.
 func without(m, other vmrecord.Metadata) vmrecord.Metadata {
 	minus := func(a, b []vmrecord.Snapshot) []vmrecord.Snapshot {
 		return slices.DeleteFunc(slices.Clone(a), func(s vmrecord.Snapshot) bool {
@@ -50,13 +50,14 @@ func without(m, other vmrecord.Metadata) vmrecord.Metadata {
 	return vmrecord.Metadata{Snapshots: minus(m.Snapshots, other.Snapshots), Checkpoints: minus(m.Checkpoints, other.Checkpoints)}
 }
 
-// union returns the entries of m, followed by those of the second argument that m lacks.
+// union returns the snapshots and checkpoints of m, followed by those of `other` that m lacks.
 func union(m, other vmrecord.Metadata) vmrecord.Metadata {
 	other = without(other, m)
 	return vmrecord.Metadata{Snapshots: slices.Concat(m.Snapshots, other.Snapshots), Checkpoints: slices.Concat(m.Checkpoints, other.Checkpoints)}
 }
 
-// defineMetadata defines the entries that a domain lacks, and returns those that libvirt rejected.
+// defineMetadata defines the snapshots and checkpoints of m that a domain lacks, and returns those that
+// libvirt rejected.
 func defineMetadata(d *libvirt.Domain, m vmrecord.Metadata) (rejected vmrecord.Metadata, failed error) {
 	present, err := readMetadata(d)
 	if err != nil {
@@ -84,7 +85,8 @@ func defineMetadata(d *libvirt.Domain, m vmrecord.Metadata) (rejected vmrecord.M
 	return rejected, failed
 }
 
-// deleteMetadata makes libvirt forget entries, children first. It does not touch disk images.
+// deleteMetadata makes libvirt forget the snapshots and checkpoints of m, children first. It does not touch
+// disk images.
 func deleteMetadata(d *libvirt.Domain, m vmrecord.Metadata) error {
 	for _, entry := range slices.Backward(m.Snapshots) {
 		s, err := d.SnapshotLookupByName(entry.Name, 0)
@@ -155,7 +157,8 @@ func (h *Host) writePending(name, uuid string, m vmrecord.Metadata) error {
 	return atomicfile.Replace(file, data, 0o600)
 }
 
-// completeMetadata defines pending entries where possible, and returns all metadata of a domain.
+// completeMetadata defines a domain's pending snapshots and checkpoints in libvirt where possible. It returns
+// all of the domain's snapshots and checkpoints, including those that are still pending.
 func (h *Host) completeMetadata(d *libvirt.Domain, m cluster.VM) (vmrecord.Metadata, error) {
 	pending, err := h.readPending(m.Name, m.UUID)
 	if err != nil {

@@ -97,7 +97,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 		return StillHere, err
 	}
 	defer t.close(after, h.limits.clean)
-	// This pool connects to the target's libvirtd through the same tunnel.
+	// `there` connects to the target's libvirtd through the same tunnel.
 	there := newConn("qemu+unix:///system?socket="+t.virt, h.limits)
 	defer there.Close()
 	if err := checkTargetFree(ctx, there, m); err != nil {
@@ -144,8 +144,9 @@ type TargetCheck func(ctx context.Context, service, node, live string) error
 // BeforeMigration installs a check that can refuse migrations. Call it before the first migration.
 func (h *Host) BeforeMigration(check TargetCheck) { h.checkTarget = check }
 
-// prepareTarget starts and refreshes the target's pools and checks its readiness. It uses the live
-// definition, which includes hot-plugged disks.
+// prepareTarget checks the VM's DRBD devices, starts its libvirt storage pools and networks on the target,
+// refreshes the pools, and runs the check installed by BeforeMigration. It uses the live definition, which
+// includes hot-plugged disks.
 func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Service, node string) error {
 	live, err := onDomain(ctx, here, h.limits.ask, svc.Name, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(0) })
 	if err != nil {

@@ -80,8 +80,8 @@ func migration(vm *conf.VM, persistent bool) (libvirt.DomainMigrateFlags, *libvi
 	return flags, params, nil
 }
 
-// wantedStreams returns the number of parallel streams that the options ask for, or autoStreams if they leave
-// it open.
+// wantedStreams returns the number of parallel streams that the options ask for, or autoStreams if the
+// number is to be chosen from the link's latency.
 func wantedStreams(flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) int {
 	switch {
 	case params.ParallelConnections > 0:

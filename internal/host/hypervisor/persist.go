@@ -12,9 +12,9 @@ import (
 // retryCall runs a libvirt call that changes a VM. If libvirtd does not reply, the call is retried until ctx
 // ends.
 //
-// `goal` checks the VM's state, before the first attempt and periodically afterwards. `made` is true once an
-// attempt has succeeded. `goal` returns true if nothing is left to do, an error of type `unanswered` if the
-// state is unknown, and any other error if retrying is pointless.
+// `goal` checks the VM's state, before the first attempt and periodically afterwards. Its argument `made` is
+// true once an attempt has succeeded. `goal` returns true if nothing is left to do, an error of type
+// `unanswered` if the state is unknown, and any other error if retrying is pointless.
 //
 // Another attempt is made only after the previous one has returned an error of type `unanswered` or `busy`,
 // and the VM's state has been checked again. Once the goal is reached, an attempt in progress gets a short

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// qemuGone reports whether the QEMU process of a VM has certainly exited while libvirtd has not finished
-// cleaning up after it. It does not contact libvirtd.
+// qemuGone reports whether the QEMU process of a VM has certainly exited although libvirtd has not yet
+// removed its PID file. It does not contact libvirtd.
 func (c *conn) qemuGone(name string) bool {
 	if c.pidDir == "" {
 		return false

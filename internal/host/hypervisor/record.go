@@ -18,8 +18,8 @@ import (
 	"fangnetz/internal/model/vmrecord"
 )
 
-// onState runs f, which reads or changes the state of one VM, with a timeout. Calls for the
-// same VM run one at a time, and do not hold up its status checks.
+// onState runs f with a timeout. f reads or changes the state of one VM: its definition, UEFI variables, TPM
+// state or snapshot metadata. Calls for the same VM run one at a time, and do not hold up its status checks.
 func onState[T any](ctx context.Context, c *conn, name string, f func(context.Context, *link) (T, error)) (T, error) {
 	// Probe first: if libvirtd hangs on this VM, do not leave a second call waiting for it.
 	exists := withDomain(name, func(*libvirt.Domain) (none T, err error) { return none, nil })
@@ -206,8 +206,8 @@ func (h *Host) InstallState(ctx context.Context, svc conf.Service, r vmrecord.Re
 	})
 }
 
-// CompleteArrival implements vmrecord.Host. It saves the snapshot and checkpoint metadata as pending; the next
-// ReadState defines it in libvirt.
+// CompleteArrival implements vmrecord.Host. It saves the snapshot and checkpoint metadata to a file (see
+// pendingMetadata); the next ReadState defines it in libvirt.
 func (h *Host) CompleteArrival(ctx context.Context, svc conf.Service, r vmrecord.Record) error {
 	return h.changeState(ctx, svc, func(ctx context.Context, l *link) error {
 		m, err := withDomain(svc.Name, read)(ctx, l)

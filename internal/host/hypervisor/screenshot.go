@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	// screenshotQuery is the query key shared by all domains, so that screenshots of hung guests occupy at
-	// most one libvirtd worker.
+	// screenshotQuery replaces the VM name in calls of query, which allows one libvirt call per name at a time.
+	// Screenshots of hung guests therefore occupy at most one libvirtd worker.
 	screenshotQuery = "/screenshot"
 	// maxScreenshot limits the size of an image, in bytes, because screenshots share the cluster network
-	// with ordered messages.
+	// with corosync's messages.
 	maxScreenshot = 256 << 10
 	maxPixels     = 4096 * 2304 // size limit in pixels, needed because the guest chooses its resolution
 )

@@ -46,8 +46,9 @@ func (h *Host) Guests(ctx context.Context) ([]cluster.Guest, error) {
 }
 
 // updateGuests is the fallback when one locked domain blocks the listing of all domains. It queries each
-// domain of the last listing separately, and counts a domain whose query fails as running. If no query
-// succeeds, updateGuests returns the error of the failed listing.
+// domain of the last listing separately, and omits those that no longer exist. A domain whose query fails for
+// another reason keeps its last size and counts as running. If no query succeeds, updateGuests returns
+// `cause`, the error of the failed listing.
 func updateGuests(ctx context.Context, c *conn, last []cluster.Guest, cause error) (guests []cluster.Guest, err error) {
 	ctx, cancel := withLimit(ctx, c.limits.monitor)
 	defer cancel()

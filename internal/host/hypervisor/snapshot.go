@@ -39,8 +39,8 @@ func noteFile(state string) string { return state + ".disks" }
 const clockSkew = 10 * time.Second
 
 // restore starts the VM from its saved state and then removes the state file. `restored` is false if there is
-// no saved state. After an error, the file keeps its original name, unless libvirtd did not reply and may
-// still be reading the file. In that case `begun` is true.
+// no saved state. After an error, the file has its original name, unless libvirtd may still be reading it, the
+// VM may be running, or the file could not be renamed back. In those cases `begun` is true.
 func (h *Host) restore(ctx context.Context, c *conn, svc conf.Service, from source) (restored, begun bool, err error) {
 	file := savedStateFile(svc)
 	if file == "" {

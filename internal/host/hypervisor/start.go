@@ -42,8 +42,9 @@ func (h *Host) Start(ctx context.Context, svc conf.Service, definition string) e
 	return h.StartFrom(ctx, svc, vmrecord.Record{Definition: definition})
 }
 
-// StartFrom is like Start, but uses the VM's replicated record. The caller must have called InstallState with
-// that record. The VM starts on the disks that it last ran on, and never writes to one of their backing files.
+// StartFrom is like Start, but uses the VM's replicated record. The caller must first write the record's
+// state files with InstallState. The VM starts on the disks that it last ran on, and never writes to one of
+// their backing files.
 func (h *Host) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
 	if svc.VM == nil {
 		return &StartError{svc.Name, false, fmt.Errorf("%s is not a virtual machine", svc.FullName())}
@@ -57,8 +58,8 @@ func (h *Host) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.
 	return nil
 }
 
-// noteOnce is like h.note, but suppresses a repeated text until the VM starts successfully. It is for
-// messages that every retry of a failing start would produce.
+// noteOnce logs a message about a VM, but suppresses a repeated text until the VM starts successfully. It is
+// for messages that every retry of a failing start would produce.
 func (h *Host) noteOnce(name, text string) {
 	noted, _ := h.startNotes.LoadOrStore(name, new(sync.Map))
 	if _, repeated := noted.(*sync.Map).LoadOrStore(text, true); !repeated {

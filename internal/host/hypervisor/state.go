@@ -36,6 +36,6 @@ func reasonWord(s libvirt.DomainState, reason int) string {
 	return "unknown"
 }
 
-// stoppedReason translates the detail of a "stopped" event. The details are the reasons of the state "shut
-// off" without the leading "unknown", so their numbers are lower by one.
+// stoppedReason returns virsh's name for the detail code of a libvirt "stopped" event. Those codes match the
+// reasons of the state "shut off" but lack the leading "unknown", so they are lower by one.
 func stoppedReason(detail int) string { return reasonWord(libvirt.DOMAIN_SHUTOFF, detail+1) }

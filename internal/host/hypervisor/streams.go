@@ -25,8 +25,8 @@ const (
 	longRoundTrip = 4 * time.Millisecond
 )
 
-// openStreams logs in once for each parallel stream, so that each has its own TCP connection,
-// cipher and sshd process. A single stream needs no further login.
+// openStreams opens an SSH connection for each parallel migration stream, so that each has its own TCP
+// connection, cipher and sshd process. A single stream uses the tunnel's existing connection.
 func (t *tunnel) openStreams(want int, dial func() (remote, error)) error {
 	n := want
 	if link, ok := t.ssh.(interface{ RoundTrip() time.Duration }); ok && want == autoStreams && link.RoundTrip() >= longRoundTrip {
@@ -48,9 +48,10 @@ func (t *tunnel) openStreams(want int, dial func() (remote, error)) error {
 	return nil
 }
 
-// carry forwards the nth connection on a local socket, counted from 0, to the target's socket at path `far`.
-// QEMU opens its main channel first and then the parallel ones. Older versions distinguish the channels only
-// by that order, so the main channel must be connected before another one is dialed.
+// carry forwards the local connection `near` to the target's socket at path `far`. n is the number of
+// connections that the local socket accepted before. QEMU opens its main channel first and then the parallel
+// ones. Older versions distinguish the channels only by that order, so the main channel must be connected
+// before another one is dialed.
 func (t *tunnel) carry(near net.Conn, far string, n int) {
 	memory := far == t.mig
 	if memory && n == 0 {

@@ -41,7 +41,7 @@ type tunnel struct {
 	ssh        remote
 	keep       func()   // keeps the SSH connection open for the next migration
 	streams    []remote // one SSH connection per parallel stream; empty for a single stream
-	main       net.Conn // QEMU's first connection
+	main       net.Conn // QEMU's main migration channel, the first connection to the socket `mig`
 	arrived    bool     // the migration succeeded, so the target's QEMU has removed its socket
 	libvirtd   string   // path of libvirtd's socket on the target
 	virt       string   // local socket that leads to the target's libvirtd
@@ -50,7 +50,7 @@ type tunnel struct {
 	wg         sync.WaitGroup
 	ctx        context.Context // canceled by tunnel.close
 	cancel     context.CancelFunc
-	finishSent atomic.Bool   // the target may have resumed the guest
+	finishSent atomic.Bool   // libvirt's finish call was sent, so the target may have resumed the guest
 	discarded  atomic.Bool   // the source has told the target that the migration failed
 	sent       atomic.Uint64 // bytes sent to the target's QEMU
 	dropped    atomic.Bool   // a forwarded connection closed while data was being sent
@@ -59,9 +59,9 @@ type tunnel struct {
 	fault error // the first error in the tunnel
 }
 
-// openTunnel listens on both sockets for a migration of the named VM. It also checks that the target has a
-// libvirtd, and creates the directory in which the target's QEMU will listen. The context `after` is for
-// cleanup that must run even if ctx has ended.
+// openTunnel connects to the target over SSH and listens on the two local sockets for a migration of the named
+// VM. It also checks that the target has a libvirtd, and creates the directory in which the target's QEMU will
+// listen. The context `after` is for cleanup that must run even if ctx has ended.
 func (h *Host) openTunnel(ctx, after context.Context, to ssh.Destination, name string, streams int) (*tunnel, error) {
 	if err := os.Mkdir(h.socketDir, 0o700); err != nil && !errors.Is(err, os.ErrExist) {
 		return nil, fmt.Errorf("cannot create the migration socket directory: %w", err)

@@ -41,13 +41,13 @@ type blockDevice struct {
 	shared bool // shareable or read-only, so other VMs may use it
 }
 
-// volumeUse is a volume with the mode in which a running VM holds it.
+// volumeUse is a logical volume and the LVM lock mode, shared or exclusive, that a running VM needs for it.
 type volumeUse struct {
 	storage.Volume
 	mode storage.Mode
 }
 
-// blockDevices returns the images that may be volumes.
+// blockDevices returns the disk images that are device paths, and so may be logical volumes.
 func blockDevices(images []domxml.Disk) (devices []blockDevice) {
 	for _, image := range images {
 		path := cmp.Or(image.Source.Dev, image.Source.File)

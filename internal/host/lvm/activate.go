@@ -19,10 +19,10 @@ const (
 // ErrLocked means that another node holds a conflicting lock.
 var ErrLocked = errors.New("it is active on another node")
 
-// Activate activates a volume, or converts the lock of an active one. If this node has not joined the
-// group's lockspace, for example because the group is new, Activate joins it first. sysfs does not show
-// sanlock lockspaces, so for sanlock the join always runs. A repeated join is harmless, and waits for one
-// that is in progress.
+// Activate activates a volume, or converts the lock of an active one. If this node has not joined the volume
+// group's lockspace, for example because the group is new, Activate joins it first. It looks for the
+// lockspace in sysfs, which does not show sanlock lockspaces, so for sanlock the join always runs. A repeated
+// join is harmless, and waits for one that is in progress.
 func (sh Shell) Activate(ctx context.Context, v Volume, mode Mode) error {
 	script := fmt.Sprintf("[ -d %s ] || vgchange --lock-start %s || exit; ", v.lockspace(), v.Group)
 	switch {

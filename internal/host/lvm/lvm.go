@@ -93,12 +93,12 @@ func (v Volume) CheckShareable() error {
 	return fmt.Errorf("logical volume %s is neither linear nor striped, so it cannot be active on two nodes", v)
 }
 
-// Volumes is the result of List.
+// Volumes is a list of logical volumes in shared volume groups.
 type Volumes []Volume
 
 // CheckReleasable returns an error if deactivating the volumes in `own` would not free them for another node.
-// lvmlockd locks a thin pool as a whole, for as long as any of its volumes is active. root is empty except in
-// tests.
+// lvmlockd locks a thin pool as a whole, for as long as any of its volumes is active. vs must list all shared
+// volumes. root is empty except in tests.
 func (vs Volumes) CheckReleasable(root string, own Volumes) error {
 	for _, v := range own {
 		for _, other := range vs {

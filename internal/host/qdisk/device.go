@@ -82,7 +82,8 @@ func (d *Device) Read() (c Contents, err error) {
 // WriteBlock writes the block of b.Node and returns once it is on stable storage.
 func (d *Device) WriteBlock(b Block) error { return d.write(int(b.Node), b.encode) }
 
-// Format resets all blocks. It writes the header last, so that a partial result has no label.
+// Format resets every node's block. It writes the header last, so that an interrupted format does not write
+// the new label.
 func (d *Device) Format(h Header, progress func(cluster.NodeID)) error {
 	for id := cluster.NodeID(1); id <= Slots; id++ {
 		progress(id)

@@ -155,7 +155,7 @@ func (e *Election) expireLease(now time.Duration) {
 // how far the cluster's state has advanced; merging never lowers it.
 func (e *Election) RaiseStamp(stamp cluster.Stamp) { e.stamp = e.stamp.Merge(stamp) }
 
-// Stamp returns the latest stamp that this node has read or was given.
+// Stamp returns the latest stamp that this node has read from the disk or received through RaiseStamp.
 func (e *Election) Stamp() cluster.Stamp { return e.stamp }
 
 func (e *Election) clusterSum() uint32 { return crc32.ChecksumIEEE([]byte(e.set.Cluster)) }
@@ -285,8 +285,8 @@ func (e *Election) rivals(now time.Duration) (rivals Set) {
 // timeout.
 func (e *Election) voteLifetime() time.Duration { return 2*e.set.VoteTimeout + e.set.Interval }
 
-// silence returns how long a node may go without a heartbeat before a split is decided without it. The value
-// is short enough to have elapsed by the time corosync reports a dead node.
+// silence returns how long a node's heartbeat may be missing before the node counts as dead in a split. That
+// time has already elapsed when corosync reports a dead node.
 func (e *Election) silence() time.Duration {
 	return min(e.set.Timeout+e.set.Interval, e.set.SyncTimeout-e.set.Interval)
 }
@@ -327,7 +327,7 @@ func (e *Election) outranks(ours, theirs Set) (bool, string) {
 }
 
 // electMaster keeps one master among the nodes that hold the disk's votes. The role only breaks ties between
-// partitions.
+// partitions and selects the node that evicts members (see Complete).
 func (e *Election) electMaster(now time.Duration) {
 	master := e.masterID()
 	if master != 0 {

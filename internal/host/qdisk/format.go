@@ -29,7 +29,8 @@ const (
 	headerVersion = 0x389fabc4
 	nodeMagic     = 0x47bacef8
 
-	// The extension follows the RHCS record in the same sector, so both are written atomically.
+	// Fangnetz's own fields (Extension) follow the RHCS record in the same sector, so both are written
+	// atomically.
 	extensionOffset = 128
 	extensionFormat = 2
 )
@@ -113,14 +114,14 @@ type Block struct {
 // in this order. Later formats may only append fields.
 type Extension struct {
 	Format        uint16 // 0 means that the block has no extension
-	Claim         bool   // the node wants the votes for Ring
+	Claim         bool   // the node bids for the disk's votes on behalf of the membership in Ring
 	Holding       bool   // the node has won the votes
 	Failing       bool   // the latest runs of the node's heuristics give an insufficient score
 	Ring          Ring
 	Beat          uint64        // changes with every write
-	Renewed       time.Duration // start of the node's lease, on its own boot clock
+	Renewed       time.Duration // when the node last renewed its time-limited claim, on its own boot clock
 	Interval      time.Duration
-	Cluster       uint32 // CRC-32 of the name of the cluster that Epoch belongs to
+	Cluster       uint32 // CRC-32 of the name of the cluster that wrote Stamp
 	cluster.Stamp        // in format 1, the extension ends after Stamp.Epoch
 }
 

@@ -7,14 +7,14 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// peer is what this node has observed of one node's block. There is also a peer entry for this node's own
-// block.
+// peer is what this node has observed of one node's status block on the quorum disk. There is also a peer
+// entry for this node's own block.
 type peer struct {
 	Block                 // the last valid contents
 	corrupt bool          // the block was corrupt in the last read
 	changed time.Duration // end of the read that first showed Block
 	silent  time.Duration // how long Block is known to have stayed the same
-	doubt   time.Duration // time until which a corrupt block is assumed to hold a claim
+	doubt   time.Duration // time until which a corrupt block is assumed to claim the disk's votes
 	beats   int           // number of changes to the block since the node was last down
 }
 
@@ -24,8 +24,9 @@ func (e *Election) observe(c Cycle) (down Set) {
 		p, b, err := &e.peers[id], c.Read.Blocks[id], c.Read.Corrupt[id]
 		if err != nil && !p.corrupt && e.nodes.Has(id) {
 			e.logf("The block of node %d is corrupt and counts as a missed heartbeat: %v", id, err)
-			// A corrupt block may hide a claim. Assume such a claim for longer if this node had no claim or
-			// was not reading the disk, because the other node may then have won the votes.
+			// A corrupt block may hide that node's claim to the disk's votes. Assume such a claim for longer if
+			// this node had none itself or was not reading the disk, because the other node may then have won
+			// the votes.
 			if p.doubt = c.End + e.voteLifetime(); e.claim && c.End-e.lastRead <= 2*e.set.Interval {
 				p.doubt = c.End + e.silence()
 			}

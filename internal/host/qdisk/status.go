@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// recordDecision records whether this partition has the votes after nodes have left, and why.
+// recordDecision records whether this partition has won the quorum disk's votes after nodes have left, and why.
 func (e *Election) recordDecision() {
 	d := &cluster.SplitDecision{Ring: e.ring.Seq, Members: e.ring.Members.IDs(), Won: e.holding, Reason: e.problem()}
 	if d.Won {
@@ -40,7 +40,7 @@ func (e *Election) whyBeaten(p *peer) string {
 	return "does not claim the votes"
 }
 
-// problem returns the reason why this node does not vote, or "" if it does.
+// problem returns the reason why this node does not hold the quorum disk's votes, or "" if it does.
 func (e *Election) problem() string {
 	switch {
 	case e.holding:

@@ -22,7 +22,7 @@ func uptime() time.Duration {
 	return time.Duration(t.Nano())
 }
 
-// diskAccess performs heartbeats, one at a time, and reopens the disk after an error.
+// diskAccess writes and reads the quorum disk, one heartbeat at a time, and reopens it after an error.
 type diskAccess struct {
 	label, path string
 	device      *qdisk.Device // nil while closed
@@ -79,7 +79,7 @@ func (a *diskAccess) close() {
 	}
 }
 
-// beat writes this node's block, unless it is nil, and then reads the disk.
+// beat writes this node's status block, unless `own` is nil, and then reads the disk.
 func (a *diskAccess) beat(own *qdisk.Block) heartbeat {
 	h := heartbeat{Cycle: qdisk.Cycle{Start: uptime(), Wrote: own}}
 	if h.Read, h.err = a.exchange(own); h.err != nil {

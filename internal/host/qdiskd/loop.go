@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	// contentionInterval is the heartbeat interval while a new membership waits for the verdict.
+	// contentionInterval is the interval of disk heartbeats while corosync delays a new membership until this
+	// node has decided whether to cast the disk's votes.
 	contentionInterval = 50 * time.Millisecond
 	// logoutTimeout is the timeout for the final write at shutdown.
 	logoutTimeout = 2 * time.Second
@@ -35,8 +36,9 @@ type drivers struct {
 	standIn    standIn
 }
 
-// loop is the event loop, which owns the election. It never waits for the disk: at most one heartbeat is
-// in flight, in a separate goroutine. The lease expires even if that heartbeat hangs.
+// loop is the event loop, which owns the election for the disk's votes. It never waits for the disk: at most
+// one heartbeat (a write and read of the disk) is in flight, in a separate goroutine. This node's lease on
+// the votes therefore expires even if that heartbeat hangs.
 type loop struct {
 	drivers
 	set      qdisk.Settings
@@ -55,7 +57,7 @@ type loop struct {
 	last             heartbeat
 	average          time.Duration
 	errors, failures int       // failed heartbeats: total and consecutive
-	queued, waiting  []request // Sync requests that wait for the next heartbeat (queued) or the current one (waiting)
+	queued, waiting  []request // cmand's requests, answered after the next heartbeat (queued) or the current one (waiting)
 	statusTexts      chan string
 }
 
@@ -133,7 +135,7 @@ func (l *loop) serve(ctx context.Context, results <-chan heuristicResult) error 
 	}
 }
 
-// vote passes the verdict to votequorum, unless it is Undecided.
+// vote tells votequorum whether this node casts the disk's votes, unless the election is still undecided.
 func (l *loop) vote() (decided bool, err error) {
 	verdict := l.election.Decide(l.now())
 	l.standIn.observe(len(l.ring.Members.IDs()), l.succeeded != 0, verdict == qdisk.Vote)

@@ -150,9 +150,9 @@ func (s *Supervisor) Status(ctx context.Context) *cluster.QuorumDevice {
 	return &a.Status
 }
 
-// Epoch reads the disk and returns the latest stamp, which records how far this cluster's state has advanced.
-// It fails on a node that does not cast the disk's votes, so that a stale vote which corosync has replayed
-// cannot form a quorum.
+// Epoch reads the disk and returns its stamp: the epoch numbers from which a node learns whether its durable
+// state is current. It fails on a node that does not cast the disk's votes, so that a stale vote which corosync
+// has replayed cannot form a quorum.
 func (s *Supervisor) Epoch(ctx context.Context) (cluster.Stamp, error) {
 	a, err := s.ask(ctx, true)
 	if err == nil && !a.Status.Voting {

@@ -101,7 +101,7 @@ func (v *votequorum) poll(ring qdisk.Ring, cast bool) error {
 			return nil
 		case C.CS_ERR_TRY_AGAIN:
 			if cast {
-				return nil // a retry could outlast the lease; the next cycle polls again
+				return nil // this node's lease on the disk's votes could expire during a retry; the next cycle polls again
 			}
 			time.Sleep(10 * time.Millisecond)
 		case C.CS_ERR_LIBRARY:

@@ -51,8 +51,9 @@ func (c *vmCheck) liveDocument(ctx context.Context) (live *domxml.Document, know
 	return live, err == nil
 }
 
-// running records the probe targets that a running VM uses in addition to those in its definition. It
-// also reports a libvirt job that would prevent a migration.
+// running adds the networks and storage in a running VM's live XML to the objects that are probed
+// continuously, since its definition may lack them. It also reports LVM locks that would prevent a relocation,
+// and a libvirt job that would prevent a migration.
 func (c *vmCheck) running(ctx context.Context) {
 	document, _ := c.liveDocument(ctx)
 	if document == nil {

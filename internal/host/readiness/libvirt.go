@@ -6,8 +6,8 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// Unmet is the error for a requirement that is known not to be met. Its text completes a sentence whose
-// subject is the required object. Every other error means that the result is unknown.
+// Unmet is the error for a requirement that is known not to be met. Its text follows the name of the
+// required object in a message, as in "... is not defined". Every other error means that the result is unknown.
 type Unmet string
 
 func (u Unmet) Error() string { return string(u) }

@@ -14,8 +14,8 @@ import (
 // directoryPools are the types of pools whose volumes are the files in one directory.
 var directoryPools = []string{"dir", "fs", "netfs", "vstorage"}
 
-// volume returns the path of a disk's volume, or "" after a problem. It asks libvirtd to refresh a pool
-// only if a probe has just shown that the pool's storage responds.
+// volume returns the path of a disk's storage pool volume, or "" if it cannot be resolved. It asks libvirtd to
+// refresh a pool only if a probe has just shown that the pool's storage responds.
 func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 	pool, name := d.Source.Pool, d.Source.Volume
 	if r.missing == "" {
@@ -49,8 +49,8 @@ func (c *vmCheck) volume(ctx context.Context, d domxml.Disk, r role) string {
 			_, err := c.libvirt.VolumePath(ctx, pool, name, true)
 			return err
 		})
-		// Look the volume up again. The pool is refreshed only once per round, so the cached error may belong
-		// to the lookup of another volume.
+		// Look the volume up again. All VMs that are checked together share one refresh of the pool, so the
+		// cached error may belong to the lookup of another volume.
 		if err == nil || errors.Is(err, Missing) {
 			path, err = c.libvirt.VolumePath(ctx, pool, name, false)
 		}

@@ -73,8 +73,8 @@ func (c *vmCheck) port(ctx context.Context, v domxml.Value, protocol, host, serv
 	}
 }
 
-// holds reports whether the VM may be running on this node with the same value v, in which case its own
-// QEMU uses the port.
+// holds reports whether the VM may be running on this node with the port setting v in its live XML, in
+// which case its own QEMU uses the port.
 func (c *vmCheck) holds(ctx context.Context, v domxml.Value) bool {
 	live, known := c.liveDocument(ctx)
 	if live == nil {

@@ -17,8 +17,8 @@ import (
 	"fangnetz/internal/sys/mounts"
 )
 
-// Target is an object that is probed continuously, such as a mount, a bridge or libvirtd. Targets with the
-// same Need are interchangeable.
+// Target is an object that is probed continuously, such as a mount, a bridge or libvirtd. Its Need field
+// identifies the object, so targets with the same Need are interchangeable.
 type Target = storage.Target
 
 // systemDirectories are the directories to which corosync and libvirt write.
@@ -35,8 +35,8 @@ func SystemDisk(dirs ...string) Target {
 	return Target{Need: cluster.Need{Kind: cluster.NeedSystemDisk}, Path: strings.Join(slices.Concat(dirs, systemDirectories), "\n")}
 }
 
-// libvirtTarget returns the target for the VM's libvirtd. The need of the default libvirtd has an empty
-// name.
+// libvirtTarget returns the target for the VM's libvirtd. Need.Name is the connection URI, or empty for the
+// default URI.
 func libvirtTarget(vm *conf.VM) Target {
 	uri, _ := vm.ConnectURI("")
 	if uri == conf.DefaultURI {

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Qcow2 holds the files that the header of an image refers to. The header is parsed
-// here because one qemu-img process per disk is too expensive for a periodic check.
+// Qcow2 holds the backing file, its format and the external data file that a qcow2 header names. The header
+// is parsed here because one qemu-img process per disk is too expensive for a periodic check.
 type Qcow2 struct{ Backing, BackingFormat, DataFile string }
 
 const (

@@ -46,14 +46,15 @@ func (ps Problems) Summary(of ...cluster.Severity) string {
 // Request specifies what to check.
 type Request struct {
 	VMs []conf.Service
-	// MigrateTo names, by service, the nodes to which this node might migrate the VM.
+	// MigrateTo lists the nodes to which this node might migrate each VM, keyed by service name.
 	MigrateTo map[string][]string
 	// Live is the XML of a running VM, which must be the only entry in the field VMs. If set, it is checked
 	// instead of the definition for the next start.
 	Live string
 	// Pinned names the services that only one node may run. Their disks need not be shared.
 	Pinned []string `json:",omitempty"`
-	// Hung are the needs whose probes hang. The check reports them as hung without accessing them.
+	// Hung lists the objects, such as NFS mounts, whose probes hang. The check reports them as hung without
+	// accessing them.
 	Hung    []cluster.Need `json:",omitempty"`
 	Timeout time.Duration
 }
@@ -72,7 +73,8 @@ func Pinned(c *conf.Config) (services []string) {
 type Report struct {
 	HostUUID string              `json:",omitempty"` // libvirt's host UUID; empty if unknown
 	Problems map[string]Problems `json:",omitempty"` // keyed by service name; ready VMs are left out
-	// Uses holds the targets to probe continuously, keyed by service name.
+	// Uses holds the objects that each VM depends on, such as mounts and bridges, keyed by service name.
+	// They are to be probed continuously.
 	Uses  map[string][]Target `json:",omitempty"`
 	Hooks bool                `json:",omitempty"` // libvirt has QEMU hook scripts
 }

@@ -18,7 +18,8 @@ type rule struct {
 	check   func(c *vmCheck, ctx context.Context, v domxml.Value)
 }
 
-// rules are keyed by the result of kindOf. They follow libvirt's domaincommon.rng.
+// rules are keyed by the path of an element or @attribute in the domain XML, as normalized by kindOf. They
+// follow libvirt's domaincommon.rng.
 var rules = map[string]rule{
 	"os/loader":         exists("disks", "firmware"),
 	"os/kernel":         exists("disks", "kernel"),
@@ -119,8 +120,8 @@ var rules = map[string]rule{
 	"memory/source/pagesize":     {"devices", (*vmCheck).devicePages},
 }
 
-// needsNoRule matches the kinds of values that can look like a path but need no rule, because another
-// step checks them or because they do not refer to the host.
+// needsNoRule matches the XML locations (from kindOf) whose values can look like a file path but need no
+// rule, because another step checks them or because they do not refer to the host.
 var needsNoRule = regexp.MustCompile(`^(name|title|description|emulator|resource/partition|os/(cmdline|init.*|root)|bootloader_args|` +
 	`(sysinfo|seclabel)\b.*|.*/seclabel\b.*|char@tty|char/(target@name|source@channel)|filesystem/(source|target)@dir|graphics@passwd|` +
 	`disk/(source@(file|dev|dir|name|query|volume)|source/cookies/.*|mirror\b.*|serial|vendor|product))$`)
@@ -229,8 +230,8 @@ func (c *vmCheck) variableStore(ctx context.Context, v domxml.Value) {
 	c.directory(ctx, "UEFI variable", v.Text)
 }
 
-// variableTemplate checks that the UEFI variable template exists if libvirt would have to create the
-// variable store, as it does in a migration.
+// variableTemplate requires the UEFI variable template only if the VM's variable store is missing on this
+// node. libvirt then creates the store from the template, as it does in a migration.
 func (c *vmCheck) variableTemplate(ctx context.Context, v domxml.Value) {
 	nvram := c.domain.OS.NVRAM
 	store := cmp.Or(strings.TrimSpace(nvram.File), nvram.Source.File)

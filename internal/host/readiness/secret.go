@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// secrets checks the secrets of encrypted disks, storage logins and encrypted TPM state.
+// secrets checks that libvirt has the secrets for encrypted disks, storage logins and encrypted TPM state.
 func (c *vmCheck) secrets(ctx context.Context) {
 	var all []domxml.Secret
 	var logins []domxml.Login

@@ -18,7 +18,7 @@ import (
 )
 
 // storage checks the disks with their backing chains. A UEFI variable store in a file is not
-// required, because cmand supplies it at the start.
+// required, because cmand restores it when it starts the VM.
 func (c *vmCheck) storage(ctx context.Context) {
 	if nvram := c.domain.OS.NVRAM; nvram.Source.File == "" {
 		c.disk(ctx, nvram.Disk, role{"UEFI variable store", cluster.Blocker})
@@ -67,8 +67,8 @@ func (c *vmCheck) stat(ctx context.Context, path string) (err error) {
 	return lookupError(err)
 }
 
-// lookupError converts a file system error to Unmet if it proves that the file is unusable. It returns
-// other errors unchanged.
+// lookupError converts a file system error to an Unmet error if it proves that the file is unusable. It
+// returns other errors unchanged, and they leave the result of the check unknown.
 func lookupError(err error) error {
 	errno, ok := errors.AsType[unix.Errno](err)
 	switch {
@@ -111,7 +111,7 @@ func likeDisk(image, d domxml.Disk) domxml.Disk {
 	return image
 }
 
-// image checks one layer of a disk.
+// image checks a single image of a disk, without its backing chain, and returns where it is stored.
 func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.Location) {
 	if d.Path() == "" && d.Type != "network" {
 		return l
@@ -120,8 +120,8 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.L
 	c.use(l.Targets...)
 	for _, node := range c.req.MigrateTo[c.svc.FullName()] {
 		if err := c.survey.CheckReplicas(ctx, l, node); err != nil {
-			// The problem is filed under NeedLogin because, like a failed login, it affects only migrations
-			// to this one node.
+			// This DRBD problem is filed under NeedLogin because, like a failed SSH login to the node, it
+			// affects only migrations to that node.
 			c.add(cluster.Need{Kind: cluster.NeedLogin, Name: node}, cluster.MigrationBlocker, "drbdadm status", "%v", err)
 		}
 	}

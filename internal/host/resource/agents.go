@@ -19,8 +19,8 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Agents lists the resource types that are known on a node, sorted by name and ignoring case. Types that
-// no RHCS release had come last.
+// Agents lists the resource types that are known on a node, sorted by name and ignoring case. Built-in
+// types that are newer than RHCS come last.
 type Agents []*Type
 
 // Folder is the directory in which resource agents are installed.

@@ -71,8 +71,8 @@ func (b *builder) places(e conf.Element, parent *Place, at string) []*Place {
 	return all
 }
 
-// takenBefore returns the text that describes the consequence of using a resource that another service
-// already has. A duplicate ip is ignored and its service runs without it, as in RHCS. For any other type,
+// takenBefore returns the end of the error message for a resource that another service already uses.
+// A duplicate ip is ignored and its service runs without it, as in RHCS. For any other type,
 // the service must not start.
 func (b *builder) takenBefore(typ *Type) string {
 	if typ.Name != "ip" {
@@ -81,8 +81,8 @@ func (b *builder) takenBefore(typ *Type) string {
 	return "this ip and its child resources are ignored"
 }
 
-// dropped records in the parent's group that an element was left out of the tree. The most recent fault
-// is stored as the reason.
+// dropped records at the root of parent's resource tree that an element was left out, so that the service
+// does not start. The configuration error that was reported last is stored as the reason.
 func (b *builder) dropped(parent *Place) {
 	if parent != nil {
 		top := parent.Group()

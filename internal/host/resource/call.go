@@ -11,8 +11,8 @@ import (
 // Call describes one run of an agent. It is self-contained: running it needs neither the configuration
 // nor the agent's metadata.
 type Call struct {
-	Group    string // full name of the group, such as service:web
-	Place    string // Place.Path
+	Group    string // full name of the service, such as service:web
+	Place    string // the resource's path in the service's tree, such as service:web/fs:data
 	Resource string // type:name
 	Type     string
 	Program  string      // path of the agent; empty if none is installed
@@ -29,9 +29,9 @@ type Call struct {
 	Limit    time.Duration // time after which all processes of the agent are killed
 	Idle     bool          // the agent does not list the action, so the call succeeds without running
 	Hard     bool          // a stop with a shortened timeout
-	First    bool          // an initial stop (see Host.Settle); existing mounts may be an administrator's
+	First    bool          // the initial stop after a boot or after the service was added; existing mounts may be an administrator's
 	Started  bool          // a stop of a resource that this node started successfully
-	Others   int           // number of other Places on this node that run the same resource
+	Others   int           // number of other uses of the same resource that may be active on this node
 }
 
 // call returns the Call that runs action a for the Place.
@@ -75,7 +75,8 @@ func (p *Place) undo() Call {
 }
 
 // within returns c with its time limit reduced to `limit`. If `limit` is 0, c is unchanged. For a vm
-// resource, a limit longer than hardTime is ignored, because the VM needs its own timeout to shut down.
+// resource, a limit longer than hardTime (the stop timeout after quorum loss) is ignored, because the VM
+// needs its own timeout to shut down.
 func (c Call) within(limit time.Duration) Call {
 	if limit > 0 && (c.Type != "vm" || limit <= hardTime) {
 		c.Hard, c.Limit = true, min(c.Limit, limit)

@@ -43,8 +43,8 @@ func (p Report) Verdict() Verdict {
 	return 0
 }
 
-// Check runs the status checks that are due for a Place and its descendants. The descendants of a failed
-// Place are not checked. The siblings of a failed independent subtree are still checked.
+// Check runs the status checks that are due for the resource at p and its descendants. The descendants of a
+// failed resource are not checked. The siblings of a failed independent subtree are still checked.
 func (r *Runner) Check(ctx context.Context, p *Place) Report {
 	w := r.watch(p)
 	switch state := r.Journal.State(p); {
@@ -131,8 +131,8 @@ func (r *Runner) check(ctx context.Context, p *Place) error {
 	return err
 }
 
-// watch holds the status check history of a Place. It needs no lock, because only the caller that is
-// operating on the Place's group accesses it.
+// watch holds the status check history of one resource in a tree. It needs no lock, because only the caller
+// that is operating on the resource's group accesses it.
 type watch struct {
 	ran        map[int]time.Time // time of the last check, by depth; a depth without an entry is due
 	last       error             // result of the last check, or of a later start
@@ -184,7 +184,7 @@ func (w *watch) due(actions []Action, now time.Time) (Action, bool) {
 	return best, found
 }
 
-// past holds the times of the events that count toward a Limit.
+// past holds the times of the failures or restarts that count toward a Limit.
 type past []time.Time
 
 // within records an event and returns true, unless the limit has already been reached.

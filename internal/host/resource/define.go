@@ -88,7 +88,7 @@ func (b *builder) checkChildren(parent conf.Element) {
 	}
 }
 
-// silent explains why a type is unknown although the given directory has a file for its agent. It returns a
+// silent explains why a resource type is unknown although its agent file exists in `folder`. It returns a
 // suffix for an error message, or "" if there is no such file.
 func silent(folder, typ string) string {
 	for _, name := range []string{typ, typ + ".sh"} {
@@ -249,7 +249,7 @@ func (b *builder) unserved(e conf.Element, typ *Type) {
 func (v Value) named() bool { return (v.Primary || v.Unique) && v.Inherit == "" }
 
 // missingAttribute reports an element that lacks a required attribute. It returns true if the following
-// elements must be dropped too, as RHCS did. They are dropped unless Strict is set. `at` is the XPath that
+// elements must be dropped too, as RHCS did, which is the case unless Strict is set. `at` is the XPath that
 // RHCS logged, or empty if RHCS logged nothing.
 func (b *builder) missingAttribute(e conf.Element, typ *Type, at string) bool {
 	for _, p := range typ.Parameters {

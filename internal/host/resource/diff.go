@@ -8,7 +8,7 @@ import (
 )
 
 // Diff extends conf.Diff. For each changed service it lists the resources that the node running the service
-// stops and starts, in the order in which Host does so (docs/dev/rhcs/services.md, "A new configuration").
+// stops and starts, in the order of execution (docs/dev/rhcs/services.md, "A new configuration").
 func Diff(agents Agents, before, after *conf.Document) []conf.Change {
 	old, next := agents.tree(before), agents.tree(after)
 	Compare(old, next)

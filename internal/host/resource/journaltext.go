@@ -11,7 +11,7 @@ import (
 const (
 	textSuffix = ".conf"
 	// inForce is the base name of the file that holds the latest cluster.conf. It cannot clash with the
-	// file of a group, because every group name contains a colon.
+	// file of a group (a resource tree such as service:web), because every group name contains a colon.
 	inForce = "cluster"
 )
 
@@ -49,7 +49,7 @@ func (j *Journal) keepText(group, text string) error {
 }
 
 // tidy removes the leftovers of a daemon that died while it was writing the journal: temporary files, and
-// the stored cluster.conf of groups that have no records.
+// the stored cluster.conf of groups for which the journal lists no started resource.
 func (j *Journal) tidy(files []os.DirEntry) error {
 	for _, f := range files {
 		if strings.HasPrefix(f.Name(), ".") {

@@ -26,7 +26,9 @@ func (t *task) sharedVolumes() (lvm.Volumes, error) {
 func (t *task) logicalVolume() error {
 	v := t.configuredVolume()
 	if t.call.First && t.call.Action == "stop" && !v.Active("") {
-		return nil // Do not run LVM, because the initial stop can happen before shared storage has started.
+		// Do not run LVM, because the initial stop (each service is stopped once after a boot) can happen
+		// before shared storage has started.
+		return nil
 	}
 	all, err := t.sharedVolumes()
 	if err != nil {
@@ -57,8 +59,9 @@ func (t *task) configuredVolume() lvm.Volume {
 	return lvm.Volume{Group: t.attr("vg_name"), Name: t.attr("lv_name")}
 }
 
-// deactivate releases a volume. Without quorum it may keep the lock, which is safe: no other
-// node can activate the volume until this node releases it or is fenced.
+// deactivate deactivates a volume, which releases its lock. A hard stop, such as after a loss of quorum, gives
+// up after inquorateRelease and reports success. Keeping the lock is safe: no other node can activate the
+// volume until this node releases it or is fenced.
 func (t *task) deactivate(v lvm.Volume) error {
 	if !t.call.Hard {
 		return lvm.Local.Deactivate(t.ctx, v)
@@ -111,8 +114,9 @@ func (t *task) activateDevice(v lvm.Volume) error {
 	return errors.Join(lvm.Local.Refresh(t.ctx, v), lvm.Local.Activate(t.ctx, v, mode))
 }
 
-// releaseDevice lets other nodes mount the volume. At the initial stop of a new service, it releases the
-// exclusive lock that lvcreate took.
+// releaseDevice lets other nodes mount the volume. For fs, it deactivates the volume. For clusterfs, it acts
+// only at the stop that precedes a service's first start, and converts the exclusive lock that lvcreate took
+// to a shared one.
 func (t *task) releaseDevice(v lvm.Volume) error {
 	switch {
 	case !v.Active(""):

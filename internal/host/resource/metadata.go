@@ -17,10 +17,10 @@ type Type struct {
 	Path         string // path of the agent; empty if the metadata is built in and no agent is installed
 	About        string // short description; may be empty
 	MaxInstances int    // how often one resource may be used in the tree; 0 means no limit
-	InitOnAdd    bool   // a new group of this type is stopped once on every node
-	KillOnDelete bool   // a group of this type is stopped when it is removed (destroy_on_delete)
+	InitOnAdd    bool   // a new top-level resource of this type is stopped once on every node
+	KillOnDelete bool   // a top-level resource of this type is stopped when it is removed (destroy_on_delete)
 	Parameters   []Parameter
-	later        []Parameter // further accepted attributes, from later RHEL 6 updates
+	later        []Parameter // attributes that later RHEL 6 updates added; also accepted
 	Actions      []Action
 	Children     []ChildType
 }

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// MissingOCF returns a message if a standard type is implemented by an OCF agent that is not installed
-// below the directory root. Otherwise it returns "".
+// MissingOCF returns a message if t is an RHCS resource type, such as mysql, that needs an OCF agent which is
+// not installed below the directory root. Otherwise it returns "".
 func (t *Type) MissingOCF(root string) string {
 	h, ok := heartbeats[t.Name]
 	if !ok || t.Path != "" || missingFile(filepath.Join(root, heartbeatRoot, "resource.d/heartbeat", h.agent)) == "" {

@@ -168,7 +168,7 @@ func (t *task) keep(mounts []string) {
 	}
 }
 
-// noted returns the mount that keep recorded, or "" if there is none.
+// noted returns the recorded identity of the resource's own mount (see task.keep), or "" if there is none.
 func (t *task) noted() string {
 	if t.Folder == "" {
 		return ""
@@ -185,7 +185,6 @@ func (t *task) look(v volume) (own, other bool, err error) {
 	if err != nil || len(all) == 0 {
 		return false, false, err
 	}
-	// If no mount was recorded, any mount that is hidden under the topmost one may be the volume.
 	noted := t.noted()
 	if i := slices.IndexFunc(all, func(m string) bool { return strings.HasPrefix(noted+" ", m+" ") }); i >= 0 {
 		return true, i < len(all)-1, nil
@@ -194,6 +193,7 @@ func (t *task) look(v volume) (own, other bool, err error) {
 	if own && t.call.Action == "start" {
 		t.keep(all)
 	}
+	// If no mount was recorded, any mount that is hidden under the topmost one may be the volume.
 	return own || noted == "" && len(all) > 1, !own, err
 }
 
@@ -210,9 +210,8 @@ func (t *task) find(column string, args ...string) (string, bool, error) {
 	return out, err == nil, nil
 }
 
-// owns uses the device name to decide whether an unrecorded mount is the volume. In case of doubt the result
-// is true, because otherwise a stop could leave the volume mounted. If `strict` is set, the result is false
-// in case of doubt.
+// owns uses the device name to decide whether an unrecorded mount is the volume. In case of doubt it returns
+// false if `strict` is set, and otherwise true, so that a stop does not leave the volume mounted.
 func (t *task) owns(v volume, mount []string, strict bool) (bool, error) {
 	switch {
 	case t.call.Type == "netfs" && v.fstype != "cifs":

@@ -10,8 +10,8 @@ import (
 
 // mysql returns the parameters for the OCF mysql agent. It passes the server's settings explicitly,
 // because the agent would otherwise use the host's defaults instead of the configuration file, and run
-// the server on the host's own data. As with the RHEL agent, each resource has its own pid file, so that
-// a host can run several.
+// the server on the host's default data directory. As with the RHEL agent, each resource has its own pid
+// file, so that a host can run several servers.
 func mysql(t *task) ([]conf.Attr, error) {
 	options := t.attr("mysqld_options")
 	if a := t.attr("listen_address"); a != "" {

@@ -27,7 +27,7 @@ type heartbeat struct {
 	depth    int    // depth of the agent's monitor action
 	// names maps attributes of the RHCS type to parameters of the OCF agent.
 	names map[string]string
-	// more is a function that returns the parameters that must be computed instead of copied.
+	// more returns the agent parameters that are computed instead of copied from an attribute. It may be nil.
 	more func(t *task) ([]conf.Attr, error)
 	// also is a function that returns further agents, which start after this one and stop before it. It may
 	// be nil.
@@ -166,8 +166,8 @@ func (h heartbeat) refused(attr func(name string) string) (name, why string) {
 	return "", ""
 }
 
-// heartbeat executes the call with an OCF agent. A stop succeeds only if the agent's monitor action then
-// reports that the resource is not running.
+// heartbeat runs the requested resource action with an OCF agent. A stop succeeds only if the agent's monitor
+// action then reports that the resource is not running.
 func (t *task) heartbeat(h heartbeat) error {
 	if _, why := h.refused(t.attr); why != "" {
 		return t.refuse(2, "%s", why)

@@ -2,7 +2,8 @@ package resource
 
 import "slices"
 
-// Order selects the order in which the children of a Place are visited (docs/dev/rhcs/services.md, "Order").
+// Order selects the order in which the children of a resource in the resource tree are visited
+// (docs/dev/rhcs/services.md, "Order").
 type Order int
 
 const (
@@ -49,7 +50,7 @@ func (p *Place) Ordered(order Order) []*Place {
 	return append(plain, levelled...)
 }
 
-// GroupsIn returns the groups in file order, or in reverse for Down.
+// GroupsIn returns the top-level resources, such as services, in cluster.conf order, or in reverse for Down.
 func (t *Tree) GroupsIn(order Order) []*Place {
 	groups := slices.Clone(t.Groups)
 	if order == Down {
@@ -58,8 +59,8 @@ func (t *Tree) GroupsIn(order Order) []*Place {
 	return groups
 }
 
-// Plan lists the resources whose agents are called, in order, for the action start, stop or
-// reconfig on a Place. It assumes that every call succeeds.
+// Plan lists, in order, the resources whose agents would run an action on p: start and stop cover p's whole
+// subtree, reconfig only p. It assumes that every agent succeeds.
 func (p *Place) Plan(action string) (names []string) {
 	if action == "stop" {
 		for _, c := range p.Ordered(Down) {

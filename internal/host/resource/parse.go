@@ -23,7 +23,7 @@ var (
 	inodeLine  = regexp.MustCompile(`^\d+:\d+$`)
 )
 
-// parseMounts parses at least one line of findmnt --output ID,MAJ:MIN.
+// parseMounts returns the lines of findmnt --output ID,MAJ:MIN, one per mount. Empty output is an error.
 func parseMounts(output string) ([]string, error) {
 	var mounts []string
 	for line := range strings.SplitSeq(output, "\n") {

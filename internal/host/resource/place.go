@@ -13,7 +13,7 @@ type Resource struct {
 	Actions []Action // the agent's actions, with <action> overrides applied
 	Inline  bool     // defined where it is used
 	Places  int      // number of Places that use the resource
-	Change  Change   // set by Compare
+	Change  Change   // what a cluster.conf update requires, such as a stop; set by Compare
 
 	number      int  // index in Tree.Resources
 	nonCritical bool // its first Place has __independent_subtree="2"
@@ -22,7 +22,7 @@ type Resource struct {
 // Value is the value of one parameter of a resource. If Inherit is set, the Value field is empty.
 type Value struct {
 	*Parameter        // the definition in the resource's type
-	Inherit    string // copy of Parameter.Inherit; empty if the value is set explicitly
+	Inherit    string // the parent's ATTR or an ancestor's TYPE%ATTR to inherit; empty if the value is set explicitly
 	Value      string
 }
 
@@ -57,7 +57,7 @@ type Place struct {
 	Resource *Resource
 	Parent   *Place   // nil for a group
 	Children []*Place // in the order of the tree (docs/dev/rhcs/services.md, "Order")
-	Change   Change   // set by Compare
+	Change   Change   // what a cluster.conf update requires, such as a stop; set by Compare
 	path     string
 	up       []*Place // Children in start order; cached, because every poll needs it
 	unserved []string // for a group: the types in it that have no agent on this node

@@ -10,7 +10,8 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Debian's directories for the programs of each PostgreSQL version, and for the logs that it rotates.
+// Debian's directories for the programs of each PostgreSQL version, and for the server logs, which Debian
+// rotates.
 const (
 	postgresRoot = "/usr/lib/postgresql"
 	postgresLogs = "/var/log/postgresql"
@@ -99,8 +100,8 @@ func (t *task) askPostgres(file, data string) ([]conf.Attr, error) {
 		{Key: "pgctl", Value: programs + "/pg_ctl"}, {Key: "psql", Value: programs + "/psql"}}, nil
 }
 
-// postgresDirs lists the directories with a PostgreSQL server: those of Debian, those of the
-// PostgreSQL project's RPMs, and the search path, which Red Hat uses.
+// postgresDirs lists the directories that contain a postgres program. It checks the locations of Debian's
+// packages and of the PostgreSQL project's RPMs, and the search path, where Red Hat installs it.
 func postgresDirs() (dirs []string) {
 	for pattern := range strings.SplitSeq(postgresRoot+"/*/bin:/usr/pgsql-*/bin:"+path, ":") {
 		servers, _ := filepath.Glob(pattern + "/postgres") // the pattern is valid
@@ -111,7 +112,8 @@ func postgresDirs() (dirs []string) {
 	return dirs
 }
 
-// postgresFor returns the directory whose server has a major version such as 9.6 or 16, or "".
+// postgresFor returns the first of dirs whose postgres program has the given major version, such as 9.6 or
+// 16. It returns "" if there is none.
 func (t *task) postgresFor(dirs []string, version string) string {
 	for _, dir := range dirs {
 		if dir == filepath.Join(postgresRoot, version, "bin") {

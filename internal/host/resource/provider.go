@@ -14,7 +14,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// WithOCF returns the list extended by the installed OCF agents that match the given XML element names.
+// WithOCF returns the agents in a, plus the installed OCF agents that match the given XML element names.
 // Agents are loaded on demand, because a host has over a hundred and each must be run to get its metadata.
 func (a Agents) WithOCF(elements ...string) Agents {
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(elements))) {
@@ -87,9 +87,9 @@ func ocfProvider(program string) string {
 	return ""
 }
 
-// ocfParameters converts an OCF agent's parameters, and adds the resource's name as the primary one. The
-// defaults are cleared, because OCF agents apply their own. The unique flags are cleared too, because in OCF
-// these flags refer to a combination of parameters.
+// ocfParameters converts an OCF agent's parameters, and adds "name" as the primary parameter. The defaults
+// are cleared, because OCF agents apply their own. The unique flags are cleared too, because OCF requires only
+// the combination of the flagged parameters to be unique.
 func ocfParameters(listed []Parameter) []Parameter {
 	all := []Parameter{{Name: "name", About: "Resource name", Primary: true}}
 	for _, p := range listed {
@@ -117,7 +117,7 @@ func ocfActions(listed []Action) []Action {
 	return []Action{find("start"), find("stop"), {Name: "status", Timeout: monitor.Timeout, Interval: cmp.Or(monitor.Interval, defaultInterval)}}
 }
 
-// installedOCF runs the agent of an ocfType with the resource's attributes unchanged.
+// installedOCF runs an OCF agent that ocfType has found, and passes it the resource's attributes unchanged.
 func (t *task) installedOCF() error {
 	return t.heartbeat(heartbeat{provider: ocfProvider(t.call.Program), agent: filepath.Base(t.call.Program), depth: t.call.Depth,
 		more: func(t *task) ([]conf.Attr, error) { return t.call.Attrs, nil }})

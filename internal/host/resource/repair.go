@@ -40,7 +40,7 @@ func (r *Runner) Repair(ctx context.Context, found Report) (survived []error, er
 }
 
 func (r *Runner) disable(p *Place) error {
-	// Keep a record, because a resource that failed to stop may still be running.
+	// Keep the journal entry, because a resource that failed to stop may still be running.
 	err := r.Journal.put(r.Journal.asStarted(p.undo()), GivenUp)
 	for _, c := range p.Children {
 		err = errors.Join(err, r.disable(c))
@@ -84,7 +84,8 @@ func (r *Runner) Convalesce(ctx context.Context, p *Place) error {
 	return errors.Join(failed...)
 }
 
-// StopChanged stops the Places that Compare marked in a group of the old tree.
+// StopChanged stops the resources of a group that a configuration update removes or restarts. p belongs to
+// the old tree, in which Compare has marked them.
 func (r *Runner) StopChanged(ctx context.Context, p *Place) error {
 	var failed []error
 	for _, c := range p.toStop() {
@@ -93,8 +94,8 @@ func (r *Runner) StopChanged(ctx context.Context, p *Place) error {
 	return errors.Join(failed...)
 }
 
-// stopStrays stops the running Places of a group that are not in its new tree, or that are about to be
-// started. Such Places are left over from an interrupted update.
+// stopStrays stops the running resources of a group that are not in its new tree, or that are about to be
+// started. They are left over from an interrupted update.
 func (r *Runner) stopStrays(ctx context.Context, group *Place) error {
 	has := map[string]bool{}
 	var add func(p *Place)
@@ -112,9 +113,10 @@ func (r *Runner) stopStrays(ctx context.Context, group *Place) error {
 	return r.undo(ctx, strays, 0)
 }
 
-// StartChanged starts or reconfigures the Places that Compare marked in a group of the new tree. It
-// returns at the first failure, except that a failure in an independent subtree is left for that
-// subtree's next check to report. Subtrees in the state GivenUp are skipped.
+// StartChanged starts or reconfigures the resources of a group that a configuration update adds or changes.
+// p belongs to the new tree, in which Compare has marked them. It returns at the first failure, except that a
+// failure in an independent subtree is left for that subtree's next check to report. Non-critical subtrees
+// that were left stopped after a failure are skipped.
 func (r *Runner) StartChanged(ctx context.Context, p *Place) error {
 	var err error
 	switch {
@@ -138,7 +140,7 @@ func (r *Runner) StartChanged(ctx context.Context, p *Place) error {
 	return err
 }
 
-// Undo stops the Places that the journal records for a group, in reverse start order. It needs no
+// Undo stops the resources that the journal lists for a group, in reverse start order. It needs no
 // configuration, and continues after a failure.
 func (r *Runner) Undo(ctx context.Context, group string) error { return r.UndoWithin(ctx, group, 0) }
 

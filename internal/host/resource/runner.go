@@ -11,7 +11,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// State is the state of a Place on this node.
+// State is the state on this node of a Place, which is a resource at its position in a resource tree.
 type State int
 
 const (
@@ -22,8 +22,8 @@ const (
 )
 
 // Runner starts, checks and stops the Places on a node in the right order, and tracks their states.
-// Different groups may be used concurrently, but each by only one caller at a time. Two agents never run
-// for the same resource at the same time.
+// Different groups (top-level resources, such as a <service>) may be used concurrently, but each by only
+// one caller at a time. Two agents never run for the same resource at the same time.
 type Runner struct {
 	// Do runs an agent, and returns an error if the agent fails. See Program.
 	Do      func(ctx context.Context, c Call) error
@@ -51,8 +51,8 @@ func NewRunner(do func(ctx context.Context, c Call) error, j *Journal) *Runner {
 // Subtrees in the state GivenUp are skipped.
 func (r *Runner) Start(ctx context.Context, p *Place) error { return r.start(ctx, p, false) }
 
-// start implements Start. If `all` is set, subtrees in the state GivenUp are started too. A subtree that
-// starts after the rest of its group is sorted into its proper position in the journal.
+// start implements Start. If `all` is set, subtrees in the state GivenUp are started too. After starting a
+// subtree, it sorts the group's journal records into tree order, because stops may use their reverse order.
 func (r *Runner) start(ctx context.Context, p *Place, all bool) error {
 	err := r.startDown(ctx, p, all)
 	if p.Parent != nil {
@@ -114,7 +114,7 @@ func (r *Runner) startMissing(ctx context.Context, p *Place) error {
 // continues after a failure, and returns all errors joined.
 func (r *Runner) Stop(ctx context.Context, p *Place) error { return r.StopWithin(ctx, p, 0) }
 
-// StopWithin is like Stop, but the last argument is a time limit for every agent call. 0 means the usual
+// StopWithin is like Stop, but `each` is a time limit for every agent call. 0 means the usual
 // time limits. StopWithin is meant for a node that has lost quorum. A deadline on ctx would not work,
 // because one slow agent would abort all remaining stops.
 func (r *Runner) StopWithin(ctx context.Context, p *Place, each time.Duration) error {
@@ -145,8 +145,8 @@ func (r *Runner) do(ctx context.Context, p *Place, name string, args ...string) 
 	return r.run(ctx, c, p.undo())
 }
 
-// run runs a call, and updates the journal before and after it. If the journal cannot be written, a start
-// is refused, but a stop still runs.
+// run performs the agent invocation c, and updates the journal before and after it. `undo` is the invocation
+// that stops the same Place. If the journal cannot be written, a start is refused, but a stop still runs.
 func (r *Runner) run(ctx context.Context, c, undo Call) error {
 	free, err := r.hold(ctx, c.Resource)
 	if err != nil {

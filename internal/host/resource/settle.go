@@ -113,8 +113,8 @@ func (h *Host) mayBeActive(ctx context.Context, c Call, stopErr error) bool {
 	return !standard
 }
 
-// initialStop stops a service that has no journal records. A resource that fails to stop and may be
-// active is added to the journal, which keeps other nodes from starting the service.
+// initialStop stops a service, unless the journal of started resources has records for it. A resource that
+// fails to stop and may be active is added to the journal, which keeps other nodes from starting the service.
 func (h *Host) initialStop(ctx context.Context, p *Place) {
 	name, journal := p.Resource.FullName(), h.runner.Journal
 	_, free, err := h.take(ctx, name, false)

@@ -34,7 +34,7 @@ var substitutes = map[string]func(*task) error{
 	"oralistener": (*task).oracleListener,
 }
 
-// substitute executes a call with a built-in or OCF agent instead of an RHCS agent.
+// substitute performs one agent action, such as start, with a built-in or OCF agent instead of an RHCS agent.
 func (g Program) substitute(ctx context.Context, c Call) error {
 	do := substitutes[c.Type]
 	if h, ok := heartbeats[c.Type]; ok && do == nil {
@@ -52,7 +52,8 @@ func (g Program) substitute(ctx context.Context, c Call) error {
 		defer cancel()
 	}
 	t := &task{Program: g, ctx: ctx, call: c}
-	// Kill a leftover agent here. Program.spawn does that too, but a built-in agent may never call it.
+	// Kill any earlier agent of this resource that is still running. Program.spawn does that too, but a
+	// built-in agent may never call it.
 	err := g.endEarlier(c.Resource)
 	if err != nil {
 		err = &AgentError{Call: c, Code: -1, Cause: err.Error()}
@@ -65,7 +66,7 @@ func (g Program) substitute(ctx context.Context, c Call) error {
 	return err
 }
 
-// task is one call that a built-in agent executes with system programs.
+// task is one action of a built-in agent on one resource. It works by running system programs.
 type task struct {
 	Program
 	ctx  context.Context

@@ -103,7 +103,8 @@ func copies(mounts []mount) []mount {
 	return found
 }
 
-// peers returns the peer groups of a mount table by mount ID, each with the device, root and mount point.
+// peers reads a mountinfo file and returns the peer groups of each mount, by mount ID. An entry has the form
+// "GROUP DEVICE ROOT MOUNTPOINT", such as "shared:5 8:1 / /srv".
 func peers(file string) map[uint64][]string {
 	all := map[uint64][]string{}
 	table, _ := mounts.Read(file) // the process may have exited

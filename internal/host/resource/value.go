@@ -105,7 +105,8 @@ func (b *builder) checkAddress(e conf.Element, a conf.Attr) {
 	b.addresses[address] = a.Value
 }
 
-// checkAction checks the attributes of an <action> that the agent has.
+// checkAction checks the attributes of an <action> element. The caller has verified that the agent supports
+// the action.
 func (b *builder) checkAction(e conf.Element, typ *Type) {
 	for _, a := range e.Attrs() {
 		if !slices.Contains([]string{"name", "timeout", "interval", "depth"}, a.Key) {

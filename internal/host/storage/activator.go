@@ -27,19 +27,20 @@ const (
 // Volume is storage that must be activated before a VM can use it. Volume values can be compared with ==.
 type Volume = lvm.Volume
 
-// HasVolumes reports whether any storage of this node needs activation. It runs no program. root is a
-// prefix for all paths, and is empty except in tests.
+// HasVolumes reports whether this node can have storage that needs activation, which requires lvmlockd and a
+// lock manager. It runs no program. root is a prefix for all paths, and is empty except in tests.
 func HasVolumes(root string) bool { return lvm.Enabled(root) }
 
-// Bypasses reports whether VMs on this node use the volumes of a storage pool by device path. libvirt
-// can start a logical pool only by activating its whole group, which would take the locks of other VMs.
+// Bypasses reports whether VMs on this node use the volumes of a storage pool by device path, without starting
+// the pool. libvirt can start a logical pool only by activating its whole volume group, which would lock the
+// volumes of other VMs.
 func Bypasses(root string, p domxml.Pool) bool { return p.Type == "logical" && HasVolumes(root) }
 
 // IsDevice reports whether a path can name a Volume.
 func IsDevice(path string) bool { return lvm.IsDevice(path) }
 
-// Volumes returns the volumes that need activation. It returns nil without running LVM if none of the
-// paths can name a volume.
+// Volumes returns the logical volumes of all shared volume groups, which need activation. It returns nil
+// without running LVM if none of the paths can name a volume.
 func Volumes(ctx context.Context, root string, local Shell, paths []string) (lvm.Volumes, error) {
 	if !slices.ContainsFunc(paths, IsDevice) || !HasVolumes(root) {
 		return nil, nil

@@ -13,8 +13,8 @@ import (
 // requestTimeout is the timeout for Start and Stop. After Start has timed out, the supervisor keeps trying.
 const requestTimeout = 3 * time.Minute
 
-// Start starts a service and what it depends on. If the service is already running, Start picks up new
-// volume groups or fstab entries.
+// Start starts a storage service (clvmd or gfs2) and what it depends on. If the service is already running,
+// Start picks up new volume groups or fstab entries.
 func (s *Supervisor) Start(ctx context.Context, c Cluster, service Service) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
 	defer cancel()
@@ -59,7 +59,8 @@ func (s *Supervisor) Start(ctx context.Context, c Cluster, service Service) erro
 	})
 }
 
-// Stop stops a service until it is started again or the node rejoins. It fails if the service is in use.
+// Stop stops a storage service (clvmd or gfs2) until it is started again or the node rejoins. It fails if a
+// volume or file system is in use.
 func (s *Supervisor) Stop(ctx context.Context, c Cluster, service Service) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
 	defer cancel()

@@ -41,7 +41,7 @@ type CephClient struct {
 	Pool, Namespace  string
 }
 
-// CephClientOf returns the client of a target, and reports whether the target is a Ceph pool.
+// CephClientOf decodes the login settings in a probe target, and reports whether the target is a Ceph pool.
 func CephClientOf(t Target) (c CephClient, ok bool) {
 	ok = t.Driver == cephDriver{}.name() && json.Unmarshal([]byte(t.Path), &c) == nil
 	return c, ok

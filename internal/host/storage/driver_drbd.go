@@ -50,9 +50,9 @@ func (d blockDevice) replicas() (all []Target) {
 	return all
 }
 
-// judgeReplica returns the DRBD device of a target, and an *Outage if a VM should not start on it. Only the
-// outage of an isolated replica has the severity StartBlocker. A replica is isolated if a disconnected peer
-// may have newer data.
+// judgeReplica returns the DRBD device at t.Path, and an *Outage if a VM should not start on it. A replica is
+// isolated if a disconnected peer may have newer data. Only that outage has the severity StartBlocker, which
+// still lets a VM arrive by migration.
 func judgeReplica(all []drbd.Device, t Target) (drbd.Device, error) {
 	outage := func(s cluster.Severity, format string, args ...any) error {
 		return &Outage{Target: t, Severity: s, Reason: fmt.Sprintf(format, args...)}
@@ -74,8 +74,8 @@ func judgeReplica(all []drbd.Device, t Target) (drbd.Device, error) {
 	return all[i], nil
 }
 
-// IsIsolation reports whether a need and a severity describe a DRBD replica that does not know the state
-// of its peer.
+// IsIsolation reports whether a problem of severity s with the storage n means that a DRBD replica does not
+// know the state of its peer.
 func IsIsolation(n cluster.Need, s cluster.Severity) bool {
 	return n.Kind == cluster.NeedReplica && s == cluster.StartBlocker
 }
@@ -161,7 +161,8 @@ func (r Replicas) CheckMigration(ctx context.Context, node string) error {
 	})
 }
 
-// CheckReplicas returns an error if the DRBD devices in l currently prevent a live migration to node.
+// CheckReplicas returns an error if the DRBD devices in l, the storage of one disk, currently prevent a live
+// migration to node.
 func (s *Survey) CheckReplicas(ctx context.Context, l Location, node string) error {
 	for _, t := range l.Targets {
 		if t.Need.Kind != cluster.NeedReplica {

@@ -10,13 +10,13 @@ import (
 )
 
 // lvmDriver handles the logical volumes of shared volume groups. The device of such a volume exists only
-// on the node that runs the VM, so the targets are its physical volumes.
+// on the node that runs the VM, so the health probes check its physical volumes instead.
 type lvmDriver struct{}
 
 func (lvmDriver) name() string { return "lvm" }
 
-// lvmReports is the target that represents LVM's report commands. While those commands hang, the physical
-// volumes of an inactive logical volume are unknown, so this target is probed instead.
+// lvmReports is the probe target for LVM's report commands, lvs and pvs. While they hang, the physical
+// volumes of an inactive logical volume are unknown, so the commands themselves are probed instead.
 var lvmReports = Target{Need: cluster.Need{Kind: cluster.NeedDevice, Name: "scan of LVM"}, Driver: "lvm"}
 
 func (lvmDriver) locate(ctx context.Context, s *Survey, d domxml.Disk) (Location, bool) {

@@ -22,7 +22,8 @@ func (networkDriver) name() string { return "network" }
 var defaultPorts = map[string][]string{"iscsi": {"3260"}, "nbd": {"10809"}, "rbd": {"3300", "6789"}, "gluster": {"24007"},
 	"http": {"80"}, "https": {"443"}, "ftp": {"21"}, "ftps": {"990"}, "ssh": {"22"}, "nfs": {"2049"}}
 
-// Servers returns a target for each server of a network disk.
+// Servers returns a probe target for each server of a network disk. Its Path lists the server's host:port
+// addresses, separated by spaces.
 func Servers(d domxml.Disk) (all []Target) {
 	for _, h := range d.Source.Hosts {
 		ports, name := defaultPorts[d.Source.Protocol], h.Name

@@ -84,9 +84,9 @@ func (s *Supervisor) startGroups(ctx context.Context) error {
 // joinRetryInterval is the delay between attempts to start a volume group that another node uses.
 const joinRetryInterval = 15 * time.Second
 
-// joinNewGroups starts the volume groups that other nodes have created or found. It does not restart a
-// group that an administrator has stopped on this node, because vgremove works only after all other nodes
-// have stopped the group.
+// joinNewGroups runs vgchange --lock-start for the volume groups whose lockspaces other nodes have joined. It
+// does not restart a group that an administrator has stopped on this node, because vgremove works only after
+// all other nodes have stopped the group.
 func (s *Supervisor) joinNewGroups(ctx context.Context, demand Demand) {
 	if !s.progress.LocksStarted || demand.Wait != "" {
 		return

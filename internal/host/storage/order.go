@@ -21,10 +21,10 @@ type step struct {
 	run    func(context.Context) error
 }
 
-// scripted reports whether a <script> resource in cluster.conf starts and stops s, typically after DRBD,
-// instead of the supervisor. If clvmd is scripted, gfs2 counts as scripted too, because its mounts depend
-// on clvmd. The supervisor must not wait for a scripted s, because the cluster service that starts s would
-// in turn wait for the supervisor.
+// scripted reports whether s (clvmd or gfs2) is started and stopped by a <script> resource in cluster.conf,
+// typically after DRBD, and not by the Supervisor. If clvmd is scripted, gfs2 counts as scripted too, because
+// its mounts depend on clvmd. The Supervisor must not wait for a scripted s, because the cluster service that
+// contains the script would in turn wait for the Supervisor.
 func (s Service) scripted(c *conf.Config) bool {
 	return c.DLM.CLVMDScript || s == GFS2 && c.DLM.GFS2Script
 }

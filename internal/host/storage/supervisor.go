@@ -50,7 +50,7 @@ type Cluster interface {
 type Options struct {
 	Host   Host
 	RunDir string
-	// FenceCommand is the command line that DLM's fence program runs.
+	// FenceCommand is the command line that dlm_controld runs, through a wrapper script, to fence a node.
 	FenceCommand []string
 	// OnChange is called when a service has started or stopped.
 	OnChange func(service Service, running bool)
@@ -67,7 +67,7 @@ type Supervisor struct {
 	progress   progress
 	saved      progress
 	report     cluster.Storage
-	joined     map[string]bool // lockspaces that this node has joined at some time
+	joined     map[string]bool // lockspaces that this node has joined; kept until no member has them
 	joinAfter  time.Time       // earliest next attempt to join the lockspaces of other nodes
 	leaveSince time.Time
 }
@@ -77,7 +77,7 @@ type Supervisor struct {
 // repeated, so that a file system that an administrator has unmounted stays unmounted.
 type progress struct {
 	Format       int  `json:"format"`
-	DLM          bool `json:"dlm"` // see cluster.Storage.DLM
+	DLM          bool `json:"dlm"` // this node may hold DLM locks; set before dlm_controld starts
 	LocksStarted bool `json:"locks_started"`
 	Mounted      bool `json:"mounted"`
 	CLVMDStopped bool `json:"clvmd_stopped"` // an administrator has stopped clvmd
@@ -148,7 +148,8 @@ func (s *Supervisor) locked(ctx context.Context, c Cluster, do func(Demand) erro
 	return do(demand)
 }
 
-// reconcile runs steps until one fails, one has to wait, or none is left.
+// reconcile runs the remaining start steps (DLM, volume groups, GFS2 mounts) until one fails, one has to wait,
+// or none is left. If the node is leaving, it stops the storage instead.
 func (s *Supervisor) reconcile(ctx context.Context) {
 	for taken := map[string]bool{}; ; {
 		demand, err := s.cluster.StorageDemand(ctx)

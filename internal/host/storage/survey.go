@@ -19,11 +19,11 @@ import (
 )
 
 // Survey locates and probes the storage of many VMs, and caches the results for one round of checks. It may
-// be used concurrently. It probes each target once, and leaves at most one system call blocked on a target
-// that hangs.
+// be used concurrently. It probes each target (a mount, device or server) once, and leaves at most one system
+// call blocked on a target that hangs.
 type Survey struct {
 	Root  string         // prefix of all paths; empty except in tests
-	Hung  []cluster.Need // needs that are known to hang, and are therefore never accessed
+	Hung  []cluster.Need // targets that are known to hang, and are therefore never accessed
 	Limit time.Duration  // time after which an access counts as hung
 
 	table   atomic.Pointer[mounts.Table]
@@ -48,7 +48,7 @@ func (s *Survey) Locate(ctx context.Context, d domxml.Disk) (l Location) {
 	return l
 }
 
-// Probe calls the package-level Probe with a time limit, and caches the result for each need.
+// Probe calls the package-level Probe with a time limit, and caches the result for each target.
 func (s *Survey) Probe(ctx context.Context, t Target) error {
 	_, err := once(s, t.Need, func() (struct{}, error) {
 		limit := s.Limit
@@ -130,7 +130,7 @@ func (s *Survey) mountOf(path string) mounts.Mount {
 
 // file is the result of a path lookup. After an error, `mount` is the mount on which the lookup failed.
 type file struct {
-	path   string // a path on the mount in the next field; free of symbolic links unless err is set
+	path   string // a path on `mount`; free of symbolic links unless err is set
 	mount  mounts.Mount
 	mode   uint32 // the S_IFMT bits
 	device uint64

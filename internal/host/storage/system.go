@@ -22,7 +22,8 @@ const (
 	daemonTimeout  = 30 * time.Second // time allowed for a daemon to start or stop
 )
 
-// System runs commands and the two lock daemons, which are identified by their program names.
+// System runs commands and the lock daemons dlm_controld and lvmlockd. A daemon is identified by its program
+// name.
 type System interface {
 	Installed(program string) bool
 	// Run returns a command's standard output. The error contains its standard error.

@@ -41,7 +41,7 @@ type ClientOptions struct {
 	Log, Warn func(text string, args ...any)
 }
 
-// ask is a call of Configure, or of Disarm if config is nil, that is passed to the event loop (Client.run).
+// ask passes a Configure or Disarm call to the event loop (Client.run). A nil config means Disarm.
 type ask struct {
 	ctx    context.Context
 	config *Config

@@ -5,11 +5,11 @@ import "time"
 // judge decides when to kill VMs and when to reboot. It reads no clock and touches no process. All its
 // points in time are CLOCK_MONOTONIC values.
 type judge struct {
-	timeout   time.Duration // T in the package comment
+	timeout   time.Duration // T: the time from the latest keepalive to the reboot
 	fed       time.Duration // time of cmand's latest keepalive
 	last      time.Duration // time of the latest call of judge.look
 	grace     time.Duration // end of the grace period that follows a stall of this process
-	suspended bool          // Config.Suspended
+	suspended bool          // maintenance mode: the timeout never expires
 	graced    bool          // a grace period has been granted since the latest keepalive
 	hungry    time.Duration // when keepalives were first found overdue; 0 if they are not overdue
 	// runs is the time since which a VM or service may have been running while keepalives are overdue. It is
@@ -37,8 +37,8 @@ const lateTime = 2 * time.Second
 // killTime returns the interval at which VMs are killed again while keepalives are overdue.
 func (j *judge) killTime() time.Duration { return min(time.Second, j.timeout/10) }
 
-// feed records a keepalive that cmand sent at the given time. After a stall, many old keepalives arrive
-// before the latest one, so a keepalive does not end a grace period.
+// feed records a keepalive that cmand sent at the given time. It does not end a grace period, because after
+// a stall many old keepalives arrive before the latest one.
 func (j *judge) feed(at time.Duration) {
 	if at > j.fed {
 		j.fed, j.graced = at, false

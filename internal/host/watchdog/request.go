@@ -10,14 +10,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// conn is the connection of one client.
+// conn is the connection of one client (a cmand) to the watchdog process.
 type conn struct {
 	net.Conn
 	superseded bool // another client has taken over; owned by the event loop
 }
 
-// converse serves one client until it disconnects or a request fails. In the second case, converse sends
-// the error to the client and also returns it.
+// converse serves one client until it disconnects, it disarms the watchdog, or a request fails. If a request
+// fails, converse sends the error to the client and also returns it.
 func (p *process) converse(c *conn) error {
 	in := lines(c)
 	for {
@@ -84,7 +84,7 @@ func (p *process) ask(f func()) {
 
 // configure applies a configuration and makes c the only client whose keepalives are accepted. A request that
 // is older than the last one applied is rejected. The order matters because, after the watchdog process has
-// stalled, all attempts that a client made in the meantime are read at once, in any order. A configure
+// stalled, it reads all configure requests that were sent in the meantime at once, in any order. A configure
 // request does not itself count as a keepalive. If the first configure request carries no keepalive, the
 // timeout starts on its arrival.
 func (p *process) configure(c *conn, r request) (*answer, error) {

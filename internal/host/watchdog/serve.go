@@ -24,7 +24,7 @@ type Options struct {
 type process struct {
 	o         Options
 	asks      chan func()   // functions for the event loop to run
-	looks     chan []string // scan requests with the VM names; at most one is queued
+	looks     chan []string // requests to scan for running VMs, with their names; at most one is queued
 	sightings chan sighting // scan results
 	lines     chan line     // queued log messages
 	disarmed  chan struct{} // closed after a successful disarm request
@@ -34,14 +34,14 @@ type process struct {
 	judge  judge    // the event loop owns this group of fields
 	names  []string // managed VMs; nil while not configured
 	seen   sighting
-	feeder *conn         // the client that configured last; only its keepalives are accepted
+	feeder *conn         // the client that sent the latest configuration; only its keepalives are accepted
 	said   time.Duration // when feeder sent its configuration
 	state  state
 	// rebooting is set once a reboot has been decided. It is never cleared.
 	rebooting bool
 
 	kills  atomic.Bool            // whether VMs that a scan finds must be killed
-	folder atomic.Pointer[string] // Config.Services; nil while not configured
+	folder atomic.Pointer[string] // directory that lists the running services (Config.Services); nil while not configured
 	device atomic.Pointer[device] // nil if no device is open
 	change sync.Mutex             // serializes opening and closing the device, which can be slow
 	noted  string                 // last logged error from opening the device
@@ -53,7 +53,8 @@ type line struct {
 	args []any
 }
 
-// state is the condition that was logged last.
+// state is the watchdog's condition as last logged: whether cmand's keepalives are on time, and if not,
+// whether anything still runs.
 type state int
 
 const (
@@ -123,7 +124,8 @@ func (p *process) tick() time.Duration {
 	return min(250*time.Millisecond, p.judge.timeout/20)
 }
 
-// act executes a verdict.
+// act feeds the watchdog device or stops feeding it, has the VMs killed, and reboots, as v demands. It also
+// requests a scan for running VMs and services when one is due.
 func (p *process) act(v verdict) {
 	v.reboot = v.reboot || p.rebooting // a reboot cannot be canceled
 	if d := p.device.Load(); d != nil {
@@ -156,7 +158,7 @@ func (p *process) act(v verdict) {
 	}
 }
 
-// tell logs a change of state.
+// tell logs when keepalives become overdue or resume, and when the last VM or service has stopped.
 func (p *process) tell(v verdict) {
 	now := fed
 	switch {

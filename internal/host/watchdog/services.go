@@ -8,9 +8,9 @@ import (
 	"strings"
 )
 
-// Services returns the names of the services that may be running on this node, according to the given
-// directory (see Config.Services). It returns none if the path is empty or does not exist. An error means
-// that the list may be incomplete.
+// Services returns the names of the services that may be running on this node. The given directory has one
+// file NAME.json for each of them (see Config.Services). It returns none if the path is empty or does not
+// exist. An error means that the list may be incomplete.
 func Services(folder string) ([]string, error) {
 	if folder == "" {
 		return nil, nil

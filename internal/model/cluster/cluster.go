@@ -1,7 +1,7 @@
 // Package cluster defines the data types that all parts of Fangnetz share: node IDs, service states and
-// flags, request results, the status that clustat prints, and the deliveries of the ordered channel
-// between the nodes. It also holds the exact texts that Red Hat Cluster Suite (RHCS) printed for them. It
-// contains no decision logic.
+// flags, request results, the status that clustat prints, and the ordered messages and membership changes
+// that the nodes receive. It also holds the exact texts that Red Hat Cluster Suite (RHCS) printed for these
+// types. It contains no decision logic.
 package cluster
 
 import (

@@ -19,6 +19,6 @@ type Attempt struct {
 	Device string `json:"device"`
 	Agent  string `json:"agent,omitempty"` // empty when the device is not defined
 	By     NodeID `json:"by,omitempty"`    // the member that ran the agent
-	At     int64  `json:"at,omitempty"`    // end time, in milliseconds since the epoch
+	At     int64  `json:"at,omitempty"`    // end time, in Unix milliseconds
 	Error  string `json:"error,omitempty"` // the agent's last output with secrets redacted; empty on success
 }

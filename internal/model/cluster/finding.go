@@ -20,6 +20,7 @@ type Finding struct {
 type Examination struct {
 	Node     string    `json:"node"`
 	Findings []Finding `json:"findings"`
-	// Facts are the values to compare with other nodes, keyed by subject and then by item.
+	// Facts are the values to compare with other nodes, keyed by subject and then by item. For example,
+	// Facts["release"]["corosync"] is the version of corosync.
 	Facts map[string]map[string]string `json:"facts"`
 }

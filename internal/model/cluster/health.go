@@ -21,7 +21,7 @@ type NeedKind string
 // The kinds of needs that the resource manager distinguishes.
 const (
 	NeedMount      NeedKind = "mount"       // a file system, by its mount point
-	NeedDevice     NeedKind = "device"      // a block device, or the group that it belongs to
+	NeedDevice     NeedKind = "device"      // a block device, such as a physical volume, or LVM's scan of the devices
 	NeedServer     NeedKind = "server"      // the servers of a network disk
 	NeedReplica    NeedKind = "DRBD device" // a DRBD replica that is up to date
 	NeedUplink     NeedKind = "uplink"      // the network link behind a bridge or macvtap interface

@@ -18,11 +18,11 @@ type Status struct {
 	// and Manager.MemberRefusal are TryAgain.
 	Age int64 `json:"age"`
 
-	// ConfigReadable is false if cmand could not reread the configuration that it runs with. clustat then
-	// lists the members that corosync knows.
+	// ConfigReadable is always true in cmand's responses. If it is false, clustat lists the members that
+	// corosync knows instead of those in cluster.conf.
 	ConfigReadable bool `json:"config_readable"`
 	// Manager reports whether the resource manager accepts queries. If it does, ServiceRefusal and
-	// MemberRefusal are Success. Otherwise they are NoQuorum, Denied, or TryAgain if the status is too old.
+	// MemberRefusal are Success. Otherwise they are NoQuorum, or TryAgain if the status is too old.
 	Manager Manager `json:"manager"`
 	// Fencing lists the nodes that are being fenced, sorted by id.
 	Fencing []Fencing `json:"fencing,omitempty"`
@@ -89,8 +89,8 @@ type Member struct {
 	Known        bool   `json:"known"`                  // corosync knows the node, or knew it earlier
 	Online       bool   `json:"online"`                 // in the current corosync membership
 	Local        bool   `json:"local"`                  //
-	Manager      bool   `json:"manager"`                // the node's cmand is running
-	Master       bool   `json:"master"`                 // the node is the event master of RHCS's central processing mode
+	Manager      bool   `json:"manager"`                // its cmand has joined and is not leaving, fabric-fenced or awaiting unfencing
+	Master       bool   `json:"master"`                 // event master of RHCS's central processing mode; cmand never sets it
 	QuorumDevice bool   `json:"quorum_device"`          //
 	Drained      bool   `json:"drained,omitempty"`      // clusvcadm --drain: nothing is started there
 	ClockOffset  *int64 `json:"clock_offset,omitempty"` // offset from the clock of most members, in ms; nil if unknown
@@ -121,7 +121,8 @@ type Service struct {
 	MaxRestarts int              `json:"max_restarts,omitempty"` // restarts in place before relocation; 0 is unlimited
 	// Incident is set while the service should be running, but is down, impaired or in an unknown state.
 	Incident *Incident `json:"incident,omitempty"`
-	// Record is the replication status of a VM's record; nil if there is none.
+	// Record is the replication status of the VM's record, which holds its definition, UEFI variables and
+	// similar state. It is nil if there is no record.
 	Record *RecordStatus `json:"record,omitempty"`
 	// DuplicateOn lists the nodes on which the VM was found active at the same time (split brain). Until
 	// the condition is cleared, the VM is neither started nor migrated.
@@ -155,7 +156,7 @@ type Fencing struct {
 	Node      NodeID `json:"node"`
 	By        NodeID `json:"by"`       // the member that is fencing the node; 0 while waiting
 	Since     int64  `json:"since"`    // seconds since the epoch
-	Attempts  int    `json:"attempts"` // number of completed attempts, all of which failed
+	Attempts  int    `json:"attempts"` // number of failed passes through all of the node's fence methods
 	LastError string `json:"last_error,omitempty"`
 	// Tried lists the fence agent runs of the latest pass through the node's fence methods, oldest first,
 	// whichever member ran them.

@@ -9,8 +9,8 @@ type VM struct {
 	Reason  string `json:"reason"`  // as virsh domstate --reason prints it, e.g. booted, migrated, shutdown, crashed, I/O error
 	// Defined is false for a transient domain.
 	Defined bool `json:"defined,omitempty"`
-	// Revision changes whenever the VM's state on this node may have changed. It is set only when VMs are
-	// listed.
+	// Revision changes whenever the VM's state on this node may have changed. It is set only in the
+	// hypervisor's list of all VMs.
 	Revision uint64 `json:"-"`
 }
 
@@ -18,7 +18,8 @@ type VM struct {
 type VMEvent struct {
 	VM      VM
 	Refresh bool // changes may have been missed, so all VMs must be listed again; VM is empty
-	// FilesOnly is set if only the VM's files have changed. VM then holds only the name.
+	// FilesOnly is set if only the VM's state files have changed, such as its definition, snapshot metadata,
+	// UEFI variables or TPM state. VM then holds only the name.
 	FilesOnly bool
 }
 

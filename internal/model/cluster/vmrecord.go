@@ -2,8 +2,8 @@ package cluster
 
 import "cmp"
 
-// RecordVersion identifies one generation of a VM record (package vmrecord). The zero
-// value means that there is no record.
+// RecordVersion identifies one generation of a VM record, which holds the VM's definition, UEFI variables,
+// TPM state and other metadata (package vmrecord). The zero value means that there is no record.
 type RecordVersion struct {
 	// Term orders the versions that different nodes or quorums produced. Term increases when the record gets
 	// another Holder. Term also increases once under each new quorum, at the first change that shows the VM
@@ -15,7 +15,7 @@ type RecordVersion struct {
 	Hash       string
 	// Holder is the node whose libvirt has the recorded state; 0 if no node has the complete state.
 	Holder NodeID `json:",omitempty"`
-	// Modified is the time of the change, in milliseconds since the epoch.
+	// Modified is the time of the change, in Unix milliseconds.
 	Modified int64 `json:",omitempty"`
 }
 
@@ -35,7 +35,8 @@ type RecordStatus struct {
 	Holder NodeID `json:"holder,omitempty"`
 	// Behind lists the members that have not stored this generation.
 	Behind NodeIDs `json:"behind,omitempty"`
-	// Problem explains why the holder cannot record the current state of the VM.
+	// Problem explains why the holder cannot capture the VM's current state in a new generation of the
+	// record.
 	Problem string `json:"problem,omitempty"`
 }
 

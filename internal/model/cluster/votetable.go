@@ -9,7 +9,7 @@ type VoteTable struct {
 	TwoNode  bool     `json:"two_node,omitempty"`
 	Leaving  bool     `json:"leaving,omitempty"` // this node has been asked to leave the cluster
 	Expected int      `json:"expected_votes"`
-	Total    int      `json:"total_votes"` // votes of the online nodes
+	Total    int      `json:"total_votes"` // votes of the online nodes and the quorum device
 	Quorum   int      `json:"quorum"`      // votes needed for quorum
 	Manager  bool     `json:"manager"`     // the resource manager runs on this node
 	Nodes    []Voter  `json:"nodes"`       // sorted by ID

@@ -32,8 +32,8 @@ var arbiterRule = Rule{Element: "arbiter", In: "cluster", Meaning: "A network ar
 		{"tls", YesNo, "", "yes", "Require TLS with certificates on both sides. cmand arbiter-setup creates them.", Extension},
 	}}
 
-// minArbiterTimeout is the timeout that yields the shortest heartbeat that corosync-qnetd accepts, one
-// second.
+// minArbiterTimeout is the lowest Arbiter.Timeout. The heartbeat interval that results from it is one second,
+// the shortest that corosync-qnetd accepts.
 const minArbiterTimeout = 1250 * time.Millisecond
 
 // ValidHost reports whether text is a host name or an IP address.

@@ -9,10 +9,10 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// Beside checks d as an update of the active configuration (`running`). It returns the faults that block the
-// update, and one fault per service change that describes its effect: a warning if the service is removed or
-// restarted, otherwise advice. `changes` lists the differences between the two configurations. st is the
-// cluster status; if st is nil, service changes are omitted.
+// Beside checks d as an update of the active configuration (`running`). It returns the errors that block the
+// update. For each service change, it also returns a Fault that describes the effect: a warning if the
+// service is removed or restarted, otherwise advice. `changes` lists the differences between the two
+// configurations. st is the cluster status; if st is nil, service changes are omitted.
 func (d *Document) Beside(running *Document, changes []Change, st *cluster.Status) Faults {
 	var faults Faults
 	say := func(severity Severity, element, key, value, format string, args ...any) {

@@ -10,7 +10,7 @@ import (
 // Config is the content of cluster.conf with the defaults filled in. It is read-only: to change the
 // configuration, edit the text and call Parse again.
 type Config struct {
-	Name    string // cluster name; a node starts only if it has at most 15 characters
+	Name    string // cluster name; no node starts if it is longer than 15 bytes
 	Version int    // config_version; each update increases it
 	Alias   string // descriptive name; nothing refers to it
 
@@ -30,7 +30,7 @@ type Config struct {
 	DLM   DLM
 
 	Arbiter    *Arbiter // nil if there is none
-	StaleState string   // wait or warn; empty means the default, see WaitsIfStale
+	StaleState string   // wait or warn when absent nodes may have newer state; empty means the default, see WaitsIfStale
 
 	QuorumDisk *QuorumDisk `json:",omitempty"` // nil if there is none
 
@@ -63,8 +63,8 @@ type Config struct {
 	FaultTimeout time.Duration
 	// FaultFencing allows fencing a node whose storage hangs, or whose QEMU cannot be destroyed.
 	FaultFencing bool
-	// FailbackDelay is how long a node must have been a member again after a failure before services fail
-	// back to it.
+	// FailbackDelay is how long a failed node must be a member after it rejoins, before services fail back to
+	// it.
 	FailbackDelay time.Duration
 
 	// Disabled is <rm disabled>: no service may be started.
@@ -118,8 +118,8 @@ type FenceMethod struct {
 	Devices []Device
 }
 
-// Device is one <device> element: a call of a fence agent with the attributes of both the <device> and its
-// <fencedevice>.
+// Device is one <device> element: one invocation of a fence agent, with the attributes of both the <device>
+// and its <fencedevice>.
 type Device struct {
 	Name  string // name of the FenceDevice
 	Attrs []Attr // all attributes except name, in file order
@@ -144,7 +144,7 @@ type FenceDaemon struct {
 	CleanStart    bool          // no startup fencing
 	SkipUndefined bool          // no startup fencing of a node without a method
 	AgentTimeout  time.Duration // limit on one agent run, plus the agent's own delays; default 120 s; not in RHCS
-	NoMonitor     bool          // monitor_devices="0"
+	NoMonitor     bool          // monitor_devices="0": no periodic queries of the fence devices
 }
 
 // FailoverDomain is one <failoverdomain>.
@@ -218,8 +218,8 @@ type VM struct {
 	DeepInterval   time.Duration // interval of the status check at depth 10; default 60 s
 	DeepTimeout    time.Duration // default 20 s
 
-	// The replicated state omits the following fields. It holds a VM only after the VM has been removed
-	// from cluster.conf, and such a VM is never migrated or recovered.
+	// The following fields are not serialized. The replicated state contains this struct only after the VM
+	// has been removed from cluster.conf, and such a VM is never migrated or recovered.
 
 	MigrateTimeoutSet bool          `json:"-"` // cluster.conf sets the timeout; if false, MigrateTimeout limits only the preparation of a migration
 	MaxDowntime       time.Duration `json:"-"` // migrate_max_downtime; 0 means DefaultMaxDowntime

@@ -6,8 +6,8 @@ import (
 )
 
 // UnsupportedBy returns the reason why a corosync build cannot run this configuration, or "" if it can.
-// version is the output of corosync -v. Default builds after 3.1.10 lack unencrypted traffic, udp and
-// udpu.
+// version is the output of corosync -v. After corosync 3.1.10, default builds require encryption and
+// omit the udp and udpu transports.
 func (c *Config) UnsupportedBy(version string) string {
 	const remedy = `; remove secauth from <totem> and restart all nodes`
 	features := strings.Fields(version)

@@ -2,7 +2,7 @@ package conf
 
 import "time"
 
-// settings holds a template for each kind of object whose attributes cluster.conf may omit.
+// settings holds the default attribute values of the cluster, of a node and of each service type.
 type settings struct {
 	config   Config
 	node     Node
@@ -10,7 +10,7 @@ type settings struct {
 }
 
 // defaults returns the values that apply if cluster.conf does not set them. The comments cite the source of
-// each value.
+// the values taken from RHCS.
 func defaults() settings {
 	return settings{
 		config: Config{

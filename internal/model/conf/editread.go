@@ -16,9 +16,9 @@ var markNumber = regexp.MustCompile(`&#(0*1114111|x0*10[Ff]{4});`)
 // values.
 type entities map[string]string
 
-// expand replaces each marked entity name with the entity's value.
+// expand replaces entity names between entityMarks with the entities' values.
 func (es entities) expand(s string) string {
-	for range 8 { // entities can be nested; the limit prevents endless expansion
+	for range 8 { // limits all replacements, nested or not, to prevent endless expansion
 		before, rest, ok := strings.Cut(s, entityMark)
 		if !ok {
 			break
@@ -53,7 +53,7 @@ var entityDecl = regexp.MustCompile(`^<!ENTITY\s+([\w.:-]+)\s+(` + literal + `)\
 
 // prepare encloses each reference to a DTD-defined entity in entityMarks, so that the decoder accepts it. It
 // also replaces line breaks and tabs in attribute values with spaces, which XML requires but Go's decoder
-// does not do. The DOCTYPE is formatted as libxml2 writes it, with one declaration per line.
+// does not do. The field doctype is formatted as libxml2 writes it, with one declaration per line.
 func prepare(src string) prepared {
 	p := prepared{entities: entities{}}
 	var b strings.Builder

@@ -76,7 +76,7 @@ func detect(text []byte) (encoding.Encoding, error) {
 	return declared, nil
 }
 
-// Decode returns the text of the file called name as UTF-8. It leaves the XML declaration unchanged.
+// Decode converts text to UTF-8, and leaves the XML declaration unchanged. `name` is the file name for errors.
 func Decode(name string, text []byte) (string, *Fault) {
 	from, err := detect(text)
 	switch {

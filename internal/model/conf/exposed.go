@@ -13,9 +13,9 @@ import (
 const PendingKeySuffix = "-new"
 
 // Exposure returns a one-line warning if cluster traffic is not protected by a secret key. It returns "" if
-// the key comes from a file or the cluster has a single node. `found` is true if the host has a key file from
-// ccs_tool genkey; that file is used if the configuration names none. `waits` is true if a pending key file
-// exists.
+// the cluster has a single node, or if secauth is on and the key comes from a file. `found` is true if the host
+// has a key file from ccs_tool genkey; that file is used if the configuration names none. `waits` is true if a
+// pending key file exists.
 func (c *Config) Exposure(found, waits bool) string {
 	const exposed = "anyone on the cluster network who knows the name can join and control the cluster"
 	switch {

@@ -90,8 +90,8 @@ func (fs Faults) Blocking() Faults {
 	return all
 }
 
-// Since downgrades to a warning each blocking fault that is also in `active`, the faults of the active
-// configuration. An old mistake must not block an unrelated update. An additional occurrence of the same
+// Since returns a copy of fs in which blocking faults become warnings if the active configuration has them
+// too, because an old mistake must not block an unrelated update. An additional occurrence of the same
 // mistake still blocks.
 func (fs Faults) Since(active Faults) Faults {
 	old := map[string]int{}

@@ -48,9 +48,9 @@ type Rule struct {
 }
 
 // Rules returns the grammar that the parser checks and cluster.conf(5) documents. Its source is
-// docs/dev/rhcs/cluster.conf.md; alias and type are attributes that the graphical RHCS tools wrote. A rule is
-// looked up by element name only, because no name has two meanings among the checked elements. The caller
-// must not modify the result.
+// docs/dev/rhcs/cluster.conf.md. It also accepts the attributes `alias` and `type`, which the graphical RHCS
+// tools wrote. A rule is looked up by element name only, because no name has two meanings among the checked
+// elements. The caller must not modify the result.
 func Rules() []Rule { return rules }
 
 var rules = slices.Concat(clusterRules, nodeRules, fenceRules, dlmRules, logRules, rmRules)

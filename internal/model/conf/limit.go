@@ -36,7 +36,7 @@ func (s *scanner) exceed(off int, format string, args ...any) {
 	s.pos, s.open, s.lost, s.overLimit = len(s.src), nil, true, true
 }
 
-// truncated sorts the faults and replaces those after maxErrors with one line.
+// truncated sorts the faults, keeps the first maxErrors, and replaces the rest with one "too many errors".
 func (fs Faults) truncated() Faults {
 	if fs.Sort(); len(fs) <= maxErrors {
 		return fs

@@ -2,7 +2,7 @@ package conf
 
 import "strings"
 
-// open lists more fence agent arguments that hold no secret. It extends the constant named plain.
+// open lists the fence agent arguments that hold no secret, in addition to those in `plain`.
 const open = "nodename devices login username user vmname module_name inet4_only inet6_only ssl_insecure cipher privlvl timeout " +
 	"disable_timeout udpport telnet_port snmp_version"
 

@@ -32,8 +32,8 @@ func pendingEdit(path string) []string {
 	return strings.Fields(string(words))
 }
 
-// LostEdit returns the pending edit that would be lost by overwriting the cluster.conf at path with a new
-// text. It returns nil if there is no pending edit, if the edit is on all nodes, or if the new text is
+// LostEdit returns the pending edit that would be lost by overwriting the cluster.conf at path with `next`.
+// It returns nil if there is no pending edit, if ccs has written the edit to all nodes, or if `next` is
 // equivalent to the edit.
 func LostEdit(path string, next []byte) []byte {
 	text, err := ReadFile(path)

@@ -15,7 +15,7 @@ const MaxDiskNodeID = 16
 
 const (
 	maxHeuristics = 10
-	maxCycles     = 3600 // upper limit for cycle counts, and for intervals in seconds
+	maxCycles     = 3600 // upper limit for counts of heartbeat cycles, and for intervals in seconds
 	maxScore      = 1000
 )
 
@@ -26,12 +26,12 @@ type QuorumDisk struct {
 	CmanLabel  string // displayed instead of the device's path
 	StatusFile string
 	Votes      int
-	Optional   bool // the file also sets two_node; a node uses two_node quorum until it has first used the disk successfully
+	Optional   bool // cluster.conf also sets two_node, which applies on a node until the disk first works there
 
-	Interval    time.Duration // time between heartbeats
+	Interval    time.Duration // time between heartbeats; the length of one cycle
 	Timeout     time.Duration // interval × tko: a node without a heartbeat for longer is down
 	TKOUp       int           // number of heartbeats after which a node counts as up
-	UpgradeWait int           // cycles with a sufficient score before a node may become master
+	UpgradeWait int           // cycles with a heuristic score of at least MinScore before a node may become master
 	MasterWait  int           // cycles without a master before a node takes that role
 	VoteTimeout time.Duration // how long a node keeps the disk's votes after its last heartbeat or poll
 	SyncTimeout time.Duration // how long a new membership waits for the vote: the token timeout
@@ -225,9 +225,9 @@ func (r *reader) diskVotes(e *etree.Element, q *QuorumDisk, c *Config) {
 	}
 }
 
-// fencingDecidesSplit reports whether fencing is safe if both nodes have quorum. Fencing is unsafe with
-// fence_watchdog, because a quorate node does not reset itself. Fencing is also unsafe with unfencing,
-// because a node could undo its own fencing.
+// fencingDecidesSplit reports whether fencing alone can resolve a two-node split in which both nodes keep
+// quorum. It cannot with fence_watchdog, because a quorate node does not reset itself. Nor can it with
+// fence_scsi, fence_mpath or any <unfence> section, because a fenced node could unfence itself.
 func (c *Config) fencingDecidesSplit() bool {
 	needsQuorum := func(d FenceDevice) bool {
 		return slices.Contains([]string{"fence_watchdog", "fence_scsi", "fence_mpath"}, path.Base(d.Agent))

@@ -34,8 +34,8 @@ func (c *Config) Device() QuorumDevice {
 // DisjointQuorums reports whether two quorums may have no node in common.
 func (c *Config) DisjointQuorums() bool { return c.TwoNode || c.Device().Votes > 0 }
 
-// WaitsIfStale reports whether quorate nodes start nothing while absent nodes may have a newer cluster.conf,
-// service settings or VM records (<cman stale_state>).
+// WaitsIfStale reports whether a quorum must wait, and start nothing, as long as an absent node may have a
+// newer cluster.conf, service settings or VM records (<cman stale_state>).
 func (c *Config) WaitsIfStale() bool {
 	return c.DisjointQuorums() && (c.StaleState == "wait" || c.StaleState == "" && !c.TwoNode)
 }

@@ -20,8 +20,8 @@ const maxKnetID = 65535
 // (docs/dev/rhcs/cluster.conf.md, "fence, unfence, fencedevices").
 const maxFence = 8
 
-// Config returns the file's settings with the defaults filled in, and its faults sorted by position. The
-// Config is never nil, even if there are faults.
+// Config returns the file's settings with the defaults filled in, and its errors and warnings (faults) sorted
+// by position. The Config is never nil, even if there are faults.
 //
 // Faults of severity Error include a duplicate node name or ID, votes outside 0 to 255, an unknown transport,
 // and a device that matches no fencedevice. An unmatched device is only a warning if no device in the file

@@ -285,7 +285,8 @@ func (r *reader) inside(e *etree.Element, svc *Service) {
 }
 
 // claims finds the resources of e and its descendants that may be active on only one node, and appends them
-// to `names` as type:value entries. `seen` holds the same entries as a set.
+// to `names`: one entry for each ref, name, address or device attribute, such as fs:data and fs:/dev/sdb1.
+// `seen` holds the same entries as a set.
 func claims(names []string, seen map[string]bool, e *etree.Element, shared map[string]*etree.Element) []string {
 	switch e.Tag {
 	case "clusterfs", "netfs", "nfsexport", "nfsclient", "action":

@@ -31,7 +31,7 @@ type textRun struct {
 	text string
 }
 
-// flaw is a fault at a byte offset.
+// flaw is an XML syntax error at a byte offset.
 type flaw struct {
 	off int
 	msg string

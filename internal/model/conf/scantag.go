@@ -24,7 +24,7 @@ func (s *scanner) start() {
 			what += `"` + t.attrs[0].value + `"`
 		}
 		for _, a := range t.attrs {
-			s.lost = s.lost || a.key == "name" // without this name, references to it would be reported as further errors
+			s.lost = s.lost || a.key == "name" // the skipped element had a name, so references to it must not be reported as errors
 		}
 		s.flaw(from, "%s is not an element: expected an element's name after <, found attribute %s", what, n)
 		return

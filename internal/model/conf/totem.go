@@ -36,7 +36,7 @@ var totemNumbers = []totemNumber{
 }
 
 // Limits of corosync's timeouts, in milliseconds. corosync refuses to start with a timeout below 30, and
-// cannot divide a token below 150 into four retransmit intervals.
+// cannot divide a token timeout below 150 into four retransmit intervals.
 const (
 	minTimeout = 30
 	maxTimeout = 3600 * 1000

@@ -26,7 +26,7 @@ func (c *Config) implyUnfence() {
 	}
 }
 
-// fenceLine returns the first use of a fence device in the node's methods.
+// fenceLine returns the first <device> element in the node's fence methods that refers to the named device.
 func (n *Node) fenceLine(name string) (Device, bool) {
 	for _, m := range n.Fence {
 		if i := slices.IndexFunc(m.Devices, func(d Device) bool { return d.Name == name }); i >= 0 {

@@ -96,7 +96,8 @@ func (r *reader) unreadInService(e, from *etree.Element) {
 	}
 }
 
-// unreadNames returns the ignored attributes of an element as a space-separated list, for Rule.Other.
+// unreadNames returns the ignored attributes of an element as a space-separated list. The element's
+// schema rule accepts them (Rule.Other).
 func unreadNames(element string) string {
 	words := ""
 	for _, u := range unreadOf[element] {

@@ -84,7 +84,8 @@ type Option struct {
 	Value string `xml:"value,attr"`
 }
 
-// KindOf returns the Kind of a parameter in an agent's metadata.
+// KindOf returns the value type of a parameter in an agent's metadata, given its <content type> and the
+// <option> elements of a select.
 func KindOf(contentType string, options []Option) Kind {
 	switch contentType {
 	case "boolean":

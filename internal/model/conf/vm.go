@@ -117,7 +117,8 @@ type MigrateFlag struct {
 
 // migrateUnits maps each supported flag of virsh migrate(1) to the unit of its numeric argument, or to ""
 // if it takes none. The argument is the next word or follows "=". Storage copying and post-copy are not
-// supported, because they need more than the two sockets that a migration has.
+// supported, because a migration's SSH tunnel forwards only two sockets, one to libvirtd and one to QEMU,
+// and they need more.
 var migrateUnits = map[string]string{
 	"--live": "", "--p2p": "", "--tunnelled": "", "--verbose": "", "--undefinesource": "", "--persistent": "",
 	"--unsafe": "", "--auto-converge": "", "--compressed": "", "--abort-on-error": "", "--change-protection": "", "--suspend": "",

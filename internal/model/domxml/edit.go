@@ -9,8 +9,8 @@ import (
 	"github.com/beevik/etree"
 )
 
-// Document is a definition that can be edited. An edit updates Domain, and preserves the elements that
-// Domain does not model.
+// Document is a VM's libvirt domain XML in editable form. An edit also updates the parsed fields in Domain,
+// and preserves the elements that Domain does not model.
 type Document struct {
 	Domain
 	root *etree.Element
@@ -94,7 +94,7 @@ func (d *Document) ReplaceImage(i int, element string) error {
 }
 
 // UseDevices replaces pool volumes with block devices, and reports whether it replaced any. devices maps
-// the Disk.Image name of a volume to its device path.
+// "volume:POOL/VOLUME", as Disk.Image returns it, to the volume's device path.
 func (d *Document) UseDevices(devices map[string]string) (changed bool) {
 	for _, e := range d.root.FindElements("//*[@type='volume']/source") {
 		if path := devices[VolumePrefix+e.SelectAttrValue("pool", "")+"/"+e.SelectAttrValue("volume", "")]; path != "" {

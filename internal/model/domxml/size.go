@@ -47,7 +47,7 @@ type amount struct {
 	Unit   string `xml:"unit,attr"`
 }
 
-// maxMemory is 1 PiB. It keeps sums of mistyped sizes from overflowing.
+// maxMemory is 1 PiB, expressed in MiB. It keeps sums of mistyped sizes from overflowing.
 const maxMemory = 1 << 30
 
 // Memory converts an amount in one of libvirt's units, rounding up. The default is KiB. M and MiB

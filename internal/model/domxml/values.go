@@ -26,8 +26,8 @@ func (v Value) Attr(path, key string) string {
 // Has reports whether an element exists at path, which is relative to the value's element.
 func (v Value) Has(path string) bool { return v.element.FindElement(path) != nil }
 
-// Values returns all non-empty values in document order. Elements of other XML namespaces, such as
-// qemu:commandline, yield no values; the second result lists their paths.
+// Values returns all non-empty values below <domain> in document order, except those in <metadata>. Elements
+// of other XML namespaces, such as qemu:commandline, yield no values; the second result lists their paths.
 func (d *Document) Values() (values []Value, foreign []string) {
 	var walk func(parent *etree.Element, prefix string)
 	walk = func(parent *etree.Element, prefix string) {

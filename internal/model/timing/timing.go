@@ -16,8 +16,8 @@ const (
 	Heartbeat = 3 * time.Second
 	// Feed is the interval at which cmand sends a keepalive to (feeds) the watchdog process.
 	Feed = time.Second
-	// BackupKill is how long after Timeouts.VMKill cmand kills the VMs itself, in case the watchdog process
-	// has not.
+	// BackupKill is the delay after Timeouts.VMKill at which cmand kills the VMs itself, in case the
+	// watchdog process has not.
 	BackupKill = 5 * time.Second
 	// PeerPoll is the minimum interval between reachability probes while the membership is stalled.
 	PeerPoll = time.Second
@@ -54,7 +54,7 @@ type Timeouts struct {
 	Sample     time.Duration // interval at which cmand reads knet's packet counters
 	Probe      time.Duration // a node that sends no packet for this long is unreachable
 	Membership time.Duration // corosync removes a dead node within this time
-	Confirm    time.Duration // a fenced node must have left the membership this long after its fence agent reported success
+	Confirm    time.Duration // after its fence agent reports success, a node must leave the membership within this time
 	Join       time.Duration // a starting node gives up if it has not formed a membership with all reachable nodes in this time
 	Rejoin     time.Duration // minimum pause before a node that withdrew (see PeerSamples) starts corosync again
 
@@ -105,8 +105,8 @@ func corosyncTimeouts(s Settings) Timeouts {
 	t.Sample = max(s.Token/10, t.Ping)
 	t.Probe = 4 * t.Ping
 	t.Membership = s.Token + t.Consensus + s.Device + membershipMargin
-	// Use the consensus default for three or more nodes, which is longer, for every cluster size. The extra
-	// wait is harmless, because it delays only the next fence method.
+	// Even with two nodes, use the longer consensus default of larger clusters. The extra wait is harmless,
+	// because it delays only the next fence method.
 	t.Confirm = s.Token + cmp.Or(s.Consensus, DefaultConsensus(s.Token, 3)) + s.Device + membershipMargin
 	t.Stale = t.Membership + 2*Heartbeat
 

@@ -16,10 +16,10 @@ import (
 // separately, so that frequent writes of a guest to its TPM cannot evict an older definition.
 const (
 	kindDefinition = "definition" // replaced by a generation with another definition
-	kindMoved      = "moved"      // the last generation before the record's holder changed
+	kindMoved      = "moved"      // the last generation before another node ran or edited the VM
 	kindState      = "state"      // any other replaced generation
 	kindLocal      = "local"      // found in this node's libvirt, and different from the record
-	kindUnreadable = "unreadable" // a current file that this release could not read
+	kindUnreadable = "unreadable" // a replaced generation that this release could not read
 
 	keptPerKind = 10
 )
@@ -56,8 +56,8 @@ func splitID(id string) (kind string, number int) {
 	return kind, number
 }
 
-// archiveCurrent archives the current file before the generation next replaces it. The caller must hold
-// s.writing.
+// archiveCurrent archives the newest stored generation (the file Current) before `next` replaces it. The
+// caller must hold s.writing.
 func (s *Store) archiveCurrent(service string, next Copy) error {
 	data, err := s.files.Read(service, Current)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -12,8 +12,8 @@ type Disk struct {
 	Target  string   // such as vda
 	Source  string   // the image that receives the writes
 	Backing []string `json:",omitempty"` // the backing files of Source, nearest first
-	// Outdated is the image that the definition still names although the running VM has
-	// switched to Source, for example through a snapshot of a VM that was created from a file.
+	// Outdated is the image that the definition still names although the running VM has switched to Source.
+	// That happens, for example, after a snapshot of a VM that was started from an XML file.
 	Outdated string `json:",omitempty"`
 	// Hotplugged is set for a disk that was attached without changing the definition.
 	Hotplugged bool `json:",omitempty"`
@@ -77,8 +77,8 @@ func (d Disk) Difference() string {
 	return ""
 }
 
-// endangered returns the recorded disks whose backing files the definition would write to. Callers keep these
-// disks even if the definition describes a different VM, so that ApplyDisks refuses the definition. The
+// endangered returns the disks whose backing files a VM started from `definition` would write to. Callers keep
+// them in the record even if the definition describes a different VM, so that ApplyDisks refuses it. The
 // disks' XML is omitted, so that ApplyDisks cannot attach them.
 func endangered(disks []Disk, definition string) (found []Disk) {
 	domain, _ := domxml.Parse(definition) // An invalid definition has no disks, so it endangers none.

@@ -87,7 +87,7 @@ type header struct {
 	fingerprint
 }
 
-// Encoded is one generation of a record.
+// Encoded is one version (generation) of a VM record, in serialized form.
 type Encoded struct {
 	Version     cluster.RecordVersion
 	Payload     []byte

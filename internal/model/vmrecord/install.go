@@ -14,8 +14,8 @@ import (
 
 // Prepare writes the state from a VM's record to this node's libvirt, and returns the record to start the VM
 // with. `newest` is the newest version in the cluster; Prepare fails if this node's stored version is older.
-// A zero version means that the cluster does not replicate a record of this VM. The start then uses the given
-// definition, and a stored record supplies only the state that is newer than this node's.
+// If `newest` is zero, the cluster does not replicate a record of this VM. The start then uses the given
+// definition, and a stored record supplies UEFI variables and TPM state only if they are newer than this node's.
 func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.RecordVersion, definition string) (Record, error) {
 	name, c := svc.FullName(), k.newest(&svc)
 	if c.Version.Compare(newest) < 0 {
@@ -41,7 +41,8 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 	}
 	r := c.Record
 	local, err := k.Host.ReadState(ctx, svc, r)
-	// A domain in transition can vanish before the start, which would then run without the recorded state.
+	// A domain that libvirt is still starting or migrating can vanish before this start, and the VM would then
+	// run without the recorded state.
 	if local.InTransition {
 		return r, errors.New("libvirt is still starting the VM or receiving a migration of it")
 	}
@@ -83,7 +84,7 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 }
 
 // prepareOther prepares a start from an XML file that describes a different VM than record r. r is
-// archived when the first generation of the new VM replaces it.
+// archived when the new VM's first record replaces it.
 func (k Keeper) prepareOther(ctx context.Context, svc conf.Service, local Local, r Record) error {
 	k.Warn("the XML file describes another VM than the record, so the VM starts without the recorded disks, UEFI variables, TPM and snapshots; "+
 		"if it is the same VM, put the recorded UUID into the file and run 'cmand record restore'", "service", svc.FullName(), "uuid", r.UUID)
@@ -117,7 +118,7 @@ func (k Keeper) variablesOfOther(svc conf.Service, local Local, uuid string) boo
 }
 
 // ExplainStart extends err, the error of a failed start, with advice on how to start without a hot-plugged
-// disk. It returns err unchanged if the record has no temporary disk.
+// disk. It returns err unchanged unless the record has a hot-plugged disk that is in no definition.
 func (r Record) ExplainStart(service string, err error) error {
 	i := slices.IndexFunc(r.Disks, Disk.temporary)
 	if i < 0 {
@@ -137,8 +138,8 @@ func (k Keeper) StartFailed(svc conf.Service, r Record) error {
 	return writeRecord(k.Store.files, svc.FullName(), installedFile, Encoded{Version: cluster.RecordVersion{Hash: Hash(payload)}, Payload: payload})
 }
 
-// installed returns the last generation of which this node was the holder, or which it tried to start. It
-// reports false once cmand has removed that state from libvirt.
+// installed returns the last version of the record whose state was in this node's libvirt (this node was its
+// holder), or which this node tried to start. It reports false once cmand has removed that state from libvirt.
 func (k Keeper) installed(svc conf.Service) (Record, bool) {
 	if c, err := Read(k.Store.files, svc.FullName(), Current); err == nil && c.Version.Holder == k.Store.local {
 		return c.Record, true // The stored generation names this node as holder, so no later one has replaced it.
@@ -147,8 +148,8 @@ func (k Keeper) installed(svc conf.Service) (Record, bool) {
 	return c.Record, err == nil
 }
 
-// preserve archives the local state and returns the archive's ID. If a record already contains that state,
-// it archives nothing and the ID is empty.
+// preserve archives the VM's state in this node's libvirt and returns the archive's ID. If the newest or the
+// last installed record already contains that state, it archives nothing and the ID is empty.
 func (k Keeper) preserve(svc conf.Service, local Local, newest Record) (id string, isNew bool, err error) {
 	if local.containedIn(newest) {
 		return "", false, nil
@@ -162,8 +163,8 @@ func (k Keeper) preserve(svc conf.Service, local Local, newest Record) (id strin
 	return id, isNew, nil
 }
 
-// withoutIdentity returns r with State.Identity cleared, so that its state files are compared by content
-// only.
+// withoutIdentity returns r with State.Identity (inode number and birth time) cleared, so that its UEFI and
+// TPM files are compared by content only.
 func (r Record) withoutIdentity() Record {
 	for _, s := range []**State{&r.NVRAM, &r.TPM} {
 		if *s != nil {
@@ -174,9 +175,9 @@ func (r Record) withoutIdentity() Record {
 	return r
 }
 
-// removeLeftovers runs on a node that is not the holder. It removes the VM state that cmand left in this
-// node's libvirt, so that nobody edits or starts an outdated copy. A copy that an administrator created is
-// archived, because an incoming migration would overwrite that copy.
+// removeLeftovers runs on a node that is not the holder, the node whose libvirt has the VM's newest state. It
+// removes the VM state that cmand left in this node's libvirt, so that nobody edits or starts an outdated copy.
+// A copy that an administrator created is archived, because an incoming migration would overwrite that copy.
 func (k Keeper) removeLeftovers(ctx context.Context, svc conf.Service, local Local, newest Record) error {
 	if _, err := k.Store.Flush(svc.FullName()); err != nil {
 		return err
@@ -232,8 +233,8 @@ func (k Keeper) removeConflicts(ctx context.Context, svc conf.Service, local Loc
 	return k.Host.ReadState(ctx, svc, newest)
 }
 
-// remove archives the local state if necessary and deletes it. State files are deleted only if
-// they are known not to be the files that the holder uses.
+// remove archives the VM's state in this node's libvirt if necessary, and deletes it. The UEFI and TPM files
+// may be on shared storage, so they are deleted only if they are known not to be the files in the newest record.
 func (k Keeper) remove(ctx context.Context, svc conf.Service, local Local, newest Record) error {
 	if _, _, err := k.preserve(svc, local, newest); err != nil {
 		return err

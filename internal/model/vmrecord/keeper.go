@@ -13,7 +13,8 @@ import (
 // Host is this node's libvirt (package hypervisor).
 type Host interface {
 	// ReadState returns what libvirt keeps for a VM. base is the newest record: it locates the
-	// state files of a domain that libvirt no longer knows, and supplies the disks of a stopped VM.
+	// state files (UEFI variables and TPM state) of a domain that libvirt no longer knows, and supplies the
+	// disks of a stopped VM.
 	ReadState(ctx context.Context, svc conf.Service, base Record) (Local, error)
 	// InstallState writes the state files of a stopped VM. The snapshots and checkpoints of r replace the
 	// existing ones as soon as the domain exists.
@@ -24,8 +25,8 @@ type Host interface {
 	// CompleteArrival gives a domain that was migrated to this node the state that a manual migration does
 	// not transfer: the checkpoints and snapshots of r, and its persistent definition.
 	CompleteArrival(ctx context.Context, svc conf.Service, r Record) error
-	// RemoveState undefines a stopped domain and deletes the given state files. A domain stays
-	// defined if libvirt keeps it in the file that cluster.conf names.
+	// RemoveState undefines a stopped domain and deletes the given state files. The domain stays
+	// defined if the XML file that cluster.conf names is libvirt's own file for it.
 	RemoveState(ctx context.Context, svc conf.Service, states []*State) error
 }
 
@@ -37,9 +38,9 @@ type Local struct {
 	// InTransition is set while libvirt is starting, migrating or snapshotting the domain; the record is then empty.
 	InTransition bool
 	// Modified is when the domain was last edited, or the present time for a running VM, in
-	// milliseconds since the epoch; 0 if unknown.
+	// Unix milliseconds; 0 if unknown.
 	Modified int64
-	// OtherName is the name of another domain that has the UUID of the base record.
+	// OtherName is the name of another domain that has the recorded UUID (that of `base` in Host.ReadState).
 	OtherName string
 	// Unreadable is the error from reading the UEFI variables or the TPM state. If it is set, the unreadable
 	// state is reported as missing.
@@ -76,7 +77,8 @@ func (k Keeper) newest(svc *conf.Service) Copy {
 }
 
 // read returns the state of a VM on this node. If the local domain is a different VM with the same name, the
-// disk history in `base` is dropped, except for disks whose backing files that domain would write to.
+// disks recorded in `base` are dropped. Those whose backing files that domain would write to are kept, so that
+// ApplyDisks refuses its definition.
 func (k Keeper) read(ctx context.Context, svc conf.Service, base Record) (Local, error) {
 	local, err := k.Host.ReadState(ctx, svc, base)
 	if err == nil && local.Exists && !local.InTransition && !base.describes(local.UUID) {
@@ -119,10 +121,10 @@ func (r Record) variablesFor(definition string) *State {
 	return r.NVRAM
 }
 
-// orRecorded returns the recorded state if the VM has the device but the device's local files are missing,
-// and otherwise the local state. libvirt deletes the files after a migration, and a power failure can leave
-// them empty. If the local and recorded paths differ, the local state is returned: the VM uses a new state
-// file, which libvirt creates.
+// orRecorded chooses between the local and the recorded UEFI variables or TPM state. It returns the recorded
+// state if the VM has the device but its local files are missing, and otherwise the local state. libvirt
+// deletes the files after a migration, and a power failure can leave them empty. If the paths differ, the
+// local state is returned: the VM uses a new state file, which libvirt creates.
 func orRecorded(local, recorded *State) *State {
 	if local != nil && !local.Exists() && recorded.Exists() && local.Path == recorded.Path {
 		return recorded

@@ -32,8 +32,8 @@ const (
 // case from an unresponsive libvirt.
 var ErrUnrecordable = errors.New("cannot record the state of the VM")
 
-// ErrIncomplete marks a change that contains the last readable UEFI variables and TPM state instead of the
-// current ones. Unlike ErrUnrecordable, it does not prevent other nodes from starting the VM.
+// ErrIncomplete reports that a new generation contains the last readable UEFI variables and TPM state instead
+// of the current ones. Unlike ErrUnrecordable, it does not prevent other nodes from starting the VM.
 var ErrIncomplete = errors.New("the record has the last readable UEFI variables and TPM state")
 
 // Record is the state of one VM. The zero value is an empty record.
@@ -44,7 +44,7 @@ type Record struct {
 	Transient  bool `json:",omitempty"`
 	// Disks are the writable disks that the VM last ran on.
 	Disks []Disk `json:",omitempty"`
-	// File is zero unless cluster.conf creates the VM from a file.
+	// File describes the XML file from which cluster.conf creates the VM. It is zero if there is none.
 	File FileState `json:",omitzero"`
 	// NVRAM and TPM are nil if the VM has no such device, or if its state is on a shared file system.
 	NVRAM *State `json:",omitempty"`
@@ -86,7 +86,8 @@ func (m Metadata) Empty() bool { return len(m.Snapshots)+len(m.Checkpoints) == 0
 // Exists reports whether there is any state.
 func (s *State) Exists() bool { return s != nil && len(s.Files) > 0 }
 
-// Supersedes reports whether s is the same storage from which recorded was read, and is at least as new.
+// Supersedes reports whether s is the same file or directory that `recorded` was read from, and is at least
+// as new.
 func (s *State) Supersedes(recorded *State) bool {
 	if !s.Exists() || !recorded.Exists() {
 		return false

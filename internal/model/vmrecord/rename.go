@@ -37,8 +37,8 @@ func (f fingerprint) matches(recorded fingerprint) bool {
 	return len(f.Images) > 0 && len(recorded.Images) > 0 && f.Images[0] == recorded.Images[0]
 }
 
-// otherName returns the name of the other service that has the latest record of the VM with fingerprint f. It
-// returns "" if no such record is newer than `own`, the version of this service's record.
+// otherName looks for records of the VM with fingerprint f that are stored under another service name, and
+// returns the full name of the newest. It returns "" if none is newer than `own`, this service's record.
 func (s *Store) otherName(service string, f fingerprint, own cluster.RecordVersion) (name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -51,8 +51,9 @@ func (s *Store) otherName(service string, f fingerprint, own cluster.RecordVersi
 	return name
 }
 
-// inherited returns the record that a VM with an XML file had under its former name, if any.
-// libvirt knows nothing about such a VM while it is stopped, so `virsh domrename` cannot carry its state over.
+// inherited returns the record that a renamed VM had under its former name, if any. It applies to VMs that
+// are created from a file (xmlfile or path in cluster.conf). libvirt knows nothing about such a VM while it is
+// stopped, so `virsh domrename` cannot carry its state over.
 func (k Keeper) inherited(ctx context.Context, svc conf.Service, own cluster.RecordVersion) (r Record, former string, err error) {
 	file, err := k.Host.DefinitionFile(ctx, svc)
 	if file.Text == "" || err != nil {

@@ -8,8 +8,9 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
-// Restore returns the payload that makes a stored copy the newest generation. Unless forgetDisks is set,
-// it keeps the disks that the VM last ran on, because restoring a record does not roll back their content.
+// Restore reads the stored copy `id` of a VM's record, and returns it encoded, to be proposed as the newest
+// generation. Unless forgetDisks is set, the result lists the disks that the VM last ran on, because restoring
+// a record does not roll back their content.
 func (k Keeper) Restore(svc *conf.Service, id string, forgetDisks bool) ([]byte, error) {
 	c, err := Read(k.Store.files, svc.FullName(), id)
 	if err != nil {
@@ -24,8 +25,8 @@ func (k Keeper) Restore(svc *conf.Service, id string, forgetDisks bool) ([]byte,
 			return nil, err
 		}
 	}
-	// Clear the file identities, so that the next start overwrites the state files even on the node from
-	// which they were recorded.
+	// Clear the inode numbers and birth times of the UEFI and TPM files, so that the next start overwrites
+	// these files even on the node from which they were recorded.
 	return c.withoutIdentity().Encode()
 }
 

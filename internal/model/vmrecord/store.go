@@ -13,17 +13,17 @@ import (
 )
 
 const (
-	// Current is the ID of the newest stored generation.
+	// Current is the ID (the file name) of the newest stored generation, or version, of a VM record.
 	Current = "current"
-	// installedFile names the file with the last generation of which this node was the holder, or which it
-	// tried to start. The file exists until the definition has been removed from this node's libvirt.
+	// installedFile names the file with the last generation that this node ran or tried to start. The file
+	// exists until the VM's definition has been removed from this node's libvirt.
 	installedFile = "installed"
 )
 
-// Store holds one node's copies of all records, by service name. A received generation is
-// usable at once, so a slow or full disk does not delay a start. It is safe for concurrent use.
+// Store holds one node's copies of all VM records, by service name. A received generation is usable before it
+// is written, so a slow or full disk does not delay a start. A Store is safe for concurrent use.
 type Store struct {
-	renames sync.Map // pairs of former and current name that have been logged
+	renames sync.Map // the VM renames that have been logged, as pairs of former and current name
 	failing sync.Map // services whose last Flush has failed
 
 	files Files
@@ -33,7 +33,7 @@ type Store struct {
 
 	mu           sync.Mutex
 	stored       map[string]cluster.RecordVersion // the versions on disk, by service
-	fingerprints map[string]fingerprint           // fingerprints of the stored records
+	fingerprints map[string]fingerprint           // UUID and disk images of each stored record, by service
 	unsaved      map[string]Encoded               // received but not yet written; newer than stored
 	received     chan struct{}                    // closed and replaced by Receive, to wake Await
 }
@@ -62,7 +62,7 @@ func (s *Store) Versions() map[string]cluster.RecordVersion {
 	return maps.Clone(s.stored)
 }
 
-// Leftovers returns the services whose state this node has yet to remove from its libvirt.
+// Leftovers returns the services whose VM definition this node has yet to remove from its libvirt.
 func (s *Store) Leftovers() []string {
 	services, _ := s.files.Services() // Ignore the error, because Open has already reported it.
 	return slices.DeleteFunc(services, func(service string) bool {
@@ -99,7 +99,7 @@ func (s *Store) Await(ctx context.Context, service string, v cluster.RecordVersi
 	}
 }
 
-// Receive accepts a generation in memory, unless the store has a newer one. Flush writes it.
+// Receive accepts a generation in memory, unless the store already has it or a newer one. Flush writes it.
 func (s *Store) Receive(service string, e Encoded) error {
 	if Hash(e.Payload) != e.Version.Hash {
 		return fmt.Errorf("generation %d of %s: checksum mismatch", e.Version.Generation, service)

@@ -27,8 +27,8 @@ type XMLFile struct {
 	Modified   int64 // in milliseconds since the epoch
 }
 
-// FileState describes the VM's XML file on Node, against which the disks of a record were last compared. Each
-// node can have its own file, and usually only one file is updated when the VM's disks change.
+// FileState describes the XML file that a VM record's disks were last compared with, which is the file on Node.
+// Each node can have its own file, and usually only one file is updated when the VM's disks change.
 type FileState struct {
 	Node  cluster.NodeID
 	UUID  string            `json:",omitempty"`
@@ -41,10 +41,9 @@ type FileState struct {
 	Detached []string `json:",omitempty"`
 }
 
-// ForFile returns the record adapted to the XML file of a node. A difference between the file and the record
-// is interpreted by which file the record was last compared against. If that was the same node's file, the
-// difference is an administrator's edit. If it was another node's file, the given file may instead be
-// outdated.
+// ForFile compares the record with a node's XML file, and returns it with File and Disks updated. If the
+// record was last compared with the same node's file, a difference is an administrator's edit. If it was last
+// compared with another node's file, the given file may instead be outdated.
 func (c Copy) ForFile(file XMLFile, node cluster.NodeID) (Record, error) {
 	r, seen := c.Record, c.File
 	if seen.Node == 0 { // the record is from release 0.3, or the VM had no file
@@ -115,7 +114,7 @@ func (d Disk) against(image string, stale bool) Disk {
 	return d
 }
 
-// durableImages returns the images of a domain's durable disks, keyed by target.
+// durableImages returns the images of a domain's writable, non-transient disks, keyed by target, such as vda.
 func durableImages(domain *domxml.Document) map[string]string {
 	images := map[string]string{}
 	for _, e := range domain.Disks {
@@ -151,8 +150,8 @@ func (r Record) describes(uuid string) bool {
 	return r.UUID == "" || domxml.SameUUID(r.UUID, uuid) || fromFile
 }
 
-// followFile copies the FileState of base to l, the state that was read from libvirt. If the VM is
-// running, it also updates the former and detached images.
+// followFile copies the FileState of the previous record, base, to l, the state that was read from libvirt. If
+// the VM is running, it also updates File.Former and File.Detached from the images now in use.
 func (l *Local) followFile(base Record) {
 	if l.File = base.File; l.File.Node == 0 || !l.Running {
 		return

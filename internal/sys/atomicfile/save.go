@@ -19,8 +19,8 @@ func (k *BackupError) Unwrap() error { return k.Err }
 // path.old, replacing any earlier backup. The new file always has mode 0640
 // (docs/dev/rhcs/ccs_tool.md, "Common rules of the editing commands").
 //
-// RHCS renamed the old file first. Save instead keeps a complete file at path at all times. The error is a
-// *BackupError or wraps the system error.
+// RHCS renamed the old file first. Save instead keeps a complete file at path at all times, unless it cannot
+// create a hard link. The error is a *BackupError or wraps the system error.
 func Save(path string, text []byte) error {
 	path = Follow(path)
 	next, err := Disk{}.beside(path, path, text, newMode)
@@ -40,7 +40,7 @@ func Save(path string, text []byte) error {
 	return Disk{}.SyncFolder(filepath.Dir(path))
 }
 
-// keep hard-links the file at path to path.old, if the file exists.
+// keep hard-links the file at path to path.old, if the file exists. If linking fails, it renames the file.
 func keep(path string) error {
 	fi, err := os.Stat(path)
 	switch {

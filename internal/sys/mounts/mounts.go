@@ -26,7 +26,7 @@ type Mount struct {
 // Has reports whether the mount has an option.
 func (m Mount) Has(option string) bool { return slices.Contains(m.Options, option) }
 
-// Table lists mounts in the order of its source.
+// Table lists mounts in the order of the file that they were read from.
 type Table []Mount
 
 // Read reads a file in the format of proc_pid_mountinfo(5).
@@ -49,7 +49,8 @@ func Active(root string) (Table, error) { return Read(root + "/proc/self/mountin
 
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
 
-// Fstab returns the entries of /etc/fstab, which need not exist. `root` is a path prefix that only tests set.
+// Fstab returns the entries of /etc/fstab, or none if the file is missing. `root` is a path prefix that only
+// tests set.
 func Fstab(root string) (table Table) {
 	text, _ := os.ReadFile(root + "/etc/fstab")
 	for line := range strings.Lines(string(text)) {

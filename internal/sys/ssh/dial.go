@@ -35,7 +35,7 @@ type Destination struct {
 // Dialer connects to other hosts as the current user's ssh command would. It is safe for concurrent use.
 type Dialer struct {
 	File string            // the only config file (ssh -F); if empty, the user and system files
-	Warn func(text string) // called once per file about content that is ignored; may be nil
+	Warn func(text string) // reports ignored content in a file, once until the warning changes; may be nil
 
 	ssh  string // the ssh program; if empty, "ssh"
 	mu   sync.Mutex

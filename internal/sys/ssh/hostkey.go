@@ -192,10 +192,10 @@ func refuse(format string, args ...any) error { return refusal{fmt.Errorf(format
 
 // check verifies the host's key according to StrictHostKeyChecking (ssh_config(5)):
 //
-//	            unknown key   other key than known
+//	            unknown key   changed key
 //	yes, ask    refused       refused
 //	accept-new  added         refused
-//	no, off     added         accepted, nothing changed
+//	no, off     added         accepted, not added
 //
 // "ask" refuses because there is no user to prompt. A revoked key is always refused, even with "no".
 func (h knownHost) check(_ string, _ net.Addr, key ssh.PublicKey) error {

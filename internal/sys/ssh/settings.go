@@ -25,7 +25,7 @@ type sshOptions struct {
 	port         string
 	network      string   // AddressFamily, as tcp, tcp4 or tcp6
 	bind         string   // BindAddress; empty means any
-	proxy        string   // ProxyCommand with its tokens expanded; empty if none
+	proxy        string   // ProxyCommand with its % tokens expanded; empty if none
 	jump         string   // ProxyJump; empty if none
 	name         string   // name in known_hosts: host, [host]:port or HostKeyAlias
 	alias        bool     // `name` comes from HostKeyAlias
@@ -39,7 +39,7 @@ type sshOptions struct {
 	timeout      time.Duration // ConnectTimeout
 
 	crypto       ssh.Config // Ciphers, KexAlgorithms and MACs
-	hostsCommand string     // KnownHostsCommand with its tokens unexpanded, or "none"
+	hostsCommand string     // KnownHostsCommand with its % tokens unexpanded, or "none"
 	tokens       map[byte]string
 }
 

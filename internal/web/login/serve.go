@@ -1,7 +1,7 @@
 // Package login is the only part of luci that runs as root, in a process separate from the web server. It
 // checks user names and passwords with PAM, and then connects to cmand as the user who logged in. The kernel
-// reports that user to cmand, as it does for the commands. luci therefore has no privileges of its own, and
-// cmand need not trust luci.
+// reports that user to cmand, as it does for the command-line tools. luci therefore has no privileges of its
+// own, and cmand need not trust luci.
 //
 // Each connection to the login process's socket is one login. The login lasts until the connection is closed,
 // but no longer than [Lifetime].
@@ -41,8 +41,8 @@ type attempt struct {
 	Address  string `json:"address"` // the browser's address, for PAM's log
 }
 
-// answer is the reply to each message. The reply to a request for a cmand connection also carries the
-// descriptor.
+// answer is the reply to each message. Every message after the first requests a connection to cmand, and its
+// reply passes that connection's file descriptor (SCM_RIGHTS).
 type answer struct {
 	User  string `json:"user,omitempty"` // the user name according to PAM
 	Error string `json:"error,omitempty"`

@@ -254,7 +254,7 @@ func (q *request) acknowledge() error {
 	})
 }
 
-// fence powers a node off through its fence devices, which kills everything running on it.
+// fence fences a node by trying its fence methods in order. Power fencing kills everything running on it.
 func (q *request) fence() error {
 	p, _ := q.site.feed.now(q.Context())
 	m, err := p.member(q.PostFormValue("node"))

@@ -111,7 +111,7 @@ func banners(p picture, now time.Time) []banner {
 	return append(bad, notices...)
 }
 
-// redundancyBanners warns of problems that do not stop any service yet.
+// redundancyBanners returns notices about a planned stop, and about problems that do not stop any service yet.
 func redundancyBanners(p picture) (all []banner) {
 	note := func(to, text string, args ...any) {
 		all = append(all, banner{false, fmt.Sprintf(text, args...), to, "Details"})

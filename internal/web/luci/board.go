@@ -28,13 +28,13 @@ type board struct {
 	Cells   bool          // the matrix is shown; false if there are too many nodes or services
 	Left    bool          // some service has left a node and is not yet running elsewhere
 	Coming  bool          // some service is migrating
-	List    template.HTML // Lines, already rendered
+	List    template.HTML // the service rows (Lines), already rendered
 }
 
 // column is a node on the board.
 type column struct {
 	cluster.Member
-	Short   string // the name without the domain that all nodes share
+	Short   string // the name without the DNS domain that all nodes share
 	Class   string // CSS class
 	Word    string // the state in one word
 	Running int    // number of services that the node owns
@@ -44,7 +44,7 @@ type column struct {
 // list caches the rendered service list of a large cluster, for all pages that show the same status snapshot.
 type list struct {
 	mu    sync.Mutex
-	heard time.Time // picture.heard of the status snapshot that html was rendered from
+	heard time.Time // when luci received the status that html was rendered from
 	html  template.HTML
 }
 
@@ -205,7 +205,7 @@ func verdictOf(c cluster.Candidate) verdict {
 type suits struct {
 	mu    sync.Mutex
 	all   map[string][]cluster.Candidate
-	of    uint64 // value of feed.changes when all was fetched
+	of    uint64 // the status change counter (feed.changes) when `all` was fetched
 	after time.Time
 }
 

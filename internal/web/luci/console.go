@@ -12,7 +12,7 @@ import (
 // console holds the commands that open the console of a running VM.
 type console struct{ Serial, Viewer string }
 
-// Console returns the console commands, or nil unless the row is a VM with an owner.
+// Console returns the console commands, or nil unless this table row shows a VM that has an owner.
 func (r row) Console() *console {
 	name, isVM := strings.CutPrefix(r.Name, "vm:")
 	if !isVM || !r.Runs {

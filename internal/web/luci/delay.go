@@ -6,8 +6,8 @@ import (
 )
 
 // delays throttles logins after failures. From the third failure on, each failure doubles the delay before
-// the next attempt is checked, up to maxDelay. Failures are counted per address, and per address and user.
-// Failures are never counted per user only, so that strangers cannot lock a user out.
+// the next attempt is checked, up to maxDelay. There is one counter for each client address and one for each
+// pair of address and user. There is none for a user as such, so that strangers cannot lock a user out.
 type delays struct {
 	mu     sync.Mutex
 	failed map[string]*failures

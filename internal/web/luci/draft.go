@@ -71,8 +71,7 @@ func (q *request) draft() (draft, error) {
 	return d, nil
 }
 
-// merge performs a three-way merge: it applies the changes from the text base to the text mine onto the text
-// theirs.
+// merge performs a three-way merge: it applies the differences between `base` and `mine` to `theirs`.
 func merge(base, mine, theirs []byte) (merged []byte, conflicts []string, err error) {
 	var three [3]*conf.Editor
 	for i, text := range [][]byte{base, mine, theirs} {

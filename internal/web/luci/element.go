@@ -22,7 +22,7 @@ type branch struct {
 }
 
 // place returns the path of element e, such as rm/service=files/fs=data. `above` is the path of the parent.
-// If siblings have the same tag and name, the later ones get a comma and their position appended.
+// If siblings have the same tag and name, the second gets the suffix ",2", the third ",3", and so on.
 func place(parent conf.Element, above string, e conf.Element) string {
 	step, n := e.Name(), 0
 	id := identity(e)
@@ -91,7 +91,8 @@ func branches(e conf.Element, at string, secrets *conf.Secrets) (all []branch) {
 	return all
 }
 
-// edit applies a change to the draft and saves the result in the session.
+// edit applies a change to the draft, the session's edited copy of cluster.conf, and saves the result in the
+// session.
 func (q *request) edit(change func(root conf.Element) error) error {
 	d, err := q.draft()
 	if err != nil {

@@ -102,7 +102,7 @@ type picture struct {
 	Seen  uint64 // value of feed.changes at the time of the snapshot
 
 	Protection *cluster.Protection
-	usage      measurement // load of the nodes; set only by feed.withUsage
+	usage      measurement // CPU and memory use of the nodes; set only by feed.withUsage
 }
 
 // now returns the latest status snapshot, and a channel that is closed when there is a newer one. If there is

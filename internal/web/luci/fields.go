@@ -143,8 +143,8 @@ func ruled(root conf.Element, tag string) (all []field) {
 	return all
 }
 
-// names returns the identities of the child elements that have the given tag. `place` is the path of their
-// parent.
+// names returns the name, ref or address of each element that has the given tag. `place` is the path from
+// root to their parent, such as "rm/resources".
 func names(root conf.Element, place, tag string) (all []string) {
 	for step := range strings.SplitSeq(place, "/") {
 		next, ok := root.First(step)

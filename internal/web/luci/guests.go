@@ -34,7 +34,7 @@ func domainsOf(s cluster.Service) []string {
 	return s.VMs
 }
 
-// guests lists all VMs and unmanaged domains.
+// guests serves the VMs page, which lists the cluster's VMs and the unmanaged libvirt domains.
 func (q *request) guests() error {
 	p := q.site.feed.withUsage(q.Context())
 	all, filter := p.guestLines(), q.FormValue("filter")

@@ -42,7 +42,7 @@ type view struct {
 	User    string
 	Token   string // CSRF token for forms
 	Live    bool   // the page reloads itself when the cluster state changes
-	Busy    bool   // one of the user's tasks is in progress
+	Busy    bool   // one of the user's tasks (background operations) is in progress
 	Menu    []entry
 	Operate bool // the user may operate services
 	Admin   bool // the user may configure the cluster

@@ -10,7 +10,8 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// followProtection keeps feed.protection up to date until ctx is done, so that no page has to wait for it.
+// followProtection keeps the cached protection report (the predicted effect of each node's failure) up to date
+// until ctx is done, so that no page has to wait for it.
 func (f *feed) followProtection(ctx context.Context) {
 	for ctx.Err() == nil {
 		_, changed := f.now(ctx)
@@ -40,8 +41,8 @@ func (f *feed) fetchProtection(ctx context.Context) {
 	}
 }
 
-// Healthy reports whether there is nothing to warn of, no service is in transition, and every started service
-// is known to survive the failure of any one node.
+// Healthy reports whether there is no banner, every service is started, stopped or disabled, and every started
+// service is known to survive the failure of any one node.
 func (v view) Healthy() bool {
 	unsettled := func(s cluster.Service) bool {
 		return s.State != cluster.Started && s.State != cluster.Disabled && s.State != cluster.Stopped

@@ -248,7 +248,7 @@ func (s *site) events(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	rc := http.NewResponseController(w)
 	rc.SetReadDeadline(time.Time{})
-	seen := r.FormValue("seen") // the change count at which the page was rendered
+	seen := r.FormValue("seen") // luci's count of cluster state changes when the page was rendered
 	for s.sessions.of(r, false) == found {
 		p, changed := s.feed.now(r.Context())
 		said := ": \n\n" // an empty comment line of the event stream serves as a keep-alive

@@ -22,7 +22,7 @@ const (
 // cookieName has the __Host- prefix, so browsers do not share the cookie with other hosts or over plain HTTP.
 const cookieName = "__Host-luci"
 
-// account is a logged-in user's connection to luci-login.
+// account is a logged-in user's connection to luci-login, the privileged PAM helper.
 type account interface {
 	Dial(ctx context.Context) (net.Conn, error) // connects to cmand as the user
 	Close() error

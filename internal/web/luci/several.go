@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// batch is one action for each of several VMs, in the order of their execution.
+// batch applies the same operation to several VMs. It holds one action per VM, in execution order.
 type batch []action
 
 // formBatch reads a form that names several services.

@@ -88,7 +88,7 @@ func (q *request) service() error {
 		latest(own, 10), p.timeLine(all, s.Name, q.site.now()), err != nil, p.why(own), p.advice(s), serviceAt(s.Name)})
 }
 
-// serviceAt returns the path of a service's element in the configuration; see `place` for the format.
+// serviceAt returns the path of a service's element in cluster.conf, such as rm/vm=web for vm:web.
 func serviceAt(full string) string {
 	tag, name, _ := strings.Cut(full, ":")
 	return "rm/" + tag + "=" + url.PathEscape(name)

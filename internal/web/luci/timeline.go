@@ -107,7 +107,8 @@ type span struct {
 // windows lists the periods that a timeline can cover.
 var windows = []time.Duration{time.Minute, 5 * time.Minute, 15 * time.Minute, time.Hour, 6 * time.Hour, 24 * time.Hour, 7 * 24 * time.Hour, 30 * 24 * time.Hour, 365 * 24 * time.Hour}
 
-// window returns the shortest period that covers the latest three entries.
+// window returns the shortest period in `windows` that covers the latest three history entries, or the
+// longest if none does.
 func window(past []cluster.Entry, now int64) time.Duration {
 	since := now
 	if len(past) > 0 {

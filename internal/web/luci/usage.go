@@ -21,8 +21,8 @@ type measurement struct {
 	err   error
 }
 
-// withUsage is like feed.now, but adds the latest measured load and requests a new measurement. No page waits
-// for the new measurement. When it arrives, the open pages reload and thereby request the next one.
+// withUsage returns the latest cluster status with the latest measured load, and requests a new measurement.
+// No page waits for that. When it arrives, the open pages reload and thereby request the next one.
 func (f *feed) withUsage(ctx context.Context) picture {
 	wait.Wake(f.usageWanted)
 	p, _ := f.now(ctx)
@@ -73,7 +73,7 @@ func useOf(load cluster.Load, measured bool, size cluster.Size, cpu string) use 
 	return u
 }
 
-// guestUse returns the total load of the given domains on a node.
+// guestUse returns the total load of the named VMs on a node.
 func (p picture) guestUse(node cluster.NodeID, size cluster.Size, domains ...string) use {
 	var sum cluster.Load
 	measured := false

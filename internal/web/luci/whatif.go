@@ -91,8 +91,8 @@ func (p picture) told(e cluster.Entry) string {
 	return line
 }
 
-// standingOrders returns the scenario commands that recreate the cluster lock and the drained nodes of a
-// status.
+// standingOrders returns the simulator commands that lock the cluster (clusvcadm -l) and drain nodes, to
+// match st.
 func standingOrders(st cluster.Status) (orders []scenario.Command) {
 	if st.Manager.Locked {
 		orders = append(orders, scenario.Command{Verb: string(cluster.Lock)})

@@ -204,11 +204,11 @@ func (e *exporter) counters(ctx context.Context, tell teller) error {
 	return nil
 }
 
-// errSeen ends a stream after its first event.
+// errSeen ends the watch of cmand's status after the first event.
 var errSeen = errors.New("seen")
 
-// services exports the state of nodes, services and migrations. The first event of cmand's stream contains
-// all of it.
+// services exports the state of nodes, services and migrations. The first event of cmand's status stream
+// (wire.Client.Watch) contains all of it.
 func (e *exporter) services(ctx context.Context, tell teller) error {
 	var p wire.Event
 	if err := e.cmand.Watch(ctx, func(ev wire.Event) error { p = ev; return errSeen }); !errors.Is(err, errSeen) {
@@ -323,8 +323,8 @@ func NewRegistry(c *wire.Client) *prometheus.Registry {
 	return r
 }
 
-// Write writes the metrics in the Prometheus text format. If file is empty, it uses the given writer.
-// Otherwise it replaces a regular file, or appends to a special file such as a device.
+// Write writes the metrics in the Prometheus text format. If `file` is "", they go to the writer `to`.
+// Otherwise Write creates or replaces that file, or appends to it if it is a special file such as a device.
 func Write(to io.Writer, file string, from prometheus.Gatherer) error {
 	if file != "" {
 		if at, err := os.Stat(file); err != nil || at.Mode().IsRegular() {
