@@ -1,7 +1,6 @@
 package scenario
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -10,6 +9,7 @@ import (
 
 	"fangnetz/internal/admin/simhost"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/prereq"
 )
 
 const three = `<cluster name="three" config_version="1">
@@ -329,7 +329,7 @@ func tryWalk(t *testing.T, conf string, list []Command, auto bool) {
 
 // TestWalks plays random commands.
 func TestWalks(t *testing.T) {
-	for seed := range *walks {
+	for seed := range prereq.ByTier(200, 5000) {
 		r := rand.New(rand.NewPCG(uint64(seed), 0))
 		length := 5 + r.IntN(60)
 		conf := three
@@ -339,8 +339,6 @@ func TestWalks(t *testing.T) {
 		tryWalk(t, conf, walk(r.IntN, func() bool { length--; return length > 0 }), seed%2 == 0)
 	}
 }
-
-var walks = flag.Int("walks", 200, "how many random walks are played")
 
 // FuzzWalk lets the fuzzer choose.
 func FuzzWalk(f *testing.F) {

@@ -1,16 +1,14 @@
 package corosync
 
 import (
-	"flag"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/prereq"
 )
-
-var long = flag.Bool("interruptions", false, "interrupt networks and hosts often, with tokens of 1, 3 and 10 s")
 
 // interrupt takes host 2 off the network, or stops its corosync, for so long.
 func (n *network) interrupt(how string, d time.Duration) {
@@ -49,7 +47,7 @@ func TestInterruptions(t *testing.T) {
 		token               time.Duration
 	}
 	runs := []run{{2, 1, 1, time.Second}, {3, 1, 1, 2 * time.Second}}
-	if *long {
+	if prereq.InLongTier() {
 		runs = []run{{2, 1, 5, time.Second}, {2, 1, 5, 3 * time.Second}, {3, 1, 5, 3 * time.Second}, {2, 2, 5, time.Second},
 			{2, 2, 5, 3 * time.Second}, {2, 1, 1, 10 * time.Second}, {2, 2, 1, 10 * time.Second}}
 	}
@@ -121,8 +119,8 @@ func TestNarrowNetwork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			found := name != "knet left to itself"
-			if !found && !*long {
-				t.Skip("it takes long: -interruptions")
+			if !found {
+				prereq.Long(t)
 			}
 			net, s := newNetwork(t, 2), settings(2)
 			s.Token = 10 * time.Second

@@ -2,7 +2,6 @@ package qdisk
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -11,6 +10,7 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/testing/prereq"
 )
 
 const (
@@ -290,7 +290,7 @@ func TestStatusFile(t *testing.T) {
 
 // After the faults end, exactly one of two partitions must get the votes.
 func TestNeverTwoPartitions(t *testing.T) {
-	for i := range uint64(*seeds) {
+	for i := range prereq.ByTier[uint64](60, 2000) {
 		seed := 1000 + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 0))
@@ -330,8 +330,6 @@ func TestNeverTwoPartitions(t *testing.T) {
 		})
 	}
 }
-
-var seeds = flag.Int("seeds", 60, "number of schedules for TestNeverTwoPartitions")
 
 // A stall shorter than quorum_dev_poll costs the survivor no vote, whenever its peer dies.
 func TestPathFailover(t *testing.T) {

@@ -1,7 +1,6 @@
 package lab
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,15 +9,15 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-var timeoutMatrix = flag.Bool("timeouts", false, "run TestDeaf and TestHungCorosync with long tokens")
+	"fangnetz/internal/testing/prereq"
+)
 
 // TestDeaf drops the packets from one host to another. corosync excludes either end of the
 // link, and cannot keep a stable membership while the excluded node is running. Only that
 // node may lose its VM, even when it reboots with the link still broken.
 func TestDeaf(t *testing.T) {
-	if !*timeoutMatrix {
+	if !prereq.InLongTier() {
 		oneWayLink(t, 3*time.Second, "host1", "host2")
 		return
 	}

@@ -1,16 +1,15 @@
 package lab
 
 import (
-	"flag"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 const authkey = "/etc/cluster/authkey"
-
-var keyChanges = flag.Int("key-changes", 1, "how often TestGenkey changes the key of three nodes")
 
 // keys returns what the hosts have as key of the ring, which must be the same,
 // and for root alone.
@@ -116,7 +115,7 @@ func TestGenkey(t *testing.T) {
 			t.Error("the key is unchanged")
 		}
 	}
-	for range *keyChanges {
+	for range prereq.ByTier(1, 5) {
 		change(s.Hosts)
 	}
 	check("")

@@ -3,7 +3,6 @@ package lab
 import (
 	"bytes"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"image/png"
 	"regexp"
@@ -11,16 +10,13 @@ import (
 	"testing"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/prereq"
 )
-
-var guestAccess = flag.Bool("guest-access", false, "run TestGuestAccess (make luci-test)")
 
 // TestGuestAccess opens the console of a real guest, takes its screenshot and measures it, on its
 // owner and from the other node.
 func TestGuestAccess(t *testing.T) {
-	if !*guestAccess {
-		t.Skip("needs -guest-access")
-	}
+	prereq.Long(t)
 	c := newVMCluster(t)
 	c.vms = `<vm name="web" xmlfile="/root/web.xml" autostart="0"/><vm name="blind" xmlfile="/root/blind.xml" autostart="0"/>`
 	web := regexp.MustCompile(`(?s)<serial .*</serial>`).ReplaceAllString(Guest{Name: "web"}.XML(), `<serial type='pty'/><video><model type='vga'/></video>`)

@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // fabricAgent stands in for a SAN switch. It leaves the victim running.
@@ -23,7 +25,7 @@ esac
 // TestHungCorosync pauses corosync on one of two fabric-fenced nodes. That node must stop
 // its VM, and its service if it has one, before the other node starts them, and must not reset.
 func TestHungCorosync(t *testing.T) {
-	if !*timeoutMatrix {
+	if !prereq.InLongTier() {
 		hungCorosync(t, 2*time.Second, true)
 		return
 	}

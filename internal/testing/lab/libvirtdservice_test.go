@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 const libvirtdScript = `#!/bin/sh
@@ -18,9 +20,7 @@ esac </dev/null >/dev/null 2>&1
 // TestStorageLibvirtdService starts a cluster in which a service of each node starts libvirtd, as is
 // usual on DRBD. libvirtd is stopped on host1. On host2 it runs, until the service's initial stop.
 func TestStorageLibvirtdService(t *testing.T) {
-	if !*storageMatrix {
-		t.Skip("make storage-test runs this test")
-	}
+	prereq.Long(t)
 	l := start(t, 2, programs(t)...)
 	host1, host2 := l.Hosts[0], l.Hosts[1]
 	var domains, services string

@@ -1,16 +1,15 @@
 package lab
 
 import (
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-)
 
-var maintenanceCut = flag.Duration("maintenance-cut", 35*time.Second, "how long TestMaintenance cuts all cluster links")
+	"fangnetz/internal/testing/prereq"
+)
 
 // In maintenance mode, cutting all links for longer than inquorate_timeout stops no VM and
 // fences no node, even if cmand is restarted or stays dead. Failover works afterwards.
@@ -42,11 +41,12 @@ func TestMaintenance(t *testing.T) {
 	for _, h := range r.Hosts {
 		must(h.Cut(t.Context(), Cluster))
 	}
-	time.Sleep(*maintenanceCut / 4)
+	cut := prereq.ByTier(35*time.Second, 5*time.Minute)
+	time.Sleep(cut / 4)
 	r.host1.Signal(syscall.SIGKILL, Named("cmand"))
 	r.host2.Signal(syscall.SIGKILL, Named("cmand"))
 	must(r.host1.Start(t.Context(), "cmand"))
-	time.Sleep(*maintenanceCut * 3 / 4)
+	time.Sleep(cut * 3 / 4)
 	eventually(t, time.Minute, "clustat shows the mode without quorum", func() string {
 		if out, err := r.host1.Run(t.Context(), "clustat"); !strings.Contains(out.Stderr, "maintenance mode is on") {
 			return fmt.Sprint(out, err)

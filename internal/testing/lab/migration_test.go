@@ -2,7 +2,6 @@ package lab
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -11,9 +10,9 @@ import (
 	"syscall"
 	"testing"
 	"time"
-)
 
-var migrationKills = flag.Bool("migration-kills", false, "run TestMigrationFaults")
+	"fangnetz/internal/testing/prereq"
+)
 
 // memGuest is a VM that runs testdata/memguest.c.
 type memGuest struct {
@@ -209,9 +208,7 @@ func TestMigration(t *testing.T) {
 
 // TestMigrationFaults kills each process that a migration depends on, in each mode.
 func TestMigrationFaults(t *testing.T) {
-	if !*migrationKills {
-		t.Skip("run make migration-faults")
-	}
+	prereq.Long(t)
 	l := newMigrationLab(t,
 		memGuest{"single", 96, 0, 0, `migrate_options="--bandwidth 1"`},
 		memGuest{"parallel", 96, 0, 0, `migrate_options="--bandwidth 1 --parallel"`},

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/prereq"
 )
 
 // formWith forms the cluster with the given attributes of <cman>.
@@ -28,8 +29,9 @@ func stopCmand(t *testing.T, h *Host) {
 
 // The disk of docs/quorum.md stalls for 30 s, first while a node dies and then on the lone survivor.
 func TestDiskMatrixPathFailover(t *testing.T) {
+	prereq.Long(t)
 	const stall = 30 * time.Second
-	c := newMatrixCluster(t, 2)
+	c := newDiskCluster(t, 2)
 	c.formWith(t, `quorum_dev_poll="45000"`)
 	defer c.untouched(t, c.host1)()
 	repair := hangDisk(t, c.host1)
@@ -51,7 +53,8 @@ func TestDiskMatrixPathFailover(t *testing.T) {
 // A node that thaws after its peer has run alone waits. It leaves the vote to that peer when the
 // peer returns behind a broken link.
 func TestDiskMatrixOutdatedNode(t *testing.T) {
-	c := newMatrixCluster(t, 2)
+	prereq.Long(t)
+	c := newDiskCluster(t, 2)
 	c.formWith(t, `quorum_dev_poll="15000"`)
 	stale, current := c.host1, c.host2
 	stack := func(p Process) bool { return p.Name == "qdiskd" || p.Name == "corosync" || p.Name == "cmand" }
@@ -74,7 +77,8 @@ func TestDiskMatrixOutdatedNode(t *testing.T) {
 
 // Two UPSs run out one after the other. The node that went first waits only if it has missed a change.
 func TestDiskMatrixMissedChange(t *testing.T) {
-	c := newMatrixCluster(t, 2)
+	prereq.Long(t)
+	c := newDiskCluster(t, 2)
 	c.formWith(t, `quorum_dev_poll="15000"`)
 	first, second := c.host1, c.host2
 	startAlone := func() {
@@ -103,12 +107,19 @@ func TestDiskMatrixMissedChange(t *testing.T) {
 	awaitMatch(t, first, "ran the cluster more recently", "clustat", "--history")
 }
 
-func TestDiskMatrixRepairedNode(t *testing.T)        { repairedNode(t, "disk") }
-func TestDiskMatrixRepairedNodeTwoNode(t *testing.T) { repairedNode(t, "two_node") }
+func TestDiskMatrixRepairedNode(t *testing.T) {
+	prereq.Long(t)
+	repairedNode(t, "disk")
+}
+
+func TestDiskMatrixRepairedNodeTwoNode(t *testing.T) {
+	prereq.Long(t)
+	repairedNode(t, "two_node")
+}
 
 // repairedNode has each node run the cluster without the other. The later work stays, and the history names the rest.
 func repairedNode(t *testing.T, quorum string) {
-	c := newMatrixCluster(t, 2)
+	c := newDiskCluster(t, 2)
 	first, second := c.host1, c.host2
 	shell(t, first, "cd "+SharedDir+`; truncate -s 1M base; sed -i "s,</domain>,<devices><disk type='file'><source file='$PWD/base'/><target dev='vda'/></disk></devices>&," vm1.xml`)
 	text := c.conf(`tko="40"`, "")

@@ -2,23 +2,15 @@ package lab
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
-
-var faultMatrix = flag.Bool("faults", false, "run the TestFaultMatrix tests")
-
-func newMatrixLab(t *testing.T) *outageLab {
-	if !*faultMatrix {
-		t.Skip("needs -faults; see make fault-test")
-	}
-	return newOutageLab(t, 3)
-}
 
 const guestWatchdog = "<watchdog model='ib700' action='pause'/>"
 
@@ -69,7 +61,8 @@ func (l *outageLab) survives(t *testing.T, w writer, mode storageMode, outage ti
 
 // TestFaultMatrixDefaults has no optional reaction configured, so nothing may be destroyed or fenced.
 func TestFaultMatrixDefaults(t *testing.T) {
-	l, began := newMatrixLab(t), time.Now()
+	prereq.Long(t)
+	l, began := newOutageLab(t, 3), time.Now()
 	g := map[string]writer{}
 	for _, name := range []string{"errors", "full", "hung", "allhung", "frozen", "suspended"} {
 		g[name] = l.guest(t, writer{name: name})
@@ -213,8 +206,9 @@ func (l *outageLab) join(t *testing.T, h *Host) time.Time {
 
 // TestFaultMatrixFailover cuts the power of host1 while the other nodes have faults.
 func TestFaultMatrixFailover(t *testing.T) {
+	prereq.Long(t)
 	const failbackDelay = 40 * time.Second
-	l := newMatrixLab(t)
+	l := newOutageLab(t, 3)
 	host3 := l.Hosts[2]
 	waiting := []writer{l.guest(t, writer{name: "waiting0"})}
 	for i := 1; i < 5; i++ {
@@ -276,8 +270,9 @@ func TestFaultMatrixFailover(t *testing.T) {
 
 // TestFaultMatrixTimeout moves VMs only if their owner alone has the fault.
 func TestFaultMatrixTimeout(t *testing.T) {
+	prereq.Long(t)
 	const timeout, outage = time.Minute, 95 * time.Second
-	l, began := newMatrixLab(t), time.Now()
+	l, began := newOutageLab(t, 3), time.Now()
 	g := map[string]writer{}
 	for _, name := range []string{"errors", "allerrors", "allhung", "hung", "full"} {
 		g[name] = l.guest(t, writer{name: name})
@@ -325,7 +320,8 @@ func TestFaultMatrixTimeout(t *testing.T) {
 
 // TestFaultMatrixFencing uses the shortest fault_timeout, 20 s.
 func TestFaultMatrixFencing(t *testing.T) {
-	l, began := newMatrixLab(t), time.Now()
+	prereq.Long(t)
+	l, began := newOutageLab(t, 3), time.Now()
 	hung, good := l.guest(t, writer{name: "hung"}), l.guest(t, writer{name: "good"})
 	l.form(t, `fault_timeout="20" fault_fencing="1"`)
 	l.enable(t, good)

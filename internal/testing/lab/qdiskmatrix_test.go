@@ -2,7 +2,6 @@ package lab
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -14,16 +13,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/prereq"
 )
-
-var diskMatrix = flag.Bool("qdisk", false, "run the TestDiskMatrix tests")
-
-func newMatrixCluster(t *testing.T, hosts int) *diskCluster {
-	if !*diskMatrix {
-		t.Skip("run by make quorum-test")
-	}
-	return newDiskCluster(t, hosts)
-}
 
 // step runs a fault on the healthy cluster, and restores the cluster.
 func (c *diskCluster) step(t *testing.T, name string, fault func(t *testing.T, master *Host, others []*Host)) {
@@ -95,7 +86,8 @@ func (c *diskCluster) partition(t *testing.T, cut, loser *Host, winners ...*Host
 }
 
 func TestDiskMatrixNodes(t *testing.T) {
-	c := newMatrixCluster(t, 2)
+	prereq.Long(t)
+	c := newDiskCluster(t, 2)
 	c.form(t, `master_wins="1"`, "")
 	c.step(t, "the other node dies", func(t *testing.T, master *Host, others []*Host) {
 		defer c.untouched(t, master)()
@@ -136,7 +128,8 @@ func TestDiskMatrixNodes(t *testing.T) {
 }
 
 func TestDiskMatrixStorage(t *testing.T) {
-	c := newMatrixCluster(t, 2)
+	prereq.Long(t)
+	c := newDiskCluster(t, 2)
 	c.form(t, "", "")
 	for name, fail := range map[string]func(*testing.T, *Host) func(){"lost": loseDisk, "hung": hangDisk} {
 		c.step(t, name+" on both sides stops nothing", func(t *testing.T, _ *Host, _ []*Host) {
@@ -175,8 +168,9 @@ func TestDiskMatrixStorage(t *testing.T) {
 
 // The master loses the router and the cluster link together, so the heuristic must overrule it.
 func TestDiskMatrixHeuristic(t *testing.T) {
+	prereq.Long(t)
 	const router = `<heuristic program="ping -c1 -w1 192.168.10.10"/>` // the lab's storage server
-	c := newMatrixCluster(t, 2)
+	c := newDiskCluster(t, 2)
 	c.form(t, `reboot="0"`, router)
 	for i := range 10 {
 		c.step(t, fmt.Sprint("split ", i+1), func(t *testing.T, master *Host, others []*Host) {
@@ -195,7 +189,8 @@ func TestDiskMatrixHeuristic(t *testing.T) {
 }
 
 func TestDiskMatrixLastManStanding(t *testing.T) {
-	c := newMatrixCluster(t, 3)
+	prereq.Long(t)
+	c := newDiskCluster(t, 3)
 	c.form(t, "", "")
 	c.step(t, "two nodes win against the master", func(t *testing.T, master *Host, others []*Host) {
 		c.partition(t, master, master, others...)

@@ -1,14 +1,13 @@
 package lab
 
 import (
-	"flag"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-)
 
-var rebuild = flag.Bool("rebuild", false, "run TestRebuild (make rebuild-test)")
+	"fangnetz/internal/testing/prereq"
+)
 
 // stopAndStartCmand replaces systemctl on the lab's hosts.
 const stopAndStartCmand = startCmand + `[ "$*" != "stop cmand.service" ] || { pkill -TERM -x cmand; while pgrep -x -r R,S,D cmand >/dev/null; do sleep 0.1; done; }
@@ -17,9 +16,7 @@ const stopAndStartCmand = startCmand + `[ "$*" != "stop cmand.service" ] || { pk
 // TestRebuild rebuilds a cluster on blank nodes from one backup. It then removes a node, releases
 // the VM and removes a dead node, and none of that restarts the guest.
 func TestRebuild(t *testing.T) {
-	if !*rebuild {
-		t.Skip("needs -rebuild")
-	}
+	prereq.Long(t)
 	c := &vmCluster{story: newRig(t, 3).story, vms: `<vm name="win" autostart="0" migrate_options="--unsafe"/><vm name="off"/>`}
 	host1, host2, host3, began := c.host1, c.host2, c.Host("host3"), time.Now()
 	text := c.conf()

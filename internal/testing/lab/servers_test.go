@@ -3,7 +3,6 @@ package lab
 import (
 	"bufio"
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,9 +17,9 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
-)
 
-var powerCuts = flag.Int("cuts", 1, "how often TestServers cuts the power of the database's node")
+	"fangnetz/internal/testing/prereq"
+)
 
 // TestServers runs the database and the web server of docs/services.md, as they are
 // written there, and cuts the power of their node again and again.
@@ -56,7 +55,7 @@ func TestServers(t *testing.T) {
 	t.Run("an NFS export moves", s.exports)
 	said := doubleMounts(t)
 	owner, other := s.host1, s.host2
-	for n := range *powerCuts {
+	for n := range prereq.ByTier(1, 20) {
 		rows.acknowledged(t, 5*time.Second)
 		cut := time.Now()
 		if err := owner.PowerOff(); err != nil {

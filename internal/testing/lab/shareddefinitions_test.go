@@ -1,18 +1,15 @@
 package lab
 
 import (
-	"flag"
 	"testing"
-)
 
-var sharedDefinitions = flag.Bool("shared-definitions", false, "share /etc/libvirt/qemu between the hosts")
+	"fangnetz/internal/testing/prereq"
+)
 
 // TestSharedDefinitions runs a VM whose file in cluster.conf is libvirt's own on both hosts.
 // TestVMChanges covers one such file per host.
 func TestSharedDefinitions(t *testing.T) {
-	if !*sharedDefinitions {
-		t.Skip("run make definition-test")
-	}
+	prereq.Long(t)
 	c := newVMCluster(t)
 	c.addVM(t, "own", `path="/etc/libvirt/qemu"`, "")
 	for _, h := range c.Hosts {

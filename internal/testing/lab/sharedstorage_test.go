@@ -2,7 +2,6 @@ package lab
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,8 +9,6 @@ import (
 	"testing"
 	"time"
 )
-
-var storageMatrix = flag.Bool("storage", false, "run the long shared storage tests on QEMU hosts")
 
 // emulatedLimit bounds one step on emulated hosts that share a loaded machine.
 const emulatedLimit = 6 * time.Minute
@@ -41,14 +38,6 @@ func newSlowedSANRig(t *testing.T, n, slowdown int) *sanRig {
 		}
 	})
 	return &sanRig{l, l.Hosts[0], l.Hosts[1]}
-}
-
-// newLongSANRig is newSANRig for the tests of `make storage-test`.
-func newLongSANRig(t *testing.T, n int) *sanRig {
-	if !*storageMatrix {
-		t.Skip("make storage-test runs this test")
-	}
-	return newSANRig(t, n)
 }
 
 // form boots the hosts and sets up the storage as an administrator would.

@@ -3,7 +3,6 @@ package lab
 import (
 	"context"
 	"encoding/xml"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,12 +10,13 @@ import (
 	"sync"
 	"testing"
 	"time"
-)
 
-var soakTime = flag.Duration("soak", 75*time.Second, "how long TestSoak goes on doing harm")
+	"fangnetz/internal/testing/prereq"
+)
 
 const (
 	soakGuests = 6
+	soakTime   = 30 * time.Minute
 	patience   = time.Minute     // then an administrator looks after what does not come back alone
 	calmLimit  = 6 * time.Minute // then it is a failure
 )
@@ -35,19 +35,14 @@ type soak struct {
 }
 
 // TestSoak does one thing after another to the cluster, now and then two at
-// once, for as long as -soak says, chosen by -seed: daemons, machines and hosts
+// once, for soakTime, chosen by a fresh seed: daemons, machines and hosts
 // are killed, stopped and cut off, power switches break, and administrators
 // push files and move machines meanwhile. No machine may ever run twice, as its
 // console and the hosts' processes tell, and after each thing all must be well
 // again within calmLimit.
 func TestSoak(t *testing.T) {
-	s := &soak{Lab: start(t, 3, programs(t)...), t: t, rng: rand.New(rand.NewPCG(*seed, 0)), began: time.Now(), watches: map[string]*Watch{}}
-	defer func() {
-		if t.Failed() {
-			t.Logf("again with: make soak SOAK=%s SEED=%d", *soakTime, *seed)
-		}
-	}()
-	s.say("seed %d", *seed)
+	prereq.Long(t)
+	s := &soak{Lab: start(t, 3, programs(t)...), t: t, rng: rand.New(rand.NewPCG(faultSeed(t, rand.Uint64()), 0)), began: time.Now(), watches: map[string]*Watch{}}
 	s.form()
 	ctx, cancel := context.WithCancel(t.Context())
 	var watching sync.WaitGroup
@@ -55,7 +50,7 @@ func TestSoak(t *testing.T) {
 	defer watching.Wait()
 	defer cancel()
 
-	end := time.Now().Add(*soakTime)
+	end := time.Now().Add(soakTime)
 	n := 0
 	for ; time.Now().Before(end) && !t.Failed(); n++ {
 		s.round(n)

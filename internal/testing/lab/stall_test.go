@@ -2,15 +2,14 @@ package lab
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"strings"
 	"syscall"
 	"testing"
 	"time"
-)
 
-var stallTime = flag.Duration("stall", 0, "each fault of TestStalls by itself, for so long; 0: all at once, for some seconds")
+	"fangnetz/internal/testing/prereq"
+)
 
 const (
 	stallLog  = "/run/cmand.fifo"   // cmand's standard error
@@ -22,7 +21,8 @@ const (
 
 // TestStalls takes from host1 what surrounds its cmand, while nothing happens
 // and while cmand starts, a machine migrates, a configuration is pushed: no host
-// leaves the ring, no machine ends, no host is fenced.
+// leaves the ring, no machine ends, no host is fenced. The short form applies all
+// faults together for some seconds, and the full form each one alone for a minute.
 func TestStalls(t *testing.T) {
 	r := &stallRig{rig: newRig(t, 2)}
 	r.daemon, r.timeout = `override_time="2"`, 60
@@ -41,14 +41,14 @@ func TestStalls(t *testing.T) {
 		{"a machine migrates", r.move},
 		{"a configuration is pushed", r.push},
 	} {
-		if *stallTime == 0 {
+		if !prereq.InLongTier() {
 			if !t.Run(phase.name, func(t *testing.T) { r.stall(t, phase.do, 12*time.Second, stillStanding()) }) {
 				t.FailNow() // the next would begin from nowhere
 			}
 			continue
 		}
 		for _, f := range stallFaults {
-			if !t.Run(phase.name+", "+f.name, func(t *testing.T) { r.stall(t, phase.do, *stallTime, []stallFault{f}) }) {
+			if !t.Run(phase.name+", "+f.name, func(t *testing.T) { r.stall(t, phase.do, time.Minute, []stallFault{f}) }) {
 				t.FailNow()
 			}
 		}

@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // anvilFile is a cluster.conf of the Anvil! installer. It is not part of the repository.
@@ -28,11 +30,12 @@ esac
 // TestStorageAnvil boots the Anvil! design with libvirtd stopped. Its services start libvirtd, DRBD,
 // shared LVM and GFS2, and its VM then runs from a logical volume with a definition on GFS2.
 func TestStorageAnvil(t *testing.T) {
+	prereq.Long(t)
 	config, err := os.ReadFile(anvilFile)
 	if err != nil {
 		t.Skip("no corpus here")
 	}
-	r := newLongSANRig(t, 2)
+	r := newSANRig(t, 2)
 	resource, up, first, promote := r.drbdGuide(t)
 	resource = strings.Replace(resource, "meta-disk", "startup { become-primary-on both; }\n    meta-disk", 1)
 	var names string

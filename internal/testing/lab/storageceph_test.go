@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // cephConf describes one monitor and one OSD in memory. Its arguments are the address and a directory.
@@ -132,9 +134,7 @@ func startCephCluster(t *testing.T, l *Lab, c cephServer) (key string) {
 
 // TestStorageCeph runs a writing guest on RBD, set up as in docs/storage.md. The guest is migrated and loses its host.
 func TestStorageCeph(t *testing.T) {
-	if !*storageMatrix {
-		t.Skip("make storage-test runs this test")
-	}
+	prereq.Long(t)
 	l := start(t, 2, programs(t)...)
 	host1, host2, ceph := l.Hosts[0], l.Hosts[1], startCeph(t, l)
 	key := startCephCluster(t, l, ceph)

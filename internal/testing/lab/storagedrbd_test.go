@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // drbdGuide returns the four code blocks of the manual's section, with the lab's names and disk.
@@ -67,7 +69,8 @@ func (r *sanRig) refused(t *testing.T, h *Host, command, text string) {
 // TestStorageDRBD builds the cluster of the manual. A VM must not move to a disconnected replica.
 // It then migrates, loses its host, and continues on its last write.
 func TestStorageDRBD(t *testing.T) {
-	r := newLongSANRig(t, 2)
+	prereq.Long(t)
+	r := newSANRig(t, 2)
 	resource, up, first, promote := r.drbdGuide(t)
 	for _, h := range r.Hosts {
 		r.check(t, h.WriteFile("/etc/cluster/cluster.conf", r.QEMUClusterConf(

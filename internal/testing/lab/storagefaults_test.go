@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // step runs a subtest on which the following ones depend.
@@ -18,7 +20,8 @@ func (*sanRig) step(t *testing.T, name string, f func(*testing.T)) {
 
 // TestStorageFaults kills each daemon of a node in a three-node cluster, then takes quorum away.
 func TestStorageFaults(t *testing.T) {
-	r := newLongSANRig(t, 3)
+	prereq.Long(t)
+	r := newSANRig(t, 3)
 	r.form(t, r.QEMUClusterConf(""), "cmand")
 	victim := r.Host("host3")
 	r.step(t, "lvmlockd is restarted and keeps its locks", func(t *testing.T) {
@@ -63,7 +66,8 @@ func TestStorageFaults(t *testing.T) {
 // TestStorageFenceSCSI splits a cluster whose only fence device is the shared disk. The nodes
 // have no <unfence>, so they register by themselves.
 func TestStorageFenceSCSI(t *testing.T) {
-	r := newLongSANRig(t, 2)
+	prereq.Long(t)
+	r := newSANRig(t, 2)
 	for _, h := range r.Hosts {
 		// tgtd implements PREEMPT (-P), but not the PREEMPT AND ABORT (-A) that the agent sends.
 		r.check(t, h.WriteFile("/root/sg_persist", "#!/bin/bash\nexec sg_persist \"${@/#-A/-P}\"\n", 0o755))

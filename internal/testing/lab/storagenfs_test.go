@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 var nfsLease = flag.Int("nfs-lease", 45, "the lease of the NFS server in `seconds`; that of Linux is 90")
@@ -46,7 +48,8 @@ func (r *sanRig) nfsWrites() (all []nfsWrite) {
 // TestStorageNFS migrates a VM that writes to NFSv4, with the options of docs/storage.md, and cuts the power of its node. The server keeps that node's image
 // lock until its lease ends, and the VM must then start without a command. host1 is also the server.
 func TestStorageNFS(t *testing.T) {
-	r := newLongSANRig(t, 2)
+	prereq.Long(t)
+	r := newSANRig(t, 2)
 	exports, fstab, driver := storageGuideBlocks(t, "NFS")
 	_, exportOptions, _ := strings.Cut(strings.TrimSuffix(exports, ")\n"), "(")
 	image := make([]byte, 1<<20)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // sanlockUnits does the work of the guide's units. The hosts have no watchdog device, and a short
@@ -20,9 +22,7 @@ busybox sh -c 'until [ -e /dev/dm-0 ]; do sleep 0.1; done; ln -s ../dm-0 /dev/ma
 // TestStorageSanlock migrates a writing guest in a sanlock group, and cuts the power of its host.
 // The VM must start without a command once the dead host's lease has expired.
 func TestStorageSanlock(t *testing.T) {
-	if !*storageMatrix {
-		t.Skip("make storage-test runs this test")
-	}
+	prereq.Long(t)
 	r := newSlowedSANRig(t, 2, 2) // most of the test is the wait for the lease
 	settings, _, create := storageGuideBlocks(t, "Shared LVM with sanlock")
 	for _, h := range r.Hosts {

@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // volumeVM runs writerCode instead of an operating system, because nested emulation is too slow for one.
@@ -38,7 +40,8 @@ func (r *sanRig) wantLocks(t *testing.T, volume, want string) {
 
 // TestStorageVMs runs a VM on logical volumes, with one image and its definition on GFS2.
 func TestStorageVMs(t *testing.T) {
-	r := newLongSANRig(t, 2)
+	prereq.Long(t)
+	r := newSANRig(t, 2)
 	config := r.QEMUClusterConf(`<rm><vm name="vm1" path="/gfs" autostart="0"><action name="stop" timeout="5"/></vm>
 		<vm name="thin" path="/gfs" autostart="0"><action name="stop" timeout="1"/></vm>
 		<vm name="parts" path="/gfs" autostart="0"><action name="stop" timeout="1"/></vm></rm>`)
@@ -105,7 +108,8 @@ func TestStorageVMs(t *testing.T) {
 
 // TestStorageResources adds a service on new volumes, relocates it, and makes its stop fail.
 func TestStorageResources(t *testing.T) {
-	r := newLongSANRig(t, 2)
+	prereq.Long(t)
+	r := newSANRig(t, 2)
 	r.form(t, r.QEMUClusterConf(""), "cmand")
 	next := strings.Replace(r.QEMUClusterConf(`<rm><service name="app" autostart="0">
 		<lvm name="raw" vg_name="vg" lv_name="raw" self_fence="1"/>

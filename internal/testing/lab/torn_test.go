@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -13,12 +14,19 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
-var (
-	kills = flag.Int("kills", 12, "how often the test of torn updates kills cmand")
-	seed  = flag.Uint64("seed", 1, "of the faults that tests choose at random")
-)
+var seed = flag.Uint64("seed", 0, "repeat the random faults of this seed")
+
+// faultSeed logs and returns the seed of a test's random faults, which -seed overrides.
+func faultSeed(t *testing.T, usual uint64) uint64 {
+	t.Helper()
+	chosen := cmp.Or(*seed, usual)
+	t.Logf("repeat these faults with -seed %d", chosen)
+	return chosen
+}
 
 // reader reads the hosts' cluster.conf over and over.
 type reader struct {
@@ -102,11 +110,11 @@ func TestUpdateNeverTears(t *testing.T) {
 	r := read(t, s.Hosts, first)
 	defer r.stop(t)
 
-	rng := rand.New(rand.NewPCG(*seed, 0))
+	rng := rand.New(rand.NewPCG(faultSeed(t, prereq.ByTier(1, rand.Uint64())), 0))
 	span := 100 * time.Millisecond // of an update, the program's start included
 	killed, outcomes := 0, map[string]int{}
 	late := "" // the text of an update whose ccs_tool was killed: it may yet come into force
-	for n := 0; killed < *kills; n++ {
+	for n := 0; killed < prereq.ByTier(12, 100); n++ {
 		s.version++
 		text := padded(Article{Version: s.version}.Text(s.Hosts), rng)
 		r.add(text, s.version)

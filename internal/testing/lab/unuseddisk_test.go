@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestUpgradeUnusedDisk upgrades two_node pairs whose cluster.conf also has <quorumd>.
 func TestUpgradeUnusedDisk(t *testing.T) {
+	prereq.Long(t)
 	inOwnRacks(t, []string{"missing", "lost", "split"}, func(t *testing.T, kind, older string) {
 		if kind == "split" {
 			splitWithUnusedDisk(t)

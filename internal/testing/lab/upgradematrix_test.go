@@ -9,16 +9,18 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 var (
-	upgradeMatrix   = flag.Bool("upgrade-matrix", false, "upgrade a cluster with each kind of quorum")
 	upgradeCase     = flag.String("upgrade-case", "", "run only this case, in this process")
 	previousProgram = flag.String("previous-cmand", "", "the previous release's cmand, for -upgrade-case")
 )
 
 // TestUpgradeMatrix upgrades a running cluster from the previous release with each kind of quorum.
 func TestUpgradeMatrix(t *testing.T) {
+	prereq.Long(t)
 	inOwnRacks(t, []string{"majority", "two_node", "disk", "arbiter"}, func(t *testing.T, kind, older string) {
 		u := newUpgradeCluster(t, kind, older)
 		u.roll(t)
@@ -32,9 +34,6 @@ func inOwnRacks(t *testing.T, kinds []string, play func(t *testing.T, kind, olde
 	if *upgradeCase != "" {
 		play(t, *upgradeCase, *previousProgram)
 		return
-	}
-	if !*upgradeMatrix {
-		t.Skip("run make upgrade-test")
 	}
 	older, test := previousCmand(t), t.Name()
 	for _, kind := range kinds {

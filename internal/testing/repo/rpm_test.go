@@ -1,14 +1,11 @@
 package repo
 
 import (
-	"flag"
 	"path/filepath"
 	"testing"
 
 	"fangnetz/internal/testing/prereq"
 )
-
-var testRPM = flag.Bool("rpm", false, "run TestRPMPackage")
 
 // likeRHEL adds what the RPM's scripts look for. The SELinux tools only log their arguments.
 const likeRHEL = `mkdir -p /etc/selinux; touch /etc/selinux/config
@@ -22,9 +19,7 @@ systemctl --quiet enable virtqemud.socket`
 
 // The RPM's scripts from installation to removal, run by rpm in a copy of this Debian host.
 func TestRPMPackage(t *testing.T) {
-	if !*testRPM {
-		t.Skip("make rpm-test runs it")
-	}
+	prereq.Long(t)
 	prereq.System(t)
 	rpms, _ := filepath.Glob("dist/*.rpm")
 	if len(rpms) != 1 {

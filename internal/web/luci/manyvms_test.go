@@ -2,7 +2,6 @@ package luci
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"strings"
 	"testing"
@@ -14,9 +13,8 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/daemontest"
+	"fangnetz/internal/testing/prereq"
 )
-
-var manyVMs = flag.Bool("many-vms", false, "run TestManyVMsInABrowser (make luci-test)")
 
 // strayHost adds two domains that cluster.conf does not list, and knows which domains run.
 type strayHost struct {
@@ -39,9 +37,7 @@ const strayName = "accounting-frankfurt-2019-migration-test"
 // TestManyVMsInABrowser follows each action of the VMs page, and the shutdown, through to its
 // effect on the hosts.
 func TestManyVMsInABrowser(t *testing.T) {
-	if !*manyVMs {
-		t.Skip("needs -many-vms")
-	}
+	prereq.Long(t)
 	browser := chromium(t)
 	config := strings.NewReplacer("node1.example.com", longName(1), "node2.example.com", longName(2), "node3.example.com", longName(3),
 		"<rm>", `<rm placement="memory">`, `token="3000"`, `token="30000"`, `post_join_delay="1"`, `post_join_delay="60"`).Replace(scene)

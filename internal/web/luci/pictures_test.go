@@ -19,6 +19,7 @@ import (
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/prereq"
 )
 
 var (
@@ -30,7 +31,9 @@ var (
 // changed and taken back, and in trouble.
 func TestPictures(t *testing.T) {
 	if *shots == "" {
-		t.Skip("-shots names no folder")
+		prereq.Long(t)
+		*shots = t.TempDir()
+		t.Cleanup(func() { *shots = "" })
 	}
 	c, l := playScene(t)
 	browser := chromium(t)
