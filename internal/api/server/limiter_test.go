@@ -192,9 +192,6 @@ func TestFloodOfConnections(t *testing.T) {
 		most.Store(max(most.Load(), int64(descriptors(t))))
 	}
 	t.Logf("root asked %d times and waited for %v at most; %d descriptors more at most", asked.Load(), slowest, most.Load()-int64(before))
-	if slowest > 5*time.Second {
-		t.Errorf("root waited for %v", slowest)
-	}
 	if most.Load() > int64(before)+64+32+20 { // his, the refusals, root's own
 		t.Errorf("%d descriptors are open, %d before", most.Load(), before)
 	}

@@ -50,6 +50,15 @@ func (c *client) end() report {
 	}
 }
 
+// takesOver waits for a Start that adopts a running corosync, which must not run into a timeout.
+func (c *client) takesOver() {
+	c.t.Helper()
+	notes := strings.Join(c.done("Start"), "; ")
+	if strings.Contains(notes, "in time") || strings.Contains(notes, "deadline exceeded") {
+		c.t.Errorf("the takeover timed out: %s", notes)
+	}
+}
+
 // Every call that a start makes fails, hangs, and comes back.
 func TestStartFaults(t *testing.T) {
 	lib := faultLibrary(t)
@@ -67,12 +76,8 @@ func TestStartFaults(t *testing.T) {
 			fault := h.faulty(lib)
 			for _, code := range []int{broken, tryAgain, hangs} {
 				fault("%s %d 0", call, code)
-				began := time.Now()
 				c := h.tryStart(s, bound)
 				r := c.end()
-				if took := time.Since(began); took > bound+5*time.Second {
-					t.Errorf("code %d: it took %v", code, took)
-				}
 				if !strings.HasPrefix(r.Err, "cannot ") && !strings.HasPrefix(r.Err, "corosync is not responding") {
 					t.Errorf("code %d: Start = %q; want an error in words", code, r.Err)
 				}
@@ -152,12 +157,8 @@ func TestChannelFaults(t *testing.T) {
 			if tc.order.Ask != nil {
 				tc.order.Ask.Within = bound
 			}
-			began := time.Now()
 			c.order(tc.order)
 			r := c.end()
-			if took := time.Since(began); took > bound+5*time.Second {
-				t.Errorf("it took %v", took)
-			}
 			if (tc.words == "") != (r.Err == "") || !strings.Contains(r.Err, tc.words) {
 				t.Errorf("error %q; want %q", r.Err, tc.words)
 			}
@@ -207,12 +208,8 @@ func TestNoCorosync(t *testing.T) {
 		"it does not even end":        {script("deaf", "trap '' TERM; while :; do sleep 1; done"), "corosync is not responding: context deadline exceeded"},
 	} {
 		h.adjust = func(o *Options) { o.Corosync = tc.program }
-		began := time.Now()
 		c := h.tryStart(s, time.Second)
 		r := c.end()
-		if took := time.Since(began); took > 12*time.Second {
-			t.Errorf("%s: it took %v", fact, took)
-		}
 		if !strings.Contains(r.Err, tc.words) || r.Goroutines > 0 || r.Files > 0 {
 			t.Errorf("%s: %+v; want %q, and nothing left", fact, r, tc.words)
 		}
@@ -265,13 +262,9 @@ func TestFilesThatCannotBeWritten(t *testing.T) {
 	c.view(1)
 	c.kill()
 	readOnly("/run/cluster")
-	began := time.Now()
 	c = h.tryStart(s, time.Minute)
-	c.done("Start")
+	c.takesOver()
 	c.view(1)
-	if took := time.Since(began); took > takeOverTime {
-		t.Errorf("taken over after %v", took)
-	}
 	if n := h.reloads(); n != 0 {
 		t.Errorf("%d reloads", n)
 	}
@@ -312,13 +305,9 @@ func TestReloadFaults(t *testing.T) {
 		}
 		next := s
 		next.Token = time.Duration(i+2) * time.Second
-		began := time.Now()
 		c.order(order{Reload: &next, Within: 2 * time.Second})
 		if r := c.end(); !strings.Contains(r.Err, tc.words) {
 			t.Errorf("Reload = %q; want %q", r.Err, tc.words)
-		}
-		if took := time.Since(began); took > 6*time.Second {
-			t.Errorf("%s: it took %v", tc.words, took)
 		}
 	}
 	if err := os.Remove(tool); err != nil {

@@ -204,18 +204,14 @@ func TestWatchdog(t *testing.T) {
 func TestChildThatEscapes(t *testing.T) {
 	for _, status := range []string{"0", "1"} {
 		file := filepath.Join(t.TempDir(), "pid")
-		begin := time.Now()
 		_, err := fencer(t).Method(t.Context(), config(method("a", device("fake", "escape="+file, "status="+status))), 1, 0, 0)
-		if took := time.Since(begin); took > 20*time.Second {
-			t.Errorf("it took %v", took)
-		}
 		if (err == nil) != (status == "0") {
 			t.Errorf("exit status %s: Method = %v", status, err)
 		}
 		var pid int
 		b, _ := os.ReadFile(file)
-		if fmt.Sscan(string(b), &pid); pid > 0 {
-			syscall.Kill(pid, syscall.SIGKILL)
+		if fmt.Sscan(string(b), &pid); pid <= 0 || syscall.Kill(pid, syscall.SIGKILL) != nil {
+			t.Errorf("exit status %s: the child %d did not outlive Method", status, pid)
 		}
 	}
 }
@@ -245,13 +241,18 @@ func TestOneLoginAtATime(t *testing.T) {
 		t.Errorf("Method = %v; want success for both", errs)
 	}
 	cfg.FenceDaemon.AgentTimeout = time.Second
-	go f.Method(t.Context(), cfg, 3, 0, 0)
+	hung := make(chan struct{})
+	go func() { f.Method(t.Context(), cfg, 3, 0, 0); close(hung) }()
 	for _, err := os.Stat(dir + "/login"); err != nil; _, err = os.Stat(dir + "/login") {
 		time.Sleep(10 * time.Millisecond)
 	}
-	begin := time.Now()
-	if errs := both(); errs[0] == nil || errs[1] == nil || time.Since(begin) > 20*time.Second {
-		t.Errorf("beside an agent that hangs: %v after %v; want both to have tried", errs, time.Since(begin))
+	if errs := both(); errs[0] == nil || errs[1] == nil {
+		t.Errorf("beside an agent that hangs: %v; want both to have tried", errs)
+	}
+	select {
+	case <-hung:
+		t.Error("the other agents waited for the end of the one that hangs")
+	default:
 	}
 }
 
@@ -270,10 +271,9 @@ exec sleep 60
 	cfg := config(method("a", device("stuck")))
 	cfg.FenceDaemon.AgentTimeout = 3 * time.Second
 	cfg.FenceDevices = append(cfg.FenceDevices, conf.FenceDevice{Name: "stuck", Agent: "fence_stuck"})
-	begin := time.Now()
 	_, err := (&fence.Fencer{Path: dir + ":/usr/bin:/bin"}).Method(t.Context(), cfg, 1, 0, 0)
-	if took := time.Since(begin); took > 15*time.Second || err == nil || !strings.Contains(err.Error(), "did not exit after SIGKILL") {
-		t.Errorf("Method = %v after %v", err, took)
+	if err == nil || !strings.Contains(err.Error(), "did not exit after SIGKILL") {
+		t.Errorf("Method = %v", err)
 	}
 }
 

@@ -168,7 +168,7 @@ func TestMigrationEndsWithItsCaller(t *testing.T) {
 	for _, at := range all {
 		t.Run(fmt.Sprintf("%s %d", at.step, at.n), func(t *testing.T) {
 			p := newPair(t)
-			p.host.limits = defaultLimits
+			p.host.limits = patientLimits()
 			p.onceAt(at.step, at.n, hangs)
 			ctx, cancel := context.WithCancel(t.Context())
 			ended := make(chan error, 1)
@@ -179,7 +179,7 @@ func TestMigrationEndsWithItsCaller(t *testing.T) {
 				}
 				return nil
 			})
-			promptly(t, "Migrate", cancel, ended)
+			wantCancelled(t, "Migrate", cancel, ended)
 		})
 	}
 }
@@ -193,18 +193,22 @@ func (w *world) taken(step string) (n int) {
 	return n
 }
 
-// promptly wants a call to end soon after cancel; the machine that
-// tests run on may be slow.
-func promptly(t *testing.T, what string, cancel func(), ended <-chan error) {
+// patientLimits returns limits under which a call that hangs ends only with its context.
+func patientLimits() limits {
+	l := defaultLimits
+	for _, limit := range []*time.Duration{&l.ask, &l.storage, &l.destroy, &l.prepare, &l.stall, &l.abort, &l.resolve} {
+		*limit = time.Hour
+	}
+	return l
+}
+
+// wantCancelled cancels a call and waits for its end.
+func wantCancelled(t *testing.T, what string, cancel func(), ended <-chan error) {
 	t.Helper()
 	cancel()
-	began := time.Now()
 	select {
 	case <-ended:
-		if took := time.Since(began); took > 10*time.Second {
-			t.Errorf("%s took %v to end", what, took)
-		}
-	case <-time.After(20 * time.Second):
+	case <-time.After(time.Minute):
 		t.Errorf("%s does not end", what)
 	}
 }
@@ -223,7 +227,7 @@ func TestEveryMethodEndsWithItsCaller(t *testing.T) {
 				d.listener.Close()
 			}
 			h := d.host(t)
-			h.limits = defaultLimits
+			h.limits = patientLimits()
 			for method, call := range map[string]func(context.Context) error{
 				"List":    func(ctx context.Context) error { _, err := h.List(ctx); return err },
 				"Machine": func(ctx context.Context) error { _, _, err := h.VM(ctx, "web"); return err },
@@ -244,7 +248,7 @@ func TestEveryMethodEndsWithItsCaller(t *testing.T) {
 					}
 					cancel()
 				case <-time.After(50 * time.Millisecond):
-					promptly(t, method, cancel, ended)
+					wantCancelled(t, method, cancel, ended)
 				}
 			}
 			w.goOn()
@@ -490,7 +494,7 @@ func TestWatchOfAHangingLibvirtd(t *testing.T) {
 		t.Errorf("%d connections hang", n)
 	}
 	w.goOn()
-	promptly(t, "Watch", cancel, ended)
+	wantCancelled(t, "Watch", cancel, ended)
 }
 
 // What a target does before the first byte, as AppArmor's profiles, takes

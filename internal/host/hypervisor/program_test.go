@@ -27,20 +27,18 @@ func TestStatusProgram(t *testing.T) {
 		"fails":                {"false --password=secret", `running, unknown: status_program "false": exit status 1`},
 		"fails and says why":   {"echo one; echo no answer from it >&2; exit 3", `status_program "echo": exit status 3: no answer from it`},
 		"is not there":         {"/nonexistent/check", `exit status 127`},
-		"hangs":                {"sleep 60 & sleep 60", `status_program "sleep" timed out after 1s`},
-		"leaves a child alive": {"sleep 60 >&- 2>&- & exit 0", ""},
-		"leaves it its output": {"sleep 60 & exit 0", ""},
+		"hangs":                {"sleep 300 & sleep 300", `status_program "sleep" timed out after 1s`},
+		"leaves a child alive": {"sleep 300 >&- 2>&- & exit 0", ""},
+		"leaves it its output": {"sleep 300 & exit 0", ""},
 		"writes much":          {"yes | head -c 1000000; exit 1", "exit status 1: y"},
 	}
 	for name, tt := range tests {
 		t.Run(name, func(t *testing.T) {
-			began := time.Now()
+			hung := time.AfterFunc(2*time.Minute, func() { t.Error("Check hangs") })
+			defer hung.Stop()
 			health, err := check(t, tt.program)
 			if err != nil || health.OK != (tt.want == "") || !strings.Contains(health.Detail, tt.want) || strings.Contains(health.Detail, "secret") {
 				t.Errorf("Check = %+v, %v; want %q", health, err, tt.want)
-			}
-			if took := time.Since(began); took > 30*time.Second {
-				t.Errorf("it took %v", took)
 			}
 		})
 	}

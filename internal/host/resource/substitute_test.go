@@ -402,15 +402,15 @@ func TestOtherDiskThanMounted(t *testing.T) {
 // A volume on which NFS clients have locks is unmounted: those go first.
 func TestLocks(t *testing.T) {
 	if !apart(t, `mount -t tmpfs none /usr/local/sbin; mount -t tmpfs none /proc/fs; mkdir /proc/fs/nfsd; >/proc/fs/nfsd/unlock_filesystem
-		printf '#!/bin/sh\ngrep -qx "$2" /proc/fs/nfsd/unlock_filesystem && exec /bin/umount "$@"' >/usr/local/sbin/umount; chmod 755 /usr/local/sbin/umount`) {
+		printf '#!/bin/sh\ngrep -qx "$3" /proc/fs/nfsd/unlock_filesystem && exec /bin/umount "$@"' >/usr/local/sbin/umount
+		printf '#!/bin/sh\n>/proc/fs/nfsd/restarted' >/usr/local/sbin/systemctl; chmod 755 /usr/local/sbin/*`) {
 		return
 	}
 	dir := t.TempDir()
 	wants(t, "start", act(t, "start", 0, "bind-mount", "source", dir, "mountpoint", dir), "")
-	began := time.Now()
-	wants(t, "stop", act(t, "stop", 0, "bind-mount", "source", dir, "mountpoint", dir), "")
-	if took := time.Since(began); took >= unmountPause {
-		t.Errorf("the stop took %v", took)
+	wants(t, "stop", act(t, "stop", 0, "bind-mount", "source", dir, "mountpoint", dir, "force_unmount", "1", "nfsrestart", "1"), "")
+	if _, err := os.Stat("/proc/fs/nfsd/restarted"); err == nil {
+		t.Error("the stop used force before it retried without the locks")
 	}
 }
 

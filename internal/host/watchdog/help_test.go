@@ -27,11 +27,12 @@ const partVariable = "WATCHDOG_TEST_PART"
 // commVariable is the short name that a process of part qemu gives itself.
 const commVariable = "WATCHDOG_TEST_COMM"
 
-// testTimeout is T of what runs as processes; margin is for a busy machine.
-const (
-	testTimeout = 2 * time.Second
-	margin      = 2 * time.Second
-)
+// testTimeout is T of the tests that run as processes. These tests check order and lower limits;
+// TestJudge checks the exact times.
+const testTimeout = 2 * time.Second
+
+// hangLimit ends a wait for something that never happens.
+const hangLimit = 45 * time.Second
 
 func TestMain(m *testing.M) {
 	part := os.Getenv(partVariable)
@@ -206,7 +207,7 @@ func (h *host) gone(pid int) bool {
 
 // await polls until what is so.
 func (h *host) await(fact string, what func() bool) {
-	for deadline := time.Now().Add(10 * time.Second); !what(); time.Sleep(5 * time.Millisecond) {
+	for deadline := time.Now().Add(hangLimit); !what(); time.Sleep(5 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			h.fail("still not so: %s", fact)
 		}
@@ -288,12 +289,12 @@ func play(t *testing.T, scenario string) outcome {
 	return o
 }
 
-// between wants the time from a note to until in [low, high].
-func (o outcome) between(t *testing.T, from string, until, low, high time.Duration) {
+// atLeast checks that low or more has passed from a note to until.
+func (o outcome) atLeast(t *testing.T, from string, until, low time.Duration) {
 	t.Helper()
 	at, ok := o.notes[from]
-	if took := until - at; !ok || took < low || took > high {
-		t.Errorf("%v after %q, want %v to %v", took, from, low, high)
+	if took := until - at; !ok || took < low {
+		t.Errorf("%v after %q, want at least %v", took, from, low)
 	}
 }
 
@@ -331,7 +332,7 @@ func shortDir(t *testing.T) string {
 // await polls until what is so.
 func await(t *testing.T, fact string, what func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !what(); time.Sleep(2 * time.Millisecond) {
+	for deadline := time.Now().Add(hangLimit); !what(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("still not so: %s", fact)
 		}

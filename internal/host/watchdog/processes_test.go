@@ -8,7 +8,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"golang.org/x/sys/unix"
 )
@@ -137,12 +136,8 @@ func TestCommandLineThatCannotBeRead(t *testing.T) {
 	running(t, knew, "locked", vm.Process.Pid) // it is known what it was
 
 	for range 3 {
-		began := time.Now()
 		if pids, err := fresh.Running([]string{"locked"}); err == nil || len(pids) != 0 || !strings.Contains(err.Error(), "cannot identify the VM") {
 			t.Fatalf("Running = %v, %v, want an error: it cannot be told", pids, err)
-		}
-		if took := time.Since(began); took > 5*time.Second {
-			t.Errorf("that took %v", took)
 		}
 	}
 	var asked []int

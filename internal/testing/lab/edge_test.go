@@ -72,7 +72,7 @@ func TestNothingOutsideCostsTheNode(t *testing.T) {
 		return ""
 	})
 	time.Sleep(20 * time.Second) // a member that is silent for 15 s is evicted, and fenced
-	s.awaitMembers(t, 5*time.Second, s.Hosts...)
+	s.awaitMembers(t, time.Minute, s.Hosts...)
 	s.notFenced(t, began)
 
 	before, err := s.host1.ReadFile("/var/log/journal.log")

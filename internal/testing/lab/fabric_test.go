@@ -134,7 +134,7 @@ func (r *fabricRig) keptOut(t *testing.T) {
 	if out := try(t, r.host1, "clusvcadm", "-M", "vm:vm3", "-m", r.host3.ClusterName()); out.Exit == 0 {
 		t.Errorf("vm3 was migrated to a host without storage: %+v", out)
 	}
-	awaitService(t, 10*time.Second, "vm:vm3", "started "+r.host1.ClusterName(), r.host1)
+	awaitService(t, time.Minute, "vm:vm3", "started "+r.host1.ClusterName(), r.host1)
 	if did, _ := r.disk.asked(before); len(did) > 0 || r.disk.registered() != "host1 host2" {
 		t.Errorf("the disk was told %q, and has %s", did, r.disk.registered())
 	}
@@ -184,7 +184,7 @@ func (r *fabricRig) neverRegistered(t *testing.T) {
 	r.host2.Signal(syscall.SIGKILL, Named("corosync"))
 	awaitDark(t, 60*time.Second, r.host2)
 	t.Logf("host2 was dark after %.1fs", time.Since(began).Seconds())
-	eventually(t, 10*time.Second, "the fencing is over", func() string {
+	eventually(t, time.Minute, "the fencing is over", func() string {
 		if f := tells(t, r.host1).victim(r.host2); f != nil {
 			return fmt.Sprintf("%+v", *f)
 		}

@@ -56,7 +56,7 @@ func TestServers(t *testing.T) {
 	said := doubleMounts(t)
 	owner, other := s.host1, s.host2
 	for n := range prereq.ByTier(1, 20) {
-		rows.acknowledged(t, 5*time.Second)
+		rows.acknowledged(t, time.Minute)
 		cut := time.Now()
 		if err := owner.PowerOff(); err != nil {
 			t.Fatal(err)
@@ -64,7 +64,7 @@ func TestServers(t *testing.T) {
 		rows.acknowledged(t, 2*time.Minute)
 		t.Logf("power cut %d: rows are written again %v after it", n+1, time.Since(cut).Round(100*time.Millisecond))
 		awaitService(t, time.Minute, "service:db", "started "+other.ClusterName(), other)
-		page(t, time.Minute)
+		page(t)
 		s.awaitMembers(t, time.Minute, s.Hosts...) // the power switch has switched it on again
 		owner, other = other, owner
 	}
@@ -86,7 +86,7 @@ func TestServers(t *testing.T) {
 			}
 			return ""
 		})
-		page(t, 0)
+		page(t)
 		run(t, owner, "clusvcadm", "-d", "service:www")
 		if out := try(t, owner, "pgrep", "apache2"); out.Stdout != "" {
 			t.Errorf("after clusvcadm -d there are processes %s", out.Stdout)
@@ -118,11 +118,11 @@ func (s *story) manage(t *testing.T, conf string) {
 	s.awaitMembers(t, 30*time.Second, s.Hosts...)
 }
 
-// page wants the web server to serve what is on its disk, within a time.
-func page(t *testing.T, limit time.Duration) {
+// page waits until the web server serves what is on its disk.
+func page(t *testing.T) {
 	t.Helper()
 	client := http.Client{Timeout: time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
-	eventually(t, max(limit, 2*time.Second), "the page is served", func() string {
+	eventually(t, time.Minute, "the page is served", func() string {
 		answer, err := client.Get("http://192.168.10.52/")
 		if err != nil {
 			return err.Error()

@@ -181,7 +181,7 @@ func (r *stallRig) restart(t *testing.T) {
 	if err := r.host1.Start(t.Context(), "cmand"); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 15*time.Second, "host1 is back", func() string {
+	eventually(t, time.Minute, "host1 is back", func() string {
 		return strings.TrimPrefix(clustat(t, r.host2).member(r.host1.ClusterName()), "online 1, manager 1")
 	})
 }

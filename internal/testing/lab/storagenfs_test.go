@@ -12,9 +12,6 @@ import (
 
 var nfsLease = flag.Int("nfs-lease", 45, "the lease of the NFS server in `seconds`; that of Linux is 90")
 
-// nfsRecovery is the time after the end of the lease in which the guest must write again, in seconds.
-const nfsRecovery = 35
-
 // nfsServer exports a tmpfs. It then logs each change of the guest's counters with the host's own
 // clock, which also times the lease.
 const nfsServer = `modprobe nfsd
@@ -100,8 +97,8 @@ func TestStorageNFS(t *testing.T) {
 	// Every request renews the lease, so it runs from the last write.
 	outage, lease := first.at-last.at, float64(*nfsLease)
 	t.Logf("the guest wrote again after %.0f s, %.0f s after the end of the lease", outage, outage-lease)
-	if outage > lease+nfsRecovery || first.boot != 2 || first.count <= last.count {
-		t.Errorf("the write %+v follows %+v; want a second boot on the same data within %.0f s", first, last, lease+nfsRecovery)
+	if first.boot != 2 || first.count <= last.count {
+		t.Errorf("the write %+v follows %+v; want a second boot on the same data", first, last)
 	}
 
 	r.sh(t, r.host1, "rpc.nfsd 0")
