@@ -8,221 +8,116 @@ BUILD    := -tags urfave_cli_no_docs -buildvcs=false -ldflags "-s -w -X 'main.ve
 export GOFLAGS += -trimpath
 CLIENTS  := clustat clusvcadm ccs ccs_tool cman_tool fence_tool fence_ack_manual rg_test cmannotifyd mkqdisk lvmconf
 DAEMONS  := cmand luci
-FUZZTIME ?= 30s
-FUZZED   ?= $(UNITS)
-SOAK     ?= 1h
-SEED     := $(or $(SEED),$(shell od -An -N4 -tu4 /dev/urandom | tr -d ' '))
 
 # All packages but the lab.
 UNITS = $(shell go list ./... | grep -v /internal/testing/lab)
 
-.PHONY: all deps build demo test check fuzz simulate bench install packages clean
+.PHONY: all build demo test check simulate bench install packages clean
 all: build
 
-# deps: install the Debian packages for `make test`. deps-build, deps-demo and the others
-# install only what that target needs; the lists are in internal/testing/lab/deps. No daemon is
-# started or enabled.
-.PHONY: deps-build deps-demo deps-packages deps-bench deps-images deps-storage
-deps:          LISTS := demo packages test
+.PHONY: help
+help: ## list these targets
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' Makefile
+
+# The lists of Debian packages are in internal/testing/lab/deps. No daemon is started or enabled.
+.PHONY: deps deps-build deps-demo deps-packages deps-bench deps-images deps-long
+deps:          LISTS := demo packages test ## install what `make test` needs
+deps-build:    LISTS :=                    ## install what `make build` needs
+deps-packages: LISTS := packages           ## install what `make packages` needs
 deps-demo:     LISTS := demo
-deps-packages: LISTS := packages
 deps-bench:    LISTS := demo bench
 deps-images:   LISTS := demo packages images
-deps-storage:  LISTS := demo packages test storage
-deps deps-build deps-demo deps-packages deps-bench deps-images deps-storage:
+deps-long:     LISTS := demo packages test long
+deps deps-build deps-demo deps-packages deps-bench deps-images deps-long:
 	@./internal/testing/lab/deps.sh build $(LISTS)
 
 .PHONY: clients daemons
-build: clients daemons
+build: clients daemons ## write the programs to bin/
 clients:
 	CGO_ENABLED=0 go build $(BUILD) -o bin/ $(CLIENTS:%=./cmd/%)
 daemons:
 	CGO_ENABLED=1 go build $(BUILD) -o bin/ $(DAEMONS:%=./cmd/%)
 
-# demo: run the two-node example cluster through migration and failover. KEEP=1 finishes with
-# a shell on host1.
-demo: deps-demo
+demo: deps-demo ## run two nodes through migration and failover; KEEP=1 ends in a shell on host1
 	@echo 'Building Fangnetz'
 	@$(MAKE) -s build
 	@go run ./internal/testing/lab/demo $(if $(KEEP),-keep)
 
-# test: run every test once, and the linters; needs root. JOBS=N limits the lab tests that run
-# at a time. RECORD=1 updates the list of slow tests, which start first. PKG=./internal/host/corosync
-# and RUN=REGEXP select tests.
-test:
-	$(MAKE) -s -j2 deps clients # the clients need no Debian package
-	$(MAKE) -s daemons
-	go run ./internal/testing/suite $(if $(JOBS),-jobs $(JOBS)) $(if $(RECORD),-record) -run '$(value RUN)' $(PKG)
+SUITE       := go run ./internal/testing/suite
+# Rarer garbage collection saves the compiler and the linters CPU time.
+RARE_GC     := GOGC=400 GOMEMLIMIT=2GiB
+STATICCHECK := CGO_ENABLED=0 go tool -n staticcheck
 
-# debian13-test: run `make test`, or TARGET, in a Debian 13 root; PKG, RUN and JOBS apply.
-.PHONY: debian13-test
-debian13-test:
-	@./internal/testing/lab/deps.sh debian13
-	./internal/testing/lab/debian13.sh make $(or $(TARGET),test)
+# JOBS=N limits the lab tests that run at a time. RECORD=1 updates the list of slow tests.
+test: ## run the linters and the regular tests, as root; PKG=./DIRECTORY and RUN=REGEXP select
+	@$(RARE_GC) $(MAKE) -s -j2 deps while-installing
+	@$(SUITE) $(if $(JOBS),-jobs $(JOBS)) $(if $(RECORD),-record) -run '$(value RUN)' $(PKG)
 
-# rpm-test: install, upgrade and remove the .rpm in a disposable copy of this host.
-.PHONY: rpm-test
-rpm-test: deps-packages packages
-	go test -count 1 -run '^TestRPMPackage$$' -v ./internal/testing/repo -rpm
+# while-installing compiles what needs no Debian package.
+.PHONY: while-installing
+while-installing: clients
+	$(STATICCHECK) >/dev/null
 
-# test-unit: run the tests that need neither root nor daemons. Needs only deps-build.
-.PHONY: test-unit
-test-unit:
-	go run ./internal/testing/suite -unit
+.PHONY: test-long test-unit
+test-long: ## run all other tests, as root, for hours; resumes; RUN=REGEXP selects, LIST=1 lists
+	@$(SUITE) -long $(if $(LIST),-list) -run '$(value RUN)'
 
-# soak: inject random faults into three hosts and six VMs for SOAK=1h. SEED=N repeats a run.
-.PHONY: soak
-soak: deps build
-	go test -run '^TestSoak$$' -v -timeout 0 ./internal/testing/lab -soak $(SOAK) -seed $(SEED)
+test-unit: ## run the tests that need neither root nor daemons
+	@$(SUITE) -unit
 
-# vm-test: test the package on two stock Debian VMs with systemd and AppArmor. vm-test-tutorial
-# runs docs/install.md, and vm-test-storage the example with bonds, iSCSI and shared LVM. Both
-# include a power cut and an upgrade. DEBIAN=trixie selects Debian 13. UPDATE=1 writes the output
-# into the documents. Takes up to an hour without KVM.
-DEBIAN ?= bookworm
-VMTEST  = go run ./internal/testing/lab/vmtest -debian $(DEBIAN) $(if $(UPDATE),-update)
-.PHONY: images vm-test vm-test-tutorial vm-test-storage
-images: deps-images
-	./internal/testing/lab/images.sh $(DEBIAN)
-vm-test: vm-test-tutorial vm-test-storage
-vm-test-tutorial: images packages
-	$(VMTEST) docs/install.md internal/testing/lab/vmtest/after.md
-vm-test-storage: images packages
-	$(VMTEST) internal/testing/lab/vmtest/storage.md
-
-# systemd-test: test cmand and its services under systemd in two stock Debian 12 containers.
-# Takes a few minutes; the first run also builds the disk images.
-.PHONY: systemd-test
-systemd-test: images packages
-	$(VMTEST) -containers internal/testing/lab/vmtest/systemd.md
-
-# shutdown-test: power three containers with systemd off and on, with a guest that needs 50 s to shut down.
-.PHONY: shutdown-test
-shutdown-test: images packages
-	$(VMTEST) -containers -hosts 3 internal/testing/lab/vmtest/shutdown.md
-
-# storage-test: test DLM, shared LVM, GFS2, DRBD and NFS under faults, on emulated hosts with their own kernels,
-# and Ceph on namespace hosts.
-.PHONY: storage-test
-storage-test: deps-storage build
-	go test -run '^TestStorage(VMs|Resources|Faults|FenceSCSI|Sanlock|NFS|DRBD|Anvil|Ceph|LibvirtdService)$$' -v -timeout 0 ./internal/testing/lab -storage
-
-# fault-test: late, failing, full and hung storage, lost uplinks and crash loops, on three nodes.
-.PHONY: fault-test
-fault-test: deps build
-	go test -run '^TestFaultMatrix' -v -timeout 0 ./internal/testing/lab -faults
-
-# stalls: hang each component that cmand depends on, one at a time, for STALL.
-STALL ?= 60s
-.PHONY: stalls
-stalls: deps build
-	go test -run '^TestStalls$$' -v -timeout 0 ./internal/testing/lab -stall $(STALL)
-
-# upgrade-test: rolling upgrades from the previous release, with each kind of quorum.
-.PHONY: upgrade-test
-upgrade-test: deps build
-	go test -run '^TestUpgrade(Matrix|UnusedDisk)$$' -v -timeout 30m ./internal/testing/lab -upgrade-matrix
-
-# definition-test: a VM in an /etc/libvirt/qemu that the nodes share.
-.PHONY: definition-test
-definition-test: deps build
-	go test -run '^TestSharedDefinitions$$' -v ./internal/testing/lab -shared-definitions
-
-# migration-faults: kill each process that a migration uses, with parallel streams and with the relay.
-.PHONY: migration-faults
-migration-faults: deps build
-	go test -run '^TestMigrationFaults$$' -v -timeout 30m ./internal/testing/lab -migration-kills
-
-# timeouts: a one-way link at tokens of 3, 10 and 20 s, and a hung corosync. About 30 minutes.
-.PHONY: timeouts
-timeouts: deps build
-	go test -run '^(TestDeaf|TestHungCorosync)$$' -v -timeout 0 ./internal/testing/lab -timeouts
-
-# rebuild-test: rebuild a cluster from one backup, then remove nodes and release a VM.
-.PHONY: rebuild-test
-rebuild-test: deps build
-	go test -run '^TestRebuild$$' -v ./internal/testing/lab -rebuild
-
-# quorum-test: a quorum disk through splits, heuristics, frozen nodes, and lost or hung storage.
-.PHONY: quorum-test
-quorum-test: deps build
-	go test -run '^TestDiskMatrix' -v -timeout 0 ./internal/testing/lab -qdisk
-
-# luci-test: the VMs page and the cluster shutdown in Chromium, then the console, screenshot and
-# usage of a real guest. SHOTS=DIRECTORY saves pictures of the pages.
-.PHONY: luci-test
-luci-test: deps build
-	go test -count 1 -run '^TestManyVMsInABrowser$$' ./internal/web/luci -many-vms $(if $(SHOTS),-shots $(abspath $(SHOTS)))
-	go test -run '^TestGuestAccess$$' -v ./internal/testing/lab -guest-access
-
-# check: run the formatter and the linters. -race shares compiled packages with the tests.
-check:
+# -race shares compiled packages with the tests.
+check: ## run gofmt, vet and staticcheck, and check go.mod
 	@! gofmt -l cmd internal | grep . >&2
-	go vet -race ./...
-	GOFLAGS='$(GOFLAGS) -race' $$(go tool -n staticcheck) ./...
+	$(RARE_GC) go vet -race ./...
+	$(RARE_GC) GOFLAGS='$(GOFLAGS) -race' $$($(STATICCHECK)) ./...
 	go mod tidy -diff
 
-# fuzz: run every fuzz test of the packages in FUZZED for FUZZTIME: a duration, or a count
-# such as 20000x, which cannot time out under load.
-fuzz:
-	@set -e; for pkg in $(FUZZED); do \
-		for f in $$(go test -list '^Fuzz' $$pkg | grep '^Fuzz'); do \
-			go test -run '^$$' -fuzz "^$$f\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 10x $$pkg; \
-		done; \
-	done
-
-# simulate: run SEEDS random cluster simulations, starting at seed FROM.
 SEEDS ?= 100000
 FROM  ?= 1
-simulate:
+simulate: ## run SEEDS random cluster simulations, starting at seed FROM
 	go test -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -seeds $(SEEDS) -from $(FROM)
 
-# bench: measure the figures of docs/performance.md, one benchmark at a time; needs root.
 .PHONY: bench-status bench-migration bench-failover bench-fullhost bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
 LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 40m -bench
-bench:
+bench: ## measure the figures of docs/performance.md, one benchmark at a time, as root
 	@$(MAKE) -s -j1 bench-status bench-migration bench-failover bench-fullhost bench-scale bench-token bench-records bench-dlm bench-luci
-bench-status: deps-bench build
+bench-status: deps-bench build ## measure clustat beside Pacemaker
 	$(LAB_BENCH) '^BenchmarkStatus$$' -benchtime 31x
-bench-migration: deps-demo build
+bench-migration: deps-demo build ## measure live migration
 	$(LAB_BENCH) '^BenchmarkMigration$$' -benchtime 5x
 	$(LAB_BENCH) '^BenchmarkMigrationLatency$$' -benchtime 3x
-bench-failover: deps-bench build
+bench-failover: deps-bench build ## measure failover with each kind of quorum
 	$(LAB_BENCH) '^BenchmarkFailover$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
-bench-fullhost: deps-bench build
+bench-fullhost: deps-bench build ## measure the drain and failover of a full node
 	$(LAB_BENCH) '^BenchmarkFullHost$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
 .PHONY: token-hold
-token-hold: deps-demo build
+token-hold: deps-demo build ## test a token of TOKEN ms under migration load for HOLD=10m
 	$(LAB_BENCH) '^BenchmarkTokenHold$$' -benchtime 1x -timeout 0 $(TOKEN:%=-hold-token %) $(HOLD:%=-hold %)
-bench-records: deps-demo build
+bench-records: deps-demo build ## measure the replication of VM records
 	$(LAB_BENCH) '^BenchmarkReplication$$' -benchtime 9x
 	$(LAB_BENCH) '^BenchmarkIdle$$' -benchtime 3x
-bench-dlm: deps-demo build
+bench-dlm: deps-demo build ## measure the answer to a fence request of DLM
 	$(LAB_BENCH) '^BenchmarkDLMAnswer$$' -benchtime 5x
-bench-luci:
+bench-luci: ## measure luci's pages
 	go test ./internal/web/luci -run '^$$' -bench '^BenchmarkStatusPage$$' -benchtime 20x -count 3
-bench-scale:
+bench-scale: ## measure the resource manager on large clusters
 	go test ./internal/core/rgmanager -run '^$$' -bench '^Benchmark(NodeDeath|Recovery|Replica|Placement|Protection)$$' -benchtime 5x -count 3
 	go test -p 1 ./internal/admin/confcheck ./internal/admin/scenario -run '^$$' -bench '^Benchmark(Check|Failover)$$' -benchtime 3x -count 3
-bench-token: deps-demo build
+bench-token: deps-demo build ## measure an idle ring
 	$(LAB_BENCH) '^BenchmarkToken$$' -benchtime 3x
 
-# bench-micro: run the benchmarks of all packages except the lab.
-bench-micro:
+bench-micro: ## run the benchmarks of all packages except the lab
 	go test -run '^$$' -bench . -benchmem $(UNITS)
 
-# startup: compare the run time of clustat with that of an empty Go program.
 .PHONY: startup
-startup:
+startup: ## compare the run time of clustat with that of an empty Go program
 	go test -run '^$$' -bench '^BenchmarkProcess$$' -benchtime 300x ./cmd/clustat
 
-# pictures: regenerate the documentation's screenshots with Chromium and an in-memory cluster.
 .PHONY: pictures
-pictures:
+pictures: ## regenerate the documentation's screenshots
 	go test -count 1 -run '^TestPictures$$' ./internal/web/luci -shots $(CURDIR)/docs/pictures -only trouble,trouble-phone,vms,service,drain,review,unfenced
 
-# install: install the packages' contents on this host or under DESTDIR. Existing
-# configuration is kept. Debian's fence_ack_manual is renamed.
+# install keeps an existing configuration. Debian's fence_ack_manual is renamed.
 DEFAULTS := /etc/default
 PAM      := common-auth:common-account# what /etc/pam.d/luci includes
 INITD    := /etc/init.d
@@ -232,7 +127,7 @@ LINKS    := ccs_sync:ccs ccs_config_dump:ccs_tool ccs_config_validate:ccs_tool c
 DOC      := $(DESTDIR)/usr/share/doc/fangnetz
 BASH     := $(DESTDIR)/usr/share/bash-completion/completions
 SYSTEMD  := $(DESTDIR)/usr/lib/systemd/system
-install: build
+install: build ## install on this host or under DESTDIR
 	[ -n '$(DESTDIR)' ] || ! command -v dpkg-divert >/dev/null || contrib/packages/deb/preinst install
 	install -D -m 755 -t $(DESTDIR)/usr/sbin $(CLIENTS:%=bin/%) $(DAEMONS:%=bin/%)
 	install -m 755 contrib/agents/clulog $(DESTDIR)/usr/sbin
@@ -271,11 +166,10 @@ install: build
 	[ -e $(DESTDIR)/etc/logrotate.d/cmand ] || sed 's,/\*\.log,/$(LOGS),' contrib/etc/logrotate >$(DESTDIR)/etc/logrotate.d/cmand
 	[ -n '$(DESTDIR)' ] || ! command -v systemd-sysusers >/dev/null || { systemd-sysusers cmand.conf && systemd-tmpfiles --create cmand.conf; }
 
-# packages: build a reproducible .deb and .rpm in dist/. Between releases, the version
-# includes the commit's time and hash.
+# The packages are reproducible. Between releases, their version includes the commit's time and hash.
 PACKAGED = $(shell contrib/packages/version.sh package $(RELEASE))
 packages: export SOURCE_DATE_EPOCH := $(shell contrib/packages/version.sh time)
-packages: build
+packages: build ## build a .deb and an .rpm in dist/
 	rm -rf dist
 	umask 022 && $(MAKE) -s -o build install DESTDIR=dist/deb
 	install -D -m 755 -t dist/deb/DEBIAN contrib/packages/deb/p*
@@ -286,5 +180,5 @@ packages: build
 		--define '_rpmdir $(CURDIR)/dist' --define '_build_name_fmt %%{NAME}-%%{VERSION}-%%{RELEASE}.%%{ARCH}.rpm' contrib/packages/rpm/fangnetz.spec
 	rm -rf dist/deb dist/rpm
 
-clean:
-	rm -rf bin dist
+clean: ## remove the builds and the progress of test-long
+	rm -rf bin dist .test-long

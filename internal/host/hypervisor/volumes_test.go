@@ -18,7 +18,7 @@ import (
 )
 
 // lockTable imitates lvmlockd for this node (0) and a peer (1), whose SSH connection it also
-// is. `make storage-test` runs these cases on real LVM.
+// is. The lab's TestStorageVMs runs these cases on real LVM.
 type lockTable struct {
 	remote
 	mu         sync.Mutex

@@ -7,7 +7,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// Only the state of the unit decides the result. make systemd-test uses the real systemd.
+// Only the state of the unit decides the result. lab/vmtest/systemd.md uses the real systemd.
 func TestScriptAsUnit(t *testing.T) {
 	if !apart(t, `for d in /run /usr/local/sbin /etc/init.d; do mount -t tmpfs none $d; done
 		mkdir -p /run/systemd/system; touch /run/systemd/system/app@.service /run/systemd/system/both.service

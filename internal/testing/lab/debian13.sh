@@ -62,7 +62,7 @@ cp "${SSL_CERT_FILE:-/etc/ssl/certs/ca-certificates.crt}" "$root/opt/host-certif
 # bin is kept, which saves linking. Tests build the previous release from the history.
 mkdir -p "$root/src"
 find "$root/src" -mindepth 1 -maxdepth 1 ! -name bin -exec rm -rf {} +
-tar -C "$checkout" --exclude=./{.git,bin,dist} -c . | tar -C "$root/src" --no-same-owner -x
+tar -C "$checkout" --exclude=./{.git,.test-long,bin,dist} -c . | tar -C "$root/src" --no-same-owner -x
 if [ -e "$checkout/.git" ]; then
 	git clone -q --bare --no-hardlinks "$checkout" "$root/src/.git"
 	git -C "$root/src" config core.bare false

@@ -1,7 +1,7 @@
 #!/bin/bash
 # Usage: images.sh bookworm|trixie
 #
-# Builds the disks of `make vm-test` and `make systemd-test` in /var/cache/fangnetz/RELEASE: three
+# Builds the disks of the stock hosts of `make test-long` in /var/cache/fangnetz/RELEASE: three
 # stock Debian hosts with libvirt, QEMU, corosync and fence agents, and a VM for them to run.
 # Needs root. Existing images are reused; remove the directory to get newer packages.
 set -euo pipefail

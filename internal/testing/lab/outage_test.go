@@ -174,7 +174,7 @@ func (l *outageLab) startsLate(t *testing.T, w writer, outage time.Duration) {
 	l.awaitIncident(t, w, "")
 }
 
-// TestStorageOutage types no command after the faults. `make fault-test` has the other cases.
+// TestStorageOutage types no command after the faults. The TestFaultMatrix tests have the other cases.
 func TestStorageOutage(t *testing.T) {
 	l := newOutageLab(t, 2)
 	paused, late := l.guest(t, writer{name: "paused"}), l.guest(t, writer{name: "late"}, `autostart="1"`)

@@ -8,7 +8,7 @@ import (
 )
 
 // TestPlannedStop stops two empty nodes of three. The guest of the third one must complete its
-// shutdown, and run again when quorum returns. `make shutdown-test` covers systemd and slow guests.
+// shutdown, and run again when quorum returns. vmtest/shutdown.md covers systemd and slow guests.
 func TestPlannedStop(t *testing.T) {
 	const limit = time.Minute
 	r := newRig(t, 3)

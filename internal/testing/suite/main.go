@@ -1,4 +1,4 @@
-// Command suite runs `make test` and `make test-unit` from the repository's root.
+// Command suite runs `make test`, `make test-unit` and `make test-long` from the repository's root.
 //
 // Every test runs once. A failed test, a package that crashes or does not compile, and a
 // failed linter each make the exit status 1. The summary lists the slowest, the skipped and
@@ -27,8 +27,22 @@ var (
 	componentPackages = []string{module + "internal/host/hypervisor", module + "internal/host/corosync"}
 )
 
-// A simulated cluster does one thing at a time, so the race detector would only slow it down.
-var sequentialPackages = []string{module + "internal/testing/sim", module + "internal/admin/scenario"}
+// The simulation only computes, for minutes. It takes the CPU time that the other tests leave.
+const simulation = module + "internal/testing/sim"
+
+// sequential lists the packages, or folders of packages, that do one thing at a time. The race
+// detector would only slow them down.
+var sequential = []string{
+	"internal/core", "internal/model/cluster", "internal/model/conf", "internal/model/domxml", "internal/model/timing",
+	"internal/admin/scenario", "internal/testing/repo", "internal/testing/sim",
+}
+
+// needsRace reports whether a package's tests run under the race detector. The lab tests the
+// programs in bin/, to which the detector would not apply.
+func needsRace(pkg string) bool {
+	inside := func(dir string) bool { return strings.HasPrefix(pkg+"/", module+dir+"/") }
+	return !slices.ContainsFunc(sequential, inside) && !slices.Contains(labPackages, pkg)
+}
 
 // slowUnits start before the other unit tests, so that none runs on its own at the end.
 var slowUnits = []string{module + "internal/cmand/daemon", module + "internal/web/luci", module + "internal/host/resource"}
@@ -41,7 +55,12 @@ func run(args []string, out io.Writer) int {
 	jobs := flags.Int("jobs", min(2*runtime.GOMAXPROCS(0), 6), "run `N` lab tests, and half as many other real-stack tests, at a time")
 	record := flags.Bool("record", false, "after a successful run, rewrite "+slowFile)
 	pattern := flags.String("run", "", "run only the top-level tests that match `REGEXP`")
+	long := flags.Bool("long", false, "run the long tier; -run matches the names of its entries")
+	list := flags.Bool("list", false, "with -long, only list the entries")
 	flags.Parse(args)
+	if *long {
+		return runLong(out, *pattern, *list)
+	}
 
 	r := newReport(out)
 	selected := flags.Args()
@@ -65,8 +84,8 @@ func run(args []string, out io.Writer) int {
 	return r.summarize()
 }
 
-// runAll runs three lanes concurrently. Real-stack tests mostly wait, but corosync must get
-// the CPU promptly, so the CPU-bound lane runs at a lower priority.
+// runAll runs the linters and the unit tests, and then the real-stack tests. Beside those, unit
+// tests would get so little CPU time that their clients time out.
 func runAll(r *report, units []string, jobs int) {
 	dir, ok := binaryDir(r)
 	if !ok {
@@ -74,29 +93,54 @@ func runAll(r *report, units []string, jobs int) {
 	}
 	defer os.RemoveAll(dir)
 
-	var lanes sync.WaitGroup
-	defer lanes.Wait()
-	// Compile in sequence, or each lane would compile the same dependencies. The lab tests the
-	// programs in bin/, so -race would not apply to them.
-	lab := compile(r, dir, labPackages)
-	labsEnded := make(chan struct{})
-	lanes.Go(func() { drain(r, lab, jobs); close(labsEnded) })
-	components := compile(r, dir, componentPackages, "-race")
-	lanes.Go(func() { drain(r, components, (jobs+1)/2) })
+	// The tree is compiled once with the race detector and once without, before the steps that
+	// share the results. Otherwise each of them would compile the same dependencies.
+	together(
+		func() { r.step("make packages", building("make", "-s", "packages")) }, // also builds bin/
+		func() {
+			r.step("compile with -race", building("go", "list", "-race", "-export", "-deps", "-test", "-f={{/**/}}", "./..."))
+		})
 
-	runMake := func(target string) {
-		r.step("make "+target, nice(10, exec.Command("make", "-s", "-o", "build", target)))
+	units = without(units, []string{simulation})
+	rest := without(units, slowUnits)
+	var withRace, withoutRace []string
+	for _, pkg := range append(without(units, rest), rest...) {
+		if needsRace(pkg) {
+			withRace = append(withRace, pkg)
+		} else {
+			withoutRace = append(withoutRace, pkg)
+		}
 	}
-	runMake("packages") // the root package's tests install them
-	lanes.Go(func() { runMake("check") })
-	concurrent := without(units, sequentialPackages)
-	rest := without(concurrent, slowUnits)
-	concurrent = append(without(concurrent, rest), rest...)
-	if sequential := without(units, concurrent); len(sequential) > 0 {
-		lanes.Go(func() { r.test(nice(5, goTest(sequential, "-race=false")), sequential...) })
+	var lab, components []job
+	together(
+		func() { r.step("make check", nice(5, exec.Command("make", "-s", "check"))) },
+		func() { r.test(goTest(withRace, "-race"), withRace...) },
+		func() {
+			r.test(nice(5, goTest(withoutRace, "-race=false")), withoutRace...)
+			lab, components = compile(r, dir, labPackages), compile(r, dir, componentPackages, "-race")
+		})
+
+	together(
+		func() { drain(r, lab, jobs) },
+		func() { drain(r, components, (jobs+1)/2) },
+		func() { r.test(nice(10, goTest([]string{simulation})), simulation) })
+}
+
+// together runs functions concurrently and waits for them.
+func together(lanes ...func()) {
+	var running sync.WaitGroup
+	for _, lane := range lanes {
+		running.Go(lane)
 	}
-	<-labsEnded // beside the labs these tests get almost no CPU time, and their clients time out
-	r.test(nice(5, goTest(concurrent, "-race")), concurrent...)
+	running.Wait()
+}
+
+// building returns a command that only compiles. Rarer garbage collection saves the compiler a
+// sixth of its CPU time.
+func building(program string, args ...string) *exec.Cmd {
+	cmd := exec.Command(program, args...)
+	cmd.Env = append(cmd.Environ(), "GOGC=400")
+	return cmd
 }
 
 // runSelected runs some tests, without the race detector.
@@ -110,12 +154,10 @@ func runSelected(r *report, packages []string, pattern string, jobs int) {
 		return
 	}
 	defer os.RemoveAll(dir)
+	r.step("make packages", building("make", "-s", "packages")) // also builds bin/
 	units := without(packages, slices.Concat(labPackages, componentPackages))
 	queue := compile(r, dir, without(packages, units))
 	drain(r, slices.DeleteFunc(queue, func(j job) bool { return !matching.MatchString(j.test) }), jobs)
-	if slices.Contains(units, module+"internal/testing/repo") {
-		r.step("make packages", exec.Command("make", "-s", "-o", "build", "packages"))
-	}
 	if len(units) > 0 {
 		r.test(goTest(units, "-run="+pattern), units...)
 	}

@@ -28,8 +28,8 @@ func compile(r *report, dir string, packages []string, flags ...string) []job {
 	var queue []job
 	for _, pkg := range packages {
 		binary := filepath.Join(dir, filepath.Base(pkg)+".test")
-		args := slices.Concat([]string{"test", "-c", "-o", binary, "-vet=off"}, flags, []string{pkg})
-		if _, ok := r.step("compile "+pkg, exec.Command("go", args...)); !ok {
+		args := slices.Concat([]string{"test", "-c", "-o", binary, "-vet=off", "-ldflags=-w"}, flags, []string{pkg})
+		if _, ok := r.step("compile "+pkg, building("go", args...)); !ok {
 			continue
 		}
 		tests, ok := r.step("list "+pkg, inPackage(pkg, binary, "-test.list=^(Test|Fuzz|Example)"))

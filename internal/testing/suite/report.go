@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // report prints results as they arrive from concurrent commands, and keeps them for the summary.
@@ -95,10 +97,15 @@ func (r *report) summarize() int {
 	for _, t := range longestFirst(r.timings)[:min(15, len(r.timings))] {
 		r.printf("%7.1fs  %s\n", t.seconds, t.name)
 	}
+	long := r.skipped[prereq.LongReason]
+	delete(r.skipped, prereq.LongReason)
 	skipped := 0
 	for _, reason := range slices.Sorted(maps.Keys(r.skipped)) {
 		r.list("Skipped ("+reason+")", r.skipped[reason])
 		skipped += len(r.skipped[reason])
+	}
+	if len(long) > 0 {
+		r.printf("\nmake test-long runs %d more tests.\n", len(long))
 	}
 	verdict, status := "PASS", 0
 	if len(r.failed) > 0 || len(r.timings) == 0 {

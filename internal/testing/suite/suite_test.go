@@ -21,7 +21,7 @@ func stubbed(t *testing.T, fault string, args ...string) (status int, output, ca
 	t.Chdir("../../..")
 	var out strings.Builder
 	status = run(args, &out)
-	logged, _ := os.ReadFile(log) // absent if no real-stack test ran
+	logged, _ := os.ReadFile(log) // absent if nothing ran
 	return status, out.String(), string(logged)
 }
 
@@ -54,12 +54,34 @@ func TestAnyFaultFailsTheRun(t *testing.T) {
 func TestSummary(t *testing.T) {
 	status, out, _ := stubbed(t, "")
 	for _, want := range []string{
-		"Slowest tests:\n   42.0s  fangnetz/internal/model/conf TestParse\n",
-		"Skipped (no corpus):\n  fangnetz/internal/model/conf TestCorpus\n",
-		"PASS: 13 tests ran, 1 skipped",
+		"Slowest tests:\n   42.0s  fangnetz/internal/",
+		"Skipped (no corpus):\n  fangnetz/internal/api/wire TestCorpus\n",
+		"make test-long runs 3 more tests",
+		"PASS: 15 tests ran, 3 skipped",
 	} {
 		if status != 0 || !strings.Contains(out, want) {
 			t.Errorf("exit status %d; want 0 and %q in:\n%s", status, want, out)
+		}
+	}
+}
+
+func TestLintersAndUnitTestsComeFirst(t *testing.T) {
+	_, _, calls := stubbed(t, "")
+	before, _, _ := strings.Cut(calls, "start ")
+	for _, want := range []string{"make check", "units fangnetz/internal/model/conf", "units fangnetz/internal/api/wire"} {
+		if !strings.Contains(before, want) {
+			t.Errorf("want %q before the first real-stack test in:\n%s", want, calls)
+		}
+	}
+}
+
+func TestRaceDetectorIsTheDefault(t *testing.T) {
+	for pkg, want := range map[string]bool{
+		"internal/core/rgmanager": false, "internal/model/conf": false, "internal/testing/lab": false,
+		"internal/model/confine": true, "internal/cmand/daemon": true, "cmd/ccs": true,
+	} {
+		if got := needsRace(module + pkg); got != want {
+			t.Errorf("needsRace(%s) = %t; want %t", pkg, got, want)
 		}
 	}
 }
@@ -78,7 +100,7 @@ func TestQueueIsBoundedAndStartsWithSlowTests(t *testing.T) {
 }
 
 func TestUnitRunsNoQueueAndNoLinter(t *testing.T) {
-	if status, out, calls := stubbed(t, "check", "-unit"); status != 0 || calls != "" || strings.Contains(out, "internal/testing/lab") {
+	if status, out, calls := stubbed(t, "check", "-unit"); status != 0 || strings.Contains(calls, "start ") || strings.Contains(out, "internal/testing/lab") {
 		t.Errorf("exit status %d, calls %q:\n%s", status, calls, out)
 	}
 }

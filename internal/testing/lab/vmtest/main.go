@@ -1,6 +1,6 @@
 // Command vmtest follows documents literally on stock Debian hosts: what
 // stands behind a prompt is typed, and what the document shows below it must be
-// printed. `make vm-test` runs it, as root, for docs/install.md and what comes
+// printed. `make test-long` runs it, as root, for docs/install.md and what comes
 // after.
 //
 // What is typed and printed goes to standard output, a failure to standard error
