@@ -12,6 +12,7 @@ import (
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/testing/prereq"
 )
 
 func readinessOf(t testing.TB, h *Host, definition string) readiness.Report {
@@ -57,6 +58,7 @@ func minimalVM(osElements, elements, devices string) string {
 
 // TestReadiness compares the predictions of the readiness check with real starts.
 func TestReadiness(t *testing.T) {
+	prereq.Long(t)
 	h := newHosts(t)
 	here, there := h.open(t), h.target(t)
 	t.Run("secret on one host", func(t *testing.T) { h.secretOnOneHost(t, here, there) })

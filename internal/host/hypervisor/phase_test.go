@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"fangnetz/internal/sys/ssh"
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestDeathAfterTheSwitch cuts everything that a migration runs through, as
@@ -18,6 +19,7 @@ import (
 // the target is told to resume it, or after it was, before the source
 // hears of that.
 func TestDeathAfterTheSwitch(t *testing.T) {
+	prereq.Long(t)
 	h := newHosts(t)
 	here, there := h.open(t), h.target(t)
 	for _, test := range []struct {

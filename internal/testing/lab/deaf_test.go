@@ -17,10 +17,7 @@ import (
 // link, and cannot keep a stable membership while the excluded node is running. Only that
 // node may lose its VM, even when it reboots with the link still broken.
 func TestDeaf(t *testing.T) {
-	if !prereq.InLongTier() {
-		oneWayLink(t, 3*time.Second, "host1", "host2")
-		return
-	}
+	prereq.Long(t)
 	for _, token := range []time.Duration{3 * time.Second, 10 * time.Second, 20 * time.Second} {
 		// corosync behaves differently along and against the direction of the token, and when
 		// the node with the lowest ID is not affected.

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestDualSupply has two hosts with two supplies each that can no longer hear
@@ -12,6 +14,7 @@ import (
 // would report success, and no host would ever be dark (fencing-quorum, "Fence
 // agents of today").
 func TestDualSupply(t *testing.T) {
+	prereq.Long(t)
 	r := newRig(t, 2)
 	for _, h := range r.Hosts {
 		if err := h.AddSupply(t.Context()); err != nil {

@@ -6,6 +6,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // journal is a journald that starts cmand with its standard error, and reads as
@@ -35,6 +37,7 @@ while True:
 // stands still, everything of it is hung up, and its socket is removed. Nothing
 // becomes of that, and the host can still be left in order.
 func TestNothingOutsideCostsTheNode(t *testing.T) {
+	prereq.Long(t)
 	s := &story{Lab: start(t, 2, programs(t)...), machines: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	for _, h := range s.Hosts {

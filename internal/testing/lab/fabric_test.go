@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestFabric cuts hosts off from their storage: the distribution's own
@@ -202,6 +204,7 @@ func (r *fabricRig) neverRegistered(t *testing.T) {
 // cut each other off from the disk. Both are quorate: the one that loses its key
 // must find that out, and end its machine before the other starts it.
 func TestFabricSplit(t *testing.T) {
+	prereq.Long(t)
 	r := &fabricRig{rig: newRig(t, 2)}
 	r.disk = newStubDisk(t, r.Hosts)
 	r.daemon = `override_time="2"`

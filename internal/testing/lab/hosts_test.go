@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 func TestMain(m *testing.M) {
@@ -109,6 +111,7 @@ func counts(t *testing.T, h *Host, guest string) func() string {
 }
 
 func TestHosts(t *testing.T) {
+	prereq.Long(t)
 	l := rack(t, 2)
 	began := time.Now()
 	if err := l.PowerOn(t.Context()); err != nil {

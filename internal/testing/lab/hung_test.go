@@ -25,10 +25,8 @@ esac
 // TestHungCorosync pauses corosync on one of two fabric-fenced nodes. That node must stop
 // its VM, and its service if it has one, before the other node starts them, and must not reset.
 func TestHungCorosync(t *testing.T) {
-	if !prereq.InLongTier() {
-		hungCorosync(t, 2*time.Second, true)
-		return
-	}
+	prereq.Long(t)
+	t.Run("short token", func(t *testing.T) { hungCorosync(t, 2*time.Second, true) })
 	for _, service := range []bool{false, true} {
 		t.Run(fmt.Sprintf("service=%t", service), func(t *testing.T) { hungCorosync(t, 10*time.Second, service) })
 	}

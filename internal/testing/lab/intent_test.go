@@ -5,11 +5,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestDisabledStaysOff disables one of two VMs, cuts all cluster links, restores them, and then
 // kills every cmand. Only the enabled VM comes back.
 func TestDisabledStaysOff(t *testing.T) {
+	prereq.Long(t)
 	const limit = 2 * time.Minute
 	r := newRig(t, 3)
 	r.devices = func(h *Host) string { return ipmi("power-"+h.Name, h.PowerAddress(), "") }

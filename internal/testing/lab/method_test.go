@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // fenceFrom is an agent that works from one host only, as where the way to the
@@ -24,6 +26,7 @@ const hangFile = "/run/hang"
 // can be reached from one host alone, an agent that hangs. In the end one host
 // is left, and is told to continue.
 func TestMethods(t *testing.T) {
+	prereq.Long(t)
 	r := &methodRig{rig: newRig(t, 3, "../../../testdata/bin/fence_fake")}
 	r.host3 = r.Host("host3")
 	// The wrong plug is that of host1's second supply: host1 runs without it.

@@ -5,12 +5,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestNames has a resolver that does not answer, hosts whose names no node has
 // and whose addresses have none, and then one host that does not know the other
 // one's name any more.
 func TestNames(t *testing.T) {
+	prereq.Long(t)
 	const silent = "192.168.10.250" // of the public link
 	s := &story{Lab: start(t, 2, programs(t)...), machines: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")

@@ -6,11 +6,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestNodesComeAndGo makes a cluster of two nodes one of three and back, by
 // a pushed file alone, while two machines run on.
 func TestNodesComeAndGo(t *testing.T) {
+	prereq.Long(t)
 	s := &story{Lab: start(t, 3, programs(t)...), machines: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	host3, two, began := s.Host("host3"), s.Hosts[:2], time.Now()

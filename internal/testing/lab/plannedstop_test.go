@@ -5,11 +5,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestPlannedStop stops two empty nodes of three. The guest of the third one must complete its
 // shutdown, and run again when quorum returns. vmtest/shutdown.md covers systemd and slow guests.
 func TestPlannedStop(t *testing.T) {
+	prereq.Long(t)
 	const limit = time.Minute
 	r := newRig(t, 3)
 	r.devices = func(h *Host) string { return ipmi("power-"+h.Name, h.PowerAddress(), "") }

@@ -6,11 +6,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestReadOnlySystemDisk makes the system disk of one node read-only and cuts the power of
 // another. The two survivors keep their quorum and their VMs, and recover the third VM.
 func TestReadOnlySystemDisk(t *testing.T) {
+	prereq.Long(t)
 	const limit = 90 * time.Second
 	r := newRig(t, 3)
 	r.devices = func(h *Host) string { return ipmi("power-"+h.Name, h.PowerAddress(), `action="off"`) }

@@ -6,11 +6,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestSCSIKeysSurviveNodeRemoval removes the first of four nodes, then fences the last with
 // the real fence_scsi on a stub disk. Positional keys would fence host3 instead.
 func TestSCSIKeysSurviveNodeRemoval(t *testing.T) {
+	prereq.Long(t)
 	r := newRig(t, 4)
 	disk := newStubDisk(t, r.Hosts)
 	r.devices = func(h *Host) string {

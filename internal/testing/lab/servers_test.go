@@ -24,6 +24,7 @@ import (
 // TestServers runs the database and the web server of docs/services.md, as they are
 // written there, and cuts the power of their node again and again.
 func TestServers(t *testing.T) {
+	prereq.Long(t)
 	s := &story{Lab: rack(t, 2, programs(t)...), machines: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	for _, name := range []string{"db", "www", "nfs"} {
@@ -55,7 +56,7 @@ func TestServers(t *testing.T) {
 	t.Run("an NFS export moves", s.exports)
 	said := doubleMounts(t)
 	owner, other := s.host1, s.host2
-	for n := range prereq.ByTier(1, 20) {
+	for n := range 20 {
 		rows.acknowledged(t, time.Minute)
 		cut := time.Now()
 		if err := owner.PowerOff(); err != nil {

@@ -21,9 +21,10 @@ const (
 
 // TestStalls takes from host1 what surrounds its cmand, while nothing happens
 // and while cmand starts, a machine migrates, a configuration is pushed: no host
-// leaves the ring, no machine ends, no host is fenced. The short form applies all
-// faults together for some seconds, and the full form each one alone for a minute.
+// leaves the ring, no machine ends, no host is fenced. The faults are applied
+// together for some seconds, and then each one alone for a minute.
 func TestStalls(t *testing.T) {
+	prereq.Long(t)
 	r := &stallRig{rig: newRig(t, 2)}
 	r.daemon, r.timeout = `override_time="2"`, 60
 	r.devices = func(h *Host) string { return ipmi("power-"+h.Name, h.PowerAddress(), `action="off"`) }
@@ -41,11 +42,8 @@ func TestStalls(t *testing.T) {
 		{"a machine migrates", r.move},
 		{"a configuration is pushed", r.push},
 	} {
-		if !prereq.InLongTier() {
-			if !t.Run(phase.name, func(t *testing.T) { r.stall(t, phase.do, 12*time.Second, stillStanding()) }) {
-				t.FailNow() // the next would begin from nowhere
-			}
-			continue
+		if !t.Run(phase.name, func(t *testing.T) { r.stall(t, phase.do, 12*time.Second, stillStanding()) }) {
+			t.FailNow() // the next would begin from nowhere
 		}
 		for _, f := range stallFaults {
 			if !t.Run(phase.name+", "+f.name, func(t *testing.T) { r.stall(t, phase.do, time.Minute, []stallFault{f}) }) {

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 const confFile = "/etc/cluster/cluster.conf"
@@ -37,10 +39,11 @@ type story struct {
 func TestStory(t *testing.T) {
 	s := &story{Lab: start(t, 2, programs(t)...), machines: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
-	for _, step := range []struct {
+	type step struct {
 		fact string
 		do   func(*story, *testing.T)
-	}{
+	}
+	steps := []step{
 		{"cmand doctor finds what would keep the hosts apart", (*story).apart},
 		{"1 both hosts are members, and no service is there", (*story).members},
 		{"2 ccs_tool carries a newer configuration to both, and no other", (*story).update},
@@ -52,12 +55,18 @@ func TestStory(t *testing.T) {
 		{"7 a cut cluster link leaves one survivor and no machine twice", (*story).split},
 		{"8 the daemon's death leaves the machines running", (*story).restartDaemon},
 		{"9 while fencing fails nothing starts, until an administrator answers", (*story).acknowledge},
+	}
+	furtherFaults := []step{
 		{"a daemon that is told to end hands its services over", (*story).handOver},
 		{"a libvirtd that hangs or dies is not a dead machine", (*story).libvirtHangs},
 		{"a full disk refuses an update everywhere", (*story).diskFull},
 		{"corosync's death costs its host", (*story).corosyncDies},
 		{"a daemon that hangs costs its host", (*story).daemonHangs},
-	} {
+	}
+	if prereq.InLongTier() {
+		steps = append(steps, furtherFaults...)
+	}
+	for _, step := range steps {
 		if !t.Run(step.fact, func(t *testing.T) { step.do(s, t) }) {
 			t.FailNow() // the next would begin from nowhere
 		}

@@ -99,7 +99,7 @@ func previousCmand(t *testing.T) string {
 	} else if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if out, err := exec.Command("make", "-s", "-C", dir, "daemons", "DAEMONS=cmand", "COMMIT=previous").CombinedOutput(); err != nil {
+	if out, err := exec.Command("make", "-s", "-C", dir, "daemons", "DAEMONS=cmand", "COMMIT=previous", "GOGC=400").CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	return filepath.Join(dir, "bin/cmand")

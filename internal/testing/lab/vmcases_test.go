@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // addVM creates a VM without an operating system: a disk image and SharedDir/NAME.xml.
@@ -39,6 +41,7 @@ func awaitRecord(t *testing.T, h *Host, vm, pattern string) {
 
 // TestVMChanges makes the changes that administrators and backup tools make. The steps build on each other.
 func TestVMChanges(t *testing.T) {
+	prereq.Long(t)
 	c := newVMCluster(t)
 	c.addVM(t, "snap", "", "")
 	c.addVM(t, "commit", "", "")

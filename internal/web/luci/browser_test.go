@@ -152,6 +152,9 @@ func TestButtonsInABrowser(t *testing.T) {
 	for role := range rank {
 		for _, scripts := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, scripts %v", role, scripts), func(t *testing.T) {
+				if scripts != (role == "configure") { // the short form has one case per role
+					prereq.Long(t)
+				}
 				t.Parallel()
 				l := start(t)
 				l.pushed(t, marked())

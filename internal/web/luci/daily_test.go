@@ -11,6 +11,7 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/daemontest"
+	"fangnetz/internal/testing/prereq"
 )
 
 // longName is a node name as long as those of real sites.
@@ -79,7 +80,7 @@ func TestDailyWorkInABrowser(t *testing.T) {
 	browser := chromium(t)
 	config := strings.NewReplacer("node1.example.com", longName(1), "node2.example.com", longName(2), "node3.example.com", longName(3),
 		"<rm>", `<rm placement="memory" status_poll_interval="1">`, `token="3000"`, `token="30000"`, `post_join_delay="1"`, `post_join_delay="60"`).Replace(scene)
-	for _, width := range []int{390, 1440} {
+	for _, width := range prereq.ByTier([]int{390}, []int{390, 1440}) {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
 			t.Parallel()
 			c, l := playConfig(t, config)
