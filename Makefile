@@ -53,10 +53,12 @@ test: ## run the linters and the regular tests, as root; PKG=./DIRECTORY and RUN
 	@$(RARE_GC) $(MAKE) -s -j2 deps while-installing
 	@$(SUITE) $(if $(JOBS),-jobs $(JOBS)) $(if $(RECORD),-record) -run '$(value RUN)' $(PKG)
 
-# while-installing compiles what needs no Debian package.
+# while-installing compiles what needs no Debian package. Its last step only fills the cache, and
+# fails on a machine that has no C compiler yet.
 .PHONY: while-installing
 while-installing: clients
 	$(STATICCHECK) >/dev/null
+	go build -race net/http/httptest testing 2>/dev/null || true
 
 .PHONY: test-long test-unit
 test-long: ## run all other tests, as root, for hours; resumes; RUN=REGEXP selects, LIST=1 lists

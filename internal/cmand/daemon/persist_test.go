@@ -19,6 +19,7 @@ import (
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/atomicfile"
 	"fangnetz/internal/testing/daemontest"
+	"fangnetz/internal/testing/prereq"
 )
 
 // onDisks is bubble with a disk for each node that can fail.
@@ -66,7 +67,7 @@ func calm(t *testing.T, c *daemontest.Cluster, at cluster.NodeID) {
 // Hundreds of definitions on a slow disk: the loop waits for none of them, and
 // a cmand that is started anew writes none again.
 func TestSlowDisk(t *testing.T) {
-	const machines = 300
+	machines := prereq.ByTier(50, 300)
 	var rm strings.Builder
 	for i := range machines {
 		fmt.Fprintf(&rm, `<vm name="m%d"/>`, i)

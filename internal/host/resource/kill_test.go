@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -13,6 +14,7 @@ import (
 
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/testing/prereq"
 )
 
 // mortal has a daemon die at one of its steps: before a change of its journal reaches
@@ -169,6 +171,9 @@ func TestDaemonKilledAtAnyStep(t *testing.T) {
 		{"update taken back", start(`<thing name="a"/>`), check(`<thing name="a"/><thing name="e"/>`), check(`<thing name="a"/>`), "a"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
+			if !slices.Contains([]string{"start", "stop", "update"}, c.name) {
+				prereq.Long(t)
+			}
 			s := newHosted(t)
 			if err := os.Mkdir(s.dir+"/under way", 0o700); err != nil {
 				t.Fatal(err)

@@ -96,9 +96,9 @@ func runAll(r *report, units []string, jobs int) {
 	// The tree is compiled once with the race detector and once without, before the steps that
 	// share the results. Otherwise each of them would compile the same dependencies.
 	together(
-		func() { r.step("make packages", building("make", "-s", "packages")) }, // also builds bin/
+		func() { r.step("make packages", rareGC("make", "-s", "packages")) }, // also builds bin/
 		func() {
-			r.step("compile with -race", building("go", "list", "-race", "-export", "-deps", "-test", "-f={{/**/}}", "./..."))
+			r.step("compile with -race", rareGC("go", "list", "-race", "-export", "-deps", "-test", "-f={{/**/}}", "./..."))
 		})
 
 	units = without(units, []string{simulation})
@@ -135,9 +135,9 @@ func together(lanes ...func()) {
 	running.Wait()
 }
 
-// building returns a command that only compiles. Rarer garbage collection saves the compiler a
-// sixth of its CPU time.
-func building(program string, args ...string) *exec.Cmd {
+// rareGC returns a command that collects garbage less often, which saves the compiler a sixth of
+// its CPU time. The real-stack tests keep the default, because they run the product.
+func rareGC(program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program, args...)
 	cmd.Env = append(cmd.Environ(), "GOGC=400")
 	return cmd
@@ -154,7 +154,7 @@ func runSelected(r *report, packages []string, pattern string, jobs int) {
 		return
 	}
 	defer os.RemoveAll(dir)
-	r.step("make packages", building("make", "-s", "packages")) // also builds bin/
+	r.step("make packages", rareGC("make", "-s", "packages")) // also builds bin/
 	units := without(packages, slices.Concat(labPackages, componentPackages))
 	queue := compile(r, dir, without(packages, units))
 	drain(r, slices.DeleteFunc(queue, func(j job) bool { return !matching.MatchString(j.test) }), jobs)
@@ -173,12 +173,20 @@ func binaryDir(r *report) (dir string, ok bool) {
 }
 
 func goTest(packages []string, flags ...string) *exec.Cmd {
-	return exec.Command("go", slices.Concat([]string{"test", "-json", "-vet=off", "-shuffle=on", "-timeout=20m", "-p=4"}, flags, packages)...)
+	cmd := rareGC("go", slices.Concat([]string{"test", "-json", "-vet=off", "-shuffle=on", "-timeout=20m", "-p=4"}, flags, packages)...)
+	cmd.Env = append(cmd.Env, noExitSleep())
+	return cmd
 }
 
 func nice(level int, cmd *exec.Cmd) *exec.Cmd {
-	return exec.Command("nice", append([]string{"-n", fmt.Sprint(level)}, cmd.Args...)...)
+	niced := exec.Command("nice", append([]string{"-n", fmt.Sprint(level)}, cmd.Args...)...)
+	niced.Env = cmd.Env
+	return niced
 }
+
+// noExitSleep returns the variable that keeps the race detector from sleeping for a second at
+// each exit. Many tests start their own binary as a child process.
+func noExitSleep() string { return "GORACE=atexit_sleep_ms=0 " + os.Getenv("GORACE") }
 
 func without(all, excluded []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return slices.Contains(excluded, s) })

@@ -29,7 +29,7 @@ func compile(r *report, dir string, packages []string, flags ...string) []job {
 	for _, pkg := range packages {
 		binary := filepath.Join(dir, filepath.Base(pkg)+".test")
 		args := slices.Concat([]string{"test", "-c", "-o", binary, "-vet=off", "-ldflags=-w"}, flags, []string{pkg})
-		if _, ok := r.step("compile "+pkg, building("go", args...)); !ok {
+		if _, ok := r.step("compile "+pkg, rareGC("go", args...)); !ok {
 			continue
 		}
 		tests, ok := r.step("list "+pkg, inPackage(pkg, binary, "-test.list=^(Test|Fuzz|Example)"))
@@ -65,8 +65,7 @@ func drain(r *report, queue []job, limit int) {
 func inPackage(pkg, program string, args ...string) *exec.Cmd {
 	cmd := exec.Command(program, args...)
 	cmd.Dir = strings.TrimPrefix(pkg, module)
-	// By default the race detector sleeps for a second at exit, and most of these tests are shorter.
-	cmd.Env = append(cmd.Environ(), "GORACE=atexit_sleep_ms=0 "+os.Getenv("GORACE"))
+	cmd.Env = append(cmd.Environ(), noExitSleep())
 	return cmd
 }
 
