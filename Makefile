@@ -46,6 +46,8 @@ demo: deps-demo ## run two nodes through migration and failover; KEEP=1 ends in 
 SUITE       := go run ./internal/testing/suite
 # Rarer garbage collection saves the compiler and the linters CPU time.
 RARE_GC     := GOGC=400 GOMEMLIMIT=2GiB
+# The linters share compiled packages with the tests only if this equals the suite's raceFlags.
+RACE        := -race '-gcflags=all=-l -dwarf=false' -gcflags=std=-dwarf=false
 STATICCHECK := CGO_ENABLED=0 go tool -n staticcheck
 
 # JOBS=N limits the lab tests that run at a time. RECORD=1 updates the list of slow tests.
@@ -58,7 +60,7 @@ test: ## run the linters and the regular tests, as root; PKG=./DIRECTORY and RUN
 .PHONY: while-installing
 while-installing: clients
 	$(STATICCHECK) >/dev/null
-	go build -race net/http/httptest testing 2>/dev/null || true
+	go build $(RACE) net/http/httptest testing 2>/dev/null || true
 
 .PHONY: test-long test-unit
 test-long: ## run all other tests, as root, for hours; resumes; RUN=REGEXP selects, LIST=1 lists
@@ -67,11 +69,10 @@ test-long: ## run all other tests, as root, for hours; resumes; RUN=REGEXP selec
 test-unit: ## run the tests that need neither root nor daemons
 	@$(SUITE) -unit
 
-# -race shares compiled packages with the tests.
 check: ## run gofmt, vet and staticcheck, and check go.mod
 	@! gofmt -l cmd internal | grep . >&2
-	$(RARE_GC) go vet -race ./...
-	$(RARE_GC) GOFLAGS='$(GOFLAGS) -race' $$($(STATICCHECK)) ./...
+	$(RARE_GC) go vet $(RACE) ./...
+	$(RARE_GC) GOFLAGS="$(GOFLAGS) $(RACE)" $$($(STATICCHECK)) ./...
 	go mod tidy -diff
 
 SEEDS ?= 100000

@@ -11,6 +11,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/daemontest"
+	"fangnetz/internal/testing/prereq"
 )
 
 const web = "service:web"
@@ -202,7 +203,7 @@ func TestServiceStopsLaterWithoutLibvirt(t *testing.T) {
 // other. It never runs twice, as the fake sees to; and when all is well again, and an
 // administrator has disabled what had failed, it starts.
 func TestServiceUnderFaults(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range prereq.ByTier[uint64](15, 200) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			serving(t, func(t *testing.T, c *daemontest.Cluster) { faults(t, c, rand.New(rand.NewPCG(seed, 0))) })
 		})

@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/prereq"
 )
 
 func left(reason cluster.Reason, nodes ...cluster.NodeID) (all []cluster.Departure) {
@@ -252,6 +253,7 @@ func TestVerdictWithoutRing(t *testing.T) {
 }
 
 func TestNewcomerGetsMessagesWhole(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net, s := newNetwork(t, 2), settings(2)
 	c1 := net.hosts[0].start(s)

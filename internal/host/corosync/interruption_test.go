@@ -42,15 +42,13 @@ func (c *client) changes(within time.Duration) (n int) {
 // An interruption of up to seven tenths of the token changes nothing; a node
 // that is away for longer than it is gone soon after.
 func TestInterruptions(t *testing.T) {
+	prereq.Long(t)
 	type run struct {
 		nodes, links, times int
 		token               time.Duration
 	}
-	runs := []run{{2, 1, 1, time.Second}, {3, 1, 1, 2 * time.Second}}
-	if prereq.InLongTier() {
-		runs = []run{{2, 1, 5, time.Second}, {2, 1, 5, 3 * time.Second}, {3, 1, 5, 3 * time.Second}, {2, 2, 5, time.Second},
-			{2, 2, 5, 3 * time.Second}, {2, 1, 1, 10 * time.Second}, {2, 2, 1, 10 * time.Second}}
-	}
+	runs := []run{{3, 1, 1, 2 * time.Second}, {2, 1, 5, time.Second}, {2, 1, 5, 3 * time.Second}, {3, 1, 5, 3 * time.Second}, {2, 2, 5, time.Second},
+		{2, 2, 5, 3 * time.Second}, {2, 1, 1, 10 * time.Second}, {2, 2, 1, 10 * time.Second}}
 	for _, r := range runs {
 		t.Run(fmt.Sprintf("nodes=%d/links=%d/token=%v", r.nodes, r.links, r.token), func(t *testing.T) {
 			t.Parallel()

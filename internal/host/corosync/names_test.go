@@ -15,6 +15,7 @@ import (
 
 	"fangnetz/internal/model/cluster"
 
+	"fangnetz/internal/testing/prereq"
 	"github.com/google/go-cmp/cmp"
 )
 
@@ -378,6 +379,7 @@ func TestUnresolvedAtTheStart(t *testing.T) {
 
 // A node whose list is short does not stay between nodes that know each other.
 func TestShortListGivesWay(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net := newNetwork(t, 3)
 	s := net.named(settings(3))

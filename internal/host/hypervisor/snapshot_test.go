@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 func TestSavedStateAndItsDisk(t *testing.T) {
@@ -65,6 +67,7 @@ func TestSavedStateAndItsReplacedDisk(t *testing.T) {
 
 // TestSnapshot saves real guests and restores them, on both hosts.
 func TestSnapshot(t *testing.T) {
+	prereq.Long(t)
 	h := newHosts(t)
 	var said notes
 	here := Open(Options{SSH: h.ssh, Note: said.note})

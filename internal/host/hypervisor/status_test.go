@@ -11,10 +11,12 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestStatus lets real guests come to every end, and wants each told apart.
 func TestStatus(t *testing.T) {
+	prereq.Long(t)
 	h := newHosts(t)
 	var said notes
 	here := Open(Options{SSH: h.ssh, Note: said.note})

@@ -6,11 +6,14 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestSurvivorTooSmall leaves each host 100 MiB for VMs, two of which need 60 MiB. The doctor
 // must predict the shortage, and after a power cut the VM must wait until there is room.
 func TestSurvivorTooSmall(t *testing.T) {
+	prereq.Long(t)
 	l := start(t, 2, programs(t)...)
 	host1, host2 := l.Host("host1"), l.Host("host2")
 	name1, name2 := host1.ClusterName(), host2.ClusterName()

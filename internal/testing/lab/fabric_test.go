@@ -30,7 +30,7 @@ func TestFabric(t *testing.T) {
 			`<unfence><device name="disk" action="on"/></unfence>`, h.Name)
 	}
 	r.form(t, r.host2, r.host3)
-	for _, step := range []struct {
+	steps := []struct {
 		fact string
 		do   func(*fabricRig, *testing.T)
 	}{
@@ -38,7 +38,8 @@ func TestFabric(t *testing.T) {
 		{"a host that left the ring loses its key, and its machines go elsewhere", (*fabricRig).preempted},
 		{"it is kept out until it was booted", (*fabricRig).keptOut},
 		{"who was never registered cannot be cut off", (*fabricRig).neverRegistered},
-	} {
+	}
+	for _, step := range prereq.ByTier(steps[:2], steps) {
 		if !t.Run(step.fact, func(t *testing.T) { step.do(r, t) }) {
 			t.FailNow() // the next would begin from nowhere
 		}

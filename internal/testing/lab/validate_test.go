@@ -6,11 +6,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // TestHarmfulUpdates tries changes that would stall the cluster or stop a service. Every
 // command refuses them with the same finding, and the service keeps running.
 func TestHarmfulUpdates(t *testing.T) {
+	prereq.Long(t)
 	s := &story{Lab: rack(t, 2, programs(t)...), machines: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	if err := s.PowerOn(t.Context()); err != nil {

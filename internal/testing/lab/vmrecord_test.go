@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // vmDeadline is for events that take seconds on an idle machine.
@@ -168,16 +170,20 @@ func TestSameVM(t *testing.T) {
 	awaitService(t, vmDeadline, "vm:win", "started "+host2.ClusterName(), host2)
 	wantMetadata(host2)
 
-	must(t, host1.PowerOn(t.Context()))
-	c.awaitMembers(t, vmDeadline, c.Hosts...)
-	guest.write(t, host2, "after the other node has rejoined")
-	c.powerCycle(t) // without --sync: host2 hands the state over from its own disk
-	enable(t, host1, "win")
-	guest.awaitWrite(t, host1, "after a restart of all nodes")
-	wantMetadata(host1)
+	owner := host2
+	if prereq.InLongTier() {
+		must(t, host1.PowerOn(t.Context()))
+		c.awaitMembers(t, vmDeadline, c.Hosts...)
+		guest.write(t, host2, "after the other node has rejoined")
+		c.powerCycle(t) // without --sync: host2 hands the state over from its own disk
+		enable(t, host1, "win")
+		guest.awaitWrite(t, host1, "after a restart of all nodes")
+		wantMetadata(host1)
+		owner = host1
+	}
 
-	if exposed := run(t, host1, "find", "/var/lib/cmand/records", "-perm", "/077"); exposed != "" {
+	if exposed := run(t, owner, "find", "/var/lib/cmand/records", "-perm", "/077"); exposed != "" {
 		t.Errorf("other users have access to:\n%s", exposed)
 	}
-	run(t, host1, "virsh", "checkpoint-delete", "win", "monday") // fails if the bitmap is unknown to libvirt
+	run(t, owner, "virsh", "checkpoint-delete", "win", "monday") // fails if the bitmap is unknown to libvirt
 }

@@ -37,6 +37,10 @@ var sequential = []string{
 	"internal/admin/scenario", "internal/testing/repo", "internal/testing/sim",
 }
 
+// raceFlags must equal RACE in the Makefile, so that the linters and the tests share one build.
+// Without inlining and debug information, that build takes half the CPU time.
+var raceFlags = []string{"-race", "-gcflags=all=-l -dwarf=false", "-gcflags=std=-dwarf=false"}
+
 // needsRace reports whether a package's tests run under the race detector. The lab tests the
 // programs in bin/, to which the detector would not apply.
 func needsRace(pkg string) bool {
@@ -52,7 +56,7 @@ func main() { os.Exit(run(os.Args[1:], os.Stdout)) }
 func run(args []string, out io.Writer) int {
 	flags := flag.NewFlagSet("suite", flag.ExitOnError)
 	unit := flags.Bool("unit", false, "run only the tests that need neither root nor daemons")
-	jobs := flags.Int("jobs", min(3*runtime.GOMAXPROCS(0), 6), "run `N` lab tests, and two thirds as many other real-stack tests, at a time")
+	jobs := flags.Int("jobs", min(2*runtime.GOMAXPROCS(0)+1, 6), "run `N` lab tests, and half as many other real-stack tests, at a time")
 	record := flags.Bool("record", false, "after a successful run, rewrite "+slowFile)
 	pattern := flags.String("run", "", "run only the top-level tests that match `REGEXP`")
 	long := flags.Bool("long", false, "run the long tier; -run matches the names of its entries")
@@ -84,7 +88,7 @@ func run(args []string, out io.Writer) int {
 	return r.summarize()
 }
 
-// runAll runs the linters and the unit tests, and then the real-stack tests. Beside those, unit
+// runAll runs the linters and the unit tests, and then the lab. Beside the lab, unit
 // tests would get so little CPU time that their clients time out.
 func runAll(r *report, units []string, jobs int) {
 	dir, ok := binaryDir(r)
@@ -95,11 +99,10 @@ func runAll(r *report, units []string, jobs int) {
 
 	// The tree is compiled once with the race detector and once without, before the steps that
 	// share the results. Otherwise each of them would compile the same dependencies.
+	compileAll := slices.Concat([]string{"list", "-export", "-deps", "-test"}, raceFlags, []string{"./..."})
 	together(
 		func() { r.step("make packages", rareGC("make", "-s", "packages")) }, // also builds bin/
-		func() {
-			r.step("compile with -race", rareGC("go", "list", "-race", "-export", "-deps", "-test", "-f={{/**/}}", "./..."))
-		})
+		func() { r.step("compile with -race", rareGC("go", compileAll...)) })
 
 	units = without(units, []string{simulation})
 	rest := without(units, slowUnits)
@@ -111,18 +114,21 @@ func runAll(r *report, units []string, jobs int) {
 			withoutRace = append(withoutRace, pkg)
 		}
 	}
-	var lab, components []job
+	// The component tests mostly wait, so they run beside all others. corosync must get the CPU
+	// promptly, so the tests that only compute have a lower priority.
+	var components sync.WaitGroup
+	defer components.Wait()
+	components.Go(func() { drain(r, compile(r, dir, componentPackages, raceFlags...), max(jobs/2, 1)) })
+	var lab []job
 	together(
 		func() { r.step("make check", nice(5, exec.Command("make", "-s", "check"))) },
-		func() { r.test(goTest(withRace, "-race"), withRace...) },
+		func() { r.test(nice(5, goTest(withRace, raceFlags...)), withRace...) },
 		func() {
 			r.test(nice(5, goTest(withoutRace, "-race=false")), withoutRace...)
-			lab, components = compile(r, dir, labPackages), compile(r, dir, componentPackages, "-race")
+			lab = compile(r, dir, labPackages)
 		})
-
 	together(
 		func() { drain(r, lab, jobs) },
-		func() { drain(r, components, (2*jobs+2)/3) },
 		func() { r.test(nice(10, goTest([]string{simulation})), simulation) })
 }
 

@@ -67,11 +67,19 @@ func TestSummary(t *testing.T) {
 
 func TestLintersAndUnitTestsComeFirst(t *testing.T) {
 	_, _, calls := stubbed(t, "")
-	before, _, _ := strings.Cut(calls, "start ")
+	before, _, _ := strings.Cut(calls, "start fangnetz/internal/testing/lab")
 	for _, want := range []string{"make check", "units fangnetz/internal/model/conf", "units fangnetz/internal/api/wire"} {
 		if !strings.Contains(before, want) {
-			t.Errorf("want %q before the first real-stack test in:\n%s", want, calls)
+			t.Errorf("want %q before the first lab test in:\n%s", want, calls)
 		}
+	}
+}
+
+func TestLintersShareTheRaceBuild(t *testing.T) {
+	makefile, err := os.ReadFile("../../../Makefile")
+	want := ":= " + strings.Join(raceFlags, " ") + "\n"
+	if err != nil || !strings.Contains(strings.ReplaceAll(string(makefile), "'", ""), want) {
+		t.Errorf("the Makefile lacks RACE %s%v", want, err)
 	}
 }
 

@@ -152,7 +152,7 @@ func TestButtonsInABrowser(t *testing.T) {
 	for role := range rank {
 		for _, scripts := range []bool{true, false} {
 			t.Run(fmt.Sprintf("%s, scripts %v", role, scripts), func(t *testing.T) {
-				if scripts != (role == "configure") { // the short form has one case per role
+				if role == "operate" || scripts != (role == "configure") {
 					prereq.Long(t)
 				}
 				t.Parallel()
