@@ -6,10 +6,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // What corosync cannot be told is refused, and what is not refused it takes.
 func TestObjections(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net := newNetwork(t, 2)
 	s := net.named(settings(2))

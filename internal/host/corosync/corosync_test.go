@@ -214,6 +214,7 @@ func TestTwoNode(t *testing.T) {
 }
 
 func TestOutdatedNodeList(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net, s := newNetwork(t, 3), settings(3)
 	c1, c2 := net.hosts[0].start(s), net.hosts[1].start(s)
@@ -316,6 +317,7 @@ func TestStrangerIsRefused(t *testing.T) {
 
 // A corosync that does not answer blocks no caller.
 func TestHangingCorosync(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net, s := newNetwork(t, 1), settings(1)
 	h := net.hosts[0]
@@ -365,6 +367,7 @@ func TestStartFails(t *testing.T) {
 }
 
 func TestTransports(t *testing.T) {
+	prereq.Long(t)
 	for name, change := range map[string]func(*RingConfig){
 		"udpu": func(s *RingConfig) { s.Transport, s.SecAuth = "udpu", false },
 		"udp":  func(s *RingConfig) { s.Transport, s.SecAuth, s.ID = "udp", false, 3169 },

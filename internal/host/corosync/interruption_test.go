@@ -94,6 +94,7 @@ func TestInterruptions(t *testing.T) {
 // A node that comes up alone listens for others for a few pings, not for a
 // token.
 func TestAloneIsSoon(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net, s := newNetwork(t, 1), settings(2)
 	s.Token = 70 * time.Second // longer than start waits
@@ -103,6 +104,7 @@ func TestAloneIsSoon(t *testing.T) {
 // A network that drops large packets without a word carries a ring that is
 // told so.
 func TestNarrowNetwork(t *testing.T) {
+	prereq.Long(t)
 	for name, change := range map[string]func(*RingConfig){
 		"knet":                func(s *RingConfig) { s.MTU = 1100 },
 		"udpu":                func(s *RingConfig) { s.Transport, s.SecAuth, s.MTU = "udpu", false, 1100 },
@@ -111,9 +113,6 @@ func TestNarrowNetwork(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			found := name != "knet left to itself"
-			if !found {
-				prereq.Long(t)
-			}
 			net, s := newNetwork(t, 2), settings(2)
 			s.Token = 10 * time.Second
 			change(&s)
@@ -143,6 +142,7 @@ func TestNarrowNetwork(t *testing.T) {
 
 // A link that is cut for good costs nothing when there is another.
 func TestSecondLinkTakesOver(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net, s := newNetwork(t, 2), settings(2)
 	s.Token = 2 * time.Second

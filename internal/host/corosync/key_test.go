@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"fangnetz/internal/sys/proc"
+	"fangnetz/internal/testing/prereq"
 )
 
 func keyFile(t *testing.T, key []byte) string {
@@ -55,6 +56,7 @@ func TestAnotherKey(t *testing.T) {
 
 // One node of three with another key is refused, and keeps no other one out.
 func TestOneNodeWithAnotherKey(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net, s := newNetwork(t, 3), settings(3)
 	good := s

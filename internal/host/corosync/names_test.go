@@ -240,6 +240,7 @@ func (h *host) reloads() int {
 // While a resolver is silent nothing stands still, and corosync is told only
 // what it does not know.
 func TestSilentResolver(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net := newNetwork(t, 2)
 	s := net.named(settings(2))
@@ -347,6 +348,7 @@ func TestSilentResolver(t *testing.T) {
 
 // A node that cannot find another one waits for it without quorum.
 func TestUnresolvedAtTheStart(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net := newNetwork(t, 2)
 	s := net.named(settings(2))
@@ -406,6 +408,7 @@ func TestShortListGivesWay(t *testing.T) {
 
 // Our own address is not known.
 func TestUnresolvedSelf(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net := newNetwork(t, 1)
 	s := net.named(settings(2))

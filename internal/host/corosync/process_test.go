@@ -5,6 +5,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // stopAndReboot stops corosync and empties what a reboot would.
@@ -17,6 +19,7 @@ func (c *client) stopAndReboot() {
 }
 
 func TestRingIDGrowsAcrossReboots(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	h := newNetwork(t, 1).hosts[0]
 	c := h.start(settings(2))
@@ -35,6 +38,7 @@ func TestRingIDGrowsAcrossReboots(t *testing.T) {
 
 // The disk of node1 fails under a running corosync, and that of node2 before its start.
 func TestReadOnlyDisk(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net, s := newNetwork(t, 2), settings(2)
 	c1 := net.hosts[0].start(s)
@@ -64,6 +68,7 @@ func TestReadOnlyDisk(t *testing.T) {
 }
 
 func TestPriorityOnFewCPUs(t *testing.T) {
+	prereq.Long(t)
 	if RealTime() {
 		t.Skip("this machine has enough CPUs for a real-time corosync")
 	}

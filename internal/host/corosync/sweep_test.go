@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // faulty gives the clients of a host libraries whose calls can be made to fail
@@ -61,6 +63,7 @@ func (c *client) takesOver() {
 
 // Every call that a start makes fails, hangs, and comes back.
 func TestStartFaults(t *testing.T) {
+	prereq.Long(t)
 	lib := faultLibrary(t)
 	const bound = 700 * time.Millisecond
 	calls := []string{"cpg_model_initialize", "quorum_model_initialize", "cpg_local_get", "cpg_fd_get", "quorum_fd_get",
@@ -107,6 +110,7 @@ func TestStartBusy(t *testing.T) {
 
 // Calls of a channel that is up fail, hang, and come back.
 func TestChannelFaults(t *testing.T) {
+	prereq.Long(t)
 	lib := faultLibrary(t)
 	const bound = 500 * time.Millisecond
 	for fact, tc := range map[string]struct {
@@ -185,6 +189,7 @@ func TestChannelFaults(t *testing.T) {
 
 // A corosync that cannot be started, ends, or comes to nothing.
 func TestNoCorosync(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net := newNetwork(t, 1)
 	h, s := net.hosts[0], settings(2)
@@ -221,6 +226,7 @@ func TestNoCorosync(t *testing.T) {
 
 // Folders that take nothing.
 func TestFilesThatCannotBeWritten(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net := newNetwork(t, 1)
 	h, s := net.hosts[0], settings(2)
@@ -286,6 +292,7 @@ func TestFilesThatCannotBeWritten(t *testing.T) {
 
 // A reload that fails or hangs is bounded, and tried again.
 func TestReloadFaults(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	net := newNetwork(t, 1)
 	h, s := net.hosts[0], settings(2)

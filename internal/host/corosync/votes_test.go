@@ -9,6 +9,7 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/testing/prereq"
 )
 
 // counted is the configuration that the settings come from, as far as votes go.
@@ -74,6 +75,7 @@ func grow(t *testing.T, s RingConfig, n int) (ring []*client, expected int) {
 }
 
 func TestVotesExpectedLow(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	s := settings(3)
 	s.ExpectedVotes = 1
@@ -103,6 +105,7 @@ func TestVotesExpectedLow(t *testing.T) {
 }
 
 func TestVotesOfWeight(t *testing.T) {
+	prereq.Long(t)
 	t.Parallel()
 	s := settings(3)
 	for i, v := range []int{3, 1, 0} {

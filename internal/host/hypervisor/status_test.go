@@ -269,6 +269,7 @@ func brokenDisk(t *testing.T, file string) string {
 // TestTwoLibvirtds has machines under two real hypervisors: the target's
 // libvirtd stands for a second one on this host.
 func TestTwoLibvirtds(t *testing.T) {
+	prereq.Long(t)
 	h := newHosts(t)
 	here, there := h.open(t), h.target(t)
 	own, other := h.guest(t, "own", 128, 0, false), h.guest(t, "other", 128, 0, false)

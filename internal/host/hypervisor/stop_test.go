@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // A guest that is still booting misses the first requests. A repeated request that
@@ -51,6 +53,7 @@ func TestForcedPowerOffIsReported(t *testing.T) {
 
 // The first request reaches a real guest before its kernel has started.
 func TestStopDuringBoot(t *testing.T) {
+	prereq.Long(t)
 	h := newHosts(t)
 	here := h.open(t)
 	g := h.guest(t, "web", 256, 0, true)

@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -171,7 +170,7 @@ func TestDaemonKilledAtAnyStep(t *testing.T) {
 		{"update taken back", start(`<thing name="a"/>`), check(`<thing name="a"/><thing name="e"/>`), check(`<thing name="a"/>`), "a"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if !slices.Contains([]string{"start", "stop", "update"}, c.name) {
+			if c.name != "start" {
 				prereq.Long(t)
 			}
 			s := newHosted(t)

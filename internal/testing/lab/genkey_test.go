@@ -43,6 +43,7 @@ var incarnation = regexp.MustCompile(`Cluster Generation: (\d+)`)
 // TestGenkey changes the key under a running guest, and admits a host that missed the change
 // once it has the file. It also activates a key that was only stored, as by release 0.3.
 func TestGenkey(t *testing.T) {
+	prereq.Long(t)
 	s := &story{Lab: start(t, 3, programs(t)...), machines: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	host3, began := s.Host("host3"), time.Now()
@@ -115,7 +116,7 @@ func TestGenkey(t *testing.T) {
 			t.Error("the key is unchanged")
 		}
 	}
-	for range prereq.ByTier(1, 5) {
+	for range 5 {
 		change(s.Hosts)
 	}
 	check("")

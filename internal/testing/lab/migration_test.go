@@ -179,6 +179,7 @@ func killStream(t *testing.T, h *Host) {
 }
 
 func TestMigration(t *testing.T) {
+	prereq.Long(t)
 	l := newMigrationLab(t,
 		memGuest{"busy", 4, 4, 16, `migrate_options="--bandwidth 4"`},
 		memGuest{"slow", 96, 0, 0, `migrate_options="--bandwidth 1 --parallel-connections 2"`})

@@ -42,7 +42,7 @@ type soak struct {
 // again within calmLimit.
 func TestSoak(t *testing.T) {
 	prereq.Long(t)
-	s := &soak{Lab: start(t, 3, programs(t)...), t: t, rng: rand.New(rand.NewPCG(faultSeed(t, rand.Uint64()), 0)), began: time.Now(), watches: map[string]*Watch{}}
+	s := &soak{Lab: start(t, 3, programs(t)...), t: t, rng: rand.New(rand.NewPCG(faultSeed(t), 0)), began: time.Now(), watches: map[string]*Watch{}}
 	s.form()
 	ctx, cancel := context.WithCancel(t.Context())
 	var watching sync.WaitGroup

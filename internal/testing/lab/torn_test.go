@@ -20,10 +20,10 @@ import (
 
 var seed = flag.Uint64("seed", 0, "repeat the random faults of this seed")
 
-// faultSeed logs and returns the seed of a test's random faults, which -seed overrides.
-func faultSeed(t *testing.T, usual uint64) uint64 {
+// faultSeed logs and returns a fresh seed for a test's random faults, which -seed overrides.
+func faultSeed(t *testing.T) uint64 {
 	t.Helper()
-	chosen := cmp.Or(*seed, usual)
+	chosen := cmp.Or(*seed, rand.Uint64())
 	t.Logf("repeat these faults with -seed %d", chosen)
 	return chosen
 }
@@ -100,6 +100,7 @@ func (r *reader) stop(t *testing.T) {
 // instants of updates. Whoever reads the file reads all of one version, and in
 // the end both hosts have the same.
 func TestUpdateNeverTears(t *testing.T) {
+	prereq.Long(t)
 	s := &story{Lab: start(t, 2, programs(t)...)}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	s.members(t)
@@ -110,11 +111,11 @@ func TestUpdateNeverTears(t *testing.T) {
 	r := read(t, s.Hosts, first)
 	defer r.stop(t)
 
-	rng := rand.New(rand.NewPCG(faultSeed(t, prereq.ByTier(1, rand.Uint64())), 0))
+	rng := rand.New(rand.NewPCG(faultSeed(t), 0))
 	span := 100 * time.Millisecond // of an update, the program's start included
 	killed, outcomes := 0, map[string]int{}
 	late := "" // the text of an update whose ccs_tool was killed: it may yet come into force
-	for n := 0; killed < prereq.ByTier(12, 100); n++ {
+	for n := 0; killed < 100; n++ {
 		s.version++
 		text := padded(Article{Version: s.version}.Text(s.Hosts), rng)
 		r.add(text, s.version)

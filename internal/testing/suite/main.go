@@ -34,7 +34,8 @@ const simulation = module + "internal/testing/sim"
 // detector would only slow them down.
 var sequential = []string{
 	"internal/core", "internal/model/cluster", "internal/model/conf", "internal/model/domxml", "internal/model/timing",
-	"internal/admin/scenario", "internal/testing/repo", "internal/testing/sim",
+	"cmd/ccs_tool", "cmd/clustat", "cmd/fence_tool", "cmd/rg_test",
+	"internal/admin/backup", "internal/admin/scenario", "internal/testing/repo", "internal/testing/sim",
 }
 
 // raceFlags must equal RACE in the Makefile, so that the linters and the tests share one build.
@@ -49,7 +50,10 @@ func needsRace(pkg string) bool {
 }
 
 // slowUnits start before the other unit tests, so that none runs on its own at the end.
-var slowUnits = []string{module + "internal/cmand/daemon", module + "internal/web/luci", module + "internal/host/resource"}
+var slowUnits = []string{
+	module + "internal/cmand/daemon", module + "internal/web/luci", module + "internal/host/resource",
+	module + "internal/host/fence", module + "internal/host/watchdog", module + "internal/cmand/app",
+}
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout)) }
 

@@ -260,6 +260,7 @@ func (p *tab) configures(l *lab, may bool) {
 // An event changes the row that it is about, and leaves the others, and what is typed or
 // open, alone.
 func TestEventChangesOneRow(t *testing.T) {
+	prereq.Long(t)
 	c, l := playScene(t)
 	p := l.tab(t, chromium(t), "root", true)
 	p.open("/")
@@ -290,6 +291,7 @@ func TestEventChangesOneRow(t *testing.T) {
 // Two administrators edit at once, with forms and without scripts; both changes come into
 // force.
 func TestTwoAdministratorsInABrowser(t *testing.T) {
+	prereq.Long(t)
 	c, l := playScene(t)
 	browser := chromium(t)
 	a, b := l.tab(t, browser, "alice", false), l.tab(t, browser, "bob", false)
@@ -322,6 +324,7 @@ func TestTwoAdministratorsInABrowser(t *testing.T) {
 
 // A cmand that hangs is shown at once, and so is that it answers again.
 func TestHungNodeInABrowser(t *testing.T) {
+	prereq.Long(t)
 	l := start(t)
 	p := l.tab(t, chromium(t), "operate", true)
 	hangs := make(chan struct{})

@@ -77,10 +77,11 @@ func (w workday) runsOn(service string, want ...cluster.NodeID) {
 
 // TestDailyWorkInABrowser follows each action through to its effect on the hosts.
 func TestDailyWorkInABrowser(t *testing.T) {
+	prereq.Long(t)
 	browser := chromium(t)
 	config := strings.NewReplacer("node1.example.com", longName(1), "node2.example.com", longName(2), "node3.example.com", longName(3),
 		"<rm>", `<rm placement="memory" status_poll_interval="1">`, `token="3000"`, `token="30000"`, `post_join_delay="1"`, `post_join_delay="60"`).Replace(scene)
-	for _, width := range prereq.ByTier([]int{390}, []int{390, 1440}) {
+	for _, width := range []int{390, 1440} {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
 			t.Parallel()
 			c, l := playConfig(t, config)
