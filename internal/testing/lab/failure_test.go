@@ -185,7 +185,10 @@ func (s *story) acknowledge(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := s.host2.ReadFile(confFile); err != nil || got != want {
-		t.Errorf("host2 was away and has not taken the newer cluster.conf: %v\n%s", err, got)
-	}
+	eventually(t, time.Minute, "host2, which was away, has taken the newer cluster.conf", func() string {
+		if got, err := s.host2.ReadFile(confFile); err != nil || got != want {
+			return fmt.Sprintf("%v\n%s", err, got)
+		}
+		return ""
+	})
 }

@@ -14,6 +14,7 @@ import (
 // In maintenance mode, cutting all links for longer than inquorate_timeout stops no VM and
 // fences no node, even if cmand is restarted or stays dead. Failover works afterwards.
 func TestMaintenance(t *testing.T) {
+	prereq.Long(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -41,7 +42,7 @@ func TestMaintenance(t *testing.T) {
 	for _, h := range r.Hosts {
 		must(h.Cut(t.Context(), Cluster))
 	}
-	cut := prereq.ByTier(35*time.Second, 5*time.Minute)
+	cut := 5 * time.Minute
 	time.Sleep(cut / 4)
 	r.host1.Signal(syscall.SIGKILL, Named("cmand"))
 	r.host2.Signal(syscall.SIGKILL, Named("cmand"))

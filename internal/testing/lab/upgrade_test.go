@@ -89,6 +89,9 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
+// noInlining halves the time that the previous release's own packages take to compile.
+const noInlining = "GOFLAGS+=-trimpath '-gcflags=fangnetz/...=-l -dwarf=false'"
+
 // previousCmand builds the previous release's cmand from its source.
 func previousCmand(t *testing.T) string {
 	t.Helper()
@@ -99,7 +102,7 @@ func previousCmand(t *testing.T) string {
 	} else if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	if out, err := exec.Command("make", "-s", "-C", dir, "daemons", "DAEMONS=cmand", "COMMIT=previous", "GOGC=400").CombinedOutput(); err != nil {
+	if out, err := exec.Command("make", "-s", "-C", dir, "daemons", "DAEMONS=cmand", "COMMIT=previous", "GOGC=400", noInlining).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
 	return filepath.Join(dir, "bin/cmand")
