@@ -4,8 +4,9 @@ COMMIT   := $(shell contrib/packages/version.sh commit)
 VERSION  := $(RELEASE) ($(COMMIT))
 # The build tag omits urfave/cli's Markdown renderer, which slows every command's startup.
 BUILD    := -tags urfave_cli_no_docs -buildvcs=false -ldflags "-s -w -X 'main.version=$(VERSION)' -X 'fangnetz/internal/cmand/app.version=$(VERSION)'"
-# All targets use the same flags, so that they share the build cache.
-export GOFLAGS += -trimpath
+# All targets use the same flags, so that they share the build cache. The programs are stripped,
+# so compiling debug information would only cost time.
+export GOFLAGS += -trimpath -gcflags=all=-dwarf=false
 CLIENTS  := clustat clusvcadm ccs ccs_tool cman_tool fence_tool fence_ack_manual rg_test cmannotifyd mkqdisk lvmconf
 DAEMONS  := cmand luci
 
