@@ -26,7 +26,8 @@ type Self struct {
 	Watchdog time.Duration                 // time after which an armed, unfed watchdog resets the host; 0 if there is none
 
 	// AlignHeartbeats makes all nodes send heartbeats at the same time; see Core.nextHeartbeat. Simulations
-	// leave it unset, to cover all phases of the nodes.
+	// leave it unset, to test all time offsets between
+	// the nodes' heartbeats.
 	AlignHeartbeats bool
 
 	Storage *cluster.Storage // the latest state of DLM, shared volume groups and GFS2 mounts; nil if they are not supervised

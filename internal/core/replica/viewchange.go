@@ -79,7 +79,7 @@ func (r *Replica) keepsQuorum(before, v cluster.View) bool {
 		}
 	}
 	if !slices.ContainsFunc(v.Online, func(id cluster.NodeID) bool { return !along.Has(id) }) {
-		along = before.Online // no other node has joined, so the quorum of the new view decides
+		along = before.Online // nodes have only left, so KeepsQuorum need not count votes; v.Quorate decides
 	}
 	return before.Quorate && (r.manager == nil || r.manager.KeepsQuorum(before.Online, along))
 }
