@@ -53,8 +53,16 @@ func Listen(path string) (*Listener, error) {
 	return l, nil
 }
 
-// open creates the socket and closes the previous one.
+// open creates the socket and closes the previous one. It holds the lock throughout, so that it creates
+// no file after Close has removed the socket.
 func (l *Listener) open() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	select {
+	case <-l.closed:
+		return net.ErrClosed
+	default:
+	}
 	if err := os.MkdirAll(filepath.Dir(l.path), 0o755); err != nil {
 		return err
 	}
@@ -70,13 +78,6 @@ func (l *Listener) open() error {
 	file, err := os.Lstat(l.path)
 	if err == nil {
 		err = os.Chmod(l.path, 0o666)
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	select {
-	case <-l.closed:
-		err = net.ErrClosed
-	default:
 	}
 	if err != nil {
 		u.Close()
@@ -143,6 +144,8 @@ func (l *Listener) watch(ctx context.Context) {
 		}
 		err := l.open()
 		switch {
+		case errors.Is(err, net.ErrClosed):
+			return
 		case err == nil:
 			l.say("the control socket was deleted and has been recreated", "socket", l.path)
 		case err.Error() != said:
@@ -154,9 +157,9 @@ func (l *Listener) watch(ctx context.Context) {
 
 // there reports whether the file at l.path is still this listener's socket.
 func (l *Listener) there() bool {
-	file, err := os.Lstat(l.path)
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	file, err := os.Lstat(l.path)
 	return err == nil && os.SameFile(file, l.file)
 }
 
