@@ -47,8 +47,6 @@ demo: deps-demo ## run two nodes through migration and failover; KEEP=1 ends in 
 SUITE       := go run ./internal/testing/suite
 # Rarer garbage collection saves the compiler and the linters CPU time.
 RARE_GC     := GOGC=400 GOMEMLIMIT=2GiB
-# The linters share compiled packages with the tests only if this equals the suite's raceFlags.
-RACE        := -race '-gcflags=all=-l -dwarf=false' -gcflags=std=-dwarf=false
 STATICCHECK := CGO_ENABLED=0 go tool -n staticcheck
 
 # JOBS=N limits the lab tests that run at a time. RECORD=1 updates the list of slow tests.
@@ -56,12 +54,12 @@ test: ## run the linters and the regular tests, as root; PKG=./DIRECTORY and RUN
 	@$(RARE_GC) $(MAKE) -s -j2 deps while-installing
 	@$(SUITE) $(if $(JOBS),-jobs $(JOBS)) $(if $(RECORD),-record) -run '$(value RUN)' $(PKG)
 
-# while-installing compiles what needs no Debian package. Its last step only fills the cache, and
-# fails on a machine that has no C compiler yet.
+# while-installing only fills the build cache while apt runs. It ignores the packages that need a C
+# compiler or headers that are not there yet.
 .PHONY: while-installing
 while-installing: clients
 	$(STATICCHECK) >/dev/null
-	go build $(RACE) net/http/httptest testing 2>/dev/null || true
+	go list -e -export -deps -test ./... >/dev/null 2>&1 || true
 
 .PHONY: test-long test-unit
 test-long: ## run all other tests, as root, for hours; resumes; RUN=REGEXP selects, LIST=1 lists
@@ -72,8 +70,8 @@ test-unit: ## run the tests that need neither root nor daemons
 
 check: ## run gofmt, vet and staticcheck, and check go.mod
 	@! gofmt -l cmd internal | grep . >&2
-	$(RARE_GC) go vet $(RACE) ./...
-	$(RARE_GC) GOFLAGS="$(GOFLAGS) $(RACE)" $$($(STATICCHECK)) ./...
+	$(RARE_GC) go vet ./...
+	$(RARE_GC) $$($(STATICCHECK)) ./...
 	go mod tidy -diff
 
 SEEDS ?= 100000

@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/host/fence"
 )
 
-// What is installed is listed in the original's form (ccs, "Lists and their order").
+// What is installed is listed in the original's form (docs/dev/rhcs/ccs.md, "Lists and their order").
 func TestInstalledAgents(t *testing.T) {
 	dir := t.TempDir()
 	for name, script := range map[string]string{

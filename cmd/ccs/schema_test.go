@@ -25,7 +25,7 @@ func TestSchemaCoversTheRules(t *testing.T) {
 	}
 }
 
-// The rules of (ccs, "Validation"), each by a file that keeps it or breaks it.
+// The rules of (docs/dev/rhcs/ccs.md, "Validation"), each by a file that keeps it or breaks it.
 func TestValid(t *testing.T) {
 	const nodes = `<clusternodes><clusternode name="n1" nodeid="1"/></clusternodes>`
 	for _, tc := range []struct {

@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/testing/wiretest"
 )
 
-// The page's examples, and what is wrong (ccs_tool, "ccs_test").
+// The page's examples, and what is wrong (docs/dev/rhcs/ccs_tool.md, "ccs_test").
 func TestOldTest(t *testing.T) {
 	ask := func(args ...string) result {
 		c := &command{form: formOf(cluster.Release318)}

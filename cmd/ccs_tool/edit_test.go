@@ -138,7 +138,7 @@ func TestFixed(t *testing.T) {
 	}
 }
 
-// Which of two faults is told of, and what odd files and numbers come to (ccs_tool, "Common
+// Which of two faults is told of, and what odd files and numbers come to (docs/dev/rhcs/ccs_tool.md, "Common
 // rules of the editing commands").
 func TestOddities(t *testing.T) {
 	const odd = `<cluster name="a" config_version="1"><cman><multicast/></cman><clusternodes><clusternode name="n1" nodeid="07"><fence><method><device port="1"/>` +

@@ -51,7 +51,7 @@ func TestNodesWithoutMemberList(t *testing.T) {
 	}
 }
 
-// (clustat, "Order of events and exit codes"), XML mode, last line.
+// (docs/dev/rhcs/clustat.md, "Order of events and exit codes"), XML mode, last line.
 func TestXMLOfMemberAndService(t *testing.T) {
 	st := one()
 	st.Members = append(st.Members, cluster.Member{Name: "node2", ID: 2, Configured: true, Known: true})
@@ -85,7 +85,7 @@ func TestTryAgain(t *testing.T) {
 	}
 }
 
-// (clustat, "Text output: members"): whether a configured node is online is
+// (docs/dev/rhcs/clustat.md, "Text output: members"): whether a configured node is online is
 // asked by its name in any case, whether a member is configured by its exact name.
 func TestNameInAnotherCase(t *testing.T) {
 	st := one()

@@ -19,7 +19,7 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// walked is what an administrator of RHEL's cluster-snmp knows (monitoring, "SNMP of RHCS").
+// walked is what an administrator of RHEL's cluster-snmp knows (docs/dev/rhcs/monitoring.md, "SNMP of RHCS").
 const walked = `rhcMIBVersion.0 = INTEGER: 1
 rhcClusterName.0 = STRING: "alpha"
 rhcClusterStatusCode.0 = INTEGER: 2

@@ -43,7 +43,7 @@ func hang(t *testing.T, beginning string) {
 	t.Setenv("CMAND_SOCKET", path)
 }
 
-// (clustat, "Messages")
+// (docs/dev/rhcs/clustat.md, "Messages")
 func TestHungCmand(t *testing.T) {
 	want := result{"", "Timed out waiting for a response from Resource Group Manager\n", 1}
 	for _, beginning := range []string{"", "HTTP/1.1 200 OK\r\nContent-Length: 100\r\n\r\n{"} {

@@ -19,7 +19,7 @@ func printf(width, precision int, text string) string {
 	return fmt.Sprintf("%-*.*s", max(width, -width), precision, text)
 }
 
-// Every width from 10 to 300 columns, against the arithmetic of (clustat,
+// Every width from 10 to 300 columns, against the arithmetic of (docs/dev/rhcs/clustat.md,
 // "Terminal width") and "Text output" written down a second time, in printf's
 // terms.
 func TestWidths(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"fangnetz/internal/testing/wiretest"
 )
 
-// (clusvcadm, "Member names"), with the members that each name is held against.
+// (docs/dev/rhcs/clusvcadm.md, "Member names"), with the members that each name is held against.
 func TestTarget(t *testing.T) {
 	for name, c := range map[string]struct {
 		members string // id=name, in list order
@@ -67,7 +67,7 @@ func TestOrdinaryUserIsDenied(t *testing.T) {
 	}
 }
 
-// (clusvcadm, "RHEL 5 differences"), "root"
+// (docs/dev/rhcs/clusvcadm.md, "RHEL 5 differences"), "root"
 func TestRelease2IsForRootAlone(t *testing.T) {
 	c := fixed()
 	c.form, c.root = formOf(cluster.Release2), false

@@ -83,7 +83,7 @@ func joined(t *testing.T, y young, cmand, systemctl, compat string, args ...stri
 	return result{stdout.String(), strings.ReplaceAll(stderr.String(), dir, "DIR"), exit}
 }
 
-// (cman, "cman_tool join")
+// (docs/dev/rhcs/cman.md, "cman_tool join")
 func TestJoin(t *testing.T) {
 	const (
 		unchecked = "Cannot find ccs_config_validate, configuration was not checked but assumed to be OK.\n"

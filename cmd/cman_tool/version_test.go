@@ -52,7 +52,7 @@ func with(path, compat string, args ...string) result {
 	return result{stdout.String(), stderr.String(), exit}
 }
 
-// (cman, "leave, kill, expected, votes, wait, version, debug")
+// (docs/dev/rhcs/cman.md, "leave, kill, expected, votes, wait, version, debug")
 func TestReload(t *testing.T) {
 	const words = "Getting config variables\nValidating configuration\nTelling cman the new version number\n"
 	for name, c := range map[string]struct {

@@ -63,7 +63,7 @@ var (
 		{Node: "a", From: "a", Method: 1, Name: "san", Agent: "fence_y", Result: "status on"}, {Node: "b", From: "a", Result: "error no method"}}
 )
 
-// (fencing-quorum, "fence_check")
+// (docs/dev/rhcs/fencing-quorum.md, "fence_check")
 func TestFenceCheck(t *testing.T) {
 	head := fmt.Sprintf("fence_check run at Wed Jul 23 09:13:57 CDT 2014 pid: %d\n", os.Getpid())
 	for name, c := range map[string]struct {

@@ -32,7 +32,7 @@ type step struct {
 	calls  string // starts and stops since the step before; empty: none
 }
 
-// What becomes of a service whose scripts misbehave (services, "Independent and
+// What becomes of a service whose scripts misbehave (docs/dev/rhcs/services.md, "Independent and
 // non-critical subtrees", "The group around the tree").
 func TestMisbehaving(t *testing.T) {
 	const (

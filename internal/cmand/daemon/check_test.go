@@ -71,8 +71,8 @@ func TestFrozenServiceIsNotChecked(t *testing.T) {
 }
 
 // Every 30 s, and at depth 10 every 60 s where there is a program to ask
-// (rgmanager, "Virtual machines: actions"); of two that are due the deeper one
-// is run (rgmanager, "Status checks").
+// (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions"); of two that are due the deeper one
+// is run (docs/dev/rhcs/rgmanager.md, "Status checks").
 func TestStatusIntervals(t *testing.T) {
 	for _, test := range []struct {
 		vm          string

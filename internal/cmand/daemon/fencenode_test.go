@@ -123,7 +123,7 @@ func short(a wire.FenceAnswer) string {
 	return s
 }
 
-// (cman, "fence_node")
+// (docs/dev/rhcs/cman.md, "fence_node")
 func TestFenceNode(t *testing.T) {
 	for name, c := range map[string]struct {
 		q    wire.FenceRequest

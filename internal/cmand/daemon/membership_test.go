@@ -10,7 +10,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// (cman, "Quorum arithmetic"), the cases of its table that have no device.
+// (docs/dev/rhcs/cman.md, "Quorum arithmetic"), the cases of its table that have no device.
 func TestVotes(t *testing.T) {
 	nodes := func(n int, attrs string) string {
 		var b strings.Builder

@@ -93,7 +93,7 @@ func say(t *testing.T, path, text string) {
 	}
 }
 
-// (fencing-quorum, "fenced: details not in cman.md")
+// (docs/dev/rhcs/fencing-quorum.md, "fenced: details not in cman.md")
 func TestOverridePipe(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "a", "b", "fenced_override")
 	o := override(t, nil)

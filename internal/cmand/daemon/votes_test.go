@@ -189,7 +189,7 @@ func TestExpectedVotesWhileTheConfigurationChanges(t *testing.T) {
 }
 
 // A lone survivor of three can be made quorate, and not by chance be left
-// without quorum (cman, "Quorum arithmetic").
+// without quorum (docs/dev/rhcs/cman.md, "Quorum arithmetic").
 func TestExpectedVotesMustBeWithinReach(t *testing.T) {
 	counted(t, func(t *testing.T, c *daemontest.Cluster, b *ballot, _ func() string) {
 		for _, x := range []struct {

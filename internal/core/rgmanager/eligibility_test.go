@@ -69,7 +69,7 @@ func (c domainCase) read() (names []string, priorities []int) {
 	return names, priorities
 }
 
-// score is the table of the manual, read naively (rgmanager, "Failover domains
+// score is the table of the manual, read naively (docs/dev/rhcs/rgmanager.md, "Failover domains
 // and choice of node").
 func (c domainCase) score(id int) string {
 	names, priorities := c.read()

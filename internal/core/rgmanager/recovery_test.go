@@ -9,7 +9,7 @@ import (
 
 // TestRecoveryPolicies fails a service under each policy, with starts and
 // stops that fail, and compares with a naive reading of the manual
-// (rgmanager, "Failure, recovery policy, restart limits").
+// (docs/dev/rhcs/rgmanager.md, "Failure, recovery policy, restart limits").
 func TestRecoveryPolicies(t *testing.T) {
 	for _, policy := range []string{"", "restart", "Restart", "relocate", "RELOCATE", "disable", "Disable", "restart-disable", "nonsense", "xdisable"} {
 		for _, failing := range []string{"", "n1", "n2", "n1 n2", "n1 n2 n3", "stop"} {

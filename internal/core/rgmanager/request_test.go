@@ -11,7 +11,7 @@ import (
 
 // requestTable is what each request answers in each state: the result's code
 // and, after a slash, the state and owner then. It is asked at node1; what has
-// an owner has node2, else node2 was the last (clusvcadm, "What each request
+// an owner has node2, else node2 was the last (docs/dev/rhcs/clusvcadm.md, "What each request
 // does, by service state"; the state checking is not used and not in there).
 const requestTable = `
 state         | enable a              | enable a on node3     | enable a by domain    | disable a   | stop a         | restart a

@@ -105,7 +105,7 @@ func TestMethodsAreFallbacks(t *testing.T) {
 	}
 }
 
-// A success must mean that the node is cut off (fencing-quorum, "Fence agents
+// A success must mean that the node is cut off (docs/dev/rhcs/fencing-quorum.md, "Fence agents
 // of today").
 func TestMethodThatCutsNothingOff(t *testing.T) {
 	plug := func(action, port string) conf.Device { return device("fake", "action="+action, "port="+port) }
@@ -302,7 +302,7 @@ func TestErrorsTellWhatToDo(t *testing.T) {
 	}
 }
 
-// (cman, "Fencing semantics"): device, then nodename, then fencedevice.
+// (docs/dev/rhcs/cman.md, "Fencing semantics"): device, then nodename, then fencedevice.
 func TestArgumentsArriveOnStandardInput(t *testing.T) {
 	const shared = "agent=fence_fake\nlogin=admin\npasswd=s3cret'\"x\n"
 	for name, c := range map[string]struct{ device, want string }{

@@ -43,7 +43,7 @@ func (s *stage) broken(g *Place, name string) Report {
 	return found
 }
 
-// What a failure comes to (services, "Independent and non-critical subtrees").
+// What a failure comes to (docs/dev/rhcs/services.md, "Independent and non-critical subtrees").
 func TestVerdicts(t *testing.T) {
 	const limit = ` __max_restarts="2" __restart_expire_time="1h"`
 	for _, c := range []struct {

@@ -10,7 +10,7 @@ import (
 )
 
 // keyed is a second, naive version of Ordered: siblings sorted by what the
-// reference's table says of each (services, "Order").
+// reference's table says of each (docs/dev/rhcs/services.md, "Order").
 func keyed(p *Place, order Order) []*Place {
 	type entry struct {
 		place *Place

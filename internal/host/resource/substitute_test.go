@@ -451,7 +451,7 @@ func TestSelfFence(t *testing.T) {
 	}
 }
 
-// What the attributes come to (services, "What the agents do").
+// What the attributes come to (docs/dev/rhcs/services.md, "What the agents do").
 func TestVolumes(t *testing.T) {
 	for _, c := range []struct {
 		typ   string

@@ -56,7 +56,7 @@ func shape(places []*Place) string {
 	return strings.Join(all, " ")
 }
 
-// What the reference says of faulty and odd files (services, "From `<rm>` to
+// What the reference says of faulty and odd files (docs/dev/rhcs/services.md, "From `<rm>` to
 // resources and trees").
 func TestRead(t *testing.T) {
 	for _, c := range []struct{ name, rm, want, notes string }{
@@ -171,7 +171,7 @@ func TestReadAsBefore(t *testing.T) {
 }
 
 // Values come from the nearest ancestor of a type, or from the parent alone
-// (services, "Attribute values").
+// (docs/dev/rhcs/services.md, "Attribute values").
 func TestInheritance(t *testing.T) {
 	tree := read(t, Reader{}, `<resources><nfsclient name="c" target="*"/></resources>
 		<service name="s" nfslock="1"><fs name="f" mountpoint="/m" device="d" fsid="7"><nfsexport name="e"><nfsclient ref="c"/></nfsexport></fs>

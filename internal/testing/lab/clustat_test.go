@@ -80,7 +80,7 @@ func (st *status) restarts(name string) int {
 
 // awaitMembers waits until each of hosts sees exactly them online, quorate, and
 // with their daemons up where there are services: without any, clustat does not
-// ask about daemons (clustat, "Worked examples", 9).
+// ask about daemons (docs/dev/rhcs/clustat.md, "Worked examples", 9).
 func (s *story) awaitMembers(t testing.TB, limit time.Duration, hosts ...*Host) {
 	t.Helper()
 	for _, at := range hosts {

@@ -11,7 +11,7 @@ import (
 // TestDualSupply has two hosts with two supplies each that can no longer hear
 // each other. The file is RHEL 5's, whose option="off" today's agents do not
 // know: taken literally, each supply would be rebooted by itself, every agent
-// would report success, and no host would ever be dark (fencing-quorum, "Fence
+// would report success, and no host would ever be dark (docs/dev/rhcs/fencing-quorum.md, "Fence
 // agents of today").
 func TestDualSupply(t *testing.T) {
 	prereq.Long(t)

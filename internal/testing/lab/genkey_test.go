@@ -5,8 +5,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"fangnetz/internal/testing/prereq"
 )
 
 const authkey = "/etc/cluster/authkey"
@@ -43,7 +41,6 @@ var incarnation = regexp.MustCompile(`Cluster Generation: (\d+)`)
 // TestGenkey changes the key under a running guest, and admits a host that missed the change
 // once it has the file. It also activates a key that was only stored, as by release 0.3.
 func TestGenkey(t *testing.T) {
-	prereq.Long(t)
 	s := &story{Lab: start(t, 3, programs(t)...), machines: map[string]*Watch{}}
 	s.host1, s.host2 = s.Host("host1"), s.Host("host2")
 	host3, began := s.Host("host3"), time.Now()

@@ -7,8 +7,6 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"fangnetz/internal/testing/prereq"
 )
 
 // The configurations follow "Guest clusters" in docs/fencing.md.
@@ -36,7 +34,6 @@ backends { libvirt { uri = "qemu:///system"; } }
 // host2 form the host cluster. The lab's VMs cannot run cmand, so host3 plays the surviving
 // node of the guest cluster. Multicast stays on the lab's bridges.
 func TestGuestCluster(t *testing.T) {
-	prereq.Long(t)
 	r := newRig(t, 3)
 	hosts, survivor := r.Hosts[:2], r.Host("host3")
 	startGuestCluster(t, r)

@@ -7,14 +7,11 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"fangnetz/internal/testing/prereq"
 )
 
 // In maintenance mode, cutting all links for longer than inquorate_timeout stops no VM and
 // fences no node, even if cmand is restarted or stays dead. Failover works afterwards.
 func TestMaintenance(t *testing.T) {
-	prereq.Long(t)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {

@@ -6,15 +6,12 @@ import (
 	"syscall"
 	"testing"
 	"time"
-
-	"fangnetz/internal/testing/prereq"
 )
 
 // TestFailoverReadiness runs two VMs whose CD-ROM image host1 lacks. host1 would win every choice
 // of a target, because it is empty and has the lowest node ID. Every command must say what it lacks,
 // and a rebalance, a drain and a failover must each pass it over.
 func TestFailoverReadiness(t *testing.T) {
-	prereq.Long(t)
 	l := start(t, 3, programs(t)...)
 	unfit, host2, host3 := l.Hosts[0], l.Hosts[1], l.Hosts[2]
 	const iso = "/run/install.iso"

@@ -33,6 +33,7 @@ func longEntries(tree fs.FS) ([]entry, error) {
 	for _, f := range tests {
 		entries = append(entries, testEntry(f))
 	}
+	entries = append(entries, entry{name: "race", setup: []string{"make -s deps"}, command: "go run ./internal/testing/suite -race"})
 	compiler := []string{"make -s deps-build"}
 	entries = append(entries, entry{name: "simulation", setup: compiler,
 		command: fmt.Sprintf("go test -v -count=1 -timeout=2h -run='^TestSchedules$' ./internal/testing/sim -seeds=1000000000 -limit=30m -from=%d", rand.Uint32())})

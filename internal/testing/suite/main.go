@@ -34,15 +34,10 @@ const simulation = module + "internal/testing/sim"
 // detector would only slow them down.
 var sequential = []string{
 	"internal/core", "internal/model/cluster", "internal/model/conf", "internal/model/domxml", "internal/model/timing",
-	"cmd/ccs_tool", "cmd/clustat", "cmd/fence_tool", "cmd/rg_test",
-	"internal/admin/backup", "internal/admin/scenario", "internal/testing/repo", "internal/testing/sim",
+	"internal/admin/scenario", "internal/testing/repo", "internal/testing/sim",
 }
 
-// raceFlags must equal RACE in the Makefile, so that the linters and the tests share one build.
-// Without inlining and debug information, that build takes half the CPU time.
-var raceFlags = []string{"-race", "-gcflags=all=-l -dwarf=false", "-gcflags=std=-dwarf=false"}
-
-// needsRace reports whether a package's tests run under the race detector. The lab tests the
+// needsRace reports whether a package's tests run under the race detector in the long tier. The lab tests the
 // programs in bin/, to which the detector would not apply.
 func needsRace(pkg string) bool {
 	inside := func(dir string) bool { return strings.HasPrefix(pkg+"/", module+dir+"/") }
@@ -65,6 +60,7 @@ func run(args []string, out io.Writer) int {
 	pattern := flags.String("run", "", "run only the top-level tests that match `REGEXP`")
 	long := flags.Bool("long", false, "run the long tier; -run matches the names of its entries")
 	list := flags.Bool("list", false, "with -long, only list the entries")
+	race := flags.Bool("race", false, "run the regular tests of the concurrent packages under the race detector")
 	flags.Parse(args)
 	if *long {
 		return runLong(out, *pattern, *list)
@@ -81,6 +77,9 @@ func run(args []string, out io.Writer) int {
 	case !ok:
 	case *unit:
 		r.test(goTest(packages, "-short", "-run="+*pattern), packages...)
+	case *race:
+		concurrent := slices.DeleteFunc(packages, func(pkg string) bool { return !needsRace(pkg) })
+		runSelected(r, concurrent, *pattern, max(*jobs/2, 1), "-race")
 	case flags.NArg() > 0 || *pattern != "":
 		runSelected(r, strings.Fields(listed), *pattern, max(*jobs, 1))
 	default:
@@ -101,36 +100,24 @@ func runAll(r *report, units []string, jobs int) {
 	}
 	defer os.RemoveAll(dir)
 
-	// The tree is compiled once with the race detector and once without, before the steps that
-	// share the results. Otherwise each of them would compile the same dependencies.
-	compileAll := slices.Concat([]string{"list", "-export", "-deps", "-test"}, raceFlags, []string{"./..."})
+	// The tree is compiled before the steps that share the result. Otherwise each of them would
+	// compile the same dependencies.
 	together(
 		func() { r.step("make packages", rareGC("make", "-s", "packages")) }, // also builds bin/
-		func() { r.step("compile with -race", rareGC("go", compileAll...)) })
+		func() { r.step("compile the tests", rareGC("go", "list", "-export", "-deps", "-test", "./...")) })
 
-	units = without(units, []string{simulation})
-	rest := without(units, slowUnits)
-	var withRace, withoutRace []string
-	for _, pkg := range append(without(units, rest), rest...) {
-		if needsRace(pkg) {
-			withRace = append(withRace, pkg)
-		} else {
-			withoutRace = append(withoutRace, pkg)
-		}
-	}
+	rest := without(units, append([]string{simulation}, slowUnits...))
+	units = append(without(units, append(rest, simulation)), rest...)
 	// The component tests mostly wait, so they run beside all others. corosync must get the CPU
 	// promptly, so the tests that only compute have a lower priority.
 	var components sync.WaitGroup
 	defer components.Wait()
-	components.Go(func() { drain(r, compile(r, dir, componentPackages, raceFlags...), max(jobs/2, 1)) })
+	components.Go(func() { drain(r, compile(r, dir, componentPackages), max(jobs/2, 1)) })
 	var lab []job
 	together(
 		func() { r.step("make check", nice(5, exec.Command("make", "-s", "check"))) },
-		func() { r.test(nice(5, goTest(withRace, raceFlags...)), withRace...) },
-		func() {
-			r.test(nice(5, goTest(withoutRace, "-race=false")), withoutRace...)
-			lab = compile(r, dir, labPackages)
-		})
+		func() { r.test(nice(5, goTest(units)), units...) },
+		func() { lab = compile(r, dir, labPackages) })
 	together(
 		func() { drain(r, lab, jobs) },
 		func() { r.test(nice(10, goTest([]string{simulation})), simulation) })
@@ -153,8 +140,8 @@ func rareGC(program string, args ...string) *exec.Cmd {
 	return cmd
 }
 
-// runSelected runs some tests, without the race detector.
-func runSelected(r *report, packages []string, pattern string, jobs int) {
+// runSelected runs some tests, built with the given flags.
+func runSelected(r *report, packages []string, pattern string, jobs int, flags ...string) {
 	matching, err := regexp.Compile(pattern)
 	if !r.check("parse -run", err) {
 		return
@@ -166,10 +153,10 @@ func runSelected(r *report, packages []string, pattern string, jobs int) {
 	defer os.RemoveAll(dir)
 	r.step("make packages", rareGC("make", "-s", "packages")) // also builds bin/
 	units := without(packages, slices.Concat(labPackages, componentPackages))
-	queue := compile(r, dir, without(packages, units))
+	queue := compile(r, dir, without(packages, units), flags...)
 	drain(r, slices.DeleteFunc(queue, func(j job) bool { return !matching.MatchString(j.test) }), jobs)
 	if len(units) > 0 {
-		r.test(goTest(units, "-run="+pattern), units...)
+		r.test(goTest(units, append(flags, "-run="+pattern)...), units...)
 	}
 }
 
@@ -183,7 +170,7 @@ func binaryDir(r *report) (dir string, ok bool) {
 }
 
 func goTest(packages []string, flags ...string) *exec.Cmd {
-	cmd := rareGC("go", slices.Concat([]string{"test", "-json", "-vet=off", "-shuffle=on", "-timeout=20m", "-p=4"}, flags, packages)...)
+	cmd := rareGC("go", slices.Concat([]string{"test", "-json", "-vet=off", "-shuffle=on", "-timeout=20m", "-p=6"}, flags, packages)...)
 	cmd.Env = append(cmd.Env, noExitSleep())
 	return cmd
 }

@@ -75,11 +75,15 @@ func TestLintersAndUnitTestsComeFirst(t *testing.T) {
 	}
 }
 
-func TestLintersShareTheRaceBuild(t *testing.T) {
-	makefile, err := os.ReadFile("../../../Makefile")
-	want := ":= " + strings.Join(raceFlags, " ") + "\n"
-	if err != nil || !strings.Contains(strings.ReplaceAll(string(makefile), "'", ""), want) {
-		t.Errorf("the Makefile lacks RACE %s%v", want, err)
+func TestRaceRunsOnlyConcurrentPackages(t *testing.T) {
+	status, out, calls := stubbed(t, "", "-race")
+	for _, want := range []string{"race fangnetz/internal/api/wire", "start fangnetz/internal/host/corosync"} {
+		if status != 0 || !strings.Contains(calls, want) {
+			t.Errorf("exit status %d; want 0 and %q in:\n%s%s", status, want, calls, out)
+		}
+	}
+	if strings.Contains(calls, "model/conf") || strings.Contains(calls, "testing/") {
+		t.Errorf("want no sequential package in:\n%s", calls)
 	}
 }
 
