@@ -7,6 +7,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // In maintenance mode, cutting all links for longer than inquorate_timeout stops no VM and
@@ -39,7 +41,7 @@ func TestMaintenance(t *testing.T) {
 	for _, h := range r.Hosts {
 		must(h.Cut(t.Context(), Cluster))
 	}
-	cut := 5 * time.Minute
+	cut := prereq.ByTier(35*time.Second, 5*time.Minute)
 	time.Sleep(cut / 4)
 	r.host1.Signal(syscall.SIGKILL, Named("cmand"))
 	r.host2.Signal(syscall.SIGKILL, Named("cmand"))

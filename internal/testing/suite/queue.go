@@ -49,13 +49,18 @@ func compile(r *report, dir string, packages []string, flags ...string) []job {
 
 // drain runs the queue in order, at most limit tests at a time.
 func drain(r *report, queue []job, limit int) {
+	// `go tool` would check the build of test2json again for every test.
+	test2json, ok := r.step("find test2json", exec.Command("go", "tool", "-n", "test2json"))
+	if !ok {
+		return
+	}
 	var running sync.WaitGroup
 	slots := make(chan struct{}, limit)
 	for _, j := range queue {
 		slots <- struct{}{}
 		running.Go(func() {
 			defer func() { <-slots }()
-			r.test(inPackage(j.pkg, "go", "tool", "test2json", "-t", "-p", j.pkg, j.binary,
+			r.test(inPackage(j.pkg, strings.TrimSpace(test2json), "-t", "-p", j.pkg, j.binary,
 				"-test.v=test2json", "-test.timeout=15m", "-test.run=^"+j.test+"$"), testName(j.pkg, j.test))
 		})
 	}
