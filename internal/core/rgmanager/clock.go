@@ -16,26 +16,33 @@ func (m *Manager) Clock(from cluster.NodeID, at Time) []Action {
 		return nil
 	}
 	if n.Clock == nil {
-		n.Clock = m.NewNode(at, m.clocks(anyState))
+		known, _ := m.clocks()
+		n.Clock = m.NewNode(at, known)
 	}
-	m.Observe(n.Clock, at, m.clocks(anyState), m.clocks((*node).takesPart))
+	known, members := m.clocks()
+	m.Observe(n.Clock, at, known, members)
 	if n.takesPart() {
 		m.logSkew(from)
 	}
 	return m.actions
 }
 
-func anyState(*node) bool { return true }
-
-// clocks returns the known clocks of the selected nodes, in the order of the node IDs.
-func (m *Manager) clocks(selected func(*node) bool) []*clock.Node {
-	list := make([]*clock.Node, 0, len(m.Nodes))
+// clocks returns the known clocks of all nodes and those of the members, in the order of the node IDs.
+// It runs for every message, so it looks each node up once.
+func (m *Manager) clocks() (known, members []*clock.Node) {
+	count := len(m.Nodes)
+	both := make([]*clock.Node, 2*count)
+	known, members = both[:0:count], both[count:count]
 	for _, id := range m.nodeIDs() {
-		if n := m.node(id); n.Clock != nil && selected(n) {
-			list = append(list, n.Clock)
+		n := m.Nodes[id]
+		if n == nil || n.Clock == nil {
+			continue
+		}
+		if known = append(known, n.Clock); n.takesPart() {
+			members = append(members, n.Clock)
 		}
 	}
-	return list
+	return known, members
 }
 
 // logSkew logs a message when a node's clock deviates from the others or is synchronized again, once per
@@ -62,5 +69,6 @@ func (m *Manager) offset(n *node) *int64 {
 	if !n.takesPart() || n.Clock == nil {
 		return nil
 	}
-	return new(m.Skew(n.Clock, m.clocks((*node).takesPart)))
+	_, members := m.clocks()
+	return new(m.Skew(n.Clock, members))
 }
