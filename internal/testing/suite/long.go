@@ -31,7 +31,7 @@ func runLong(out io.Writer, pattern string, list bool) int {
 func selectEntries(pattern string) ([]entry, error) {
 	matching, err := regexp.Compile(pattern)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("RUN is not a regular expression: %v", err)
 	}
 	entries, err := longEntries(os.DirFS("."))
 	if err != nil {
