@@ -8,6 +8,13 @@ const (
 	NewestProtocol = 12 // release 0.5.0
 )
 
+// Each feature is the protocol version that introduces a changed rule. A cluster with an older member keeps the
+// old rule.
+const (
+	// FeatureNewestData covers the rules that keep a VM on its newest data and record.
+	FeatureNewestData = 12
+)
+
 // speak switches to the protocol version of a view. 0 keeps the current version.
 func (m *Manager) speak(protocol int) {
 	if protocol > m.protocol {
