@@ -25,14 +25,11 @@ type checks struct {
 	fencer   map[cluster.NodeID]round  // by victim
 	formedAt int64                     // when a cluster last formed
 
-	usage        usage // of the exemptions
-	twoNodeSplit bool  // a two_node cluster had a partition or a hang
-	wiped        bool  // a disk was wiped
-	forcedQuorum bool  // an administrator ran cman_tool expected
+	usage        usage                  // of the exemptions
+	disturbances map[scope]period       // that have not ended
+	abandoned    map[string]abandonment // by VM
 
 	lies      map[string]int64 // machines that ran twice because of a lie: when that began
-	tampered  map[string]bool  // machines that an administrator started or moved himself
-	stuck     map[string]bool  // VMs whose stop failed, or of which no node could report
 	wanted    map[string]bool  // request and service: was asked for
 	withdrawn map[string]bool  // requests, by id
 	lifted    map[string]int64 // services: when something was asked for that ends frozen or disabled
@@ -59,10 +56,11 @@ type moment struct {
 type mark struct{ applied uint64 }
 
 func newChecks() checks {
-	return checks{usage: usage{}, exits: map[member]cluster.Reason{}, inForce: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
-		lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, tampered: map[string]bool{}, stuck: map[string]bool{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
+	return checks{usage: usage{}, disturbances: map[scope]period{}, abandoned: map[string]abandonment{},
+		exits: map[member]cluster.Reason{}, inForce: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
+		lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
 		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*simhost.Run]*asks{}, rules: newRules(), causes: newCauses(),
-		planned: plannedStops{lingers: map[string]int64{}}, reboots: reboots{owed: map[cluster.NodeID]int64{}, overridden: map[override]bool{}}}
+		planned: plannedStops{lingers: map[string]int64{}}, reboots: newReboots()}
 }
 
 func (s *Sim) fail(invariant, format string, args ...any) {
@@ -102,6 +100,8 @@ func (s *Sim) stepped(p *process, effects []local.Effect) {
 		return
 	}
 	s.lifecycles(m)
+	s.noteOrderedReboots(m)
+	s.noteDeparture(p, m)
 	for _, h := range s.hosts {
 		switch _, known := p.condemned[h.ID]; {
 		case !m.MustBeFenced(h.ID):
@@ -131,7 +131,6 @@ func (s *Sim) stepped(p *process, effects []local.Effect) {
 			if v, ok := ev.Event.(rgmanager.View); ok {
 				if m.Quorate && (!p.formed || v.Lapsed) {
 					s.quorumFormed(m, v)
-					s.formedAt = s.now
 				}
 				if p.formed && !m.Quorate {
 					p.dissolvedAt = s.now
@@ -173,6 +172,10 @@ func (s *Sim) stepped(p *process, effects []local.Effect) {
 
 // quorumFormed carries the acknowledged disables and freezes into a new quorum (I11).
 func (s *Sim) quorumFormed(m *rgmanager.Manager, v rgmanager.View) {
+	s.formedAt = s.now
+	if c := m.Conf(); c.TwoNode && !c.WaitsIfStale() {
+		s.disturb(twoNodeQuorum)
+	}
 	s.forgetSettings(i11NewQuorum, subject{manager: m, view: &v})
 	for _, acknowledged := range []map[string]mark{s.frozen, s.disabled} {
 		for name := range acknowledged {
@@ -191,6 +194,27 @@ func (s *Sim) forgetSettings(c check, about subject) {
 	}
 }
 
+// checkSettingsKept checks that a service that is whole again has its acknowledged freeze and
+// disable (I11). It forgets those that were lost under an exemption.
+func (s *Sim) checkSettingsKept(svc *cluster.Service) {
+	if svc == nil {
+		return
+	}
+	check := func(acknowledged map[string]mark, setting string, kept bool) {
+		if _, ok := acknowledged[svc.Name]; !ok {
+			return
+		}
+		if s.violated(i11Kept, subject{service: svc.Name}, !kept) {
+			s.fail("I11", "%s is not %s any more", svc.Name, setting)
+		}
+		if acknowledged[svc.Name] = (mark{}); !kept { // the manager that won may have counted fewer events
+			delete(acknowledged, svc.Name)
+		}
+	}
+	check(s.frozen, "frozen", svc.Flags&cluster.Frozen != 0)
+	check(s.disabled, "disabled", svc.State == cluster.Disabled)
+}
+
 // checkPeriodically looks now and then at what no event shows.
 func (s *Sim) checkPeriodically() {
 	s.alarmed()
@@ -198,6 +222,7 @@ func (s *Sim) checkPeriodically() {
 	s.outlived()
 	s.rested()
 	s.checkRecovery()
+	s.checkRecordsAvailable()
 	s.timed()
 	for _, h := range s.hosts {
 		if s.exempt(i3Deadlines, subject{host: h}) {

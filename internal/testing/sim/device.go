@@ -22,7 +22,6 @@ type quorumDevice struct {
 	holder  *ring
 	stamp   cluster.Stamp
 	knowers cluster.NodeIDs // nodes that have read that epoch
-	shared  bool            // two rings have held the vote at once
 }
 
 // NewDevice makes up a schedule with a quorum device whose vote is late, lost or held by both sides.
@@ -72,7 +71,7 @@ func (s *Sim) grantVote(r *ring) bool {
 	case !taken:
 		d.holder = r
 	case d.mode == "both":
-		d.shared = true
+		s.disturb(doubleVote)
 	default:
 		return false
 	}

@@ -11,6 +11,7 @@ import (
 const (
 	never           = "never, for the rest of the run"
 	neverForService = "never, for the rest of the run and for that service"
+	whenWhole       = "when the cluster is whole again; for a service, when that is whole too"
 	neverInCluster  = "never in such a cluster"
 	onlyOnce        = "at once; it covers only that evaluation"
 	atRunEnd        = "it covers only the checks at the end of the run"
@@ -21,16 +22,37 @@ const (
 const overtaking = 45_000
 
 var (
-	afterSplit = []check{i6FailureShown, i10Idle, i11Operation, i12Limits, i13Start, i15Paused, i15Stopped, i16Eviction,
+	afterSplit = []check{i6FailureShown, i9Stopped, i10Idle, i11Kept, i11Operation, i12Limits, i13Start, i13Kept, i15Paused, i15Stopped, i16Eviction,
 		i5UpdateKept, ruleNotCutOff, rulePlacement, ruleDrain, ruleOutlives, ruleCause}
-	afterLostState = []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i13Start, ruleMaintenance}
+	afterLostState = []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i13Start, i13Kept, ruleMaintenance}
 )
 
-// wasSplit reports whether two quorums may have run without knowing of each other.
-func (s *Sim) wasSplit() bool { return s.twoNodeSplit || s.quorumDevice.shared }
+// wasSplit reports whether two quorums may have run without knowing of each other since a service
+// was last whole. The empty service stands for the cluster.
+func (s *Sim) wasSplit(service string) bool {
+	return s.disturbed(twoNodeSplit, service) || s.disturbed(doubleVote, service)
+}
 
-// lostState reports whether a node may have continued without acknowledged changes.
-func (s *Sim) lostState() bool { return s.wiped || s.forcedQuorum }
+// lostState reports likewise whether a node may have continued without acknowledged changes.
+func (s *Sim) lostState(service string) bool {
+	return s.disturbed(wipe, service) || s.disturbed(forcedQuorum, service)
+}
+
+// until returns the condition of an exemption that lasts until its subject is whole again.
+func until(d disturbance) func(*Sim, subject) bool {
+	return func(s *Sim, c subject) bool {
+		return s.disturbed(d, c.service) || c.peer != "" && s.disturbed(d, c.peer)
+	}
+}
+
+// inQuorumAfter is like until, but applies only once a quorum has formed after the disturbance. A
+// quorum that keeps running does not depend on what its nodes have stored.
+func inQuorumAfter(d disturbance) func(*Sim, subject) bool {
+	return func(s *Sim, c subject) bool {
+		p, open := s.disturbances[scope{d, c.service}]
+		return open && s.formedAt >= p.first
+	}
+}
 
 func always(*Sim, subject) bool { return true }
 
@@ -46,15 +68,15 @@ var exemptions = []exemption{
 	}, {
 		name: "cut-off-copy", from: []check{i1Start},
 		reason: "The other copy cannot write, and its node hangs, cannot kill it, or may be in another quorum.",
-		ends:   "when that node is unfenced or loses power; without a hang or a split, 60 s after it can kill again or the run began",
+		ends:   "when that node is unfenced or loses power; without a hang or a split, 60 s after it can kill again",
 		applies: func(s *Sim, c subject) bool {
-			cannotKill := c.other.hung || c.other.stuckUntil > s.now-60_000
-			return c.other.cut && (cannotKill || s.wasSplit())
+			cannotKill := c.other.hung || c.other.stuckUntil > 0 && s.now-c.other.stuckUntil < 60_000
+			return c.other.cut && (cannotKill || s.wasSplit(c.service))
 		},
 	}, {
 		name: "undetectable-lie", from: []check{i1Start},
 		reason: "A fence device reported success for an unreachable node that kept running. No cluster can detect that.",
-		ends:   "when that node loses power; a service that ran twice stays tampered",
+		ends:   "when that node loses power; a service that ran twice counts as tampered",
 		applies: func(_ *Sim, c subject) bool {
 			return c.other.lied != nil && c.other.apart || c.host.lied != nil && c.host.apart
 		},
@@ -70,10 +92,10 @@ var exemptions = []exemption{
 	}, {
 		name: "unseen-manual-copy", from: []check{i1Start},
 		reason: "An administrator started the other copy, and the cluster has not probed that node since.",
-		ends:   "when the result of a later probe is ordered; never after a split",
+		ends:   "when the result of a later probe is ordered; after a split, when the service is whole again",
 		applies: func(s *Sim, c subject) bool {
 			r := c.other.Runs[c.service]
-			return r != nil && r.ByHand && (s.askedFor(r).heard < r.Since || s.wasSplit())
+			return r != nil && r.ByHand && (s.askedFor(r).heard < r.Since || s.wasSplit(c.service))
 		},
 	}, {
 		name: "false-registration", from: []check{ruleRegistered, ruleNotCutOff},
@@ -89,41 +111,44 @@ var exemptions = []exemption{
 		},
 	},
 
-	// Events that the simulation never forgets.
+	// Disturbances, which whole.go ends.
 	{
 		name: "two-node-split", from: afterSplit,
 		reason:  "With two_node, each half of a partition or hang has quorum and its own state.",
-		ends:    never,
-		applies: func(s *Sim, _ subject) bool { return s.twoNodeSplit },
+		ends:    whenWhole,
+		applies: until(twoNodeSplit),
 	}, {
 		name: "double-vote", from: afterSplit,
 		reason:  "The quorum device voted for two partitions at once, so each has its own state.",
-		ends:    never,
-		applies: func(s *Sim, _ subject) bool { return s.quorumDevice.shared },
+		ends:    whenWhole,
+		applies: until(doubleVote),
 	}, {
 		name: "wiped-disk", from: afterLostState,
 		reason:  "A node lost its state directory and got an old cluster.conf.",
-		ends:    never,
-		applies: func(s *Sim, _ subject) bool { return s.wiped },
+		ends:    whenWhole,
+		applies: inQuorumAfter(wipe),
 	}, {
 		name: "forced-quorum", from: afterLostState,
 		reason:  "cman_tool expected lets nodes continue without the changes that they missed.",
-		ends:    never,
-		applies: func(s *Sim, _ subject) bool { return s.forcedQuorum },
+		ends:    whenWhole,
+		applies: inQuorumAfter(forcedQuorum),
 	}, {
 		name: "tampered",
-		from: []check{i1Unfence, i3Stopped, i6FailureShown, i10Stray, i10Location, i10Failed, i10Idle, i13Start, i13Leftover,
+		from: []check{i1Unfence, i3Stopped, i6FailureShown, i9Stopped, i10Stray, i10Location, i10Failed, i10Idle, i13Start, i13Kept, i13Leftover,
 			i15Paused, i15Stopped, i16EvictedVM, rulePlacement, ruleExclusive, ruleDrainedHost, ruleOutlives, ruleCause},
 		reason:  "An administrator started or moved the service with virsh, or it ran twice after an undetectable lie.",
-		ends:    neverForService,
-		applies: func(s *Sim, c subject) bool { return s.tampered[c.service] || s.tampered[c.peer] },
+		ends:    whenWhole,
+		applies: until(tampering),
 	}, {
 		name:    "failed-stop-or-probe",
 		from:    []check{i3Stopped, i10Location, i10Failed, i10Idle, i16EvictedVM, ruleDrainedHost, ruleOutlives, ruleCause},
 		reason:  "A stop or a probe of the service failed, so it may run where the cluster cannot end it.",
-		ends:    neverForService,
-		applies: func(s *Sim, c subject) bool { return s.stuck[c.service] || s.stuck[c.peer] },
-	}, {
+		ends:    whenWhole,
+		applies: until(failedStop),
+	},
+
+	// Requests whose effects the checks do not track.
+	{
 		name: "ever-stopped", from: []check{i10Idle, i15Stopped},
 		reason:  "An administrator asked to stop the service. The check does not track whether that still holds.",
 		ends:    neverForService,
@@ -178,8 +203,8 @@ var exemptions = []exemption{
 	{
 		name: "two-node-update", from: []check{i5UpdateKept},
 		reason:  "With two_node, a node that starts alone continues without the updates that it missed.",
-		ends:    neverInCluster,
-		applies: func(s *Sim, _ subject) bool { return s.set.twoNode },
+		ends:    whenWhole,
+		applies: until(twoNodeQuorum),
 	}, {
 		name: "higher-version-on-disk", from: []check{i5OnDisk},
 		reason:  "cmand reports a cluster.conf that is newer than the active one, and does not overwrite it.",
@@ -199,10 +224,10 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "unverified-success", from: []check{i9Success},
-		reason: "No check compares Success with what happened, except for drain, freeze, disable, maintenance-on and update.",
+		reason: "No check compares Success with what happened, except for drain, freeze, stop, disable, maintenance-on and update.",
 		ends:   "never for the other requests",
 		applies: func(_ *Sim, c subject) bool {
-			return !slices.Contains([]cluster.Verb{cluster.Drain, cluster.Freeze, cluster.Disable, cluster.MaintenanceOn, "update"}, c.request.verb)
+			return !slices.Contains([]cluster.Verb{cluster.Drain, cluster.Freeze, cluster.Stop, cluster.Disable, cluster.MaintenanceOn, "update"}, c.request.verb)
 		},
 	},
 
@@ -217,7 +242,7 @@ var exemptions = []exemption{
 		name: "overruled-node-list", from: []check{i10Member},
 		reason:  "After a wipe or a forced quorum, a newer cluster.conf with other nodes can keep a node out.",
 		ends:    atRunEnd,
-		applies: func(s *Sim, _ subject) bool { return s.lostState() && s.overruled() },
+		applies: func(s *Sim, _ subject) bool { return s.lostState("") && s.overruled() },
 	}, {
 		name: "last-of-two-waits", from: []check{i10Fencing},
 		reason: "The last node of two may have been fenced itself, so it waits for fence_ack_manual.",
@@ -235,10 +260,12 @@ var exemptions = []exemption{
 			return len(s.runsOn(c.service)) == 0 && s.recordLost(c.manager, c.service)
 		},
 	}, {
-		name: "record-away", from: []check{i15Paused, i15Stopped},
-		reason:  "No running cmand has the VM's newest record, so a start would violate I13.",
-		ends:    "when a node with that record returns",
-		applies: func(s *Sim, c subject) bool { return s.recordAway(c.manager, c.service) },
+		name: "record-away", from: []check{i15Record, i15Stopped},
+		reason: "A failure took the VM's newest record away, so a start would violate I13. A planned departure is no such failure.",
+		ends:   "when a node with that record returns",
+		applies: func(s *Sim, c subject) bool {
+			return s.recordAway(c.manager, c.service) && !s.wasAbandoned(c.manager, c.service)
+		},
 	}, {
 		name: "definition-gone", from: []check{i10Service},
 		reason: "Only nodes that are gone or unlisted have the definition of the service.",
@@ -270,7 +297,7 @@ var exemptions = []exemption{
 		reason: "One half of a split disabled the service, and the other half started it.",
 		ends:   atRunEnd,
 		applies: func(s *Sim, c subject) bool {
-			return s.wasSplit() && c.shown.State == cluster.Disabled && s.mayBeDisabled(c.manager.Conf().Service(c.service))
+			return s.wasSplit(c.service) && c.shown.State == cluster.Disabled && s.mayBeDisabled(c.manager.Conf().Service(c.service))
 		},
 	}, {
 		name: "domain-may-be-empty", from: []check{i10Stopped},
@@ -319,7 +346,7 @@ var exemptions = []exemption{
 		name: "one-of-two", from: []check{i11NewQuorum},
 		reason:  "With two_node, a node that forms a quorum alone may have missed the setting.",
 		ends:    atNextSetting,
-		applies: func(_ *Sim, c subject) bool { return c.manager.Conf().TwoNode && len(c.view.Members) < 2 },
+		applies: func(s *Sim, c subject) bool { return s.disturbed(twoNodeQuorum, c.service) && len(c.view.Members) < 2 },
 	}, {
 		name: "cold-start", from: []check{i11NewQuorum},
 		reason: "Without remember_state, the settings end when all members have rebooted, as in RHCS.",
@@ -351,20 +378,20 @@ var exemptions = []exemption{
 
 	// I13: VM records.
 	{
-		name: "two-node-clock-skew", from: []check{i13Start},
-		reason: "With two_node, the clocks order diverged histories. Any offset exempts, however small.",
-		ends:   "when both clocks are exact, which healing does not restore",
-		applies: func(s *Sim, _ subject) bool {
-			return s.set.twoNode && slices.ContainsFunc(s.hosts, func(h *host) bool { return h.skew != 0 })
+		name: "two-node-clock-skew", from: []check{i13Start, i13Kept},
+		reason: "With two_node, the clocks order the histories that a new quorum finds. Any offset exempts, however small.",
+		ends:   whenWhole,
+		applies: func(s *Sim, c subject) bool {
+			return s.disturbed(twoNodeQuorum, c.service) && slices.ContainsFunc(s.hosts, func(h *host) bool { return h.skew != 0 })
 		},
 	}, {
 		name: "two-node-peer-absent", from: []check{i13Start},
-		reason: "With two_node, a lone node starts VMs without the records that it missed.",
+		reason: "With two_node, a node that forms a quorum alone starts VMs without the records that it missed.",
 		ends:   "when both nodes are members",
 		applies: func(s *Sim, c subject) bool {
 			p := c.host.proc
 			absent := func(h *host) bool { return p == nil || p.core.Manager() == nil || !isMember(p.core.Manager(), h.ID) }
-			return s.set.twoNode && slices.ContainsFunc(s.hosts, absent)
+			return s.disturbed(twoNodeQuorum, c.service) && slices.ContainsFunc(s.hosts, absent)
 		},
 	}, {
 		name: "two-node-peer-joining", from: []check{i13Start},
@@ -372,7 +399,7 @@ var exemptions = []exemption{
 		ends:   "5 s after the join, or when a start that began before the join ends",
 		applies: func(s *Sim, c subject) bool {
 			p := c.host.proc
-			if !s.set.twoNode || p == nil {
+			if !s.disturbed(twoNodeQuorum, c.service) || p == nil {
 				return false
 			}
 			justJoined := p.viewAt > p.quorateAt+brief && s.now-p.viewAt < 5000
@@ -438,7 +465,7 @@ var exemptions = []exemption{
 		ends:   "20 s after the request",
 		applies: func(s *Sim, c subject) bool {
 			handled := c.host.Runs[c.service] != nil && c.manager.Activity(c.service) != ""
-			return s.tampered[c.service] && handled && s.now-c.request.at < brief
+			return s.disturbed(tampering, c.service) && handled && s.now-c.request.at < brief
 		},
 	},
 }

@@ -41,6 +41,51 @@ func (u usage) print(w io.Writer) {
 	}
 }
 
+// quorumKind names how a cluster gets its quorum.
+func (set settings) quorumKind() string {
+	switch {
+	case set.twoNode && set.waits:
+		return "two_node, wait"
+	case set.twoNode:
+		return "two_node"
+	case set.device == "":
+		return "majority"
+	case set.device == quorumDevices[0]:
+		return "quorum disk"
+	}
+	return "arbiter"
+}
+
+// startCount counts the starts of VMs that have an acknowledged record.
+type startCount struct{ all, enforced int }
+
+func (c startCount) percent() float64 { return 100 * float64(c.enforced) / float64(max(c.all, 1)) }
+
+// startsByQuorum shows how often I13 was enforced, by kind of quorum.
+type startsByQuorum map[string]startCount
+
+func (q startsByQuorum) add(s *Sim) {
+	c, all := q[s.set.quorumKind()], s.usage[counter{i13Start, evaluations}].uses
+	q[s.set.quorumKind()] = startCount{c.all + all, c.enforced + all - s.usage[counter{i13Start, anyExemption}].uses}
+}
+
+func (q startsByQuorum) print(w io.Writer) {
+	for _, kind := range sorted(q) {
+		fmt.Fprintf(w, "I13 is enforced with %-14s for %5.1f%% of %d starts\n", kind, q[kind].percent(), q[kind].all)
+	}
+}
+
+// checkEnforced fails if the exemptions cover too many starts. With two_node there is no minimum,
+// because every split and every lone quorum can lose a record.
+func (q startsByQuorum) checkEnforced(t *testing.T) {
+	const least = 90
+	for _, kind := range []string{"majority", "quorum disk", "arbiter"} {
+		if c := q[kind]; c.percent() < least {
+			t.Errorf("%s: I13 is enforced for %d of %d starts; want at least %d%%", kind, c.enforced, c.all, least)
+		}
+	}
+}
+
 // rareExemptions apply too seldom for the regular seeds to reach them reliably.
 var rareExemptions = []string{
 	"added-during-drain", "any-duplicate", "definition-gone", "destroyed-by-restore", "failure-before-quorum",
@@ -112,9 +157,9 @@ func TestExemptionsAreCounted(t *testing.T) {
 	if !s.violated(i5Monotonic, subject{}, true) {
 		t.Error("a violation without an exemption is accepted")
 	}
-	s.wiped = true
+	s.disturb(wipe)
 	s.violated(i5Monotonic, subject{}, false)
-	s.forcedQuorum = true
+	s.disturb(forcedQuorum)
 	if s.violated(i5Monotonic, subject{}, true) || !s.exempt(i5Monotonic, subject{}) {
 		t.Error("an exemption does not suspend its check")
 	}

@@ -34,7 +34,6 @@ func (s *Sim) do(c scenario.Command) {
 			for _, other := range o.nodes {
 				h.parted = h.parted.With(other.ID)
 			}
-			s.twoNodeSplit = s.twoNodeSplit || s.set.twoNode
 		}
 		s.topology()
 	case "vote":
@@ -56,6 +55,12 @@ func (s *Sim) do(c scenario.Command) {
 	case "crash":
 		for _, h := range s.hosts {
 			h.vanish(o.svc, "crashed")
+		}
+	case "snapshot":
+		for _, h := range s.hosts {
+			if h.Runs[o.svc] != nil {
+				h.changeVM(o.svc, true)
+			}
 		}
 	case "pause":
 		for _, h := range s.hosts {
@@ -127,7 +132,7 @@ func (o order) happen(s *Sim, h *host) {
 		h.on()
 	case "expected": // only as the override for stale state: the simulated corosync does not follow
 		if p := h.proc; p != nil {
-			s.forcedQuorum = true
+			s.disturb(forcedQuorum)
 			p.input(func() []local.Effect { return p.core.Expect(s.time(), o.number, "root") })
 		}
 	case "upgrade":
@@ -139,11 +144,10 @@ func (o order) happen(s *Sim, h *host) {
 	case "wipe":
 		if !h.powered {
 			h.wipe(s.inForce[1])
-			s.wiped = true
+			s.disturb(wipe)
 		}
 	case "cut":
 		h.group = 1
-		s.twoNodeSplit = s.twoNodeSplit || s.set.twoNode
 	case "ring":
 		s.tear(h)
 	case "lose":
@@ -155,7 +159,6 @@ func (o order) happen(s *Sim, h *host) {
 	case "hang":
 		if h.corosync && h.proc != nil {
 			h.hangs = s.now + int64(o.number)
-			s.twoNodeSplit = s.twoNodeSplit || s.set.twoNode
 			if !slices.Contains(o.words, "corosync") { // else cmand keeps running
 				h.proc.stall(h.hangs)
 			}
@@ -264,7 +267,7 @@ func (s *Sim) tamper(h *host, verb, name string) {
 	if !h.powered {
 		return
 	}
-	s.tampered[name] = true
+	s.disturbService(tampering, name)
 	if _, ok := s.disabled[name]; ok && s.exempt(i11Virsh, subject{service: name}) {
 		delete(s.disabled, name)
 	}

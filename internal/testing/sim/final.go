@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -50,17 +51,26 @@ func (s *Sim) final() {
 			}
 		}
 	}
-	inForce := listed[0].proc.core.Text()
-	for version, text := range s.pushed {
-		if at := versionOf(inForce); s.violated(i5UpdateKept, subject{}, version > at || version == at && text != inForce) {
-			s.fail("I5", "an update to version %d was acknowledged, and is lost", version)
-		}
-	}
+	s.checkUpdatesKept(listed[0].proc.core.Text())
 	if n := len(s.fences); n > 0 && s.fences[n-1] > s.now-settleTime {
 		s.fail("I8", "nodes are fenced in a cluster without faults")
 	}
 	s.checkServices(listed[0].proc.core.Manager())
 	s.checkLeftovers(listed)
+}
+
+// checkUpdatesKept checks that no acknowledged update is lost (I5). It forgets those that were lost
+// under an exemption.
+func (s *Sim) checkUpdatesKept(inForce string) {
+	for _, version := range slices.Sorted(maps.Keys(s.pushed)) {
+		lost := version > versionOf(inForce) || version == versionOf(inForce) && s.pushed[version] != inForce
+		if s.violated(i5UpdateKept, subject{}, lost) {
+			s.fail("I5", "an update to version %d was acknowledged, and is lost", version)
+		}
+		if lost {
+			delete(s.pushed, version)
+		}
+	}
 }
 
 // checkServices looks whether every service is where it should be.

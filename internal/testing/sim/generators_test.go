@@ -19,13 +19,14 @@ type scheduleGenerator struct {
 // generators feeds the regular tests, the long run and the trace hash. Bug reports cite a name and
 // a seed, so add a generator rather than change the schedules of an existing one.
 var generators = []scheduleGenerator{
-	{name: "random", schedule: New, share: 30},
+	{name: "random", schedule: New, share: 28},
 	{name: "services", schedule: NewServices, share: 10},
 	{name: "faults", schedule: NewFaults, share: 10},
 	{name: "maintenance", schedule: NewMaintenance, share: 10},
 	{name: "outages", schedule: newOutage, share: 7},
 	{name: "device", schedule: NewDevice, share: 7},
 	{name: "histories", schedule: NewHistory, share: 7},
+	{name: "unmanaged", schedule: NewUnmanaged, share: 2},
 	{name: "planned", schedule: NewPlanned, share: 5},
 	{name: "predictions", schedule: NewPredictions, share: 5},
 	{name: "reboots", schedule: NewReboots, share: 5},

@@ -76,6 +76,15 @@ func (s *Sim) checkMaintenance(h *host, a rgmanager.Action) {
 	}
 }
 
+// checkMaintenanceKept checks that a cluster that is whole again is still in confirmed maintenance
+// mode. It forgets a confirmation that was lost under an exemption.
+func (s *Sim) checkMaintenanceKept(m *rgmanager.Manager) {
+	if s.maintenance.confirmed && s.violated(ruleMaintenance, subject{}, !m.Maintenance.On) {
+		s.fail("maintenance", "the confirmed maintenance mode has ended without a request")
+	}
+	s.maintenance.confirmed = s.maintenance.confirmed && m.Maintenance.On
+}
+
 // endMaintenance turns the mode off after the last fault, as an administrator would.
 func (s *Sim) endMaintenance() {
 	if !s.wanted[string(cluster.MaintenanceOn)+" "] {

@@ -205,6 +205,9 @@ func (s *Sim) form() {
 		for _, h := range s.hosts {
 			h.apart = h.apart || h.lied != nil && slices.Contains(hosts, h.lied) && !slices.Contains(hosts, h)
 		}
+		if apart := func(h *host) bool { return h.corosync && !slices.Contains(hosts, h) }; s.set.twoNode && slices.ContainsFunc(s.hosts, apart) {
+			s.disturb(twoNodeSplit)
+		}
 		r.verdict(r.count())
 		c := &change{ring: r, quorate: r.quorate, from: map[cluster.NodeID]*ring{}}
 		for _, h := range hosts {

@@ -59,4 +59,7 @@ func (s *Sim) checkResumedWrites(h *host) {
 
 // doubledByLie notes that a service may run twice because a fence device lied. The cluster must
 // then raise an alarm.
-func (s *Sim) doubledByLie(name string) { s.tampered[name], s.lies[name] = true, s.now }
+func (s *Sim) doubledByLie(name string) {
+	s.disturbService(tampering, name)
+	s.lies[name] = s.now
+}

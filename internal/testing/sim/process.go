@@ -46,6 +46,7 @@ type process struct {
 	locked      bool                     // by an administrator, as it knew last
 	shown       map[string]string
 	audible     audibleVictim
+	released    bool               // its manager has allowed it to leave
 	health      cluster.NodeHealth // as published last
 
 	tasks []*op               // under way, in the order of their beginning
@@ -236,6 +237,9 @@ func (p *process) carryOut(effects []local.Effect) {
 	for _, e := range effects {
 		if p.dead { // an effect has cut its own power
 			return
+		}
+		if s.beforeEffect != nil {
+			s.beforeEffect(p, e)
 		}
 		if p.crashAfter > 0 {
 			if p.crashAfter--; p.crashAfter == 0 {

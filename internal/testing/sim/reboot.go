@@ -62,6 +62,23 @@ type reboots struct {
 	owed map[cluster.NodeID]int64
 	// overridden has the processes that have accepted fence_ack_manual for a life of a host.
 	overridden map[override]bool
+	// orders has the power-offs that a manager has ordered, and orderedAt the time of each host's latest.
+	orders    map[rgmanager.Op]bool
+	orderedAt map[cluster.NodeID]int64
+}
+
+func newReboots() reboots {
+	return reboots{owed: map[cluster.NodeID]int64{}, overridden: map[override]bool{}, orders: map[rgmanager.Op]bool{}, orderedAt: map[cluster.NodeID]int64{}}
+}
+
+// noteOrderedReboots notes new orders to switch a host off. A power-on is due from the order on,
+// because the other members cannot know whether the fencing node failed before its agent ran.
+func (s *Sim) noteOrderedReboots(m *rgmanager.Manager) {
+	for _, r := range m.Reboots {
+		if !s.reboots.orders[r.Off] {
+			s.reboots.orders[r.Off], s.reboots.orderedAt[r.Victim] = true, s.now
+		}
+	}
 }
 
 type override struct {
@@ -101,7 +118,7 @@ func (h powerSwitch) PowerOn(ctx context.Context, c *conf.Config, id cluster.Nod
 	if s.reboots.overridden[override{h.proc, id, victim.Boots}] {
 		s.fail("reboot", "node %d switches node %d on after fence_ack_manual", h.ID, id)
 	}
-	if s.reboots.always && s.now > s.fencer[id].at+latePowerOn {
+	if s.reboots.always && s.now > max(s.fencer[id].at, s.reboots.orderedAt[id])+latePowerOn {
 		s.fail("reboot", "node %d switches node %d on long after its fencing", h.ID, id)
 	}
 	switch how := victim.how("power"); {

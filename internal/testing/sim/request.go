@@ -134,6 +134,19 @@ func (s *Sim) succeeded(p *process, w *request, r rgmanager.Reply) {
 		s.rememberSetting(s.frozen, p, w)
 	case cluster.Disable:
 		s.rememberSetting(s.disabled, p, w)
+		s.checkStopped(w)
+	case cluster.Stop:
+		s.checkStopped(w)
+	}
+}
+
+// checkStopped checks Success of a stop or disable: no copy that is older than the request still runs (I9).
+func (s *Sim) checkStopped(w *request) {
+	for _, h := range s.hosts {
+		r := h.Runs[w.service]
+		if s.violated(i9Stopped, subject{host: h, service: w.service, run: r}, r != nil && r.Since <= w.at) {
+			s.fail("I9", "%s %s is answered with Success, but it still runs on node %d", w.verb, w.service, h.ID)
+		}
 	}
 }
 

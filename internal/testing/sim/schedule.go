@@ -18,6 +18,7 @@ type Schedule struct {
 	Commands []Command
 	settings settings
 	taken    func(p *process, d cluster.Delivery) // Sim.taken
+	observe  func(*Sim)                           // is called before the run begins, and must not change it; may be nil
 }
 
 // Command is a scenario's command at a time, milliseconds after the beginning.

@@ -47,13 +47,15 @@ func TestSchedules(t *testing.T) {
 		})
 		fmt.Printf("hash %-12s %x\n", "total", total.Sum(nil))
 	default:
-		c := &campaign{begin: time.Now(), usage: usage{}}
+		c := newCampaign()
 		eachGenerator(t, c.simulate)
 		if long := *seeds > few || *limit > 0; long || testing.Verbose() {
 			c.usage.print(os.Stdout)
+			c.starts.print(os.Stdout)
 		}
 		if regular := *seeds == few && *from == 1; regular && c.done == few {
 			checkExemptionsReached(t, c.usage)
+			c.starts.checkEnforced(t)
 		}
 		t.Log(progress(c.done, c.failed, c.begin))
 	}
@@ -103,6 +105,11 @@ type campaign struct {
 	mu           sync.Mutex
 	done, failed int
 	usage        usage
+	starts       startsByQuorum
+}
+
+func newCampaign() *campaign {
+	return &campaign{begin: time.Now(), usage: usage{}, starts: startsByQuorum{}}
 }
 
 // simulate runs the generator's share of -seeds, for at most its share of -limit.
@@ -120,7 +127,7 @@ func (c *campaign) simulate(t *testing.T, g scheduleGenerator) {
 				g.name, seed, time.Since(c.begin).Round(time.Second/10), err, g.name, seed, g.schedule(seed).Shrink())
 		}
 		timeLeft := *limit == 0 || time.Since(begin) < budget
-		return c.record(s.usage, err) && timeLeft
+		return c.record(s, err) && timeLeft
 	})
 	done := c.done - doneBefore
 	t.Log(progress(done, c.failed-failedBefore, begin))
@@ -130,10 +137,11 @@ func (c *campaign) simulate(t *testing.T, g scheduleGenerator) {
 }
 
 // record counts one schedule and reports whether the campaign continues.
-func (c *campaign) record(u usage, verdict error) bool {
+func (c *campaign) record(s *Sim, verdict error) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.usage.add(u)
+	c.usage.add(s.usage)
+	c.starts.add(s)
 	if verdict != nil {
 		c.failed++
 	}

@@ -17,6 +17,7 @@ type settings struct {
 	version  int
 	nodes    cluster.NodeIDs
 	twoNode  bool
+	waits    bool     // with two_node: stale_state="wait"
 	device   string   // one of quorumDevices; empty: none
 	weighted bool     // node 1 has two votes
 	expected int      // <cman expected_votes>; 0: not given
@@ -128,9 +129,12 @@ func (set settings) votes(id cluster.NodeID) int {
 func (set settings) text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, `<cluster name="sim" config_version="%d">`+"\n", set.version)
-	if set.twoNode {
+	switch {
+	case set.twoNode && set.waits:
+		b.WriteString(`<cman two_node="1" expected_votes="1" stale_state="wait"/>` + "\n")
+	case set.twoNode:
 		b.WriteString(`<cman two_node="1" expected_votes="1"/>` + "\n")
-	} else if set.expected > 0 {
+	case set.expected > 0:
 		fmt.Fprintf(&b, `<cman expected_votes="%d"/>`+"\n", set.expected)
 	}
 	if set.device != "" {
@@ -191,7 +195,7 @@ func readSettings(text string) (settings, error) {
 		return settings{}, err
 	}
 	c, _ := doc.Config()
-	set := settings{version: c.Version, twoNode: c.TwoNode, delay: int(c.FenceDaemon.PostFailDelay.Seconds()), quick: c.Totem.Token == time.Second, conf: c}
+	set := settings{version: c.Version, twoNode: c.TwoNode, waits: c.TwoNode && c.WaitsIfStale(), delay: int(c.FenceDaemon.PostFailDelay.Seconds()), quick: c.Totem.Token == time.Second, conf: c}
 	for _, svc := range c.Services {
 		if svc.Type == "service" {
 			set.agents += svc.Name

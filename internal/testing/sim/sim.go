@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/model/cluster"
 )
@@ -16,8 +17,9 @@ import (
 // Sim is one simulated cluster. Its time is in milliseconds since it began.
 type Sim struct {
 	// Trace gets every event and action; nil: they are not traced.
-	Trace func(at int64, node cluster.NodeID, what string)
-	taken func(p *process, d cluster.Delivery) // likewise each delivery that a cmand has taken
+	Trace        func(at int64, node cluster.NodeID, what string)
+	taken        func(p *process, d cluster.Delivery) // likewise each delivery that a cmand has taken
+	beforeEffect func(p *process, e local.Effect)     // likewise each effect, before it is carried out
 
 	world      *simhost.World
 	now        int64
@@ -152,9 +154,13 @@ func (p *Schedule) play(trace func(at int64, node cluster.NodeID, what string)) 
 		s.after(between(h.rng, 0, 2000), h.boot)
 	}
 	s.after(5000, s.checkPeriodically)
+	s.after(1000, s.endDisturbances)
 	s.after(tpmInterval, s.writeTPMs)
 	if s.set.device != "" {
 		s.pollDevice()
+	}
+	if p.observe != nil {
+		p.observe(s)
 	}
 	end := int64(15_000)
 	for _, c := range p.Commands {

@@ -80,7 +80,7 @@ func (s *Sim) taskBegun(p *process, service, what string) {
 	case holds(s.disabled) && what != "stop":
 		setting = "disabled"
 	}
-	if s.violated(i11Operation, subject{process: p, operation: what}, setting != "") {
+	if s.violated(i11Operation, subject{process: p, service: service, operation: what}, setting != "") {
 		s.fail("I11", "node %d is to %s %s, which is %s", p.h.ID, what, service, setting)
 	}
 }
@@ -94,12 +94,12 @@ func (s *Sim) taskPerformed(o *op, end rgmanager.Event) {
 		s.failing[a.Service] = d.Error != ""
 	case rgmanager.Stop:
 		if d.Error != "" && !d.Unstarted {
-			s.stuck[a.Service] = true
+			s.disturbService(failedStop, a.Service)
 		}
 	case rgmanager.Find:
 		for i, q := range a.Services {
 			if f.Services[i].Error != "" {
-				s.stuck[q.Service] = true
+				s.disturbService(failedStop, q.Service)
 			}
 		}
 	}

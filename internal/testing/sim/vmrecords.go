@@ -51,16 +51,29 @@ func (s *Sim) writeTPMs() {
 	turn := int(s.now / tpmInterval)
 	h := s.hosts[turn%len(s.hosts)]
 	for _, name := range h.Names() {
-		if !isVM(name) {
-			continue
+		if isVM(name) {
+			h.changeVM(name, false)
 		}
-		h.WriteTPM(name)
-		s.trace(h.ID, "%s writes %d to its TPM", name, h.TPM[name])
-		if p := h.proc; p != nil && h.TPM[name]%3 != 0 {
-			p.input(func() []local.Effect {
-				return p.core.Changed(s.time(), cluster.VMEvent{VM: cluster.VM{Name: vmOf(name)}, FilesOnly: true})
-			})
-		}
+	}
+}
+
+// changeVM changes the state of a running VM. The TPM stands for all that a record contains. Every
+// third notification is lost, unless it is `reliable` like libvirt's event for a snapshot.
+func (h *host) changeVM(name string, reliable bool) {
+	s, p := h.s, h.proc
+	h.WriteTPM(name)
+	s.trace(h.ID, "%s writes %d to its TPM", name, h.TPM[name])
+	if p == nil {
+		return
+	}
+	// A cluster that does not watch a VM knows that its record may be old, so it must not use it.
+	if m := p.core.Manager(); p.hasQuorum() && m.Conf().Service(name) == nil && m.VMRecords[name].Version.Holder == h.ID {
+		s.acknowledgedTPM[name] = h.TPM[name]
+	}
+	if reliable || h.TPM[name]%3 != 0 {
+		p.input(func() []local.Effect {
+			return p.core.Changed(s.time(), cluster.VMEvent{VM: cluster.VM{Name: vmOf(name)}, FilesOnly: true})
+		})
 	}
 }
 
@@ -88,7 +101,7 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 func (s *Sim) recordLost(m *rgmanager.Manager, name string) bool {
 	r := m.VMRecords[name]
 	tookItAlong := func(h *host) bool { return h.gone && (h.ID == r.Version.Holder || s.storedOn(h, name, r.Version)) }
-	return s.recordAway(m, name) && (slices.ContainsFunc(s.hosts, tookItAlong) || s.lostState())
+	return s.recordAway(m, name) && !s.wasAbandoned(m, name) && (slices.ContainsFunc(s.hosts, tookItAlong) || s.lostState(name))
 }
 
 func (s *Sim) storedOn(h *host, name string, v cluster.RecordVersion) bool {
@@ -101,7 +114,7 @@ func (s *Sim) recordAway(m *rgmanager.Manager, name string) bool {
 	newest := m.VMRecords[name].Version
 	available := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc != nil && h.proc.records.Has(name, newest) })
 	contentKept := slices.ContainsFunc(s.hosts, func(h *host) bool { return h.proc == nil && s.storedOn(h, name, newest) })
-	holderless := m.VMRecords[name].Renumbered || !newest.IsZero() && (contentKept || s.lostState())
+	holderless := m.VMRecords[name].Renumbered || !newest.IsZero() && (contentKept || s.lostState(name))
 	return (s.host(newest.Holder) != nil || holderless) && !available
 }
 
@@ -112,9 +125,27 @@ func (s *Sim) checkRecordAtStart(h *host, name string, r *simhost.Run) {
 		return
 	}
 	if s.violated(i13Start, subject{host: h, service: name, run: r}, h.TPM[name] < acknowledged) {
-		s.fail("I13", "%s starts on node %d with TPM state %d, but all members had stored state %d", name, h.ID, h.TPM[name], acknowledged)
+		s.fail("I13", "%s starts on node %d with TPM state %d, but state %d was acknowledged or written while unmanaged", name, h.ID, h.TPM[name], acknowledged)
 	}
 	s.acknowledgedTPM[name] = min(acknowledged, h.TPM[name]) // after an excused start, the older state counts
+}
+
+// checkRecordKept checks that a VM that is whole again still has its newest acknowledged state (I13).
+// It forgets a state that was lost under an exemption.
+func (s *Sim) checkRecordKept(name string) {
+	acknowledged, kept := s.acknowledgedTPM[name], s.newestStoredTPM(name)
+	if acknowledged == 0 {
+		return
+	}
+	for _, h := range s.hosts {
+		if h.Runs[name] != nil || h.proc != nil && h.proc.core.Manager().VMRecords[name].Version.Holder == h.ID {
+			kept = max(kept, h.TPM[name])
+		}
+	}
+	if s.violated(i13Kept, subject{service: name}, kept < acknowledged) {
+		s.fail("I13", "%s continues with TPM state %d, but state %d was acknowledged", name, kept, acknowledged)
+	}
+	s.acknowledgedTPM[name] = min(acknowledged, kept)
 }
 
 // checkLeftovers checks that a former holder has removed its copy of a VM that runs elsewhere.
