@@ -100,7 +100,7 @@ func (q sequence) schedule() *Schedule {
 	for _, at := range q.nextTimes() {
 		p.Commands = append(p.Commands, command(at-snapshotLead, "snapshot", "vm:a"))
 	}
-	p.Commands = append(p.Commands, command(q.lastAt()+longGap, "wait"))
+	p.Commands = append(p.Commands, command(q.lastAt()+longGap, "brief"))
 	return p
 }
 

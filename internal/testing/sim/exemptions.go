@@ -13,6 +13,7 @@ const (
 	neverForService = "never, for the rest of the run and for that service"
 	whenWhole       = "when the cluster is whole again; for a service, when that is whole too"
 	neverInCluster  = "never in such a cluster"
+	atUpgrade       = "when all nodes are upgraded"
 	onlyOnce        = "at once; it covers only that evaluation"
 	atRunEnd        = "it covers only the checks at the end of the run"
 	atNextSetting   = "when the next freeze or disable is acknowledged"
@@ -24,7 +25,7 @@ const overtaking = 45_000
 var (
 	afterSplit = []check{i6FailureShown, i9Stopped, i10Idle, i11Kept, i11Operation, i12Limits, i13Start, i13Kept, i15Paused, i15Stopped, i16Eviction,
 		i5UpdateKept, ruleNotCutOff, rulePlacement, ruleDrain, ruleOutlives, ruleCause}
-	afterLostState = []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i13Start, i13Kept, ruleMaintenance}
+	afterLostState = []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i13Kept, ruleMaintenance}
 )
 
 // wasSplit reports whether two quorums may have run without knowing of each other since a service
@@ -133,8 +134,16 @@ var exemptions = []exemption{
 		ends:    whenWhole,
 		applies: inQuorumAfter(forcedQuorum),
 	}, {
+		name: "record-not-in-quorum", from: []check{i13Start},
+		reason: "After a wipe or cman_tool expected, a quorum formed in which no node has the acknowledged record.",
+		ends:   "when a node with that record joins, or the VM is whole again",
+		applies: func(s *Sim, c subject) bool {
+			formedSince := inQuorumAfter(wipe)(s, c) || inQuorumAfter(forcedQuorum)(s, c)
+			return formedSince && !s.quorumHasAcknowledged(c.host, c.service)
+		},
+	}, {
 		name: "tampered",
-		from: []check{i1Unfence, i3Stopped, i6FailureShown, i9Stopped, i10Stray, i10Location, i10Failed, i10Idle, i13Start, i13Kept, i13Leftover,
+		from: []check{i1Unfence, i3Stopped, i6FailureShown, i9Stopped, i10Stray, i10Location, i10Failed, i10Idle, i13Kept, i13Leftover,
 			i15Paused, i15Stopped, i16EvictedVM, rulePlacement, ruleExclusive, ruleDrainedHost, ruleOutlives, ruleCause},
 		reason:  "An administrator started or moved the service with virsh, or it ran twice after an undetectable lie.",
 		ends:    whenWhole,
@@ -385,7 +394,7 @@ var exemptions = []exemption{
 			return s.disturbed(twoNodeQuorum, c.service) && slices.ContainsFunc(s.hosts, func(h *host) bool { return h.skew != 0 })
 		},
 	}, {
-		name: "two-node-peer-absent", from: []check{i13Start},
+		name: "two-node-peer-absent", from: []check{i13Start, i13Kept},
 		reason: "With two_node, a node that forms a quorum alone starts VMs without the records that it missed.",
 		ends:   "when both nodes are members",
 		applies: func(s *Sim, c subject) bool {
@@ -410,8 +419,7 @@ var exemptions = []exemption{
 		reason: "With two_node, the absent peer may run the VM and have continued from an earlier state.",
 		ends:   "when the peer joins or is fenced",
 		applies: func(s *Sim, c subject) bool {
-			absent := func(id cluster.NodeID) bool { return !isMember(c.manager, id) }
-			return s.set.twoNode && slices.ContainsFunc(c.manager.MayRunOn(c.service), absent)
+			return s.set.twoNode && !s.set.waits && mayRunOnAbsent(c.manager, c.service)
 		},
 	}, {
 		name: "superseded-write", from: []check{i13Acknowledged},
@@ -426,6 +434,19 @@ var exemptions = []exemption{
 		reason:  "A restored backup overwrote the last copy of the record.",
 		ends:    "when the next record is acknowledged",
 		applies: func(s *Sim, c subject) bool { return s.newestStoredTPM(c.service) < c.tpm },
+	},
+
+	// Faults of protocol 11, whose decisions a newer node must repeat.
+	{
+		name: "old-protocol", from: []check{i9Stopped, i13Unwatched, i15Departure},
+		reason:  "Protocol 11 answers a stop beside an unfenced node, trusts an unwatched record, and lets a node leave with the only record.",
+		ends:    atUpgrade,
+		applies: func(s *Sim, _ subject) bool { return s.hasOlderRelease() },
+	}, {
+		name: "old-protocol-lone-record", from: []check{i13Acknowledged},
+		reason:  "In protocol 11, a change that a holder finds in libvirt can lose against an older one on an unfenced node.",
+		ends:    atUpgrade,
+		applies: func(s *Sim, c subject) bool { return s.hasOlderRelease() && mayRunOnAbsent(c.manager, c.service) },
 	},
 
 	// I16 to I18, and drains.
@@ -471,6 +492,11 @@ var exemptions = []exemption{
 }
 
 func isMember(m *rgmanager.Manager, id cluster.NodeID) bool { return m.Member(id).Incarnation != 0 }
+
+// mayRunOnAbsent reports whether a service may run on a node that is not a member.
+func mayRunOnAbsent(m *rgmanager.Manager, service string) bool {
+	return slices.ContainsFunc(m.MayRunOn(service), func(id cluster.NodeID) bool { return !isMember(m, id) })
+}
 
 // showsDuplicate reports whether the status shows a second copy of a selected service.
 func showsDuplicate(st *cluster.Status, selected func(name string) bool) bool {

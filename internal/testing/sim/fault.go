@@ -41,6 +41,8 @@ func (s *Sim) do(c scenario.Command) {
 		s.recount()
 	case "planned":
 		s.planned.promised = true
+	case "brief":
+		s.endsWhenWhole = true
 	case "reboots":
 		s.reboots.split, s.reboots.always = true, len(o.words) > 0
 	case "lingers":
@@ -267,7 +269,6 @@ func (s *Sim) tamper(h *host, verb, name string) {
 	if !h.powered {
 		return
 	}
-	s.disturbService(tampering, name)
 	if _, ok := s.disabled[name]; ok && s.exempt(i11Virsh, subject{service: name}) {
 		delete(s.disabled, name)
 	}
@@ -277,10 +278,11 @@ func (s *Sim) tamper(h *host, verb, name string) {
 				return
 			}
 			o.End(name, "shutdown")
-			h.Defined[name] = true
+			h.Defined[name], h.TPM[name] = true, o.TPM[name]
 		}
 	}
 	if verb == "moved" || h.Defined[name] {
+		s.disturbService(tampering, name)
 		h.Begin(name, simhost.Run{ByHand: true})
 		if p := h.proc; p != nil && h.rng.IntN(4) > 0 {
 			p.changed(h.Machine(name))

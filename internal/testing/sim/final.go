@@ -12,7 +12,7 @@ import (
 
 // final looks whether a cluster without faults is whole again: I4, I5, I8, I9
 // and I10.
-func (s *Sim) final() {
+func (s *Sim) final(quietSince int64) {
 	hash, ring, listed := "", cluster.RingID{}, s.listed()
 	for _, h := range s.hosts {
 		if slices.Contains(listed, h) {
@@ -52,11 +52,14 @@ func (s *Sim) final() {
 		}
 	}
 	s.checkUpdatesKept(listed[0].proc.core.Text())
-	if n := len(s.fences); n > 0 && s.fences[n-1] > s.now-settleTime {
+	if n := len(s.fences); n > 0 && s.fences[n-1] > quietSince {
 		s.fail("I8", "nodes are fenced in a cluster without faults")
 	}
 	s.checkServices(listed[0].proc.core.Manager())
 	s.checkLeftovers(listed)
+	for _, name := range listed[0].proc.core.Manager().Names() {
+		s.checkRecordKept(listed[0].proc, name)
+	}
 }
 
 // checkUpdatesKept checks that no acknowledged update is lost (I5). It forgets those that were lost

@@ -5,8 +5,6 @@ import (
 	"math/rand/v2"
 
 	"fangnetz/internal/admin/scenario"
-	"fangnetz/internal/admin/simhost"
-	"fangnetz/internal/model/vmrecord"
 )
 
 // backup is an image of a host's system disk.
@@ -40,11 +38,11 @@ func (h *host) restore() {
 	}
 }
 
-// newestStoredTPM returns the newest TPM state of a VM that any host has in its records.
+// newestStoredTPM returns the newest TPM state of a VM that a remaining host has in its records.
 func (s *Sim) newestStoredTPM(name string) (newest int) {
 	for _, h := range s.hosts {
-		if c, err := vmrecord.Read(simhost.RecordFiles{Data: h.disk.vmRecords}, name, vmrecord.Current); err == nil {
-			newest = max(newest, simhost.RecordedTPM(c.Record))
+		if !h.gone {
+			newest = max(newest, h.storedTPM(name))
 		}
 	}
 	return newest

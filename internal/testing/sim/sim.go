@@ -21,21 +21,22 @@ type Sim struct {
 	taken        func(p *process, d cluster.Delivery) // likewise each delivery that a cmand has taken
 	beforeEffect func(p *process, e local.Effect)     // likewise each effect, before it is carried out
 
-	world      *simhost.World
-	now        int64
-	events     events
-	seq        uint64
-	hosts      []*host             // by id, from 1
-	set        settings            // to begin with
-	read       map[string]settings // of cluster.conf's texts
-	boots      int
-	codec      *replica.Codec
-	rng        *rand.Rand // of the network
-	topologies int        // number of calls of topology
-	reform     bool       // is scheduled
-	openUntil  int64      // until then no ring completes
-	faultsOff  bool       // no more faults are injected
-	predicting bool       // the command that is being played is predicted first
+	world         *simhost.World
+	now           int64
+	events        events
+	seq           uint64
+	hosts         []*host             // by id, from 1
+	set           settings            // to begin with
+	read          map[string]settings // of cluster.conf's texts
+	boots         int
+	codec         *replica.Codec
+	rng           *rand.Rand // of the network
+	topologies    int        // number of calls of topology
+	reform        bool       // is scheduled
+	openUntil     int64      // until then no ring completes
+	faultsOff     bool       // no more faults are injected
+	endsWhenWhole bool       // the command `brief`: the run ends as soon as all is whole and runs after healing
+	predicting    bool       // the command that is being played is predicted first
 
 	quorumDevice quorumDevice
 
@@ -169,15 +170,7 @@ func (p *Schedule) play(trace func(at int64, node cluster.NodeID, what string)) 
 	}
 	s.run(end)
 	s.heal()
-	s.run(end + healTime)
-	if s.unsettled() { // a retry must not depend on the restart that follows
-		s.run(s.now + retryBound + 5000)
-	}
-	s.recoverServices()
-	s.run(s.now + settleTime)
-	if slices.Contains(p.settings.fencing, "watchdog") || s.unsettled() {
-		s.run(s.now + fencingTime)
-	}
+	quietSince := s.convalesce()
 	for range 100 { // what is on its way arrives
 		if s.even() {
 			break
@@ -185,9 +178,30 @@ func (p *Schedule) play(trace func(at int64, node cluster.NodeID, what string)) 
 		s.run(s.now + 10)
 	}
 	if s.broken == nil {
-		s.final()
+		s.final(quietSince)
 	}
 	return s, s.broken
+}
+
+// convalesce gives the cluster its time after healing. It returns the time after which no node
+// may have been fenced.
+func (s *Sim) convalesce() (quietSince int64) {
+	healed := s.now + healTime
+	for s.endsWhenWhole && s.now < healed && s.broken == nil {
+		if s.run(s.now + 1000); s.allRuns() {
+			return s.now - calm
+		}
+	}
+	s.run(healed)
+	if s.unsettled() { // a retry must not depend on the restart that follows
+		s.run(s.now + retryBound + 5000)
+	}
+	s.recoverServices()
+	s.run(s.now + settleTime)
+	if slices.Contains(s.set.fencing, "watchdog") || s.unsettled() {
+		s.run(s.now + fencingTime)
+	}
+	return s.now - settleTime
 }
 
 const (

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"slices"
 
@@ -67,7 +68,9 @@ func (h *host) changeVM(name string, reliable bool) {
 		return
 	}
 	// A cluster that does not watch a VM knows that its record may be old, so it must not use it.
-	if m := p.core.Manager(); p.hasQuorum() && m.Conf().Service(name) == nil && m.VMRecords[name].Version.Holder == h.ID {
+	m := p.core.Manager()
+	unwatched := p.hasQuorum() && m.Conf().Service(name) == nil && m.VMRecords[name].Version.Holder == h.ID
+	if unwatched && !s.exempt(i13Unwatched, subject{service: name}) {
 		s.acknowledgedTPM[name] = h.TPM[name]
 	}
 	if reliable || h.TPM[name]%3 != 0 {
@@ -118,6 +121,25 @@ func (s *Sim) recordAway(m *rgmanager.Manager, name string) bool {
 	return (s.host(newest.Holder) != nil || holderless) && !available
 }
 
+// quorumHasAcknowledged reports whether a member of a host's quorum has the acknowledged record of
+// a VM on its disk, and has had the time to report it.
+func (s *Sim) quorumHasAcknowledged(h *host, name string) bool {
+	p := h.proc
+	if p == nil || h.startBegan(name, p.viewAt+calm) && p.viewAt > s.formedAt {
+		return false
+	}
+	return slices.ContainsFunc(p.members, func(o member) bool { return s.host(o.id).storedTPM(name) >= s.acknowledgedTPM[name] })
+}
+
+// storedTPM returns the TPM state in a host's record of a VM, or 0.
+func (h *host) storedTPM(name string) int {
+	c, err := vmrecord.Read(simhost.RecordFiles{Data: h.disk.vmRecords}, name, vmrecord.Current)
+	if err != nil {
+		return 0
+	}
+	return simhost.RecordedTPM(c.Record)
+}
+
 // checkRecordAtStart checks I13: a VM starts on its newest acknowledged record.
 func (s *Sim) checkRecordAtStart(h *host, name string, r *simhost.Run) {
 	acknowledged := s.acknowledgedTPM[name]
@@ -132,17 +154,15 @@ func (s *Sim) checkRecordAtStart(h *host, name string, r *simhost.Run) {
 
 // checkRecordKept checks that a VM that is whole again still has its newest acknowledged state (I13).
 // It forgets a state that was lost under an exemption.
-func (s *Sim) checkRecordKept(name string) {
+func (s *Sim) checkRecordKept(p *process, name string) {
 	acknowledged, kept := s.acknowledgedTPM[name], s.newestStoredTPM(name)
 	if acknowledged == 0 {
 		return
 	}
-	for _, h := range s.hosts {
-		if h.Runs[name] != nil || h.proc != nil && h.proc.core.Manager().VMRecords[name].Version.Holder == h.ID {
-			kept = max(kept, h.TPM[name])
-		}
+	for _, id := range s.runsOn(name) { // a running VM counts, unless virsh has started it without a TPM
+		kept = cmp.Or(s.host(id).TPM[name], kept)
 	}
-	if s.violated(i13Kept, subject{service: name}, kept < acknowledged) {
+	if s.violated(i13Kept, subject{host: p.h, service: name}, kept < acknowledged) {
 		s.fail("I13", "%s continues with TPM state %d, but state %d was acknowledged", name, kept, acknowledged)
 	}
 	s.acknowledgedTPM[name] = min(acknowledged, kept)
@@ -151,13 +171,20 @@ func (s *Sim) checkRecordKept(name string) {
 // checkLeftovers checks that a former holder has removed its copy of a VM that runs elsewhere.
 func (s *Sim) checkLeftovers(listed []*host) {
 	for _, h := range listed {
-		for _, name := range h.proc.records.Leftovers() {
-			role, ok := h.proc.core.Manager().RecordRole(name, h.ID)
-			heldElsewhere := ok && role.Quiet && !role.Holder && role.Version.Holder != h.ID
-			outdated := heldElsewhere && h.Runs[name] == nil && h.proc.records.Has(name, role.Version)
-			if outdated && s.violated(i13Leftover, subject{service: name}, true) {
+		for _, name := range h.outdatedCopies() {
+			if s.violated(i13Leftover, subject{service: name}, true) {
 				s.fail("I13", "node %d keeps an outdated copy of %s", h.ID, name)
 			}
 		}
 	}
+}
+
+// outdatedCopies returns the VMs that a member keeps in libvirt, although another node holds them.
+func (h *host) outdatedCopies() []string {
+	return slices.DeleteFunc(h.proc.records.Leftovers(), func(name string) bool {
+		role, ok := h.proc.core.Manager().RecordRole(name, h.ID)
+		heldElsewhere := ok && role.Quiet && !role.Holder && role.Version.Holder != h.ID
+		outdated := heldElsewhere && h.Runs[name] == nil && h.proc.records.Has(name, role.Version)
+		return !outdated
+	})
 }

@@ -96,7 +96,7 @@ func (s *Sim) wholeCluster() *process {
 			continue
 		}
 		p := h.proc
-		if p == nil || !p.core.InStep() || !p.hasQuorum() || h.ring != first.h.ring || h.ring.torn {
+		if p == nil || !p.core.InStep() || !p.hasQuorum() || h.ring == nil || h.ring != first.h.ring || h.ring.torn {
 			return nil
 		}
 		settled := s.now-max(p.viewAt, p.stalledUntil, h.MutedUntil) >= calm && !h.cut
@@ -126,6 +126,23 @@ func (s *Sim) wholeService(m *rgmanager.Manager, st *cluster.Status, name string
 	return newest.IsZero() || !slices.ContainsFunc(s.hosts, lacks)
 }
 
+// allRuns reports whether all disturbances have ended, every service is whole and started, and no
+// node has an outdated copy left to remove.
+func (s *Sim) allRuns() bool {
+	p := s.wholeCluster()
+	if p == nil || len(s.disturbances) > 0 {
+		return false
+	}
+	m := p.core.Manager()
+	st := m.Status(p.h.ID)
+	if slices.ContainsFunc(s.hosts, func(h *host) bool { return !h.gone && len(h.outdatedCopies()) > 0 }) {
+		return false
+	}
+	return !slices.ContainsFunc(st.Services, func(svc cluster.Service) bool {
+		return svc.State != cluster.Started || !s.wholeService(m, &st, svc.Name)
+	})
+}
+
 // becomesWhole ends the disturbances of a scope. It first checks that the cluster has kept what it
 // had acknowledged, and forgets what an exemption allowed it to lose.
 func (s *Sim) becomesWhole(p *process, st *cluster.Status, name string) {
@@ -136,7 +153,7 @@ func (s *Sim) becomesWhole(p *process, st *cluster.Status, name string) {
 	} else {
 		s.trace(0, "%s is whole again", name)
 		s.checkSettingsKept(shownService(st, name))
-		s.checkRecordKept(name)
+		s.checkRecordKept(p, name)
 	}
 	maps.DeleteFunc(s.disturbances, func(at scope, _ period) bool { return at.service == name })
 }
