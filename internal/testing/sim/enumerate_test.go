@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"slices"
 	"strconv"
 
@@ -29,16 +28,13 @@ const (
 
 // bound limits one tree.
 type bound struct {
+	name  string // of its subtests
 	nodes int
 	moves int     // in the longest sequence
 	gaps  []int64 // between two moves, in ascending order
 	// crashes is the number of moves in the longest sequence that is also run with each crash.
 	crashes int
 	quorums []string // as settings.quorumKind names them; nil: all
-}
-
-func (b bound) String() string {
-	return fmt.Sprintf("%d nodes, %d moves, gaps %v, crashes after %d moves", b.nodes, b.moves, b.gaps, b.crashes)
 }
 
 // roots returns a schedule without moves for each kind of quorum.

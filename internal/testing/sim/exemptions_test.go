@@ -45,7 +45,7 @@ func (u usage) print(w io.Writer) {
 func (set settings) quorumKind() string {
 	switch {
 	case set.twoNode && set.waits:
-		return "two_node, wait"
+		return "two_node wait"
 	case set.twoNode:
 		return "two_node"
 	case set.device == "":

@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"fmt"
 	"os"
 	"runtime/debug"
 	"sync"
@@ -15,14 +14,16 @@ var (
 	bothGaps = []int64{shortGap, longGap}
 
 	smallBounds = []bound{
-		{nodes: 2, moves: 2, gaps: bothGaps},
-		{nodes: 3, moves: 1, gaps: bothGaps},
+		{name: "two", nodes: 2, moves: 2, gaps: bothGaps},
+		{name: "three", nodes: 3, moves: 1, gaps: bothGaps},
 	}
 	largeBounds = []bound{
-		{nodes: 2, moves: 3, gaps: bothGaps},
-		{nodes: 2, moves: 1, gaps: bothGaps, crashes: 1},
-		{nodes: 3, moves: 2, gaps: bothGaps},
-		{nodes: 3, moves: 1, gaps: bothGaps, crashes: 1},
+		{name: "two", nodes: 2, moves: 3, gaps: bothGaps},
+		{name: "three", nodes: 3, moves: 2, gaps: bothGaps},
+		{name: "four-moves", nodes: 2, moves: 4, gaps: []int64{longGap}, quorums: []string{"quorum disk", "arbiter"}},
+		{name: "crash-two", nodes: 2, moves: 2, gaps: []int64{shortGap}, crashes: 2, quorums: []string{"quorum disk", "arbiter", "two_node wait"}},
+		{name: "crash-plain", nodes: 2, moves: 1, gaps: []int64{shortGap}, crashes: 1, quorums: []string{"majority", "two_node"}},
+		{name: "crash-three", nodes: 3, moves: 1, gaps: []int64{shortGap}, crashes: 1},
 	}
 )
 
@@ -31,8 +32,10 @@ var (
 func TestShortSchedules(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800))
 	c := newCampaign()
-	for i, b := range prereq.ByTier(smallBounds, largeBounds) {
-		t.Run(fmt.Sprint(i+1), func(t *testing.T) { c.enumerate(t, b) })
+	for _, b := range prereq.ByTier(smallBounds, largeBounds) {
+		for _, root := range b.roots(*from) {
+			t.Run(b.name+"/"+root.set.quorumKind(), func(t *testing.T) { c.enumerate(t, root) })
+		}
 	}
 	if testing.Verbose() {
 		c.starts.print(os.Stdout)
@@ -40,26 +43,27 @@ func TestShortSchedules(t *testing.T) {
 	t.Log(progress(c.done, c.failed, c.begin))
 }
 
-// enumerate runs all schedules within a bound, the shortest first. It skips the successors of a
+// enumerate runs a sequence and all its successors, the shortest first. It skips the successors of a
 // schedule that fails.
-func (c *campaign) enumerate(t *testing.T, b bound) {
+func (c *campaign) enumerate(t *testing.T, root sequence) {
 	begin, doneBefore, failedBefore := time.Now(), c.done, c.failed
-	for level := b.roots(*from); len(level) > 0 && c.failed < *stop; {
+	level := []sequence{root}
+	for len(level) > 0 && c.failed < *stop {
 		var mu sync.Mutex
 		var next []sequence
-		eachSeed(0, shortened(uint64(len(level))), func(i uint64) bool {
+		eachSeed(0, max(1, shortened(uint64(len(level)))), func(i uint64) bool {
 			s, successors, err := level[i].play()
 			mu.Lock()
 			defer mu.Unlock()
 			if err == nil {
 				next = append(next, successors...)
 			} else {
-				t.Errorf("%s: %v\nreproduce: save this schedule, and run go test -v ./internal/testing/sim -run '^TestSchedules$' -play FILE\n%v",
-					s.set.quorumKind(), err, level[i].schedule())
+				t.Errorf("%v\nreproduce: save this schedule, and run go test -v ./internal/testing/sim -run '^TestSchedules$' -play FILE\n%v",
+					err, level[i].schedule())
 			}
 			return c.record(s, err)
 		})
 		level = next
 	}
-	t.Logf("%v: %s", b, progress(c.done-doneBefore, c.failed-failedBefore, begin))
+	t.Log(progress(c.done-doneBefore, c.failed-failedBefore, begin))
 }
