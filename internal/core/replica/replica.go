@@ -247,6 +247,13 @@ func (r *Replica) receive(m cluster.Message) {
 
 // apply processes a message that concerns the manager's state.
 func (r *Replica) apply(from cluster.NodeID, msg *Message) {
+	// A cmand that was evicted or left out of a view change can still send. Its messages belong to an earlier
+	// state, whose operation numbers may be in use again. A member that leaves loses nothing here, because its
+	// messages are delivered before the view that removes it.
+	decides := msg.Event != nil || msg.Evict != nil
+	if decides && r.manager.Member(from).Incarnation == 0 && r.Protocol() >= rgmanager.FeatureNewestData {
+		return
+	}
 	if msg.Beat != 0 {
 		r.out.Actions = append(r.out.Actions, r.manager.Clock(from, msg.Beat)...)
 	}
