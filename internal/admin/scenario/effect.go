@@ -73,6 +73,9 @@ func (w *World) end(a rgmanager.Action) {
 		if !w.m.Roster.IsZero() && w.m.AwaitsInventory(a.On) {
 			w.step(rgmanager.RecordsReported{Node: a.On, Key: []byte(a.On.String())})
 		}
+		if ev := (rgmanager.DeviceChanged{Node: a.On}); w.m.AwaitsDevice(ev) {
+			w.step(ev)
+		}
 		w.reportHealth(a.On)
 		if ev := w.probed(a); ev.VMsUnknown && !a.VMsOptional {
 			w.stuckActions = append(w.stuckActions, a)
