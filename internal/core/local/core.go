@@ -41,6 +41,7 @@ type Core struct {
 	overdue  bool      // this node runs no services, and its wait for other nodes has timed out
 
 	deviceLostAt time.Time // when the quorum device stopped voting; zero if it votes or does not exist
+	deviceKnown  bool      // SetDevice has been called
 
 	stoppingStorage bool // this node may leave once its shared storage has stopped
 

@@ -32,7 +32,7 @@ const deviceLossDelay = 5 * time.Second
 
 // SetDevice records the status of the quorum device. device is nil if there is none.
 func (c *Core) SetDevice(now time.Time, device *cluster.QuorumDevice) {
-	if device == nil || device.Voting {
+	if c.deviceKnown = true; device == nil || device.Voting {
 		c.deviceLostAt = time.Time{}
 	} else if c.deviceLostAt.IsZero() {
 		c.deviceLostAt = now
@@ -40,8 +40,13 @@ func (c *Core) SetDevice(now time.Time, device *cluster.QuorumDevice) {
 }
 
 // syncDevice multicasts whether this node has lost the quorum device's vote, if the replicated state differs.
+// It sends nothing while that is undecided.
 func (c *Core) syncDevice() {
-	ev := rgmanager.DeviceChanged{Node: c.local, Lost: !c.deviceLostAt.IsZero() && c.now.Sub(c.deviceLostAt) >= deviceLossDelay}
+	ev := rgmanager.DeviceChanged{Node: c.local, Lost: !c.deviceLostAt.IsZero()}
+	awaitsStatus := !c.deviceKnown && c.now.Sub(c.born) < deviceLossDelay
+	if mayReturn := ev.Lost && c.now.Sub(c.deviceLostAt) < deviceLossDelay; awaitsStatus || mayReturn {
+		return
+	}
 	if m := c.replica.Manager(); m != nil && m.AwaitsDevice(ev) {
 		c.multicast(ev)
 	}

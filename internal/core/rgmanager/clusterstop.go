@@ -10,8 +10,8 @@ import (
 // The cluster loses the vote of a node that leaves, and inquorate nodes destroy their VMs. One rule makes
 // every planned stop safe:
 //
-//	A leaving node keeps its vote until the staying nodes have quorum by themselves, or until
-//	no member runs a service or DLM.
+//	A leaving node keeps its vote until the staying nodes can do without it (see staying.go), or
+//	until no member runs a service or DLM.
 //
 // In the second case the whole cluster is stopping: nothing starts or migrates, and all members stop their
 // services as if they were leaving. The administrators' persistent settings (Intent) do not change, so the
@@ -39,14 +39,14 @@ func (e DeviceChanged) String() string {
 
 func (m *Manager) deviceChanged(ev DeviceChanged) {
 	if n := m.node(ev.Node); m.AwaitsDevice(ev) {
-		n.DeviceLost = ev.Lost
+		n.DeviceLost, n.DeviceUnreported = ev.Lost, false
 	}
 }
 
 // AwaitsDevice reports whether ev would change the recorded quorum device state of a member.
 func (m *Manager) AwaitsDevice(ev DeviceChanged) bool {
 	n := m.node(ev.Node)
-	return n.takesPart() && n.DeviceLost != ev.Lost
+	return n.takesPart() && (n.DeviceLost != ev.Lost || n.DeviceUnreported)
 }
 
 // withdraws reports whether the cluster is about to lose the node's vote through a planned stop.
@@ -123,13 +123,10 @@ func (m *Manager) StopsStorage(id cluster.NodeID) bool {
 	return m.Stopping && m.Empties(id) && m.servicesStopped()
 }
 
-// votesNeeded reports whether the leaving nodes must keep their votes.
-func (m *Manager) votesNeeded() bool {
-	if m.quorateAlone(m.nodesWhere((*node).stays)) {
-		return false
-	}
+// clusterStopped reports whether a stop of the whole cluster is complete, so that no node needs quorum.
+func (m *Manager) clusterStopped() bool {
 	runsDLM := func(id cluster.NodeID) bool { return m.Empties(id) && m.node(id).runsDLM() }
-	return !m.Stopping || !m.servicesStopped() || slices.ContainsFunc(m.nodeIDs(), runsDLM)
+	return m.Stopping && m.servicesStopped() && !slices.ContainsFunc(m.nodeIDs(), runsDLM)
 }
 
 // Leaves reports whether a node's cmand has been asked to shut down.

@@ -54,8 +54,8 @@ func (m *Manager) forgetVacated(id cluster.NodeID) {
 }
 
 // depart removes the services from each node that is leaving, or that is about to lose quorum because others
-// leave. It lets the cmand of a leaving node exit once the node runs no managed service and its vote is not
-// needed, or if there is no quorum.
+// leave. It lets the cmand of a leaving node exit once the node runs no managed service and the others can
+// do without it, or if there is no quorum.
 func (m *Manager) depart() {
 	m.followStop()
 	for _, id := range m.nodeIDs() {
@@ -67,10 +67,10 @@ func (m *Manager) depart() {
 		if m.Quorate {
 			m.vacateNode(id, stranded)
 		}
-		if !stranded && (!m.Quorate || n.answers() && !m.busy(id) && !m.votesNeeded()) {
+		if !stranded && (!m.Quorate || m.OnlyVotes(id) && m.mayGo(id)) {
 			m.move(id, released)
 			m.do(Depart{On: id})
-		} else if len(m.unresolved(id)) > 0 && !m.timerRuns(departTimer, id) {
+		} else if (n.CatchUpBy != 0 || len(m.unresolved(id)) > 0) && !m.timerRuns(departTimer, id) {
 			m.startTimer(3*time.Second, departTimer, id)
 		}
 	}
@@ -169,10 +169,14 @@ func (m *Manager) thaw(s *service, id cluster.NodeID) {
 }
 
 // departAgain retries a blocked planned stop of node id: it probes the nodes again for each service that may
-// still be running there.
+// still be running there. If the node only waits for its VM records to be stored, its services start elsewhere
+// without waiting for its exit.
 func (m *Manager) departAgain(id cluster.NodeID) {
 	if n := m.node(id); !n.leaves() && !m.Empties(id) || !n.answers() || !m.Quorate {
 		return
+	}
+	if m.node(id).CatchUpBy != 0 {
+		m.considerThose(func(s *service) bool { return s.LastOwner == id && m.shouldRun(s) })
 	}
 	for _, s := range m.unresolved(id) {
 		if m.Maintenance.On && s.Owner == 0 {

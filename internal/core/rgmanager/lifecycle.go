@@ -150,9 +150,9 @@ func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
 	if n.State = to; !n.leaves() {
 		n.Policy, n.Until = "", 0
 	}
-	n.VMsUnknown = n.VMsUnknown && n.answers()
+	n.VMsUnknown, n.CatchUpBy = n.VMsUnknown && n.answers(), 0
 	if !n.takesPart() {
-		n.Health, n.DeviceLost = health{}, false
+		n.Health, n.DeviceLost, n.DeviceUnreported = health{}, false, false
 	}
 }
 

@@ -142,6 +142,7 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 	n.Incarnation, n.Stored = m.nextOp().N, Revision{}
 	n.rejoin(member)
 	n.Shared.Evicted = false
+	n.DeviceUnreported = m.protocol >= FeatureNewestData && m.conf.Device().Kind != ""
 	n.Watchdog, n.Unfence, n.Problem = member.Watchdog, Op{}, reason.Reason{}
 }
 

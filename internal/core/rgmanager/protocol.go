@@ -23,4 +23,9 @@ func (m *Manager) speak(protocol int) {
 	if protocol != 0 {
 		m.protocol = protocol
 	}
+	if m.protocol < FeatureNewestData {
+		for _, n := range m.Nodes {
+			n.DeviceUnreported, n.CatchUpBy = false, 0
+		}
+	}
 }

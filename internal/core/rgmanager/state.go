@@ -81,6 +81,11 @@ type node struct {
 	Lingers bool `json:",omitempty"`
 	// DeviceLost is set if the quorum device does not vote for the node.
 	DeviceLost bool `json:",omitempty"`
+	// DeviceUnreported is set from a node's join until it has reported whether the quorum device votes for it.
+	DeviceUnreported bool `json:",omitempty" since:"12"`
+	// CatchUpBy is when a leaving node stops waiting for the others to store its VM records; 0 if it does not
+	// wait for that.
+	CatchUpBy Time `json:",omitempty" since:"12"`
 	// SaidOff is set if the node is down because a fence device, an administrator or clean_start declared
 	// it to be off.
 	SaidOff bool `json:",omitempty"`

@@ -1,0 +1,63 @@
+package rgmanager
+
+import (
+	"slices"
+	"time"
+
+	"fangnetz/internal/core/epoch"
+	"fangnetz/internal/model/cluster"
+)
+
+// A node leaves only when the others can do without it. Their votes are not enough for that: a node that has
+// just joined may lack the vote of the quorum device, or VM records that it must get from the leaving node.
+
+// catchUpTime is how long a leaving node waits for the staying nodes to store its VM records. It limits the
+// delay that a full or hung disk on another node causes.
+const catchUpTime = 30 * time.Second
+
+// mayGo reports whether a leaving node that runs no managed service may exit. It starts and ends the node's
+// wait for the VM records to be stored.
+func (m *Manager) mayGo(id cluster.NodeID) bool {
+	n := m.node(id)
+	staying := m.nodesWhere(func(n *node) bool { return n.stays() && !n.DeviceUnreported })
+	if !m.quorateAlone(staying) {
+		n.CatchUpBy = 0
+		return m.clusterStopped()
+	}
+	if m.protocol < FeatureNewestData {
+		return true
+	}
+	behind := filter(staying, m.needsLeavers)
+	switch {
+	case m.quorateAlone(filter(staying, func(id cluster.NodeID) bool { return !behind.Has(id) })):
+		return true
+	case n.CatchUpBy == 0:
+		n.CatchUpBy = m.Now + catchUpTime.Milliseconds()
+	case m.Now >= n.CatchUpBy:
+		why := m.nodeName(id) + " leaves although the VM records are not stored on " + m.names(behind) + "; check the state directory there"
+		m.note(0, "warning", "%s", why)
+		m.record(cluster.Entry{What: "record", From: id, Result: cluster.Warning, Reason: why})
+		return true
+	}
+	return false
+}
+
+// needsLeavers reports whether a staying member may lack state that it must get from the leaving nodes.
+func (m *Manager) needsLeavers(id cluster.NodeID) bool {
+	if !m.node(id).takesPart() || len(m.RecordKeys) == 0 { // scenarios need not simulate VM records
+		return false
+	}
+	// The roster decides whether the node keeps quorum without the nodes that were there before it.
+	if m.AwaitsInventory(id) || m.Roster.Of(id) == epoch.Joining {
+		return true
+	}
+	return slices.ContainsFunc(m.order, func(s *service) bool {
+		r := m.VMRecords[s.name]
+		// A holder that stays can supply its record later. Waiting for that record could last for ever, because a
+		// guest can change it faster than a slow disk stores it.
+		holder := m.node(r.Version.Holder)
+		holderStays := holder.stays() && (s.Owner == r.Version.Holder || r.Stored.Has(r.Version.Holder))
+		leaverHasIt := holder.leaves() || r.Renumbered || len(m.nodesAmong(r.Stored, (*node).leaves)) > 0
+		return !r.Stored.Has(id) && leaverHasIt && !holderStays
+	})
+}
