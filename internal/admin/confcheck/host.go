@@ -72,6 +72,7 @@ func (h *Host) findings(ctx context.Context, p Proposal, c, now *conf.Config) co
 		faults = faults.Since(h.fencing(ctx, Proposal{Next: p.Active}, now, now))
 	}
 	faults = append(faults, h.undefined(ctx, p, c, now)...)
+	faults = append(faults, staleRecords(p, c)...)
 	faults = append(faults, h.names(ctx, doc, c, now)...)
 	if _, err := h.Group(c.AdminGroup); err != nil && c.AdminGroup != "" {
 		faults = append(faults, doc.FaultAt(conf.Warning, "cman", "admin_group", c.AdminGroup,
@@ -119,15 +120,40 @@ func (h *Host) undefined(ctx context.Context, p Proposal, c, now *conf.Config) (
 	active := now.ServicesByName()
 	for _, s := range c.Services {
 		needsDefinition := s.VM != nil && s.VM.XMLFile == "" && s.VM.Path == ""
-		if !needsDefinition || active[s.FullName()] != nil || domains[s.Name] {
+		awaited, recorded := keptRecord(p.Status, s.FullName())
+		if !needsDefinition || active[s.FullName()] != nil || domains[s.Name] || awaited != 0 {
 			continue
 		}
 		found, err := h.Defined(ctx, s.Name)
 		if err != nil {
 			break // a failed query does not mean that the VM is undefined
 		}
+		text := fmt.Sprintf(message, s.FullName())
+		if recorded {
+			text = fmt.Sprintf("%s is not defined in libvirt on any node that has reported; the cluster has kept its record, and starts it from that (see cmand record list %[1]s)", s.FullName())
+		}
 		if !found {
-			faults = append(faults, p.Next.FaultAt(conf.Warning, "vm", "name", s.Name, fmt.Sprintf(message, s.FullName())))
+			faults = append(faults, p.Next.FaultAt(conf.Warning, "vm", "name", s.Name, text))
+		}
+	}
+	return faults
+}
+
+// keptRecord looks a VM up in cluster.Status.KeptRecords.
+func keptRecord(st *cluster.Status, service string) (awaited cluster.NodeID, recorded bool) {
+	if st != nil {
+		awaited, recorded = st.KeptRecords[service]
+	}
+	return awaited, recorded
+}
+
+// staleRecords warns of added VMs that will wait for the absent node that had them last.
+func staleRecords(p Proposal, c *conf.Config) (faults conf.Faults) {
+	for _, s := range c.Services {
+		if awaited, _ := keptRecord(p.Status, s.FullName()); awaited != 0 {
+			faults = append(faults, p.Next.FaultAt(conf.Warning, "vm", "name", s.Name, fmt.Sprintf(
+				"%s may have changed on %s while it was not in cluster.conf; the cluster will not start it until that node has checked it, or until you run cmand record restore %[1]s current",
+				s.FullName(), c.NodeName(awaited))))
 		}
 	}
 	return faults

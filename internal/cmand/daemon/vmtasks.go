@@ -132,7 +132,9 @@ func (x *Executor) startVM(ctx context.Context, svc conf.Service, a rgmanager.St
 	limited, cancel := context.WithTimeoutCause(ctx, installTime, fmt.Errorf("libvirt or the disk did not respond within %v", installTime))
 	defer cancel()
 	record, err := wait.Call(limited, func(ctx context.Context) (vmrecord.Record, error) {
-		return x.keeper(c).Prepare(ctx, svc, a.Record.Version, a.Definition)
+		keeper := x.keeper(c)
+		keeper.Unwatched = a.Record.Unwatched
+		return keeper.Prepare(ctx, svc, a.Record.Version, a.Definition)
 	})
 	if err != nil {
 		return notStarted{fmt.Errorf("cannot start VM %q: %w", svc.Name, err)}

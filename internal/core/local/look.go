@@ -53,7 +53,8 @@ func (c *Core) Changed(now time.Time, ev cluster.VMEvent) []Effect {
 	name := "vm:" + ev.VM.Name
 	record, ok := m.Record(name)
 	if !ok {
-		return nil
+		c.followUnwatched(ev.VM)
+		return c.end()
 	}
 	c.touch(name)
 	c.refreshRecords()

@@ -115,7 +115,10 @@ func (c *Core) refreshed(t *Task, a RefreshRecord, result Refreshed) {
 		if errors.Is(result.Err, vmrecord.ErrIncomplete) {
 			problem = ""
 		}
-		if change.Hash != "" || a.Role.Holder && conclusive(result.Err) && problem != reported {
+		// Only a refresh that began for an unwatched record, and could compare the VM with it, confirms the record.
+		role, _ := c.recordRole(a.Service)
+		unconfirmed := problem == "" && role.Unwatched && (!a.Role.Unwatched || vm.repeat)
+		if change.Hash != "" || a.Role.Holder && conclusive(result.Err) && problem != reported && !unconfirmed {
 			change.Node, change.Service, change.Problem = c.local, a.Service, problem
 			vm.proposed = c.multicast(change)
 		}

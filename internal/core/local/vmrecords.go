@@ -153,7 +153,8 @@ func (c *Core) refreshRecords() {
 			// delay the others.
 		case vm.task != nil, vm.proposed:
 			running++
-		case !ok && c.Conf().Service(name) == nil:
+		case !ok && c.Conf().Service(name) == nil && c.records.stored[name].IsZero():
+			// A VM with a record stays dirty instead, so that it is refreshed as soon as it is added again.
 			delete(c.records.watched, name)
 		case ok && (vm.dirty || roleChanged(vm.role, role)):
 			due = append(due, name)
@@ -254,11 +255,22 @@ func (c *Core) checkRecords(listed map[string]cluster.VM) {
 		if vm := c.records.watched[name]; vm == nil || m.Revision != 0 && vm.revision != m.Revision {
 			c.touch(name).revision = m.Revision
 		}
+		c.followUnwatched(m)
 	}
 	for name, vm := range c.records.watched {
 		vm.dirty = vm.dirty || vm.failure != "" || vm.repeat && c.replica.Manager().RecordAvailable(name)
 	}
 	c.refreshRecords()
+}
+
+// followUnwatched reports a VM that has come to this node while it is outside cluster.conf. This node then
+// becomes the holder of its record.
+func (c *Core) followUnwatched(vm cluster.VM) {
+	ev := rgmanager.RunsUnwatched{Node: c.local, Service: "vm:" + vm.Name}
+	if vm.Running && !vm.Incoming() && c.replica.Manager().AwaitsUnwatched(ev) {
+		c.touch(ev.Service)
+		c.multicast(ev)
+	}
 }
 
 // requestMissingRecords retries the VM records that this node has not reported as stored. The task that it

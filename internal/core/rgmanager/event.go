@@ -408,7 +408,7 @@ var eventTypes = []Event{
 	Request{}, Done{}, Found{}, Fenced{}, Unfenced{}, Expected{}, Probed{}, Broken{},
 	Sighted{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Proposed{}, Acknowledged{},
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
-	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{},
+	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{}, RunsUnwatched{},
 }
 
 // DecodeEvent parses the output of EncodeEvent. It returns an error for an event kind that this release

@@ -176,6 +176,7 @@ func (m *Manager) apply(ev Event) {
 	switch ev := ev.(type) {
 	case View:
 		m.membership(ev)
+		m.markUnlisted()
 	case Request:
 		m.request(ev)
 	case Done:
@@ -207,6 +208,8 @@ func (m *Manager) apply(ev Event) {
 		m.recordRestored(ev)
 	case RecordsReported:
 		m.recordsReported(ev)
+	case RunsUnwatched:
+		m.runsUnwatched(ev)
 	case Proposed:
 		m.proposed(ev)
 	case Acknowledged:

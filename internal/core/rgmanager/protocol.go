@@ -24,6 +24,7 @@ func (m *Manager) speak(protocol int) {
 		m.protocol = protocol
 	}
 	if m.protocol < FeatureNewestData {
+		m.Unwatched = nil
 		for _, n := range m.Nodes {
 			n.DeviceUnreported, n.CatchUpBy = false, 0
 		}

@@ -118,6 +118,9 @@ func (m *Manager) lose(s *service) {
 func (m *Manager) drop(s *service) {
 	m.abandon(s, cluster.NoService)
 	m.cancelTimers(s)
+	if !m.Unwatched[s.name].Wiped {
+		m.markUnwatched(s.name, m.holder(s.name))
+	}
 	delete(m.Services, s.name)
 	m.makeOrphan(s, orphan{})
 }

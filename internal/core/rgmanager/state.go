@@ -55,6 +55,8 @@ type state struct {
 	Reboots []*reboot `json:",omitempty"`
 	// VMRecords has the newest version of each VM record, by service name.
 	VMRecords map[string]vmRecord `json:",omitempty"`
+	// Unwatched marks the records that are stale because their VM has been outside cluster.conf, by service name.
+	Unwatched map[string]unwatched `json:",omitempty" since:"12"`
 	// RecordKeys has the keys with which records are encrypted for the members.
 	RecordKeys map[cluster.NodeID]recordKey `json:",omitempty"`
 	// Rebalance is the clusvcadm --rebalance in progress.

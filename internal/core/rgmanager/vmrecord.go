@@ -10,7 +10,8 @@ import (
 )
 
 // vmRecord is the replicated metadata of a VM's record: its definition and the other state that libvirt keeps
-// for it (package vmrecord). It survives quorum loss and the removal of the VM from cluster.conf.
+// for it (package vmrecord). It survives quorum loss and the removal of the VM from cluster.conf, which
+// makes it stale (see vmrecordwatch.go).
 type vmRecord struct {
 	Version cluster.RecordVersion // the newest version
 	Stored  cluster.NodeIDs       `json:",omitempty"` // nodes that have that version on disk
@@ -59,7 +60,17 @@ func (m *Manager) RecordRecipients() [][]byte {
 // holder returns the node that runs a VM, or where it was last run or edited. It returns 0 if there is
 // none.
 func (m *Manager) holder(name string) cluster.NodeID {
-	return cmp.Or(m.Services[name].DefinedOn, m.VMRecords[name].Version.Holder)
+	if s := m.Services[name]; s != nil && s.DefinedOn != 0 {
+		return s.DefinedOn
+	}
+	version := m.VMRecords[name].Version
+	switch mark, marked := m.Unwatched[name]; {
+	case mark.Wiped:
+		return 0
+	case marked && version.Compare(mark.Version) <= 0:
+		return mark.Holder
+	}
+	return version.Holder
 }
 
 // RecordRole returns what a node may do with the record of a VM. It returns false while the record cannot
@@ -84,12 +95,16 @@ func (m *Manager) RecordRole(name string, id cluster.NodeID) (cluster.RecordRole
 	// therefore allowed even if some members have not yet confirmed that they do not run the VM.
 	seenRunning := s.Owner != 0 || s.UnmanagedOn != 0 || s.State == cluster.Failed
 	allReachable := !slices.ContainsFunc(s.MayRun, func(id cluster.NodeID) bool { return !m.node(id).takesPart() })
+	// An edit would replace the holder, whose state may be newer.
+	editable := (len(s.MayRun) == 0 || !seenRunning && allReachable) && !m.holderMissing(name)
+	unwatched := m.awaitedHolder(name) != 0
 	return cluster.RecordRole{
 		Version:   version,
 		Holder:    m.holder(name) == id,
 		SoleOwner: slices.Equal(s.MayRun, cluster.NodeIDs{id}),
-		Editable:  len(s.MayRun) == 0 || !seenRunning && allReachable,
-		Quiet:     s.Job == nil && !s.MayRun.Has(id) && !s.Frozen,
+		Editable:  editable,
+		Quiet:     s.Job == nil && !s.MayRun.Has(id) && !s.Frozen && !unwatched,
+		Unwatched: unwatched,
 		Disabled:  s.State == cluster.Disabled,
 	}, true
 }
@@ -100,7 +115,7 @@ func (m *Manager) RecordStatus(name string) *cluster.RecordStatus {
 	if !ok || m.Services[name] == nil {
 		return nil
 	}
-	status := &cluster.RecordStatus{Generation: r.Version.Generation, Holder: m.holder(name), Problem: r.Problem}
+	status := &cluster.RecordStatus{Generation: r.Version.Generation, Holder: m.holder(name), Problem: cmp.Or(r.Problem, m.whyUnwatched(name))}
 	for _, id := range m.nodeIDs() {
 		// A node whose cmand is down still votes, and can form the next quorum without this record.
 		if !r.Stored.Has(id) && (m.node(id).Online || m.node(id).takesPart()) {
@@ -146,6 +161,9 @@ func (m *Manager) recordChanged(ev RecordChanged) {
 	default:
 		r.Problem = ev.Problem
 		m.setVMRecord(ev.Service, r)
+		if ev.Problem == "" {
+			m.markWatched(ev.Service)
+		}
 	}
 }
 
@@ -169,6 +187,7 @@ func (m *Manager) nextGeneration(ev RecordChanged) {
 	}
 	m.setVMRecord(ev.Service, vmRecord{Version: next, Branch: work})
 	m.Services[ev.Service].DefinedOn = next.Holder
+	m.markWatched(ev.Service)
 	m.do(StoreRecords{Records: []RecordData{{ev.Service, next, ev.Sealed}}})
 }
 
@@ -209,7 +228,9 @@ func (m *Manager) recordsReported(ev RecordsReported) {
 		}
 	}
 	if ev.Key != nil {
+		m.markWiped(ev.Node, ev.Stored)
 		m.inventoryReported(ev)
+		m.markUnlisted()
 	} else {
 		for _, name := range slices.Sorted(maps.Keys(ev.Stored)) {
 			m.recordStored(name, ev.Node, ev.Stored[name])
@@ -269,12 +290,15 @@ type StartRecord struct {
 	// from its own libvirt.
 	Problem string
 	Holder  cluster.NodeID
+	// Unwatched explains, by service name, why a record must not be used before its holder has looked at the VM
+	// again. It covers the VM's own record, and those that it could inherit from a former name.
+	Unwatched map[string]string `json:",omitempty"`
 }
 
 func (m *Manager) startRecord(name string) StartRecord {
 	r, ok := m.VMRecords[name]
 	if !ok {
-		return StartRecord{}
+		return StartRecord{Unwatched: m.unwatchedFor(name)}
 	}
-	return StartRecord{r.Version, r.Problem, m.holder(name)}
+	return StartRecord{r.Version, r.Problem, m.holder(name), m.unwatchedFor(name)}
 }

@@ -15,8 +15,8 @@ type RecordData struct {
 }
 
 type (
-	// RecordChanged proposes the next generation of a VM record. Without a Hash it only
-	// reports or clears a Problem.
+	// RecordChanged proposes the next generation of a VM record. Without a Hash it reports a Problem,
+	// or confirms that the record describes the VM.
 	RecordChanged struct {
 		Node     cluster.NodeID
 		Service  string

@@ -30,6 +30,9 @@ type Status struct {
 	Violations []Violation `json:"anti_affinity_violations,omitempty"`
 	// Device is the quorum device; nil if there is none.
 	Device *QuorumDevice `json:"quorum_device,omitempty"`
+	// KeptRecords lists the VMs that have a record but are not in cluster.conf, by service name. The value is the
+	// absent node that the VM would wait for if it were added, or 0. Only cmand's own validator sees this field.
+	KeptRecords map[string]NodeID `json:"-"`
 }
 
 // Info identifies the cluster.

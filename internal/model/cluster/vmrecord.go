@@ -35,8 +35,7 @@ type RecordStatus struct {
 	Holder NodeID `json:"holder,omitempty"`
 	// Behind lists the members that have not stored this generation.
 	Behind NodeIDs `json:"behind,omitempty"`
-	// Problem explains why the holder cannot capture the VM's current state in a new generation of the
-	// record.
+	// Problem explains why the record may lack the VM's current state.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -51,6 +50,7 @@ type RecordRole struct {
 	Editable  bool          // the VM is not known to run, so an edit on any node takes effect
 	Quiet     bool          // the VM has no operation in progress, is not frozen, and is not running on the node
 	Disabled  bool          // the service is disabled
+	Unwatched bool          // the VM has been outside cluster.conf, and the holder has not looked at it since
 	// HolderAbsent is set for a disabled VM if the holder of its newest generation is not a member.
 	HolderAbsent bool
 }

@@ -77,6 +77,8 @@ func (c Change) consequence(s *Service, now cluster.Service, st cluster.Status) 
 			return "its resources are stopped on every node first; it is not started because autostart is 0"
 		case !s.Autostart:
 			return "not started because autostart is 0; left running if it already runs"
+		case st.KeptRecords[c.Service] != 0:
+			return "not started until the node that had it last has checked it; left running if it already runs"
 		}
 		return "will be started, or left running if it already runs"
 	case Removed:

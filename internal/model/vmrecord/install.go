@@ -18,6 +18,10 @@ import (
 // definition, and a stored record supplies UEFI variables and TPM state only if they are newer than this node's.
 func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.RecordVersion, definition string) (Record, error) {
 	name, c := svc.FullName(), k.newest(&svc)
+	if why := k.Unwatched[name]; why != "" {
+		return Record{}, fmt.Errorf("the VM record is stale: %s; to start the VM without that node, "+
+			"disable it and run 'cmand record restore %s current'", why, name)
+	}
 	if c.Version.Compare(newest) < 0 {
 		return Record{}, fmt.Errorf("this node lacks generation %d of the VM record (%s); start a node that has it, "+
 			"or accept an older copy with 'cmand record restore %s ID'", newest.Generation, k.Store.files.Path(name, Current), name)
@@ -26,6 +30,9 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 	switch {
 	case err != nil:
 		return Record{}, err
+	case k.Unwatched[former] != "":
+		return Record{}, fmt.Errorf("the VM record of its former name is stale: %s; to start the VM without that node, "+
+			"add it as %s and run 'cmand record restore %[2]s current'", k.Unwatched[former], former)
 	case former != "":
 		// Warn only once, because a failing start is retried.
 		if _, repeated := k.Store.renames.LoadOrStore([2]string{former, name}, true); !repeated {

@@ -55,6 +55,9 @@ type Keeper struct {
 	// Legacy returns a definition that release 0.2.0 stored, and the modification time of its file.
 	Legacy func(svc *conf.Service) (definition string, modified int64)
 	Warn   func(text string, args ...any)
+	// Unwatched explains, by service name, why Prepare must not use a record: the VM has been outside cluster.conf,
+	// and the holder has not looked at it since.
+	Unwatched map[string]string
 }
 
 // Definition returns the definition that this node has stored for a VM, if any.
