@@ -11,8 +11,8 @@ import (
 
 // startObstacle returns why a start on a node is known to fail, or "" if no problem is known.
 func (m *Manager) startObstacle(s *service, id cluster.NodeID) string {
-	if r := m.VMRecords[s.name]; r.Problem != "" && m.holder(s.name) != id {
-		return "the VM record is stale: " + r.Problem
+	if why := m.knownStale(s.name); why != "" && m.holder(s.name) != id {
+		return "the VM record is stale: " + why
 	}
 	return m.problems(s, id, preventsStart)
 }
@@ -64,7 +64,7 @@ func (m *Manager) showReadiness(shown *cluster.Service, s *service, online clust
 	if s.conf.VM == nil {
 		return
 	}
-	if anyProblems || m.VMRecords[s.name].Problem != "" {
+	if anyProblems || m.knownStale(s.name) != "" {
 		for _, id := range m.allowedNodes(s) {
 			if text := m.notReady(s, id); text != "" {
 				shown.NotReady = append(shown.NotReady, cluster.NotReady{Node: id, Reason: text})
