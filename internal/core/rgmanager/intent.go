@@ -3,6 +3,7 @@ package rgmanager
 import (
 	"cmp"
 	"fmt"
+	"maps"
 
 	"fangnetz/internal/model/cluster"
 )
@@ -19,6 +20,8 @@ type Intent struct {
 	// Maintenance survives even a cold start, because a node outside the quorum may have disarmed its
 	// watchdog.
 	Maintenance Maintenance `json:",omitzero"`
+	// Unwatched survives a cold start too, like the VM records that it marks as stale.
+	Unwatched map[string]unwatched `json:",omitempty" since:"12"`
 }
 
 // serviceIntent holds the administrator's settings for one service (see type wanted) that are stored on disk.
@@ -64,6 +67,7 @@ func (e IntentStored) String() string { return fmt.Sprintf("intent stored on %d"
 // Intent returns a copy of the current intent.
 func (m *Manager) Intent() Intent {
 	i := Intent{Revision: m.Revision, Locked: m.Locked && !m.conf.Disabled, Maintenance: m.Maintenance, Services: map[string]serviceIntent{}}
+	i.Unwatched = maps.Clone(m.Unwatched)
 	i.Drained = m.nodesWhere(func(n *node) bool { return n.Drained })
 	for _, s := range m.order {
 		if of := s.intent(); of != (serviceIntent{}) && !s.removed {
@@ -91,6 +95,9 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 		i.Locked, i.Drained, i.Services = false, nil, nil
 	}
 	m.Revision, m.Locked, m.Maintenance = i.Revision, i.Locked || m.conf.Disabled, i.Maintenance
+	if m.protocol >= FeatureNewestData {
+		m.Unwatched = maps.Clone(i.Unwatched)
+	}
 	for id, n := range m.Nodes {
 		n.Drained = i.Drained.Has(id)
 	}
