@@ -39,6 +39,34 @@ func (m *Manager) isWork(ev RecordChanged) bool {
 	return compared && (ev.Running || onlyHere && !m.VMRecords[ev.Service].Version.IsZero())
 }
 
+// handoverTerms is how far the term rises when a VM runs on a new holder. The terms in between are left for the
+// changes that the former holder finds in its libvirt afterwards, so that the later run wins against them.
+const handoverTerms = 256
+
+// nextTerm returns the term of the generation that a change creates. `holder` is that generation's holder.
+//
+// A holder can send generations that only other nodes store. If those nodes are absent when it restarts, it
+// uses the same generation numbers again. A change that it finds in libvirt therefore begins a new term,
+// provided that the quorum knows the newest acknowledged record.
+func (m *Manager) nextTerm(ev RecordChanged, holder cluster.NodeID) uint64 {
+	r := m.VMRecords[ev.Service]
+	old, begins := r.Version, r.Branch.Term == 0
+	firstRun, handedOver := old.Term == 0 && ev.Running, old.Term > 0 && holder != old.Holder
+	provenCurrent := m.protocol >= FeatureNewestData && (!m.conf.DisjointQuorums() || m.conf.WaitsIfStale())
+	knowsNewest := provenCurrent && len(m.unreportedVoters(m.Services[ev.Service])) == 0
+	raised := old.Term + 1
+	if provenCurrent && handedOver && ev.Running {
+		raised = old.Term + handoverTerms
+	}
+	switch {
+	case m.isWork(ev) && (begins || handedOver):
+		return max(raised, m.quorumTerm())
+	case firstRun, handedOver, begins && old.Term > 0 && knowsNewest:
+		return raised
+	}
+	return old.Term
+}
+
 // unreportedVoters returns the online nodes whose records a VM must wait for before it starts. Each joining
 // node sends an inventory, which lists its stored records. The newest record is known for certain only when
 // the nodes that have sent an inventory form a quorum. Quorum alone is not enough, because a node can vote

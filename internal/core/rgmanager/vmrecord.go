@@ -176,14 +176,9 @@ func (m *Manager) nextGeneration(ev RecordChanged) {
 	if ev.Partial {
 		next.Holder = 0
 	}
-	firstRun, handedOver := old.Term == 0 && ev.Running, old.Term > 0 && next.Holder != old.Holder
-	switch begins := work.Term == 0; {
-	case m.isWork(ev) && (begins || handedOver):
-		if next.Term = max(old.Term+1, m.quorumTerm()); begins {
-			work = branch{old, next.Term}
-		}
-	case firstRun || handedOver:
-		next.Term++
+	next.Term = m.nextTerm(ev, next.Holder)
+	if work.Term == 0 && m.isWork(ev) {
+		work = branch{old, next.Term}
 	}
 	m.setVMRecord(ev.Service, vmRecord{Version: next, Branch: work})
 	m.Services[ev.Service].DefinedOn = next.Holder

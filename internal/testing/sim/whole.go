@@ -126,7 +126,7 @@ func (s *Sim) wholeService(m *rgmanager.Manager, st *cluster.Status, name string
 	return newest.IsZero() || !slices.ContainsFunc(s.hosts, lacks)
 }
 
-// allRuns reports whether all disturbances have ended, every service is whole and started, and no
+// allRuns reports whether all disturbances have ended, every VM is whole, started and recorded, and no
 // node has an outdated copy left to remove.
 func (s *Sim) allRuns() bool {
 	p := s.wholeCluster()
@@ -139,7 +139,8 @@ func (s *Sim) allRuns() bool {
 		return false
 	}
 	return !slices.ContainsFunc(st.Services, func(svc cluster.Service) bool {
-		return svc.State != cluster.Started || !s.wholeService(m, &st, svc.Name)
+		recorded := m.VMRecords[svc.Name].Version.Holder == svc.Owner
+		return svc.State != cluster.Started || !recorded || !s.wholeService(m, &st, svc.Name)
 	})
 }
 
