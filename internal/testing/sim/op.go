@@ -97,6 +97,19 @@ func (h *host) writes(d int64) int64 {
 	return d + between(h.rng, h.slow/2, h.slow)
 }
 
+// endSlowness repairs a slow disk. The writes that wait for it finish too.
+func (h *host) endSlowness() {
+	if h.slow > 0 && h.proc != nil {
+		for _, o := range h.proc.tasks {
+			switch o.task.Action.(type) {
+			case local.Persist, local.Compute, rgmanager.Stage, rgmanager.Activate, local.StoreIntent:
+				h.s.after(0, o.effect)
+			}
+		}
+	}
+	h.slow = 0
+}
+
 // vmOf is the name of a service's VM, or of a service, without its type; empty of
 // none.
 func vmOf(service string) string {

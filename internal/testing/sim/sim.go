@@ -223,7 +223,7 @@ func (s *Sim) heal() {
 	for _, h := range s.hosts {
 		h.MutedUntil, h.stuckUntil, h.hangs, h.group, h.parted = min(h.MutedUntil, s.now), 0, min(h.hangs, s.now), 0, nil
 		clear(h.agent)
-		h.slow = 0
+		h.endSlowness()
 		for _, need := range simhost.NeedNames() {
 			h.setNeed(need, false, nil)
 		}
