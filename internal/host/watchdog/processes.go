@@ -29,6 +29,7 @@ type Processes struct {
 	pending map[int]chan []byte // by pid: command lines that are being read
 	read    func(pid int) ([]byte, error)
 	kill    func(q *qemu) error
+	ignore  func(pid int) bool // lets tests hide the processes of other tests
 }
 
 // qemu is a QEMU process that has not exited.
@@ -87,6 +88,9 @@ func (p *Processes) find(names []string) ([]*qemu, error) {
 	pids, err := listed()
 	if err != nil {
 		return nil, err
+	}
+	if p.ignore != nil {
+		pids = slices.DeleteFunc(pids, p.ignore)
 	}
 	for pid := range p.pending {
 		if !slices.Contains(pids, pid) {

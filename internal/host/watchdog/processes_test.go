@@ -79,8 +79,15 @@ func running(t *testing.T, p *Processes, guest string, want ...int) {
 	}
 }
 
+// foreign reports whether a process is not a child of this test program. The tests of other packages run real
+// QEMUs at the same time. While one of those exits, it cannot be identified, and so counts as any VM.
+func foreign(pid int) bool {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid)) // a process that has ended is no child
+	return !strings.Contains(string(status), fmt.Sprintf("\nPPid:\t%d\n", os.Getpid()))
+}
+
 func TestRunning(t *testing.T) {
-	p := &Processes{}
+	p := &Processes{ignore: foreign}
 	running(t, p, "running")
 	a, b := fakeQEMU(t, "running", 0), fakeQEMU(t, "running", 0)
 	fakeQEMU(t, "running,,not", 0)
@@ -96,7 +103,7 @@ func TestRunning(t *testing.T) {
 		pids, err := p.Running([]string{"running"})
 		return err == nil && slices.Equal(pids, []int{b.Process.Pid})
 	})
-	running(t, &Processes{}, "running", b.Process.Pid)
+	running(t, &Processes{ignore: foreign}, "running", b.Process.Pid)
 	if pids, err := p.Kill([]string{"running"}); err != nil || !slices.Equal(pids, []int{b.Process.Pid}) {
 		t.Errorf("Kill = %v, %v; want %d", pids, err, b.Process.Pid)
 	}
@@ -112,7 +119,7 @@ func TestOtherNameSpacesAreLeftAlone(t *testing.T) {
 	}
 	fakeQEMU(t, "elsewhere", unix.CLONE_NEWPID)
 	here := fakeQEMU(t, "elsewhere", 0)
-	running(t, &Processes{}, "elsewhere", here.Process.Pid)
+	running(t, &Processes{ignore: foreign}, "elsewhere", here.Process.Pid)
 }
 
 // TestCommandLineThatCannotBeRead has a process whose memory map is locked, as
@@ -128,7 +135,7 @@ func TestCommandLineThatCannotBeRead(t *testing.T) {
 		}
 		return readCmdline(pid)
 	}
-	knew, fresh := &Processes{}, &Processes{read: read}
+	knew, fresh := &Processes{ignore: foreign}, &Processes{read: read, ignore: foreign}
 	running(t, knew, "locked", vm.Process.Pid)
 	knew.mu.Lock()
 	knew.read = read
@@ -171,7 +178,7 @@ func TestMachineWhoseFirstThreadHasEnded(t *testing.T) {
 	ended := make(chan error, 1)
 	t.Cleanup(func() { _ = cmd.Process.Kill(); <-ended })
 	pid := cmd.Process.Pid
-	knew, fresh := &Processes{}, &Processes{}
+	knew, fresh := &Processes{ignore: foreign}, &Processes{ignore: foreign}
 	await(t, "it is found, and has its name", func() bool {
 		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
 		pids, err := knew.Running([]string{"headless"})

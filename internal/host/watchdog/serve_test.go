@@ -57,7 +57,7 @@ func serve(t *testing.T, kill func(*qemu) error) *served {
 func serveOn(t *testing.T, socket string, kill func(*qemu) error) *served {
 	t.Helper()
 	s := &served{socket: socket, reboots: make(chan time.Duration, 1), said: &log{},
-		processes: &Processes{kill: kill}}
+		processes: &Processes{kill: kill, ignore: foreign}}
 	ctx, cancel := context.WithCancel(context.Background())
 	var err error
 	s.ended = make(chan struct{})
@@ -160,8 +160,9 @@ func TestDeviceIsPettedAndDisarmed(t *testing.T) {
 	s, d := serve(t, nil), newFakeDevice(t)
 	c, _ := s.client(t)
 	const w = 600 * time.Millisecond
-	configure(t, c, Config{VMs: []string{"nosuch"}, Timeout: 500 * time.Millisecond, Device: d.path, DeviceTimeout: w}, Armed{Device: true, DeviceTimeout: w})
-	await(t, "it is petted without food, as nothing runs", func() bool { return d.count() >= 10 })
+	configure(t, c, Config{VMs: []string{"nosuch"}, Timeout: testTimeout, Device: d.path, DeviceTimeout: w}, Armed{Device: true, DeviceTimeout: w})
+	overdue := monotonic() + testTimeout + w
+	await(t, "it is petted without food, as nothing runs", func() bool { last, _ := d.last(); return last > overdue })
 	if err := c.Disarm(t.Context()); err != nil {
 		t.Fatal(err)
 	}
