@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
@@ -65,7 +64,7 @@ func candidates(c *command, st cluster.Status, t cluster.DryRun) {
 
 // rating returns a node's placement score, or "ineligible" if the service cannot run there.
 func rating(n cluster.Candidate) string {
-	if n.Score == "illegal" || strings.Contains(n.Reason, "not ready: ") {
+	if n.Score == "illegal" {
 		return "ineligible"
 	}
 	return n.Score

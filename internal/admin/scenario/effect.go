@@ -84,7 +84,7 @@ func (w *World) end(a rgmanager.Action) {
 	case rgmanager.Find:
 		w.step(w.found(a))
 	case rgmanager.Start:
-		if err := h.How("begin", a.Service).Do(nil); err != nil {
+		if err := cmp.Or(h.How("begin", a.Service).Do(nil), h.OldCopy(a.Service)); err != nil {
 			w.step(rgmanager.Done{Op: a.Op, Node: a.On, At: w.now, Error: says(err), Unstarted: true})
 			return
 		}
@@ -102,13 +102,7 @@ func (w *World) end(a rgmanager.Action) {
 		// An injected stop failure applies even if the service is not running.
 		w.done(a.Op, a.On, cmp.Or(h.How("stop", a.Service).Do(nil), h.Stop(a.Service)))
 	case rgmanager.Migrate:
-		var to *simhost.Host
-		if w.reached.Has(a.To) {
-			to = w.hosts.Host(a.To)
-		}
-		here, err := h.Migrate(a.Service, to)
-		refused := err != nil && to != nil && to.Refusal(a.Service) != nil
-		w.step(rgmanager.Done{Op: a.Op, Node: a.On, At: w.now, Error: says(err), Running: here, Unstarted: refused})
+		w.step(w.migrated(a))
 	case rgmanager.Convalesce:
 		w.done(a.Op, a.On, h.How("convalesce", a.Service).Do(nil))
 	case rgmanager.Stage:
@@ -119,6 +113,22 @@ func (w *World) end(a rgmanager.Action) {
 		w.config = a.Text
 		w.done(a.Op, a.On, h.How("activate", "").Do(nil))
 	}
+}
+
+// migrated carries out a migration, unless the source's check of the target refuses it.
+func (w *World) migrated(a rgmanager.Migrate) rgmanager.Done {
+	h, ev := w.hosts.Host(a.On), rgmanager.Done{Op: a.Op, Node: a.On, At: w.now}
+	var to *simhost.Host
+	if w.reached.Has(a.To) {
+		to = w.hosts.Host(a.To)
+		if err := to.Refusal(a.Service, h); err != nil && h.Runs[a.Service] != nil {
+			ev.Error, ev.Running, ev.Unstarted = err.Error(), true, true
+			return ev
+		}
+	}
+	here, err := h.Migrate(a.Service, to)
+	ev.Error, ev.Running = says(err), here
+	return ev
 }
 
 func (w *World) done(op rgmanager.Op, id cluster.NodeID, err error) {

@@ -89,8 +89,12 @@ func (h Hypervisor) Check(_ context.Context, svc conf.Service, deep bool) (clust
 }
 
 // StartFrom starts a VM from its record (stored definition and state), after the simulated delay.
-func (h Hypervisor) StartFrom(_ context.Context, svc conf.Service, record vmrecord.Record) error {
+func (h Hypervisor) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
 	h.w.pass()
+	found, _ := h.Locate(ctx, svc, image(svc.FullName())) // Locate never fails
+	if err := record.Places.Check(image(svc.FullName()), found); err != nil {
+		return fmt.Errorf("%w: %w", err, cluster.ErrUnstarted)
+	}
 	return h.Host.Start(svc.FullName(), record.Definition)
 }
 
@@ -151,8 +155,8 @@ func (h *Host) Migrate(name string, to *Host) (here bool, err error) {
 		return false, errors.New("the VM is not running on the source node")
 	case to == nil || !h.w.Reaches(h, to) || to.Muted() || to.Runs[name] != nil:
 		return true, errors.New("the target node cannot accept the VM")
-	case to.Refusal(name) != nil:
-		return true, to.Refusal(name)
+	case to.Unusable(name) != nil:
+		return true, to.Unusable(name)
 	}
 	err = how.Do(func() {
 		delete(h.Runs, name)
@@ -223,7 +227,7 @@ func (h *Host) Start(name, with string) error {
 	case with != "" && with != definition(name):
 		return fmt.Errorf("the definition belongs to another VM: %s", with)
 	}
-	if err := h.unmet(name, "disk", "io", "iso", "storage"); err != nil {
+	if err := h.Unusable(name); err != nil {
 		return err
 	}
 	return h.How("start", name).Do(func() {

@@ -14,6 +14,7 @@ import (
 var needs = map[string]cluster.Problem{
 	"disk":    {Need: cluster.Need{Kind: "file", Name: "disk"}, Severity: cluster.Blocker, Text: "the disk does not exist"},
 	"sharing": {Need: cluster.Need{Kind: "file", Name: "local"}, Severity: cluster.Unshared, Text: "the disk is on a local file system"},
+	"mount":   {Need: cluster.Need{Kind: cluster.NeedCurrentDisk, Name: "disk"}, Severity: cluster.Blocker, Text: "the share is not mounted, so the disk is an old local copy"},
 	"io":      {Need: cluster.Need{Kind: cluster.NeedMount, Name: "failing"}, Severity: cluster.Failing, Text: "the storage returns I/O errors"},
 	"iso":     {Need: cluster.Need{Kind: cluster.NeedMount, Name: "iso", ReadOnly: true}, Severity: cluster.Failing, Text: "the ISO share returns I/O errors"},
 	"storage": {Need: cluster.Need{Kind: cluster.NeedMount, Name: "hanging"}, Severity: cluster.Hung, Text: "the storage does not respond"},
@@ -63,7 +64,18 @@ func (h *Host) unmet(service string, required ...string) error {
 	return nil
 }
 
-// Refusal returns the reason why this host rejects an incoming migration of a VM, or nil if it accepts it.
-func (h *Host) Refusal(service string) error {
-	return h.unmet(service, "disk", "io", "iso", "storage", "uplink")
+// Unusable returns why QEMU on this host cannot open the disks of a VM, or nil if it can. It opens an old copy.
+func (h *Host) Unusable(service string) error {
+	return h.unmet(service, "disk", "io", "iso", "storage")
+}
+
+// OldCopy returns an error if this host has an old local copy in the place of a VM's shared disk.
+func (h *Host) OldCopy(service string) error { return h.unmet(service, "mount") }
+
+// Refusal returns the reason why cmand would not migrate a VM from another host to this one, or nil.
+func (h *Host) Refusal(service string, from *Host) error {
+	if text := h.Health().MoveObstacles(service, cluster.Move{Live: true, FromLocal: from.Broken(service, "sharing")}); text != "" {
+		return errors.New(text)
+	}
+	return nil
 }

@@ -33,7 +33,10 @@ func (h Hypervisor) ReadState(_ context.Context, svc conf.Service, base vmrecord
 		m := h.Machine(name)
 		local = vmrecord.Local{Record: base, Exists: m.Running || h.Defined[name], Running: m.Running, InTransition: m.Reason == "migrating"}
 		if local.Exists {
-			local.Record = vmrecord.Record{UUID: name, Definition: definition(name)}
+			local.Record = vmrecord.Record{UUID: name, Definition: definition(name), Disks: base.Disks}
+		}
+		if m.Running {
+			local.Disks = []vmrecord.Disk{{Target: "vda", Source: image(name)}}
 		}
 		local.TPM = &vmrecord.State{}
 		if n := h.TPM[name]; n != 0 {
@@ -41,6 +44,19 @@ func (h Hypervisor) ReadState(_ context.Context, svc conf.Service, base vmrecord
 		}
 	})
 	return local, err
+}
+
+// image returns the path of a VM's only disk.
+func image(service string) string { return "/images/" + service }
+
+// Locate implements vmrecord.Host. A disk is on a share, unless the host has not mounted that.
+func (h Hypervisor) Locate(_ context.Context, svc conf.Service, _ string) (vmrecord.Place, error) {
+	h.w.Lock()
+	defer h.w.Unlock()
+	if h.OldCopy(svc.FullName()) != nil {
+		return vmrecord.Place{Kind: vmrecord.LocalStorage}, nil
+	}
+	return vmrecord.Place{Kind: vmrecord.SharedStorage, Mount: "/images"}, nil
 }
 
 // InstallState implements vmrecord.Host.

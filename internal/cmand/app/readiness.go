@@ -13,6 +13,7 @@ import (
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/vmrecord"
 	"fangnetz/internal/sys/ssh"
 
 	"github.com/urfave/cli/v2"
@@ -30,7 +31,11 @@ func startDefinition(p paths, svc conf.Service) (string, error) {
 func readinessNode(p paths, h *hypervisor.Host) readiness.Node {
 	return readiness.Node{
 		Definition: func(svc conf.Service) (string, error) { return startDefinition(p, svc) },
-		Libvirt:    h.Inventory,
+		Places: func(svc conf.Service) vmrecord.Places {
+			stored, _ := storedRecord(p, svc) // Definition reports the error
+			return stored.Places
+		},
+		Libvirt: h.Inventory,
 		Login: func(ctx context.Context, svc conf.Service, node string) error {
 			return hypervisor.CheckPeer(ctx, &ssh.Dialer{}, &conf.Config{Services: []conf.Service{svc}}, node)
 		},

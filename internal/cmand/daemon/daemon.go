@@ -240,7 +240,7 @@ func New(o Options, config string) *Daemon {
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine}
 	d.healthChecks = healthChecks{link: l, monitor: health.New(health.Options{
 		Node: self, Cluster: &d.healthChecks, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}
-	d.executor = Executor{vmLead: vmLead, Health: d.monitor, Fencer: o.Fencer, Network: o.Ring, EpochStore: o.EpochStore, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
+	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Network: o.Ring, EpochStore: o.EpochStore, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, record: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
 	d.core = local.NewCore(o.Self, config, codec, time.Now())

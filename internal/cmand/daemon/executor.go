@@ -66,7 +66,7 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 	case rgmanager.Stop:
 		svc := t.Conf.Service(a.Service)
 		if a.Guarded && svc != nil {
-			if err := x.guardStop(ctx, a, svc.Name); err != nil {
+			if err := x.guardStop(ctx, a, t.Conf, svc.Name); err != nil {
 				return rgmanager.Done{Error: err.Error(), Unstarted: true}
 			}
 		}

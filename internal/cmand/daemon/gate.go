@@ -7,15 +7,20 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 )
 
-// Health is the executor's view of the health monitor. Both methods pass their findings to Core.SetHealth
-// before they return.
+// Health is the executor's view of the health monitors. Each method passes its findings to Core.SetHealth
+// before it returns.
 type Health interface {
 	// Gate probes the storage of a VM, and returns the problem if a probe hangs.
 	Gate(ctx context.Context, service string) *cluster.Problem
 	// AwaitFirst waits briefly for the monitor's first probe results.
 	AwaitFirst(ctx context.Context)
+	// Look has nodes check now whether they can run a VM, and returns their problems. `live` is the XML to
+	// check instead of the VM's definition, or "". The last report stands for a member that does not answer.
+	// A node that is no member is left out.
+	Look(ctx context.Context, service string, nodes cluster.NodeIDs, live string) map[cluster.NodeID]cluster.NodeHealth
 }
 
 // gate returns an error if an operation on a VM would block libvirtd, because its storage hangs.
@@ -30,10 +35,15 @@ func (x *Executor) gate(ctx context.Context, service string) error {
 	return nil
 }
 
-// guardStop returns an error if a guarded stop (rgmanager.Stop.Guarded) must not begin, because the VM's
-// storage hangs or, for a hard stop, libvirt does not answer. Hung storage does not matter if the VM is not
-// running.
-func (x *Executor) guardStop(ctx context.Context, a rgmanager.Stop, name string) error {
+// guardStop returns an error if a guarded stop (rgmanager.Stop.Guarded) must not begin, because no target of a
+// relocation is fit, the VM's storage hangs or, for a hard stop, libvirt does not answer. Hung storage does not
+// matter if the VM is not running.
+func (x *Executor) guardStop(ctx context.Context, a rgmanager.Stop, c *conf.Config, name string) error {
+	if len(a.For) > 0 && x.Health != nil {
+		if err := GuardMove(ctx, x.Health, c, Move{Service: a.Service, From: a.On, To: a.For}); err != nil {
+			return notStarted{err}
+		}
+	}
 	hangs := x.gate(ctx, a.Service)
 	if hangs == nil && !a.Hard {
 		return nil

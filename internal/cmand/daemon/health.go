@@ -3,20 +3,17 @@ package daemon
 import (
 	"context"
 	"encoding/json"
-	"fmt"
-	"slices"
 	"sync"
 	"time"
 
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/health"
-	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
 )
 
 const (
-	// checkTime is the timeout of the readiness check for a dry run or a migration. It is shorter than the
+	// checkTime is the timeout of the readiness check for a dry run or a move. It is shorter than the
 	// timeout of clusvcadm.
 	checkTime = 10 * time.Second
 	// checkAnswerTime is how long a node waits for the answer beyond the time limit of the check.
@@ -82,6 +79,14 @@ func (h *healthChecks) answerCheck(ctx context.Context, q checkQuestion) {
 	})
 }
 
+// Gate implements [Health].
+func (h *healthChecks) Gate(ctx context.Context, service string) *cluster.Problem {
+	return h.monitor.Gate(ctx, service)
+}
+
+// AwaitFirst implements [Health].
+func (h *healthChecks) AwaitFirst(ctx context.Context) { h.monitor.AwaitFirst(ctx) }
+
 // recheckAfter repeats the readiness check of a VM on the nodes involved in its failed start or migration.
 func (h *healthChecks) recheckAfter(ctx context.Context, failed rgmanager.Action) {
 	switch a := failed.(type) {
@@ -93,32 +98,4 @@ func (h *healthChecks) recheckAfter(ctx context.Context, failed rgmanager.Action
 			h.askChecks(ctx, checkTime, map[cluster.NodeID]health.Question{a.To: {Services: []string{a.Service}}})
 		})
 	}
-}
-
-// CheckMigration returns an error if a node certainly cannot take over a running VM. `live` is the XML
-// definition of the running VM. The node is asked only if it has reported a problem for the VM, so an
-// ordinary migration is not delayed. If the node does not answer, the migration proceeds.
-func (h *healthChecks) CheckMigration(ctx context.Context, service, node, live string) error {
-	_, target, err := h.node(ctx, node)
-	if err != nil {
-		return nil // the migration itself reports the error
-	}
-	var known []cluster.Problem
-	h.query(ctx, func() {
-		if h.core.Manager() != nil {
-			known = h.core.Manager().Health(target.ID).Problems
-		}
-	})
-	known = slices.DeleteFunc(slices.Clone(known), func(p cluster.Problem) bool { return !p.Affects(service) || !readiness.PreventsArrival(p.Severity) })
-	if len(known) == 0 {
-		return nil
-	}
-	a := h.askChecks(ctx, checkTime, map[cluster.NodeID]health.Question{target.ID: {Services: []string{service}, Live: live}})[target.ID]
-	if a.Ready == nil {
-		return nil
-	}
-	if reason := a.Ready.StillUnmet(service, known); reason != "" {
-		return fmt.Errorf("the target fails the readiness check: %s; run cmand doctor for the remedy", reason)
-	}
-	return nil
 }

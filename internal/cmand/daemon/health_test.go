@@ -30,6 +30,9 @@ const (
 	backupJob   = "a backup job is running"
 	noLoginTo3  = "cannot connect to node3"
 	hooked      = "a hook supplies it"
+	noDisk      = "the disk does not exist"
+	oldCopy     = "the disk is an old copy, and there is a hook"
+	localDisk   = "the disk is local"
 )
 
 func (f *readinessFaults) set(id cluster.NodeID, fault string) { f.Store(id, fault) }
@@ -44,13 +47,19 @@ func (f *readinessFaults) adjust(id cluster.NodeID, o *daemon.Options) {
 	check := func(_ context.Context, req readiness.Request) readiness.Report {
 		fault := f.of(id)
 		p := readiness.Problem{Need: cluster.Need{Kind: "object", Name: fault}, Severity: cluster.Blocker, Text: fault}
-		r := readiness.Report{Uses: map[string][]readiness.Target{"vm:a": {images}}, Hooks: fault == hooked}
+		r := readiness.Report{Uses: map[string][]readiness.Target{"vm:a": {images}}, Hooks: fault == hooked || fault == oldCopy}
 		switch fault {
 		case "", hungStorage:
 			return r
 		case slowCheck:
 			time.Sleep(req.Timeout - time.Second)
 			p = readiness.Problem{Severity: cluster.Unknown, Text: fault}
+		case noDisk, hooked:
+			p.Check = "disks"
+		case oldCopy:
+			p.Need.Kind, p.Check = cluster.NeedCurrentDisk, "disks"
+		case localDisk:
+			p.Severity = cluster.Unshared
 		case backupJob:
 			p.Severity = cluster.MigrationBlocker
 		case noLoginTo3:
@@ -217,7 +226,7 @@ func TestDryRunUsesReadiness(t *testing.T) {
 	}
 }
 
-func TestMigrationIsRefusedOnlyForAConfirmedProblem(t *testing.T) {
+func TestMigrationIsCheckedAfresh(t *testing.T) {
 	for _, tc := range []struct {
 		reported, now string
 		refused       bool
@@ -227,8 +236,14 @@ func TestMigrationIsRefusedOnlyForAConfirmedProblem(t *testing.T) {
 		{"", "no secret", false},
 		{"no secret", "", false},
 		{"no secret", "no bridge", false},
-		{"no secret", slowCheck, false},
 		{hooked, hooked, false},
+		{"", noDisk, true},
+		{"", oldCopy, true},
+		{"", hungStorage, true},
+		{"", localDisk, true},
+		{oldCopy, "", false},
+		{"", slowCheck, false}, // the last result stands
+		{oldCopy, slowCheck, true},
 	} {
 		withFaults(t, func(t *testing.T, c *daemontest.Cluster, faults *readinessFaults) {
 			faults.set(2, tc.reported)
@@ -237,6 +252,52 @@ func TestMigrationIsRefusedOnlyForAConfirmedProblem(t *testing.T) {
 			faults.set(2, tc.now)
 			if err := c.Node(1).CheckMigration(t.Context(), "vm:a", "node2", "<domain/>"); (err != nil) != tc.refused {
 				t.Errorf("%+v: %v", tc, err)
+			}
+		})
+	}
+}
+
+// A node that has never completed a check may have an old copy.
+func TestMigrationWaitsForAFirstCheck(t *testing.T) {
+	withFaults(t, func(t *testing.T, c *daemontest.Cluster, faults *readinessFaults) {
+		c.Node(2).Leave()
+		<-c.Node(2).Ended()
+		faults.set(2, slowCheck)
+		c.Start(2)
+		c.Pass(2 * time.Minute)
+		if err := c.Node(1).CheckMigration(t.Context(), "vm:a", "node2", "<domain/>"); err == nil || !strings.Contains(err.Error(), "not been able to check") {
+			t.Errorf("before the first check: %v", err)
+		}
+		faults.set(2, "")
+		if err := c.Node(1).CheckMigration(t.Context(), "vm:a", "node2", "<domain/>"); err != nil {
+			t.Errorf("after the repair: %v", err)
+		}
+	})
+}
+
+// The fault begins and ends between two periodic checks.
+func TestRelocationIsCheckedAfresh(t *testing.T) {
+	for _, tc := range []struct {
+		reported, now, owner string
+		want                 cluster.Result
+	}{
+		{"", noDisk, "", cluster.RunsOnOriginal},
+		{"", oldCopy, "", cluster.TryAgain},
+		{"", localDisk, "", cluster.TryAgain},
+		{"", localDisk, localDisk, cluster.Success},
+		{noDisk, "", "", cluster.Success},
+		{hooked, hooked, "", cluster.Success},
+		{"", slowCheck, "", cluster.Success},
+	} {
+		withFaults(t, func(t *testing.T, c *daemontest.Cluster, faults *readinessFaults) {
+			faults.set(2, tc.reported)
+			c.Node(2).RecheckVM("vm:a")
+			c.Pass(35 * time.Second)
+			faults.set(2, tc.now)
+			faults.set(1, tc.owner)
+			a, err := c.Node(3).Act(t.Context(), wire.Action{Verb: cluster.Relocate, Service: "vm:a", Target: 2})
+			if err != nil || a.Result != tc.want || a.Result != cluster.Success && !strings.Contains(a.Problem, tc.now) {
+				t.Errorf("%+v: %+v, %v", tc, a, err)
 			}
 		})
 	}

@@ -57,7 +57,10 @@ type (
 		// Guarded tells the node to do nothing, and to set Done.Unstarted, if the VM's storage hangs, because
 		// the stop would then block libvirtd. A hard stop is also skipped if libvirtd does not respond.
 		Guarded bool
-		Quiet   bool // part of an endless retry, so the daemon does not log it
+		// For lists the nodes to which a guarded stop relocates a running VM. The node asks them to check
+		// themselves, and refuses the stop if none is fit for the VM.
+		For   cluster.NodeIDs `json:",omitempty"`
+		Quiet bool            // part of an endless retry, so the daemon does not log it
 	}
 
 	// Resume resumes a VM that an I/O error has paused. The node sends no answer.

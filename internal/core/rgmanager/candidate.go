@@ -28,6 +28,21 @@ func (m *Manager) Candidates(name string) []cluster.Candidate {
 	return list
 }
 
+// candidatesFor is Candidates for a request. A node to which the request may not move a running VM gets the
+// score Illegal.
+func (m *Manager) candidatesFor(r Request) []cluster.Candidate {
+	list, s := m.Candidates(r.Service), m.Services[r.Service]
+	if moves := r.Verb == cluster.Migrate || r.Verb == cluster.Relocate; !moves || s == nil || s.State != cluster.Started {
+		return list
+	}
+	for i, c := range list {
+		if c.Node != s.Owner && m.suffers(s, c.Node, m.forbidden(s, s.Owner, c.Node, r.Verb == cluster.Migrate)) {
+			list[i].Score = placement.Illegal.String()
+		}
+	}
+	return list
+}
+
 // explain describes the placement rule that rejected the node in v or lowered its score. The result is zero
 // if no rule did.
 func (m *Manager) explain(s *service, v placement.Verdict) reason.Reason {

@@ -77,7 +77,7 @@ func (m *Manager) evacuate(s *service) {
 		m.noteUnmoved(id, s.name, reason.Combine(whyDetail, reason.New(whyNoTarget), m.stuck(s)))
 	case m.storageHangs(s):
 		m.noteUnmoved(id, s.name, m.whyPinned(s))
-	case k == relocate && !m.safeToMove(s, target):
+	case k == relocate && !m.mayMove(s, id, target):
 		m.noteUnmoved(id, s.name, reason.Combine(whyDetail, reason.New(whyNoTarget), m.whyUnfit(s, target)))
 	case m.Locked && k == relocate:
 		m.noteUnmoved(id, s.name, reason.New(whyLockedNoMigration))
@@ -101,11 +101,12 @@ func (m *Manager) setHome(s *service, id cluster.NodeID) {
 // updateHome updates service.Home, the node to which a service will return, after a job has ended.
 func (m *Manager) updateHome(s *service, j *job) {
 	returning := j.Drain != 0 && j.Drain == j.Target
+	unfit := returning && m.protocol >= FeatureNewestData && !m.mayMove(s, s.Owner, j.Target)
 	switch {
 	case j.Request != nil && j.From != s.Owner && j.Kind != restart:
 		s.Home = 0 // an administrator has moved or stopped the service
-	case returning && s.Owner != j.Target && (s.Owner == 0 || j.Phase == queued || !m.eligible().Has(j.Target)):
-		// Move the service back later: it is stopped, its move had not begun, or its home node is ineligible.
+	case returning && s.Owner != j.Target && (s.Owner == 0 || j.Phase == queued || !m.eligible().Has(j.Target) || unfit):
+		// Move the service back later: it is stopped, its move had not begun, or its home node cannot take it.
 		s.Home = j.Target
 	case j.Tried.Has(s.Home) && m.eligible().Has(s.Home):
 		s.Home = 0 // the service failed to start on its home node
@@ -145,7 +146,7 @@ func (m *Manager) bringBack(s *service) {
 		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterJoin, m.nodeName(id)))
 	case m.storageHangs(s):
 		m.noteUnmoved(id, s.name, m.whyPinned(s))
-	case !m.safeToMove(s, id):
+	case !m.mayMove(s, s.Owner, id):
 		m.noteUnmoved(id, s.name, reason.New(whyReturnsWhenFit, m.problems(s, id, anyProblem)))
 	case m.onProbation(id):
 		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterDelay))

@@ -178,12 +178,17 @@ func (m *Manager) destroys(s *service) bool {
 	return s.Job.Remedy && (s.Job.Kind == recovery || m.suffers(s, s.Job.Node, isStorageFault))
 }
 
-// stopRefused ends a job whose Stop did nothing, because the storage of the running VM hangs.
+// stopRefused ends a job whose Stop did nothing, because the storage of the running VM hangs or no target of
+// its relocation is fit.
 func (m *Manager) stopRefused(s *service) {
 	m.transition(s, cluster.Started)
 	s.Owner = s.Job.Node
 	if s.Job.Kind == recovery && s.Backoff.Crashes > 0 {
 		s.Backoff.Crashes-- // avoid counting this crash twice, because the next attempt counts it again
 	}
-	m.finish(s, cluster.TryAgain)
+	result, why := m.relocationRefusal(s, s.Job)
+	if why == "" || m.storageHangs(s) {
+		result = cluster.TryAgain
+	}
+	m.finish(s, result)
 }

@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"slices"
 
 	"fangnetz/internal/core/reason"
@@ -25,14 +26,7 @@ func (m *Manager) finish(s *service, r cluster.Result) {
 // if any. It also frees the job's slot.
 func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	j := s.Job
-	q := j.Request
-	if enableFailed := q != nil && q.Verb == cluster.Enable && r == cluster.Failure; enableFailed {
-		m.do(Reply{On: q.From, ID: q.ID, Result: r, Owner: owner, Problem: j.Why.Summary()})
-	} else if notMoved := q != nil && r != cluster.Success && (q.Verb == cluster.Migrate || m.storageHangs(s)); notMoved {
-		m.do(Reply{On: q.From, ID: q.ID, Result: r, Owner: owner, Problem: j.Fault.String()})
-	} else {
-		m.answer(q, r, owner)
-	}
+	m.answer(s, r, owner)
 	m.recordJob(s, j, r, owner)
 	m.wake(s)
 	s.Job = nil
@@ -103,11 +97,13 @@ func (m *Manager) abandon(s *service, r cluster.Result) {
 	s.Queue = nil
 	m.wake(s)
 	s.SlotWait = nil
+	why := ""
 	if s.Job != nil {
+		why = s.Job.Why.Summary()
 		m.closeJob(s, r, 0)
 	}
 	for i := range queue {
-		m.refuse(&queue[i], r, 0, "")
+		m.refuse(&queue[i], r, 0, why)
 	}
 }
 
@@ -118,9 +114,16 @@ func (m *Manager) refuse(r *Request, result cluster.Result, owner cluster.NodeID
 	m.record(cluster.Entry{Service: r.Service, What: string(r.Verb), By: r.By, From: owner, To: r.Target, Result: result, Reason: why})
 }
 
-// answer replies to a request. It does nothing if r is nil, as for an automatic job.
-func (m *Manager) answer(r *Request, result cluster.Result, owner cluster.NodeID) {
-	if r != nil {
-		m.do(Reply{On: r.From, ID: r.ID, Result: result, Owner: owner})
+// answer replies to the request of a service's job. It does nothing for an automatic job. The reply to a request
+// that has failed names the cause.
+func (m *Manager) answer(s *service, result cluster.Result, owner cluster.NodeID) {
+	r := s.Job.Request
+	if r == nil {
+		return
 	}
+	reply := Reply{On: r.From, ID: r.ID, Result: result, Owner: owner}
+	if result != cluster.Success {
+		reply.Problem = cmp.Or(s.Job.Why.Summary(), m.objection(*r, s, result))
+	}
+	m.do(reply)
 }

@@ -112,10 +112,6 @@ func isUnshared(p *cluster.Problem) bool { return p.Severity == cluster.Unshared
 
 func preventsStart(p *cluster.Problem) bool { return !isUnshared(p) && !isLostUplink(p) }
 
-func preventsArrival(p *cluster.Problem) bool {
-	return p.Severity == cluster.Blocker || harmsRunningVM(p)
-}
-
 // suffers reports whether a node has a problem of the given class that affects a VM.
 func (m *Manager) suffers(s *service, id cluster.NodeID, class func(*cluster.Problem) bool) bool {
 	n := m.Nodes[id]
@@ -160,14 +156,6 @@ func (m *Manager) passedOver(s *service, id cluster.NodeID) bool {
 	}
 	_, ok := m.alternative(s, id, placement.Healthy)
 	return ok
-}
-
-// safeToMove reports whether a node is healthy enough for the manager to choose it as the target for a
-// running VM.
-func (m *Manager) safeToMove(s *service, id cluster.NodeID) bool {
-	target := m.fitness(s, id)
-	hookMaySupply := target == placement.Lacking && m.node(id).Health.Hooks
-	return hookMaySupply || target < placement.Lacking && target <= m.fitness(s, s.Owner)
 }
 
 // healthChanged stores a health report. VMs for which the node's fitness has improved are reconsidered, as

@@ -94,19 +94,13 @@ func (m *Manager) downCause(s *service) string {
 	if why := m.whyFull(s, s.AwaitsRoom); !why.IsZero() {
 		return reason.New(whyAwaitsRoom, why).String()
 	}
-	var reasons []string
 	rate := m.rater(s, m.eligible())
 	for _, id := range m.nodeIDs() {
-		v := rate(id)
-		if v.Rule == "" {
+		if rate(id).Rule == "" {
 			return cmp.Or(m.lastFailure(s), m.problems(s, id, preventsStart), "it was not restarted; see clustat --history "+s.name)
 		}
-		reasons = append(reasons, m.nodeName(id)+": "+m.explain(s, v).String())
 	}
-	if len(reasons) > maxOthers {
-		reasons = append(reasons[:maxOthers], "...")
-	}
-	return "no node is eligible (" + strings.Join(reasons, ", ") + ")"
+	return m.rejections(s, 0)
 }
 
 // lastFailure describes the latest failure in one line, or returns "".

@@ -252,7 +252,7 @@ func (m *Manager) stopNow(s *service) {
 func (m *Manager) sendStop(s *service, op Op) {
 	j := s.Job
 	mayBeRefused := s.conf.VM != nil && j.From == j.Node && j.Kind != leave
-	m.do(Stop{Op: op, On: j.Node, Service: s.name, Hard: m.destroys(s), Guarded: mayBeRefused})
+	m.do(Stop{Op: op, On: j.Node, Service: s.name, Hard: m.destroys(s), Guarded: mayBeRefused, For: m.destinations(s, j)})
 }
 
 func (j *job) String() string { return fmt.Sprintf("%s, %s on %d", j.Kind, j.Phase, j.Node) }

@@ -122,7 +122,7 @@ func (m *Manager) tryNextTarget(s *service) bool {
 		return false
 	}
 	j.Tried = j.Tried.With(j.Target)
-	left := filter(j.untried(m.eligible().Without(s.Owner)), func(id cluster.NodeID) bool { return !j.Remedy || m.safeToMove(s, id) })
+	left := filter(j.untried(m.eligible().Without(s.Owner)), func(id cluster.NodeID) bool { return !j.Remedy || m.mayMove(s, s.Owner, id) })
 	target, ok := m.bestTarget(s, left, left)
 	if ok {
 		j.Target, j.Phase = target, ""
@@ -193,7 +193,7 @@ func (m *Manager) resolveMigration(s *service) {
 	case j.RunningOn.Has(source):
 		m.finish(s, cluster.RunsOnOriginal)
 	default: // the VM runs on neither node, so recover it like any failed service
-		m.answer(j.Request, cluster.Failure, 0)
+		m.answer(s, cluster.Failure, 0)
 		m.recordJob(s, j, cluster.Failure, 0)
 		m.begin(s, &job{Kind: recovery, Origin: source, Drain: j.Drain, Why: reason.New(whyLostInMigration)})
 	}

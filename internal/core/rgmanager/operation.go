@@ -142,14 +142,15 @@ func (m *Manager) afterStop(s *service) {
 			m.setHome(s, j.Node)
 		}
 	}
+	requestedStop := j.Kind == stop && j.Request != nil && m.protocol >= FeatureNewestData
+	if everywhere := j.Kind == disable || j.Kind == remove || requestedStop; everywhere && s.PendingMigration == nil {
+		if others := m.nodesAmong(s.MayRun, (*node).answers); len(others) > 0 { // the service may run there too
+			m.stopOn(s, others[0], cluster.Stopping)
+			return
+		}
+	}
 	switch j.Kind {
 	case disable, remove:
-		for _, id := range s.MayRun { // the service was seen on these nodes in the meantime
-			if s.PendingMigration == nil && m.node(id).answers() {
-				m.stopOn(s, id, cluster.Stopping)
-				return
-			}
-		}
 		m.transition(s, cluster.Disabled)
 		m.note(j.Node, "notice", "Service %s is %s", s.name, s.State)
 		if j.Kind == remove && !s.removed { // the service was added again in the meantime

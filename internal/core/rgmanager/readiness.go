@@ -11,10 +11,15 @@ import (
 
 // startObstacle returns why a start on a node is known to fail, or "" if no problem is known.
 func (m *Manager) startObstacle(s *service, id cluster.NodeID) string {
+	return cmp.Or(m.staleRecord(s, id), m.problems(s, id, preventsStart))
+}
+
+// staleRecord returns why a node cannot start a VM from its record, or "" if it can.
+func (m *Manager) staleRecord(s *service, id cluster.NodeID) string {
 	if r := m.VMRecords[s.name]; r.Problem != "" && m.holder(s.name) != id {
 		return "the VM record is stale: " + r.Problem
 	}
-	return m.problems(s, id, preventsStart)
+	return ""
 }
 
 // defect returns the problem that a VM would have after it moves between two nodes and starts successfully,
@@ -43,7 +48,7 @@ func (m *Manager) predict(a Action) string {
 		}
 	case Migrate:
 		if s := m.Services[a.Service]; s != nil {
-			return m.problems(s, a.To, preventsArrival)
+			return m.problems(s, a.To, m.forbidden(s, a.On, a.To, true))
 		}
 	}
 	return ""

@@ -157,7 +157,7 @@ func (m *Manager) bestImprovement(risky riskyMoves) (chosen improvement) {
 			if !leads || risky.covers(s, id) || !m.Rebalance.mayTry(s.name, id) {
 				continue
 			}
-			if m.safeToMove(s, id) && !m.lacksMemory(s, id) && m.fit(s, id, online).Allowed() {
+			if m.mayMove(s, s.Owner, id) && !m.lacksMemory(s, id) && m.fit(s, id, online).Allowed() {
 				chosen = next
 			}
 		}

@@ -30,7 +30,11 @@ func (m *Manager) tryNextNode(s *service) {
 	m.placed, m.ledger = nil, nil // these caches are stale, because the service has left a node
 	online := m.eligible()
 	requested := m.fit(s, j.Target, online)
-	if j.Target != 0 && (requested.Rival != "" || requested.Rule == placement.NotReady) {
+	// A VM that was running returns to its node rather than start on one that is unfit for it.
+	unfit := func(id cluster.NodeID) bool {
+		return m.relocatesVM(s, j, j.From) && id != j.From && !m.mayMove(s, j.From, id)
+	}
+	if j.Target != 0 && (requested.Rival != "" || requested.Rule == placement.NotReady || unfit(j.Target)) {
 		// The target has become unsuitable since it was chosen.
 		j.Tried = j.Tried.With(j.Target)
 	}
@@ -38,7 +42,7 @@ func (m *Manager) tryNextNode(s *service) {
 	// node remains a candidate.
 	own := j.Kind == relocate && j.Request == nil
 	others := slices.DeleteFunc(slices.Clone(online), func(id cluster.NodeID) bool {
-		return j.Tried.Has(id) || id == j.Origin && j.Kind != enableByDomain && !own
+		return j.Tried.Has(id) || unfit(id) || id == j.Origin && j.Kind != enableByDomain && !own
 	})
 	if j.Target != 0 && !j.Tried.Has(j.Target) && online.Has(j.Target) && !requested.Full {
 		if requested.Allowed() {

@@ -98,53 +98,12 @@ func (m *Manager) accept(r Request, s *service) *job {
 		}
 		return nil
 	}
-	if why := m.lacksData(s, j); why != "" {
-		m.refuse(&r, cluster.TryAgain, s.Owner, why)
+	if result, why := m.relocationRefusal(s, j); why != "" {
+		m.refuse(&r, result, s.Owner, why)
 		return nil
 	}
 	j.Request = &r
 	return j
-}
-
-// objection explains why a request was refused. It returns "" if there is nothing to add to the result
-// code.
-func (m *Manager) objection(r Request, s *service, result cluster.Result) string {
-	node := r.Target
-	if node == 0 && r.Verb == cluster.Enable && !r.ByDomain {
-		node = r.From
-	}
-	switch blocked := m.blockers(s, 0); {
-	case result == cluster.Success || result == cluster.AlreadyRunning || result == cluster.FrozenService:
-		return ""
-	case len(s.DuplicateOn) > 1:
-		return reason.New(whyDuplicateOn, m.names(s.DuplicateOn)).String()
-	case len(blocked) > 0 && !slices.ContainsFunc(blocked, func(id cluster.NodeID) bool { return !m.node(id).takesPart() }):
-		return "waiting for the service status from " + m.names(blocked)
-	case len(m.unreportedVoters(s)) > 0:
-		return "waiting for the VM records from " + m.names(m.unreportedVoters(s))
-	case len(blocked) > 1:
-		return "the service may be running on " + m.names(blocked) + ", which are unreachable and not yet fenced"
-	case len(blocked) > 0:
-		return "the service may be running on " + m.names(blocked) + ", which is unreachable and not yet fenced"
-	case !m.dependencyMet(s):
-		return m.unmet(s).String()
-	case !m.awaitsRemoval(s).IsZero():
-		return m.awaitsRemoval(s).String()
-	case m.Locked:
-		return "resource groups are locked"
-	case s.State == cluster.Failed || s.State == cluster.Recoverable:
-		return "the service is " + s.State.String()
-	case r.Verb == cluster.Relocate && !m.eligible().Has(node) && !m.stuck(s).IsZero():
-		return m.stuck(s).String()
-	case m.lists(node):
-		if why := m.explain(s, m.fit(s, node, m.eligible())).String(); why != "" {
-			return m.nodeName(node) + ": " + why
-		}
-	}
-	if s.State != cluster.Started && s.State != cluster.Stopped {
-		return "the service is " + s.State.String()
-	}
-	return ""
 }
 
 // ownerFor returns the owner to report in the reply to a request that needed no job.
@@ -374,11 +333,16 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 	if r.Verb == cluster.Disable {
 		k = disable
 	}
-	on := s.Owner
+	on, verifies := s.Owner, k == stop && m.protocol >= FeatureNewestData
+	unreachable := filter(s.MayRun, func(id cluster.NodeID) bool { return !m.answersFor(s, id) })
+	inactive := s.State == cluster.Stopped || s.State == cluster.Disabled || s.State == cluster.Uninitialized
+	unlocated := verifies && s.State == cluster.Stopped && len(s.MayRun) > 0
 	switch {
 	case s.Frozen:
 		return nil, cluster.FrozenService
-	case k == stop && (s.State == cluster.Stopped || s.State == cluster.Disabled || s.State == cluster.Uninitialized):
+	case verifies && inactive && len(unreachable) > 0:
+		return nil, m.whyBlocked(unreachable)
+	case k == stop && inactive && !unlocated:
 		if len(s.AwaitsRoom) > 0 || s.State == cluster.Stopped {
 			s.AwaitsRoom, s.StoppedBy = nil, stop
 			s.Backoff.reset()

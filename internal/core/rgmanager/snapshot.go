@@ -96,3 +96,6 @@ func HashOf(snapshot []byte) string {
 	sum := sha256.Sum256(snapshot)
 	return hex.EncodeToString(sum[:])
 }
+
+// Protocol returns the protocol version that the cluster uses.
+func (m *Manager) Protocol() int { return m.protocol }

@@ -32,7 +32,7 @@ func (m *Manager) TryInTurn(refuse func(Action) string) func(Request) (cluster.R
 		if err != nil {
 			return cluster.Failure, 0, cluster.DryRun{Steps: []string{err.Error()}}
 		}
-		t.request, t.reply, t.DryRun = r, nil, cluster.DryRun{Steps: []string{}, Candidates: t.m.Candidates(r.Service)}
+		t.request, t.reply, t.DryRun = r, nil, cluster.DryRun{Steps: []string{}, Candidates: t.m.candidatesFor(r)}
 		if first {
 			t.underWay()
 			first = false

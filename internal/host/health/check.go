@@ -27,6 +27,7 @@ type vm struct {
 	uses       []readiness.Target
 	retry      bool   // check again later: the VM has a problem, or one of its requirements was not checked
 	unfinished bool   // the check ended early
+	checked    bool   // some check has reached its end
 	suspected  bool   // a failure was seen once, and a second check must confirm it
 	check      uint64 // sequence number of the check that gave this result; 0 before the first
 }
@@ -201,8 +202,8 @@ func (v *vm) take(found readiness.Problems, uses []readiness.Target) {
 	var problems readiness.Problems
 	for _, p := range found {
 		switch {
-		case p.Need.Kind == cluster.NeedLibvirt, p.Need == cluster.Need{} && p.Severity == cluster.Unknown:
-			unfinished = true // The check ended early. If libvirtd is the cause, its own probe reports that.
+		case p.EndedEarly():
+			unfinished = true // If libvirtd is the cause, its own probe reports that.
 		case p.Severity == cluster.Unknown, p.Severity == cluster.Hung:
 			// A hang is not stored here. The periodic probe of the need reports it instead, because only the
 			// probe notices when the hang ends.
@@ -225,6 +226,6 @@ func (v *vm) take(found readiness.Problems, uses []readiness.Target) {
 	// An Unshared problem (a disk on local storage) lasts until the VM's definition changes, so it causes no
 	// retry.
 	mayEnd := func(p readiness.Problem) bool { return p.Severity != cluster.Unshared }
-	v.problems, v.uses, v.unfinished = problems, uses, unfinished
+	v.problems, v.uses, v.unfinished, v.checked = problems, uses, unfinished, v.checked || !unfinished
 	v.retry = unfinished || len(unknown) > 0 || slices.ContainsFunc(problems, mayEnd)
 }

@@ -8,6 +8,7 @@ import (
 
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -124,7 +125,22 @@ func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration)
 	vms := m.selectVMs(func(v *vm) bool { return asked(v.svc.FullName()) })
 	report, err := m.check(ctx, readiness.Request{VMs: vms, MigrateTo: q.MigrateTo, Live: q.Live, Timeout: time.Until(deadline)}, false)
 	m.submit(ctx)
+	if q.Live != "" && m.neverChecked(vms, report, err) {
+		return readiness.Report{Problems: map[string]readiness.Problems{vms[0].FullName(): {readiness.UncheckedDisks}}}, nil
+	}
 	return m.reply(report, asked), err
+}
+
+// neverChecked reports whether neither the check of a running VM's XML nor any earlier check of that VM has
+// reached its end. `report` and `err` are the results of that check.
+func (m *Monitor) neverChecked(vms []conf.Service, report readiness.Report, err error) bool {
+	if len(vms) != 1 || err == nil && !slices.ContainsFunc(report.Problems[vms[0].FullName()], readiness.Problem.EndedEarly) {
+		return false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	v := m.vms[vms[0].FullName()]
+	return v != nil && !v.checked
 }
 
 // reply builds the answer to a Question. It adds the probes' problems to the report of a check, redacts and

@@ -60,7 +60,7 @@ func (h *Host) ReadState(ctx context.Context, svc conf.Service, base vmrecord.Re
 			local.OtherName = nameOfUUID(l, base.UUID)
 		}
 		if live == nil {
-			local.Disks = remainingDisks(base.Disks)
+			local.Disks = remainingDisks(base)
 			if live, err = domxml.Open(local.Definition); err != nil {
 				return local, err
 			}
@@ -144,16 +144,20 @@ func (h *Host) readDomain(l *link, d *libvirt.Domain, svc conf.Service, base vmr
 }
 
 // remainingDisks drops the disks whose overlay was merged and deleted while the VM was stopped.
-// An overlay counts as deleted only if its backing file is in the same directory and still exists,
+// An overlay counts as deleted only if its backing file is in the same directory and on the recorded storage,
 // because the storage may just be unmounted.
-func remainingDisks(disks []vmrecord.Disk) []vmrecord.Disk {
-	return slices.DeleteFunc(slices.Clone(disks), func(d vmrecord.Disk) bool {
+func remainingDisks(r vmrecord.Record) []vmrecord.Disk {
+	return slices.DeleteFunc(slices.Clone(r.Disks), func(d vmrecord.Disk) bool {
 		if len(d.Backing) == 0 || filepath.Dir(d.Source) != filepath.Dir(d.Backing[0]) {
 			return false
 		}
 		_, overlayErr := os.Stat(d.Source)
 		backing, err := os.Stat(d.Backing[0])
-		return errors.Is(overlayErr, fs.ErrNotExist) && err == nil && backing.Mode().IsRegular()
+		if !errors.Is(overlayErr, fs.ErrNotExist) || err != nil || !backing.Mode().IsRegular() {
+			return false
+		}
+		found, err := placeOf(d.Backing[0])
+		return err == nil && r.Places.Check(d.Source, found) == nil
 	})
 }
 

@@ -44,7 +44,7 @@ func (h *Host) Start(ctx context.Context, svc conf.Service, definition string) e
 
 // StartFrom is like Start, but uses the VM's replicated record. The caller must first write the record's
 // state files with InstallState. The VM starts on the disks that it last ran on, and never writes to one of
-// their backing files.
+// their backing files or to a local file in the place of a shared one.
 func (h *Host) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
 	if svc.VM == nil {
 		return &StartError{svc.Name, false, fmt.Errorf("%s is not a virtual machine", svc.FullName())}
@@ -128,6 +128,7 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	}
 	h.recordStop(svc.Name, "") // clear the reason for the previous stop
 	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(record.File.Detached, d.Image()) })
+	names := imageNames(images) // bypassPools renames the images
 	if from.devices = h.bypassPools(ctx, own, images); len(from.devices) > 0 {
 		from.xml = definition // startXML needs the XML text to substitute the device paths
 	}
@@ -146,6 +147,9 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 		return false, err
 	}
 	findVolumes(ctx, own, images)
+	if err := h.checkPlaces(ctx, svc, names, record.Places); err != nil {
+		return false, err
+	}
 	if err := h.checkReplicas(ctx, own, svc.FullName(), images); err != nil {
 		return false, err
 	}

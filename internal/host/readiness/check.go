@@ -23,6 +23,9 @@ const (
 	patience    = 100 * time.Millisecond // how long a check waits for storage before another check may run in its place
 )
 
+// diskCheck is the value of Problem.Check for the problems of a VM's definition and storage.
+const diskCheck = "disks"
+
 // Check examines the VMs of a request and returns within its timeout. It abandons system calls that are
 // blocked on hung storage, so a daemon should call it in a child process.
 func Check(ctx context.Context, n Node, req Request) Report {
@@ -110,7 +113,7 @@ func (c *vmCheck) runInTime(ctx context.Context) {
 	if ctx.Err() == nil {
 		go func() { c.run(ctx); c.freeSlot(); close(done) }()
 	}
-	late := Problems{{cluster.Need{}, cluster.Unknown, "disks", "the check timed out because storage or libvirtd does not respond", "dmesg | tail; virsh list"}}
+	late := Problems{{cluster.Need{}, cluster.Unknown, diskCheck, "the check timed out because storage or libvirtd does not respond", "dmesg | tail; virsh list"}}
 	select {
 	case <-done:
 		late = nil
@@ -141,7 +144,7 @@ func (c *vmCheck) run(ctx context.Context) {
 		check   func(context.Context)
 	}{
 		{"processors", c.platform}, {"bridges", c.networks}, {"secrets", c.secrets},
-		{"disks", c.storage}, {"devices", c.devices}, {"devices", c.references}, {"libvirt", c.instance}, {"ssh", c.login},
+		{diskCheck, c.storage}, {"devices", c.devices}, {"devices", c.references}, {"libvirt", c.instance}, {"ssh", c.login},
 	} {
 		c.subject = step.subject
 		step.check(ctx)
@@ -189,7 +192,7 @@ func (c *vmCheck) definitionResponds(ctx context.Context) bool {
 }
 
 func (c *vmCheck) readDefinition(ctx context.Context) bool {
-	c.subject = "disks"
+	c.subject = diskCheck
 	command, definition := "virsh dumpxml "+quote(c.svc.Name)+"; virsh define FILE", need("definition", c.svc.Name)
 	if !c.definitionResponds(ctx) {
 		c.add(cluster.Need{}, cluster.Unknown, command, "the definition was not checked")

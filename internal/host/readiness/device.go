@@ -65,7 +65,7 @@ func (c *vmCheck) hostDeviceType(ctx context.Context, v domxml.Value) {
 // iscsiDevice checks a <hostdev> that is a LUN of an iSCSI server.
 func (c *vmCheck) iscsiDevice(ctx context.Context, v domxml.Value) {
 	source := domxml.Source{Protocol: "iscsi", Hosts: []domxml.Server{{Name: v.Text, Port: v.Attr(".", "port")}}}
-	c.image(ctx, domxml.Disk{Type: "network", Source: source}, role{"disk", cluster.Blocker})
+	c.image(ctx, domxml.Disk{Type: "network", Source: source}, "", role{"disk", cluster.Blocker})
 }
 
 // nvmeDisk checks an NVMe disk that QEMU accesses directly by its PCI address.

@@ -15,6 +15,7 @@ import (
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
 )
 
 // storage checks the disks with their backing chains. A UEFI variable store in a file is not
@@ -84,12 +85,13 @@ func lookupError(err error) error {
 
 // disk checks a disk with its data file and backing chain.
 func (c *vmCheck) disk(ctx context.Context, d domxml.Disk, r role) {
+	name := d.Image()
 	if d.Source.Pool != "" {
 		if d.Source.File = c.volume(ctx, d, r); !filepath.IsAbs(d.Source.File) || d.Source.Mode == "direct" {
 			d.Source.File = "" // QEMU connects to the pool's server itself
 		}
 	}
-	l := c.image(ctx, d, r)
+	l := c.image(ctx, d, name, r)
 	if data := d.Source.Data; data != nil {
 		c.disk(ctx, likeDisk(*data, d), role{"data file", r.missing})
 	}
@@ -111,8 +113,9 @@ func likeDisk(image, d domxml.Disk) domxml.Disk {
 	return image
 }
 
-// image checks a single image of a disk, without its backing chain, and returns where it is stored.
-func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.Location) {
+// image checks a single image of a disk, without its backing chain, and returns where it is stored. A VM
+// record lists the image as `name`.
+func (c *vmCheck) image(ctx context.Context, d domxml.Disk, name string, r role) (l storage.Location) {
 	if d.Path() == "" && d.Type != "network" {
 		return l
 	}
@@ -126,6 +129,9 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.L
 		}
 	}
 	n := need(r.kind, cmp.Or(d.Path(), d.Source.Protocol))
+	if c.isOldCopy(name, d, l) {
+		return l
+	}
 	if c.isOutage(l.Err) || r.missing == "" && l.Err != nil || !c.requireAs(r.missing, lookupError(l.Err), n, missingRemedy(d.Path())) {
 		return l
 	}
@@ -140,6 +146,21 @@ func (c *vmCheck) image(ctx context.Context, d domxml.Disk, r role) (l storage.L
 		c.onStorage(ctx, func() { c.spareServers(ctx, servers) })
 	}
 	return l
+}
+
+// isOldCopy reports whether an image is a local file in the place of the shared one that the VM last used, and
+// if so records that as a problem.
+func (c *vmCheck) isOldCopy(name string, d domxml.Disk, l storage.Location) bool {
+	if l.Place().Kind != vmrecord.LocalStorage || c.Places == nil {
+		return false
+	}
+	recorded, _ := cached(c, "places", c.svc.Name, func() (vmrecord.Places, error) { return c.Places(c.svc), nil })
+	err := recorded.Check(name, l.Place())
+	if err != nil {
+		remedy := "findmnt -T " + quote(d.Path()) + " # mount the storage; if the disk was moved here: " + vmrecord.MovedCommand(quote(c.svc.FullName()))
+		c.add(cluster.Need{Kind: cluster.NeedCurrentDisk, Name: name}, cluster.Blocker, remedy, "%v", err)
+	}
+	return err != nil
 }
 
 // missingRemedy returns the command that shows why a disk is missing.
@@ -206,10 +227,10 @@ func (c *vmCheck) backingChain(ctx context.Context, d domxml.Disk, l storage.Loc
 			return
 		}
 		if filepath.IsAbs(header.DataFile) && d.Source.Data == nil {
-			c.image(ctx, likeDisk(domxml.Disk{Source: domxml.Source{File: header.DataFile}}, d), role{"data file", missing})
+			c.image(ctx, likeDisk(domxml.Disk{Source: domxml.Source{File: header.DataFile}}, d), header.DataFile, role{"data file", missing})
 		}
 		d = domxml.Disk{Source: domxml.Source{File: backingPath(path, header.Backing)}, ReadOnly: true}
-		if l = c.image(ctx, d, role{"backing file", missing}); !l.Readable || header.BackingFormat != "qcow2" {
+		if l = c.image(ctx, d, d.Image(), role{"backing file", missing}); !l.Readable || header.BackingFormat != "qcow2" {
 			return
 		}
 	}

@@ -20,20 +20,24 @@ type NeedKind string
 
 // The kinds of needs that the resource manager distinguishes.
 const (
-	NeedMount      NeedKind = "mount"       // a file system, by its mount point
-	NeedDevice     NeedKind = "device"      // a block device, such as a physical volume, or LVM's scan of the devices
-	NeedServer     NeedKind = "server"      // the servers of a network disk
-	NeedReplica    NeedKind = "DRBD device" // a DRBD replica that is up to date
-	NeedUplink     NeedKind = "uplink"      // the network link behind a bridge or macvtap interface
-	NeedLibvirt    NeedKind = "libvirt"     // a libvirtd that responds
-	NeedSystemDisk NeedKind = "system disk" // writable directories for cmand, corosync and libvirt
-	NeedLogin      NeedKind = "login"       // an SSH login to the named node, for migrations
+	NeedMount       NeedKind = "mount"        // a file system, by its mount point
+	NeedDevice      NeedKind = "device"       // a block device, such as a physical volume, or LVM's scan of the devices
+	NeedServer      NeedKind = "server"       // the servers of a network disk
+	NeedReplica     NeedKind = "DRBD device"  // a DRBD replica that is up to date
+	NeedCurrentDisk NeedKind = "current disk" // the shared image itself, and not a local file at its path
+	NeedUplink      NeedKind = "uplink"       // the network link behind a bridge or macvtap interface
+	NeedLibvirt     NeedKind = "libvirt"      // a libvirtd that responds
+	NeedSystemDisk  NeedKind = "system disk"  // writable directories for cmand, corosync and libvirt
+	NeedLogin       NeedKind = "login"        // an SSH login to the named node, for migrations
 )
 
 // IsStorage reports whether VMs keep their data on a need of this kind.
 func (k NeedKind) IsStorage() bool {
 	return k == NeedMount || k == NeedDevice || k == NeedServer || k == NeedReplica
 }
+
+// MayBeOld reports whether a node that does not meet a need of this kind has an outdated copy of a disk.
+func (k NeedKind) MayBeOld() bool { return k == NeedReplica || k == NeedCurrentDisk }
 
 // Severity is the effect of an unmet need on a VM.
 type Severity string

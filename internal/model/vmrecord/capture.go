@@ -29,7 +29,7 @@ type NextRefresh int
 const (
 	Never      NextRefresh = iota // the node has no state of the VM
 	InNextRole                    // when the node's RecordRole changes, because the new role may require an action
-	Soon                          // after a short delay, because the domain was unreadable or in transition, or the newest record had not arrived
+	Soon                          // after a short delay, because the domain or its storage was unreadable or in transition, or the newest record had not arrived
 )
 
 // Refresh compares the VM's state in this node's libvirt with the record. Depending on the node's role,
@@ -47,10 +47,12 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 		}
 	}
 	local, err := k.read(ctx, svc, base.Record)
+	located := true
 	switch {
 	case err != nil, local.InTransition:
 		return nil, Soon, err
 	case role.Holder && (local.Exists || !base.Version.IsZero()), role.SoleOwner && local.Running:
+		located = k.learnPlaces(ctx, svc, &local)
 		change, err = k.capture(ctx, svc, role, local, base, stored)
 	case local.Running, base.Version.Compare(role.Version) < 0:
 		// Do nothing: the cluster does not know yet that the VM runs only here, or this node lacks the newest
@@ -66,7 +68,7 @@ func (k Keeper) Refresh(ctx context.Context, svc conf.Service, role cluster.Reco
 		err = k.removeLeftovers(ctx, svc, local, base.Record)
 	}
 	switch {
-	case base.Version.Compare(role.Version) < 0:
+	case base.Version.Compare(role.Version) < 0, !located:
 		next = Soon
 	case local.Exists || stored.hasTemporaryDisks():
 		next = InNextRole
@@ -82,7 +84,7 @@ func (k Keeper) capture(ctx context.Context, svc conf.Service, role cluster.Reco
 	incomplete := !base.Empty() || local.Transient && !base.Transient
 	if arrived && local.Exists && domxml.SameUUID(local.UUID, base.UUID) && incomplete {
 		err := k.Host.CompleteArrival(ctx, svc, base.Record)
-		if err == nil {
+		if base.Places = local.Places; err == nil {
 			local, err = k.read(ctx, svc, base.Record)
 		}
 		if err != nil || local.InTransition {

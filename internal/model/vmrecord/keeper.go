@@ -16,6 +16,9 @@ type Host interface {
 	// state files (UEFI variables and TPM state) of a domain that libvirt no longer knows, and supplies the
 	// disks of a stopped VM.
 	ReadState(ctx context.Context, svc conf.Service, base Record) (Local, error)
+	// Locate returns the storage that holds an image, which is named as in Disk.Source. The result is zero if
+	// the image does not exist. An error means that the storage did not respond.
+	Locate(ctx context.Context, svc conf.Service, image string) (Place, error)
 	// InstallState writes the state files of a stopped VM. The snapshots and checkpoints of r replace the
 	// existing ones as soon as the domain exists.
 	InstallState(ctx context.Context, svc conf.Service, r Record) error
@@ -83,8 +86,12 @@ func (k Keeper) read(ctx context.Context, svc conf.Service, base Record) (Local,
 	local, err := k.Host.ReadState(ctx, svc, base)
 	if err == nil && local.Exists && !local.InTransition && !base.describes(local.UUID) {
 		base.Disks, base.File = endangered(base.Disks, local.Definition), FileState{Node: base.File.Node, UUID: base.File.UUID, Named: base.File.Named}
+		if local.Running { // the places describe the disks of the former VM
+			base.Places = nil
+		}
 		local, err = k.Host.ReadState(ctx, svc, base)
 	}
+	local.Places = base.Places
 	local.followFile(base)
 	return local, err
 }

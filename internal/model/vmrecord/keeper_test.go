@@ -26,6 +26,8 @@ func (h *stubHost) ReadState(_ context.Context, _ conf.Service, base Record) (Lo
 	}
 	return h.local, nil
 }
+func (h *stubHost) Locate(context.Context, conf.Service, string) (Place, error) { return Place{}, nil }
+
 func (h *stubHost) InstallState(context.Context, conf.Service, Record) error { return nil }
 
 func (h *stubHost) DefinitionFile(context.Context, conf.Service) (XMLFile, error) { return h.file, nil }

@@ -16,8 +16,9 @@ func (k Keeper) Restore(svc *conf.Service, id string, forgetDisks bool) ([]byte,
 	if err != nil {
 		return nil, err
 	}
+	newest := k.newest(svc)
+	c.Places = newest.Places
 	if c.Disks, c.File = nil, (FileState{}); !forgetDisks {
-		newest := k.newest(svc)
 		c.Disks, c.File = newest.Disks, newest.File
 	}
 	if id != Current {

@@ -15,6 +15,10 @@ type causes struct {
 	left     bool                // some node was told to leave
 	failed   map[string]failure  // services whose stop failed
 	restarts map[string]restarts // in place, one after the other, by service
+	// seenLocal holds the VMs whose disk was a local file when the cluster first recorded it.
+	seenLocal map[string]bool
+	// stoppedFor holds the nodes to which the latest stop of each VM was to relocate it.
+	stoppedFor map[string]cluster.NodeIDs
 }
 
 // failure is a stop that failed, and what it should have stopped.
@@ -31,7 +35,8 @@ type restarts struct {
 }
 
 func newCauses() causes {
-	return causes{failed: map[string]failure{}, restarts: map[string]restarts{}}
+	return causes{failed: map[string]failure{}, restarts: map[string]restarts{}, seenLocal: map[string]bool{},
+		stoppedFor: map[string]cluster.NodeIDs{}}
 }
 
 // healthy is how long a VM and its host must have been well for a stop of
@@ -42,6 +47,7 @@ const healthy = 60_000
 func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	h := p.h
 	m := h.Runs[a.Service]
+	s.stoppedFor[a.Service] = p.relocationTargets(a.Service)
 	if m != nil {
 		s.askedFor(m).stop = s.now
 	}

@@ -9,6 +9,7 @@ import (
 
 	"fangnetz/internal/admin/scenario"
 	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -18,7 +19,7 @@ import (
 // probeInterval is the time between the health probes of a host, in milliseconds.
 const probeInterval = 10_000
 
-// NewFaults adds late, failing and hanging storage and lost uplinks to the schedule of New, on one
+// NewFaults adds late, failing and hanging storage, old copies of disks and lost uplinks to the schedule of New, on one
 // node or on all. Most of these schedules set fault_timeout.
 func NewFaults(seed uint64) *Schedule {
 	p, r := New(seed), rand.New(rand.NewPCG(seed, 3<<32))
@@ -41,7 +42,7 @@ func NewFaults(seed uint64) *Schedule {
 			p.add(at, "pause "+g.service()+" watchdog")
 			continue
 		}
-		need, nodes := pick(r, "disk", "io", "io", "storage", "storage", "uplink", "sharing"), []string{g.node()}
+		need, nodes := pick(r, "disk", "io", "io", "storage", "storage", "uplink", "sharing", "mount"), []string{g.node()}
 		if r.IntN(3) == 0 {
 			nodes = g.allNodes()
 		}
@@ -54,6 +55,9 @@ func NewFaults(seed uint64) *Schedule {
 		p.add(at, fmt.Sprintf("break %s %s %s", need, strings.Join(nodes, " "), vms))
 		if r.IntN(3) == 0 { // before a probe has noticed
 			p.add(at+between(r, 0, probeInterval), pick(r, "relocate", "restart", "disable")+" "+g.service()+" at "+g.node())
+		}
+		if r.IntN(3) == 0 {
+			p.add(at+between(r, 0, 2*probeInterval), pick(r, "relocate", "migrate")+" "+g.service()+" on "+nodes[0]+" at "+g.node())
 		}
 		end := at + pick(r, between(r, 1000, 120_000), between(r, 30_000, 55_000))
 		for _, node := range nodes {
@@ -148,6 +152,22 @@ func (p *process) Gate(ctx context.Context, service string) *cluster.Problem {
 	return &cluster.Problem{Severity: cluster.Hung, Text: "the storage does not respond"}
 }
 
+// Look implements daemon.Health.
+func (p *process) Look(ctx context.Context, _ string, nodes cluster.NodeIDs, _ string) map[cluster.NodeID]cluster.NodeHealth {
+	reports := map[cluster.NodeID]cluster.NodeHealth{}
+	for _, id := range nodes {
+		if h := p.h.s.host(id); h != nil && h.proc != nil {
+			reports[id] = h.Health()
+			p.h.s.after(0, func() { // the probes are an input of another process
+				if h.proc != nil {
+					h.proc.AwaitFirst(ctx)
+				}
+			})
+		}
+	}
+	return reports
+}
+
 // blockable is a libvirtd that fails the simulation if it is sent to hung storage. Only a node that
 // leaves or has lost its quorum may stop a running VM then, because it has no choice.
 type blockable struct {
@@ -164,18 +184,39 @@ func (b blockable) touch(what, name string) {
 
 func (b blockable) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
 	b.touch("start", svc.Name)
-	return b.Hypervisor.StartFrom(ctx, svc, record)
+	ran := b.Runs[svc.FullName()] != nil
+	err := b.Hypervisor.StartFrom(ctx, svc, record)
+	if !ran {
+		b.s.checkNewestCopy(b.Host, svc.FullName(), len(record.Disks) > 0)
+	}
+	return err
 }
 
 func (b blockable) Migrate(ctx context.Context, svc conf.Service, node string, progress func(cluster.Progress)) (bool, error) {
 	b.touch("migrate", svc.Name)
-	return b.Hypervisor.Migrate(ctx, svc, node, progress)
+	p := b.s.host(b.ID).proc
+	to := b.s.hosts[slices.IndexFunc(b.s.hosts, func(h *host) bool { return nodeName(h.ID) == node })]
+	refusal := to.Refusal(svc.FullName(), b.Host) // a cmand that has died had checked the target before
+	if p != nil {                                 // package hypervisor calls this guard too
+		move := daemon.Move{Service: svc.FullName(), From: b.ID, To: cluster.NodeIDs{to.ID}, Live: "<domain/>"}
+		refusal = daemon.GuardMove(ctx, p, p.core.Conf(), move)
+	}
+	if refusal != nil && b.Runs[svc.FullName()] != nil {
+		return true, refusal
+	}
+	ran := to.Runs[svc.FullName()] != nil
+	here, err := b.Hypervisor.Migrate(ctx, svc, node, progress)
+	if !ran && to.Runs[svc.FullName()] != nil {
+		b.s.checkArrival(to, svc.FullName())
+	}
+	return here, err
 }
 
 func (b blockable) Stop(ctx context.Context, svc conf.Service) error {
 	if b.Runs[svc.FullName()] != nil && !b.s.exempt(i16Stop, subject{unavoidable: b.mayStop}) {
 		b.touch("stop", svc.Name)
 	}
+	b.s.checkRelocation(b.s.host(b.ID), svc.FullName())
 	return b.Hypervisor.Stop(ctx, svc)
 }
 

@@ -23,7 +23,7 @@ func NewPredictions(seed uint64) *Schedule {
 		at := 30_000 + round*3*predictionTime
 		for range r.IntN(4) {
 			p.add(at, fmt.Sprintf("%s %s %s %s", pick(r, "break", "break", "break", "repair"),
-				pick(r, "disk", "disk", "io", "storage", "uplink", "sharing"), g.node(), pick(r, g.service(), "")))
+				pick(r, "disk", "disk", "io", "storage", "uplink", "sharing", "mount"), g.node(), pick(r, g.service(), "")))
 		}
 		at += predictionTime
 		node := g.node()

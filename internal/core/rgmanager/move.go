@@ -1,0 +1,84 @@
+package rgmanager
+
+import (
+	"slices"
+	"strings"
+
+	"fangnetz/internal/core/placement"
+	"fangnetz/internal/core/reason"
+	"fangnetz/internal/model/cluster"
+)
+
+// cluster.Move.Forbids decides where a running VM may go. The manager applies it to the replicated health
+// reports when it chooses a target, accepts a relocation or predicts a result. The VM's owner applies it again
+// to a fresh report, just before it stops or migrates the VM.
+
+// forbidden returns the class of the problems of node `to` that rule out a move of a VM from node `from`.
+func (m *Manager) forbidden(s *service, from, to cluster.NodeID, live bool) func(*cluster.Problem) bool {
+	return cluster.Move{Live: live, FromLocal: m.suffers(s, from, isUnshared), Hooks: m.node(to).Health.Hooks}.Forbids
+}
+
+// mayMove reports whether a VM that runs on `from` may be relocated to another node. A migration that the
+// manager begins by itself must pass this test too, so that the VM can also restart on its new node.
+func (m *Manager) mayMove(s *service, from, to cluster.NodeID) bool {
+	if m.protocol < FeatureNewestData {
+		return m.safeToMove11(s, to)
+	}
+	healthy := len(m.node(to).Health.Problems) == 0
+	return !m.awaitsLibvirt(s, to) && (healthy || !m.suffers(s, to, m.forbidden(s, from, to, false)))
+}
+
+// relocatesVM reports whether a job stops a running VM in order to start it on another node.
+func (m *Manager) relocatesVM(s *service, j *job, from cluster.NodeID) bool {
+	return m.protocol >= FeatureNewestData && j.Kind == relocate && s.conf.VM != nil && from != 0 && j.Target != from
+}
+
+// destinations returns the nodes for which a job would stop a running VM. One of them must be fit for it.
+func (m *Manager) destinations(s *service, j *job) cluster.NodeIDs {
+	if !m.relocatesVM(s, j, s.Owner) {
+		return nil
+	}
+	if anyNode := j.Target == 0 || j.Drain == s.Owner || j.Remedy; !anyNode {
+		return cluster.NodeIDs{j.Target}
+	}
+	others := m.eligible().Without(s.Owner)
+	return filter(others, func(id cluster.NodeID) bool { return m.fit(s, id, others).Allowed() })
+}
+
+// relocationRefusal returns the result and the reason with which a relocation is refused before the VM is
+// stopped. The reason is "" if the relocation may proceed.
+func (m *Manager) relocationRefusal(s *service, j *job) (cluster.Result, string) {
+	if m.protocol < FeatureNewestData {
+		return cluster.TryAgain, m.lacksData11(s, j)
+	}
+	targets := m.destinations(s, j)
+	if len(targets) == 0 {
+		return 0, ""
+	}
+	if stale := m.staleRecord(s, targets[0]); stale != "" {
+		return cluster.RunsOnOriginal, stale
+	}
+	if slices.ContainsFunc(targets, func(id cluster.NodeID) bool { return m.mayMove(s, s.Owner, id) }) {
+		return 0, ""
+	}
+	// Scripts rely on these results: old data is a temporary failure, and the rest leaves the VM on its owner.
+	result, causes := cluster.TryAgain, []string{}
+	for _, id := range targets[:min(len(targets), maxOthers)] {
+		if !m.suffers(s, id, isOldData) {
+			result = cluster.RunsOnOriginal
+		}
+		causes = append(causes, m.whyNotMoved(s, id).String())
+	}
+	return result, strings.Join(causes, "; ")
+}
+
+func isOldData(p *cluster.Problem) bool { return p.Need.Kind.MayBeOld() || isUnshared(p) }
+
+// whyNotMoved explains why mayMove is false for a node.
+func (m *Manager) whyNotMoved(s *service, to cluster.NodeID) reason.Reason {
+	why := reason.New(placement.NotReady, m.problems(s, to, m.forbidden(s, s.Owner, to, false)))
+	if m.awaitsLibvirt(s, to) {
+		why = reason.New(placement.NoLibvirt)
+	}
+	return reason.New(whyDetail, m.nodeName(to), why)
+}

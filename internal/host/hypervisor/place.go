@@ -1,0 +1,74 @@
+package hypervisor
+
+import (
+	"context"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"fangnetz/internal/host/storage"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
+	"fangnetz/internal/model/vmrecord"
+)
+
+// Locate implements vmrecord.Host.
+func (h *Host) Locate(ctx context.Context, svc conf.Service, image string) (vmrecord.Place, error) {
+	c, err := h.place(svc)
+	if err != nil {
+		return vmrecord.Place{}, err
+	}
+	path := image
+	if rest, isVolume := strings.CutPrefix(image, domxml.VolumePrefix); isVolume {
+		pool, volume, _ := strings.Cut(rest, "/")
+		path, err = query(ctx, c, "/volume/"+rest, func(_ context.Context, l *link) (string, error) {
+			if device := h.poolDevice(l, domxml.Source{Pool: pool, Volume: volume}); device != "" {
+				return device, nil
+			}
+			return volumePath(l, pool, volume, false)
+		})
+		if isUnanswered(err) {
+			return vmrecord.Place{}, err
+		} else if err != nil {
+			return vmrecord.Place{}, nil // the volume does not exist on this node
+		}
+	}
+	if !filepath.IsAbs(path) { // QEMU connects to a server
+		return vmrecord.Place{Kind: vmrecord.SharedStorage}, nil
+	}
+	return onStorage(ctx, h, "place of "+path, func() (vmrecord.Place, error) { return placeOf(path) })
+}
+
+// placeOf returns the kind of storage at a path. It blocks while that storage hangs, so that onStorage starts no
+// further lookup of the path.
+func placeOf(path string) (vmrecord.Place, error) {
+	const never = 100 * 365 * 24 * time.Hour
+	return (&storage.Survey{Limit: never}).Place(context.Background(), path)
+}
+
+// checkPlaces returns an error if a VM would start on a local file in the place of a shared or replicated image.
+// An image that is missing passes, because a libvirt hook may supply it.
+func (h *Host) checkPlaces(ctx context.Context, svc conf.Service, images []string, recorded vmrecord.Places) error {
+	for _, image := range images {
+		if !recorded.Guarded(image) {
+			continue
+		}
+		found, err := h.Locate(ctx, svc, image)
+		if err != nil {
+			return fmt.Errorf("cannot determine which storage holds disk %s: %w", image, err)
+		}
+		if err := recorded.Check(image, found); err != nil {
+			return fmt.Errorf("%w; if the disk was moved there, run: %s", err, vmrecord.MovedCommand(svc.FullName()))
+		}
+	}
+	return nil
+}
+
+// imageNames returns the names under which a VM record lists the images.
+func imageNames(images []domxml.Disk) (names []string) {
+	for _, image := range images {
+		names = append(names, image.Image())
+	}
+	return names
+}

@@ -1,0 +1,43 @@
+package cluster
+
+import "strings"
+
+// Move describes how a running VM would get to another node.
+type Move struct {
+	// Live is set for a live migration. Otherwise the VM is stopped, and then started on the target.
+	Live bool
+	// FromLocal is set if the VM has a disk on its owner's local storage, so a local disk is nothing new.
+	FromLocal bool
+	// Hooks is set if the target has libvirt hooks, which may supply a missing object.
+	Hooks bool
+}
+
+// Forbids reports whether a problem of the target rules the move out. It is the one test for every move of a
+// running VM, whoever has asked for the move and however the target was chosen.
+func (mv Move) Forbids(p *Problem) bool {
+	lacking := p.Need.Kind.MayBeOld() || !mv.Hooks
+	switch p.Severity {
+	case Hung, Failing:
+		return true
+	case Blocker:
+		return lacking
+	case StartBlocker:
+		return lacking && !mv.Live
+	case Unshared:
+		return !mv.FromLocal
+	}
+	return false
+}
+
+// MoveObstacles describes the problems in a target's report that rule out the move of a VM. It returns "" if
+// there are none.
+func (h NodeHealth) MoveObstacles(service string, mv Move) string {
+	mv.Hooks = h.Hooks
+	var texts []string
+	for _, p := range h.Problems {
+		if p.Affects(service) && mv.Forbids(&p) {
+			texts = append(texts, p.Text)
+		}
+	}
+	return strings.Join(texts, "; ")
+}

@@ -1,0 +1,83 @@
+package lab
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"fangnetz/internal/testing/prereq"
+)
+
+// unmount takes the share of a guest from a host, and leaves a copy of the image under the mount point.
+func (w writer) unmount(t *testing.T, h *Host) {
+	t.Helper()
+	shell(t, h, "set -e; cp "+w.image()+" /root/copy.img; umount -l "+sharePath(w.share.name)+"; mv /root/copy.img "+w.image())
+}
+
+// refusesMoves requires that no request moves a guest from host1 to host2, and that the cause is named.
+func (l *outageLab) refusesMoves(t *testing.T, w writer, cause string) {
+	t.Helper()
+	vm, target := "vm:"+w.name, l.host2.ClusterName()
+	// The migration comes first, so that no earlier check has found the fault.
+	for _, request := range [][]string{{"-M", vm, "-m", target}, {"-r", vm, "-m", target}, {"-r", vm}} {
+		out := try(t, l.host1, append([]string{"clusvcadm"}, request...)...)
+		dry := try(t, l.host1, append([]string{"clusvcadm", "--dry-run"}, request...)...)
+		if out.Exit == 0 || dry.Exit != out.Exit || !strings.Contains(dry.Stdout, cause) || !strings.Contains(dry.Stdout, "ineligible") {
+			t.Fatalf("clusvcadm %v: exit status %d, %s; its dry run: exit status %d, %s", request, out.Exit, out.Stdout, dry.Exit, dry.Stdout)
+		}
+	}
+	if history := try(t, l.host1, "clustat", "--history", vm).Stdout; strings.Count(history, cause) < 3 {
+		t.Errorf("the history does not name %q for each request:\n%s", cause, history)
+	}
+	w.continues(t, time.Now(), l.host1)
+}
+
+// TestOldCopy has a host that has not mounted a share, and finds an old image under the mount point.
+func TestOldCopy(t *testing.T) {
+	prereq.Long(t)
+	l := newOutageLab(t, 2)
+	web, moved := l.guest(t, writer{name: "web"}), l.guest(t, writer{name: "moved"})
+	lacking, failing := l.guest(t, writer{name: "lacking"}), l.guest(t, writer{name: "failing"})
+	l.form(t, "")
+	l.enable(t, web, moved, lacking, failing)
+	notMounted := "the shared file system " + sharePath("web") + " is not mounted"
+
+	lacking.share.set(t, storageAbsent, l.host2)
+	l.refusesMoves(t, lacking, "does not exist")
+	failing.share.set(t, storageFailing, l.host2)
+	l.refusesMoves(t, failing, "input/output error")
+	web.unmount(t, l.host2)
+	l.refusesMoves(t, web, notMounted)
+
+	// A repair counts at once.
+	lacking.share.set(t, storageOK, l.host2)
+	run(t, l.host1, "clusvcadm", "-r", "vm:lacking")
+
+	// A hook may supply a missing disk, but it does not excuse an old one.
+	shell(t, l.host2, "mkdir -p /etc/libvirt/hooks/qemu.d; touch /etc/libvirt/hooks/qemu.d/none")
+	if out := try(t, l.host1, "clusvcadm", "--drain", l.host1.ClusterName()); out.Exit == 0 || !strings.Contains(out.Stdout, notMounted) {
+		t.Errorf("the drain: exit status %d, %s", out.Exit, out.Stdout)
+	}
+	run(t, l.host1, "clusvcadm", "--undrain", l.host1.ClusterName())
+	web.continues(t, time.Now(), l.host1)
+
+	allSucceed(t, l.host1.PowerOff())
+	cut := time.Now()
+	l.awaitIncident(t, web, notMounted)
+	run(t, l.host2, "clusvcadm", "-d", "vm:web")
+	if out := try(t, l.host2, "clusvcadm", "-e", "vm:web", "-m", l.host2.ClusterName()); out.Exit == 0 {
+		t.Errorf("the VM was enabled on the old copy: %s", out.Stdout)
+	}
+	l.awaitIncident(t, web, notMounted)
+	web.share.mount(t, l.host2)
+	measured(t, "mount to next write", time.Now(), web.restarted(t, time.Minute, cut, l.host2))
+
+	// An administrator really moves a disk.
+	moved.awaitWrite(t, time.Minute, cut, l.host2)
+	run(t, l.host2, "clusvcadm", "-d", "vm:moved")
+	moved.unmount(t, l.host2)
+	if out := try(t, l.host2, "clusvcadm", "-e", "vm:moved"); out.Exit == 0 {
+		t.Fatalf("the VM was enabled on the local file: %s", out.Stdout)
+	}
+	shell(t, l.host2, "set -e; clusvcadm -d vm:moved; cmand record restore --moved-disks vm:moved current; clusvcadm -e vm:moved; clusvcadm -R vm:moved")
+}
