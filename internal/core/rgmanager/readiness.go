@@ -16,8 +16,8 @@ func (m *Manager) startObstacle(s *service, id cluster.NodeID) string {
 
 // staleRecord returns why a node cannot start a VM from its record, or "" if it can.
 func (m *Manager) staleRecord(s *service, id cluster.NodeID) string {
-	if r := m.VMRecords[s.name]; r.Problem != "" && m.holder(s.name) != id {
-		return "the VM record is stale: " + r.Problem
+	if why := m.knownStale(s.name); why != "" && m.holder(s.name) != id {
+		return "the VM record is stale: " + why
 	}
 	return ""
 }
@@ -69,7 +69,7 @@ func (m *Manager) showReadiness(shown *cluster.Service, s *service, online clust
 	if s.conf.VM == nil {
 		return
 	}
-	if anyProblems || m.VMRecords[s.name].Problem != "" {
+	if anyProblems || m.knownStale(s.name) != "" {
 		for _, id := range m.allowedNodes(s) {
 			if text := m.notReady(s, id); text != "" {
 				shown.NotReady = append(shown.NotReady, cluster.NotReady{Node: id, Reason: text})

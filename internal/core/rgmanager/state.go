@@ -55,6 +55,8 @@ type state struct {
 	Reboots []*reboot `json:",omitempty"`
 	// VMRecords has the newest version of each VM record, by service name.
 	VMRecords map[string]vmRecord `json:",omitempty"`
+	// Unwatched marks the records that are stale because their VM has been outside cluster.conf, by service name.
+	Unwatched map[string]unwatched `json:",omitempty" since:"12"`
 	// RecordKeys has the keys with which records are encrypted for the members.
 	RecordKeys map[cluster.NodeID]recordKey `json:",omitempty"`
 	// Rebalance is the clusvcadm --rebalance in progress.
@@ -81,6 +83,11 @@ type node struct {
 	Lingers bool `json:",omitempty"`
 	// DeviceLost is set if the quorum device does not vote for the node.
 	DeviceLost bool `json:",omitempty"`
+	// DeviceUnreported is set from a node's join until it has reported whether the quorum device votes for it.
+	DeviceUnreported bool `json:",omitempty" since:"12"`
+	// CatchUpBy is when a leaving node stops waiting for the others to store its VM records; 0 if it does not
+	// wait for that.
+	CatchUpBy Time `json:",omitempty" since:"12"`
 	// SaidOff is set if the node is down because a fence device, an administrator or clean_start declared
 	// it to be off.
 	SaidOff bool `json:",omitempty"`
