@@ -16,6 +16,7 @@ type RestoreRecord struct {
 	Service     string `json:"service"`
 	Copy        string `json:"copy"`                   // an ID printed by `cmand record list`
 	ForgetDisks bool   `json:"forget_disks,omitempty"` // use the restored definition's disks, even if the VM last used others
+	MovedDisks  bool   `json:"moved_disks,omitempty"`  // accept local files in the place of shared disks
 }
 
 // SyncRecord calls [RecordBackend.SyncRecord].

@@ -37,7 +37,7 @@ func recordCommand(p *paths, stdout io.Writer) *cli.Command {
 		return err
 	})
 	restore := recordSubcommand("restore", "VM ID", "make a copy the newest record of a stopped VM", func(c *cli.Context, service string) error {
-		req := wire.RestoreRecord{Service: service, Copy: c.Args().Get(1), ForgetDisks: c.Bool("forget-disks")}
+		req := wire.RestoreRecord{Service: service, Copy: c.Args().Get(1), ForgetDisks: c.Bool("forget-disks"), MovedDisks: c.Bool("moved-disks")}
 		answer, err := wire.New(p.socket).RestoreRecord(c.Context, req)
 		switch {
 		case err != nil:
@@ -48,7 +48,10 @@ func recordCommand(p *paths, stdout io.Writer) *cli.Command {
 		fmt.Fprintf(stdout, "Restored %s from %s. The next start uses it.\n", service, req.Copy)
 		return nil
 	})
-	restore.Flags = []cli.Flag{&cli.BoolFlag{Name: "forget-disks", Usage: "use the disks in the definition, even if the VM last ran on others"}}
+	restore.Flags = []cli.Flag{
+		&cli.BoolFlag{Name: "forget-disks", Usage: "use the disks in the definition, even if the VM last ran on others"},
+		&cli.BoolFlag{Name: "moved-disks", Usage: "accept local files in the place of disks that were on shared storage"},
+	}
 	return &cli.Command{
 		Name: "record", Usage: "list, show and restore the stored generations of a VM", HideHelpCommand: true,
 		Description: "Example:\n  cmand record restore vm:web definition-3",
@@ -103,6 +106,11 @@ func recordContent(r vmrecord.Record) string {
 	}
 	if !r.Empty() {
 		parts = append(parts, fmt.Sprintf("snapshots=%d checkpoints=%d", len(r.Snapshots), len(r.Checkpoints)))
+	}
+	for _, d := range r.Disks {
+		if kind := r.Places[d.Source].Kind; kind != "" {
+			parts = append(parts, d.Target+":"+string(kind))
+		}
 	}
 	for _, d := range r.Disks {
 		parts = append(parts, d.Target+"="+d.Source)

@@ -73,3 +73,15 @@ func TestOnlyALocalFileIsAnOldCopy(t *testing.T) {
 		}
 	}
 }
+
+func TestRestoreKeepsPlaces(t *testing.T) {
+	k, _, svc := newKeeper(t, Record{})
+	put(t, k.Store, cluster.RecordVersion{Term: 1, Generation: 1}, Record{Places: Places{"/base": onShare}})
+	for _, forget := range []Forget{{}, {Disks: true}, {Places: true}} {
+		payload, err := k.Restore(&svc, Current, forget)
+		must(t, err)
+		if r, err := Decode(payload); err != nil || r.Places.Guarded("/base") == forget.Places {
+			t.Errorf("%+v: %v, %v", forget, r.Places, err)
+		}
+	}
+}

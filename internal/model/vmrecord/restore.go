@@ -8,17 +8,25 @@ import (
 	"fangnetz/internal/model/domxml"
 )
 
+// Forget selects what a restore does not take over from the newest record.
+type Forget struct {
+	Disks  bool // the images that the VM last ran on
+	Places bool // the kind of storage that holds each image
+}
+
 // Restore reads the stored copy `id` of a VM's record, and returns it encoded, to be proposed as the newest
-// generation. Unless forgetDisks is set, the result lists the disks that the VM last ran on, because restoring
-// a record does not roll back their content.
-func (k Keeper) Restore(svc *conf.Service, id string, forgetDisks bool) ([]byte, error) {
+// generation. The result keeps the disks that the VM last ran on and their places, because restoring a record
+// does not roll back their content.
+func (k Keeper) Restore(svc *conf.Service, id string, forget Forget) ([]byte, error) {
 	c, err := Read(k.Store.files, svc.FullName(), id)
 	if err != nil {
 		return nil, err
 	}
 	newest := k.newest(svc)
-	c.Places = newest.Places
-	if c.Disks, c.File = nil, (FileState{}); !forgetDisks {
+	if c.Places = nil; !forget.Places {
+		c.Places = newest.Places
+	}
+	if c.Disks, c.File = nil, (FileState{}); !forget.Disks {
 		c.Disks, c.File = newest.Disks, newest.File
 	}
 	if id != Current {
