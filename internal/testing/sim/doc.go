@@ -25,7 +25,8 @@
 //
 // The invariants are checked against what really runs, not against what a node believes, and
 // the placement of services against cluster.conf (see rules). The table in exemptions.go lists
-// the situations in which a check accepts a violation.
+// the situations in which a check accepts a violation. Besides the random schedules, the tests
+// enumerate all short ones.
 //
 // A schedule that breaks an invariant is shrunk to the few commands that do so,
 // and kept in testdata, where a test plays it from then on. The flags -show SEED and
