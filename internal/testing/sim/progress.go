@@ -11,7 +11,8 @@ import (
 // status or on the hosts.
 func (s *Sim) outlived() {
 	p := s.inStep()
-	if p == nil || p.core.Manager().Maintenance.Active() || s.now-p.viewAt < long || s.openUntil > s.now {
+	stalled := s.openUntil > s.now || p != nil && p.stalledUntil > s.now // its quorum may have ended
+	if p == nil || stalled || p.core.Manager().Maintenance.Active() || s.now-p.viewAt < long {
 		clear(s.bereft)
 		return
 	}
