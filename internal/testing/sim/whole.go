@@ -122,7 +122,9 @@ func (s *Sim) wholeService(m *rgmanager.Manager, st *cluster.Status, name string
 		return false
 	}
 	newest := m.VMRecords[name].Version
-	lacks := func(h *host) bool { return !h.gone && !s.storedOn(h, name, newest) }
+	lacks := func(h *host) bool {
+		return !h.gone && !(s.storedOn(h, name, newest) && h.proc.records.Has(name, newest))
+	}
 	return newest.IsZero() || !slices.ContainsFunc(s.hosts, lacks)
 }
 
