@@ -276,6 +276,14 @@ var exemptions = []exemption{
 			return s.recordAway(c.manager, c.service) && !s.wasAbandoned(c.manager, c.service)
 		},
 	}, {
+		name: "unwatched-record", from: []check{i10Service, i15Paused, i15Stopped},
+		reason: "The VM has been outside cluster.conf, and the node that had it last cannot confirm its record.",
+		ends:   "when that node returns with its disk",
+		applies: func(s *Sim, c subject) bool {
+			mark, marked := c.manager.Unwatched[c.service]
+			return marked && (mark.Wiped || mark.Holder != 0 && !isMember(c.manager, mark.Holder))
+		},
+	}, {
 		name: "definition-gone", from: []check{i10Service},
 		reason: "Only nodes that are gone or unlisted have the definition of the service.",
 		ends:   atRunEnd,
