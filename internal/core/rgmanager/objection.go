@@ -58,6 +58,8 @@ func (m *Manager) lastObjection(r Request, s *service) string {
 		return "the service cannot be live-migrated; use clusvcadm -r"
 	case settled && choosesNode && m.rejections(s, s.Owner) != "":
 		return m.rejections(s, s.Owner)
+	case s.State == cluster.Disabled && len(s.MayRun) > 0:
+		return "the service is disabled, but may be running on " + m.names(s.MayRun)
 	case s.Owner != 0:
 		return "the service is " + s.State.String() + " on " + m.nodeName(s.Owner)
 	}

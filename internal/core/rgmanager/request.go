@@ -342,6 +342,8 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 		return nil, cluster.FrozenService
 	case verifies && inactive && len(unreachable) > 0:
 		return nil, m.whyBlocked(unreachable)
+	case verifies && s.State == cluster.Disabled && len(s.MayRun) > 0: // its stop failed, or it was started manually
+		return nil, cluster.Failure
 	case k == stop && inactive && !unlocated:
 		if len(s.AwaitsRoom) > 0 || s.State == cluster.Stopped {
 			s.AwaitsRoom, s.StoppedBy = nil, stop

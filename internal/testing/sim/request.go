@@ -115,9 +115,21 @@ func (s *Sim) replied(p *process, r rgmanager.Reply) {
 	}
 	w.answered = true
 	s.checkPrediction(w, r)
+	s.checkCause(w, r)
 	s.trace(p.h.ID, "answer to %s %s: %s", w.verb, w.service, r.Result)
 	if r.Result == cluster.Success && !s.exempt(i9Success, subject{request: w}) {
 		s.succeeded(p, w, r)
+	}
+}
+
+// selfExplanatory lists the results whose own text says all that there is to say.
+var selfExplanatory = []cluster.Result{cluster.Success, cluster.AlreadyRunning, cluster.NoService, cluster.NoQuorum,
+	cluster.FrozenService, cluster.Deadlock}
+
+// checkCause checks that the reply to a failed request for a service names the cause.
+func (s *Sim) checkCause(w *request, r rgmanager.Reply) {
+	if w.service != "" && r.Problem == "" && !slices.Contains(selfExplanatory, r.Result) {
+		s.fail("I9", "the answer to %s %s names no cause: %q", w.verb, w.service, r)
 	}
 }
 
