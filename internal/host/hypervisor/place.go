@@ -3,7 +3,9 @@ package hypervisor
 import (
 	"context"
 	"fmt"
+	"maps"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -47,10 +49,14 @@ func placeOf(path string) (vmrecord.Place, error) {
 	return (&storage.Survey{Limit: never}).Place(context.Background(), path)
 }
 
-// checkPlaces returns an error if a VM would start on a local file in the place of a shared or replicated image.
-// An image that is missing passes, because a libvirt hook may supply it.
-func (h *Host) checkPlaces(ctx context.Context, svc conf.Service, images []string, recorded vmrecord.Places) error {
-	for _, image := range images {
+// checkNewestData returns an error if a VM would start on an outdated DRBD replica, or on a local file in the
+// place of a shared or replicated image. An image that is missing passes, because a libvirt hook may supply it.
+func (h *Host) checkNewestData(ctx context.Context, c *conn, svc conf.Service, images []domxml.Disk, from source) error {
+	recorded, names := from.record.Places, slices.Collect(maps.Keys(from.devices)) // bypassPools has renamed these
+	for _, d := range images {
+		names = append(names, d.Image())
+	}
+	for _, image := range names {
 		if !recorded.Guarded(image) {
 			continue
 		}
@@ -62,13 +68,6 @@ func (h *Host) checkPlaces(ctx context.Context, svc conf.Service, images []strin
 			return fmt.Errorf("%w; if the disk was moved there, run: %s", err, vmrecord.MovedCommand(svc.FullName()))
 		}
 	}
-	return nil
+	return h.checkReplicas(ctx, c, svc.FullName(), images)
 }
 
-// imageNames returns the names under which a VM record lists the images.
-func imageNames(images []domxml.Disk) (names []string) {
-	for _, image := range images {
-		names = append(names, image.Image())
-	}
-	return names
-}

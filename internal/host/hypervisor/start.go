@@ -128,7 +128,6 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 	}
 	h.recordStop(svc.Name, "") // clear the reason for the previous stop
 	images := slices.DeleteFunc(imagesOf(definition, record.Disks), func(d domxml.Disk) bool { return slices.Contains(record.File.Detached, d.Image()) })
-	names := imageNames(images) // bypassPools renames the images
 	if from.devices = h.bypassPools(ctx, own, images); len(from.devices) > 0 {
 		from.xml = definition // startXML needs the XML text to substitute the device paths
 	}
@@ -147,10 +146,7 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 		return false, err
 	}
 	findVolumes(ctx, own, images)
-	if err := h.checkPlaces(ctx, svc, names, record.Places); err != nil {
-		return false, err
-	}
-	if err := h.checkReplicas(ctx, own, svc.FullName(), images); err != nil {
+	if err := h.checkNewestData(ctx, own, svc, images, from); err != nil {
 		return false, err
 	}
 	restored, begun, err := h.restore(ctx, own, svc, from)
