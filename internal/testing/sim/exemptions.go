@@ -134,6 +134,11 @@ var exemptions = []exemption{
 		ends:    whenWhole,
 		applies: inQuorumAfter(forcedQuorum),
 	}, {
+		name: "stale-thaw", from: append([]check{i13Start}, afterLostState...),
+		reason:  "Without a quorum disk, a node that hung cannot tell whether its peer failed at once, or ran alone first.",
+		ends:    whenWhole,
+		applies: until(staleThaw),
+	}, {
 		name: "record-not-in-quorum", from: []check{i13Start},
 		reason: "After a wipe or cman_tool expected, a quorum formed in which no node has the acknowledged record.",
 		ends:   "when a node with that record joins, or the VM is whole again",

@@ -165,7 +165,7 @@ func (o order) happen(s *Sim, h *host) {
 				h.proc.stall(h.hangs)
 			}
 			s.topology()
-			s.after(int64(o.number), s.topology)
+			s.after(int64(o.number), func() { h.thaws(); s.topology() })
 		}
 	case "mute":
 		h.MutedUntil = s.now + int64(o.number)

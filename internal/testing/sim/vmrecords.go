@@ -156,8 +156,9 @@ func (s *Sim) checkRecordAtStart(h *host, name string, r *simhost.Run) {
 // It forgets a state that was lost under an exemption.
 func (s *Sim) checkRecordKept(p *process, name string) {
 	acknowledged, kept := s.acknowledgedTPM[name], s.newestStoredTPM(name)
-	if acknowledged == 0 {
-		return
+	_, stale := p.core.Manager().Unwatched[name]
+	if waits := stale && len(s.runsOn(name)) == 0; acknowledged == 0 || waits {
+		return // checkRecordAtStart applies when the wait for the holder ends
 	}
 	for _, id := range s.runsOn(name) { // a running VM counts, unless virsh has started it without a TPM
 		kept = cmp.Or(s.host(id).TPM[name], kept)
