@@ -20,6 +20,10 @@ const (
 	primary  = "Primary"
 )
 
+// peerLacksWrites are the replication states in which a connected peer may lack writes of this node, whatever
+// its last known disk state is.
+var peerLacksWrites = []string{"Off", "Ahead", "StartingSyncS", "WFBitMapS", "SyncSource", "PausedSyncS"}
+
 // Device is one volume of a resource on this node.
 type Device struct {
 	Path, Resource string
@@ -152,8 +156,10 @@ func (d Device) CheckMigration(node string) error {
 		switch {
 		case !p.Connected():
 			return refuse("is disconnected from its peer, whose copy may be old", "run drbdadm connect "+d.Resource+" on both nodes")
-		case !p.Client && (p.Disk != upToDate || p.Replication == "Ahead"):
+		case !p.Client && p.Disk != upToDate:
 			return refuse("has a peer whose disk is "+p.Disk, "wait until drbdadm status shows UpToDate")
+		case !p.Client && slices.Contains(peerLacksWrites, p.Replication):
+			return refuse("has not sent all writes to its peer (replication "+p.Replication+")", "wait until drbdadm status shows Established")
 		case p.Role != primary:
 			return refuse("is "+p.Role+" on its peer", "set allow-two-primaries, and run drbdadm primary "+d.Resource+" on the target")
 		}

@@ -45,6 +45,10 @@ func TestStates(t *testing.T) {
 		"9, absent peer":  {version9, 0, "node3", "true false false", "is disconnected"},
 		"9, unknown name": {version9, 0, "other", "true false false", "is disconnected"},
 		"9, resync":       {version9, 1, "node2", "true true false", "disk is Inconsistent"},
+		"9, handshake":    {edit(version9, "Established", "Off"), 0, "node2", "true false false", "(replication Off)"},
+		"9, reconnected":  {edit(version9, "Established", "WFBitMapS"), 0, "node2", "true false false", "(replication WFBitMapS)"},
+		"congested":       {edit(version8, "Established", "Ahead"), 0, "node2", "true false false", "(replication Ahead)"},
+		"verifying":       {edit(version8, "Established", "VerifyS"), 0, "node2", "true false false", "<nil>"},
 		"9, client":       {edit(version9, " disk:UpToDate client:no", " disk:Diskless client:yes"), 0, "node2", "true false false", "<nil>"},
 		"9, suspended":    {edit(version9, " suspended:no", " suspended:fencing"), 0, "node2", "true false true", "<nil>"},
 	} {
