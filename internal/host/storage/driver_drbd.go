@@ -90,6 +90,23 @@ const (
 // Replicas are the DRBD devices below the disks of a VM.
 type Replicas []Target
 
+func (r Replicas) String() string {
+	var names []string
+	for i, t := range r {
+		if slices.Index(r, t) == i {
+			names = append(names, t.String())
+		}
+	}
+	return strings.Join(names, ", ")
+}
+
+// Unreadable is the error of a check that could not read DRBD's state. The replicas may be healthy.
+type Unreadable struct{ Err error }
+
+func (e Unreadable) Error() string { return e.Err.Error() }
+
+func (e Unreadable) Unwrap() error { return e.Err }
+
 // FindReplicas returns the DRBD devices below the given paths. Logical volumes must already be active. On
 // a node without DRBD it accesses no storage.
 func FindReplicas(ctx context.Context, paths []string) (all Replicas) {
@@ -116,7 +133,7 @@ func (r Replicas) each(ctx context.Context, check func(d drbd.Device, outage err
 	defer cancel()
 	all, err := drbd.Read(ctx)
 	if err != nil {
-		return fmt.Errorf("cannot check %s: %w", r[0], err)
+		return Unreadable{fmt.Errorf("cannot check %s: %w", r, err)}
 	}
 	for i, t := range r {
 		if slices.Index(r, t) == i {
