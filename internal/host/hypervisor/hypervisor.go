@@ -21,6 +21,7 @@ import (
 	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/model/domxml"
 	"fangnetz/internal/sys/ssh"
 )
 
@@ -60,6 +61,9 @@ type Host struct {
 	poweredOff    func(ctx context.Context, service string, cause error) // see OnPowerOff; may be nil
 	checkRivals   RivalCheck                                             // may be nil
 	checkTarget   TargetCheck                                            // may be nil
+	watchTarget   TargetCheck                                            // may be nil
+
+	findReplicas func(context.Context, *conn, []domxml.Disk) storage.Replicas // replicasOf, except in tests
 
 	mu      sync.Mutex
 	managed map[string]bool // names of the configured VMs
@@ -95,7 +99,7 @@ func newHost(uri string) *Host {
 	if uri == "" || uri == "auto" {
 		uri = conf.DefaultURI
 	}
-	return &Host{uri: uri, socketDir: DefaultSocketDir, stateDir: "/var/lib/cmand", limits: defaultLimits, note: func(string, string) {},
+	return &Host{uri: uri, socketDir: DefaultSocketDir, stateDir: "/var/lib/cmand", limits: defaultLimits, note: func(string, string) {}, findReplicas: replicasOf,
 		volumes: volumeState{shell: storage.LocalShell}, places: map[string][]*conn{}, stopped: map[string]string{}, late: map[string]int{}}
 }
 

@@ -153,7 +153,7 @@ func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Se
 		return nil // the migration itself reports what is wrong
 	}
 	images := imagesOf(live, nil)
-	if err := h.replicasOf(ctx, here, images).CheckMigration(ctx, node); err != nil {
+	if err := h.findReplicas(ctx, here, images).CheckMigration(ctx, node); err != nil {
 		return err
 	}
 	// Errors are ignored, because a libvirt hook may supply the missing pool or network.

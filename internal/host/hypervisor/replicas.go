@@ -16,7 +16,7 @@ type RivalCheck func(ctx context.Context, service string) error
 func (h *Host) BeforeIsolatedStart(check RivalCheck) { h.checkRivals = check }
 
 // replicasOf returns the DRBD devices that back the given disks.
-func (h *Host) replicasOf(ctx context.Context, c *conn, images []domxml.Disk) storage.Replicas {
+func replicasOf(ctx context.Context, c *conn, images []domxml.Disk) storage.Replicas {
 	if !drbd.Loaded("") {
 		return nil
 	}
@@ -37,7 +37,7 @@ func (h *Host) replicasOf(ctx context.Context, c *conn, images []domxml.Disk) st
 
 // checkReplicas returns an error if a VM could start on old data.
 func (h *Host) checkReplicas(ctx context.Context, c *conn, service string, images []domxml.Disk) error {
-	return h.replicasOf(ctx, c, images).CheckStart(ctx, func() error {
+	return h.findReplicas(ctx, c, images).CheckStart(ctx, func() error {
 		if h.checkRivals == nil {
 			return nil
 		}
