@@ -478,7 +478,7 @@ func (d *libvirtd) migrate(name string, args []byte) (_ []byte, err error) {
 		return nil, fmt.Errorf("the target's QEMU has not got it all: %q, %v", got, err)
 	}
 	finishing = true
-	if err := ask(c, rpcFinish, xdr(name, webUUID, uint32(1))); err != nil {
+	if err := ask(c, rpcFinish, xdr(name, webUUID, uint32(0))); err != nil {
 		return nil, err
 	}
 	return xdr(uint32(0)), nil
