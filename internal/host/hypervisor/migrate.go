@@ -11,6 +11,7 @@ import (
 
 	"libvirt.org/go/libvirt"
 
+	"fangnetz/internal/host/storage"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/domxml"
@@ -27,8 +28,8 @@ const (
 //
 // It uses libvirt's managed peer-to-peer migration and tunnels the control and data connections through
 // cmand's own SSH connection. The migration is aborted if ctx is canceled, if the first byte is not sent
-// within two minutes, if nothing is transferred for 30 s, if it cannot converge, or if it exceeds an
-// explicitly configured svc.VM.MigrateTimeout.
+// within two minutes, if nothing is transferred for 30 s, if it cannot converge, if it exceeds an
+// explicitly configured svc.VM.MigrateTimeout, or if a condition of its guard fails.
 //
 // If ctx is canceled (as opposed to timing out), Migrate returns within a second. If the cause is
 // cluster.ErrMigrationAborted, Migrate waits for a switchover in progress. If the VM's location is still
@@ -76,12 +77,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if job, _ := blockingJob(ctx, here, svc.Name); job != "" { // fail early: libvirt would refuse only after 30 s
 		return StillHere, errors.New(job)
 	}
-	moveDefinition := m.Defined
-	if moveDefinition && svc.VM.XMLFile+svc.VM.Path != "" {
-		own, hung := onStorage(ctx, h, svc.FullName()+" definition", func() (bool, error) { return namesLibvirtFile(svc), nil })
-		moveDefinition = !own && hung == nil
-	}
-	flags, params, err := migration(svc.VM, moveDefinition)
+	flags, params, err := migration(svc.VM, m.Defined && h.definitionMoves(ctx, svc))
 	if err != nil {
 		return StillHere, err
 	}
@@ -103,7 +99,8 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if err := checkTargetFree(ctx, there, m); err != nil {
 		return StillHere, err
 	}
-	if err := h.prepareTarget(ctx, here, there, svc, node); err != nil {
+	checked, err := h.prepareTarget(ctx, here, there, svc, node)
+	if err != nil {
 		return StillHere, err
 	}
 	unshare, err := h.shareVolumes(ctx, here, t.ssh, m.Name)
@@ -116,26 +113,53 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if err != nil {
 		return StillHere, fmt.Errorf("cannot prepare the snapshots for the migration: %w", err)
 	}
+	g, err := h.newGuard(ctx, here, svc, node, checked)
+	if err != nil {
+		return StillHere, err
+	}
+	t.guard.Store(g)
 	params.URISet, params.URI = true, (&url.URL{Scheme: "unix", Path: t.mig}).String()
 	j := &job{conn: here, name: m.Name, progress: progress, sent: &t.sent, policy: newConvergence(svc.VM.DowntimeLimit())}
 	t.reapTarget(there, m.Name)
-	ended, err := j.run(transfer, after, there.uri, withStreams(len(t.streams), flags, params), params)
-	switch {
-	case !ended && j.claimed.CompareAndSwap(false, true): // the migration has not begun; setting claimed prevents it
-		return StillHere, err
-	case !ended:
-		return Uncertain, err
+	watched, stop := g.watch(transfer)
+	defer stop()
+	ended, err := j.run(watched, after, there.uri, withStreams(len(t.streams), flags, params), params)
+	stop()
+	if !ended {
+		return abandoned(j, g), cmp.Or(g.refusal(), err)
 	}
-	err = t.explain(err)
-	arrived, outcome := h.locateAfterMigration(after, here, there, m, &t.finishSent)
-	if t.arrived = arrived; arrived {
-		j.report(transfer, there)
-		return 0, nil
+	return h.conclude(transfer, after, j, t, there, m, cmp.Or(g.refusal(), t.explain(err)))
+}
+
+// definitionMoves reports whether libvirt's persistent definition of the VM may move with it.
+func (h *Host) definitionMoves(ctx context.Context, svc conf.Service) bool {
+	if svc.VM.XMLFile+svc.VM.Path == "" {
+		return true
 	}
-	if err == nil {
-		err = errors.New("libvirt reported success, but the VM's state on the two nodes does not confirm it")
+	own, hung := onStorage(ctx, h, svc.FullName()+" definition", func() (bool, error) { return namesLibvirtFile(svc), nil })
+	return !own && hung == nil
+}
+
+// abandoned returns the outcome of a migration whose libvirt call has not returned.
+func abandoned(j *job, g *guard) Outcome {
+	// Setting claimed prevents a migration that has not begun.
+	if notBegun := j.claimed.CompareAndSwap(false, true); notBegun || g.refusal() != nil {
+		return StillHere
 	}
-	return outcome, err
+	return Uncertain
+}
+
+// conclude returns the result of a migration whose libvirt call has returned err.
+func (h *Host) conclude(ctx, after context.Context, j *job, t *tunnel, there *conn, m cluster.VM, err error) (Outcome, error) {
+	arrived, outcome := h.locateAfterMigration(after, j.conn, there, m, &t.finishSent)
+	if t.arrived = arrived; !arrived {
+		return outcome, cmp.Or(err, errors.New("libvirt reported success, but the VM's state on the two nodes does not confirm it"))
+	}
+	j.report(ctx, there)
+	if err := t.guard.Load().brokenSince(ctx); err != nil {
+		h.note(m.Name, "the VM has migrated with all its writes, but the replication failed during the switchover: "+err.Error())
+	}
+	return 0, nil
 }
 
 // TargetCheck returns an error if node cannot take over the VM with the given live definition.
@@ -144,25 +168,50 @@ type TargetCheck func(ctx context.Context, service, node, live string) error
 // BeforeMigration installs a check that can refuse migrations. Call it before the first migration.
 func (h *Host) BeforeMigration(check TargetCheck) { h.checkTarget = check }
 
+// DuringMigration installs a check that runs periodically during a migration, and can abort it. Call it before
+// the first migration.
+func (h *Host) DuringMigration(check TargetCheck) { h.watchTarget = check }
+
+// checkedVM is the VM as the checks before a migration saw it.
+type checkedVM struct {
+	live     string // empty if libvirt did not return the definition
+	replicas storage.Replicas
+}
+
+// newGuard returns the guard that repeats the checks of prepareTarget.
+func (h *Host) newGuard(ctx context.Context, here *conn, svc conf.Service, node string, vm checkedVM) (*guard, error) {
+	conditions, err := h.replicaCondition(ctx, here, svc.Name, node, vm.replicas)
+	if h.watchTarget != nil && vm.live != "" {
+		check := func(ctx context.Context) error { return h.watchTarget(ctx, svc.FullName(), node, vm.live) }
+		conditions = append(conditions, condition{subject: node, check: check})
+	}
+	return &guard{conditions: conditions, limits: h.limits}, err
+}
+
+func (h *Host) liveDefinition(ctx context.Context, here *conn, name string) (string, error) {
+	return onDomain(ctx, here, h.limits.ask, name, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(0) })
+}
+
 // prepareTarget checks the VM's DRBD devices, starts its libvirt storage pools and networks on the target,
 // refreshes the pools, and runs the check installed by BeforeMigration. It uses the live definition, which
 // includes hot-plugged disks.
-func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Service, node string) error {
-	live, err := onDomain(ctx, here, h.limits.ask, svc.Name, func(d *libvirt.Domain) (string, error) { return d.GetXMLDesc(0) })
+func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Service, node string) (checkedVM, error) {
+	live, err := h.liveDefinition(ctx, here, svc.Name)
 	if err != nil {
-		return nil // the migration itself reports what is wrong
+		return checkedVM{}, nil // the migration itself reports what is wrong
 	}
 	images := imagesOf(live, nil)
-	if err := h.findReplicas(ctx, here, images).CheckMigration(ctx, node); err != nil {
-		return err
+	vm := checkedVM{live, h.findReplicas(ctx, here, images)}
+	if err := vm.replicas.CheckMigration(ctx, node); err != nil {
+		return vm, err
 	}
 	// Errors are ignored, because a libvirt hook may supply the missing pool or network.
 	_ = cmp.Or(h.startPools(ctx, there, images), startNetworks(ctx, there, live))
 	findVolumes(ctx, there, images)
 	if h.checkTarget == nil {
-		return nil
+		return vm, nil
 	}
-	return h.checkTarget(ctx, svc.FullName(), node, live)
+	return vm, h.checkTarget(ctx, svc.FullName(), node, live)
 }
 
 // checkTargetFree returns an error if the target has a different VM with the same name, or is already

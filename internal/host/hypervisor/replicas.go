@@ -2,6 +2,7 @@ package hypervisor
 
 import (
 	"context"
+	"fmt"
 
 	"fangnetz/internal/host/drbd"
 	"fangnetz/internal/host/storage"
@@ -33,6 +34,23 @@ func replicasOf(ctx context.Context, c *conn, images []domxml.Disk) storage.Repl
 		}
 	}
 	return storage.FindReplicas(ctx, paths)
+}
+
+// replicaCondition requires that node has every write to the VM's DRBD devices. `known` are the devices
+// found earlier. It adds those of disks that were attached since, and returns nothing for a VM without DRBD.
+func (h *Host) replicaCondition(ctx context.Context, here *conn, name, node string, known storage.Replicas) ([]condition, error) {
+	if drbd.Loaded("") {
+		live, err := h.liveDefinition(ctx, here, name)
+		if err != nil {
+			return nil, fmt.Errorf("cannot list the VM's disks to check their DRBD devices: %w", err)
+		}
+		known = append(known, h.findReplicas(ctx, here, imagesOf(live, nil))...)
+	}
+	if len(known) == 0 {
+		return nil, nil
+	}
+	check := func(ctx context.Context) error { return known.CheckMigration(ctx, node) }
+	return []condition{{subject: known.String(), check: check, decisive: true}}, nil
 }
 
 // checkReplicas returns an error if a VM could start on old data.

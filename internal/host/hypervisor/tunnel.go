@@ -57,6 +57,16 @@ type tunnel struct {
 
 	mu    sync.Mutex
 	fault error // the first error in the tunnel
+
+	guard atomic.Pointer[guard] // decides whether the finish call passes; set before the migration begins
+}
+
+// admitFinish returns an error if the call that resumes the guest must not reach the target.
+func (t *tunnel) admitFinish() error {
+	if g := t.guard.Load(); g != nil {
+		return g.admit(t.ctx)
+	}
+	return nil
 }
 
 // openTunnel connects to the target over SSH and listens on the two local sockets for a migration of the named
