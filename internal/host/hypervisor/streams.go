@@ -73,7 +73,7 @@ func (t *tunnel) carry(near net.Conn, far string, n int) {
 		if memory {
 			c = countingConn{c, &t.sent}
 		} else {
-			c = &finishSniffer{Conn: c, finishSent: &t.finishSent, discarded: &t.discarded}
+			c = &finishSniffer{Conn: c, finishSent: &t.finishSent, discarded: &t.discarded, admit: t.admitFinish}
 		}
 		t.join(near, c)
 	})
