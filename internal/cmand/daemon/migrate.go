@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"fangnetz/internal/core/rgmanager"
@@ -47,4 +48,26 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 	end := done(err)
 	end.Running, end.Unstarted = here, err != nil && last.Processed == 0 && ctx.Err() == nil
 	return end
+}
+
+// RecheckMigration repeats CheckMigration during a transfer, once the target has reported failing or hung
+// storage or a lost uplink for the VM. Other problems do not count, because the arriving VM itself takes ports
+// and huge pages there.
+func (h *healthChecks) RecheckMigration(ctx context.Context, service, node, live string) error {
+	_, target, err := h.node(ctx, node)
+	if err != nil {
+		return nil // the migration itself reports the error
+	}
+	isOutage := func(p cluster.Problem) bool {
+		return p.Affects(service) && (p.Severity == cluster.Failing || p.Severity == cluster.Hung)
+	}
+	outage := false
+	answered := h.query(ctx, func() {
+		m := h.core.Manager()
+		outage = m != nil && slices.ContainsFunc(m.Health(target.ID).Problems, isOutage)
+	})
+	if !answered || !outage {
+		return nil
+	}
+	return h.CheckMigration(ctx, service, node, live)
 }
