@@ -95,6 +95,7 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	n.host.BeforePowerOff(n.daemon.CheckStorage)
 	n.host.OnPowerOff(n.daemon.ReportPowerOff)
 	n.host.BeforeMigration(n.daemon.CheckMigration)
+	n.host.DuringMigration(n.daemon.RecheckMigration)
 	n.host.BeforeIsolatedStart(n.daemon.CheckRivals)
 	return n, nil
 }
