@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -212,6 +213,10 @@ func TestRefusedSwitchover(t *testing.T) {
 			wantOutcome(t, here.Migrate(t.Context(), g.svc, "target", nil), StillHere, secondDisconnected)
 			wantState(t, here, g.svc.Name, "running")
 			wantState(t, there, g.svc.Name, "")
+			j := &job{conn: here.at(g.svc.Name)[0], name: g.svc.Name}
+			if reply, err := j.wakeMigration(t.Context()); !strings.Contains(reply, "not in expected state") {
+				t.Errorf("QEMU's reply to a needless wake-up is %q, %v", reply, err)
+			}
 			g.counts(t)
 			fakeDRBD(t, here, 100)
 			if err := here.Migrate(t.Context(), g.svc, "target", nil); err != nil {
@@ -223,4 +228,22 @@ func TestRefusedSwitchover(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestGuestThatStaysPausedAfterAnAbortIsWoken(t *testing.T) {
+	p := newPair(t)
+	p.host.limits = patientLimits()
+	p.host.limits.monitor = time.Millisecond
+	p.source.set("web", 3, 2, true)
+	p.fate = func(step string) fate {
+		// The fake ignores the program number, and the monitor command has the procedure number of "connect".
+		if looked := slices.Contains(p.seen, "source: get state"); looked && step == "source: connect" {
+			p.source.set("web", 1, 6, true)
+		}
+		return succeeds
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	(&job{conn: p.host.all()[0], name: "web"}).freeStuckCancel(ctx)
+	wantState(t, p.host, "web", "running")
 }

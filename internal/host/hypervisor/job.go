@@ -119,6 +119,12 @@ func (j *job) converge(ctx context.Context, p cluster.Progress) error {
 // abort asks libvirt to cancel the migration, waits for it to end, and returns the given reason as the error.
 // If the migration call does not return in time, the call is abandoned and `ended` is false.
 func (j *job) abort(ctx context.Context, why error, done <-chan error) (ended bool, _ error) {
+	// An abandoned migration can still get stuck, so the watch then outlives this call.
+	watching, stopWatching := context.WithCancel(context.WithoutCancel(ctx))
+	go func() {
+		defer stopWatching()
+		j.freeStuckCancel(watching)
+	}()
 	ctx, cancel := withLimit(ctx, j.limits.abort)
 	defer cancel()
 	request := func() error { return act(ctx, j.conn, j.limits.ask, j.name, (*libvirt.Domain).AbortJob) }
@@ -126,6 +132,7 @@ func (j *job) abort(ctx context.Context, why error, done <-chan error) (ended bo
 	for ctx.Err() == nil {
 		select {
 		case <-done:
+			stopWatching()
 			return true, why
 		case <-ctx.Done():
 		case <-time.After(j.limits.again):
