@@ -139,6 +139,7 @@ echo exists -
 		t.Fatal(err)
 	}
 	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	t.Cleanup(func() { h.findReplicas = replicasOf })
 	h.findReplicas = func(context.Context, *conn, []domxml.Disk) (all storage.Replicas) {
 		for _, path := range []string{"/dev/drbd0", "/dev/drbd1"} {
 			all = append(all, storage.Target{Need: cluster.Need{Kind: cluster.NeedReplica, Name: path}, Path: path})
