@@ -174,14 +174,14 @@ func (h *Host) DuringMigration(check TargetCheck) { h.watchTarget = check }
 
 // checkedVM is the VM as the checks before a migration saw it.
 type checkedVM struct {
-	live     string // empty if libvirt did not return the definition
+	live     string // its XML
 	replicas storage.Replicas
 }
 
 // newGuard returns the guard that repeats the checks of prepareTarget.
 func (h *Host) newGuard(ctx context.Context, here *conn, svc conf.Service, node string, vm checkedVM) (*guard, error) {
 	conditions, err := h.replicaCondition(ctx, here, svc.Name, node, vm.replicas)
-	if h.watchTarget != nil && vm.live != "" {
+	if h.watchTarget != nil {
 		check := func(ctx context.Context) error { return h.watchTarget(ctx, svc.FullName(), node, vm.live) }
 		conditions = append(conditions, condition{subject: node, check: check})
 	}
@@ -198,7 +198,7 @@ func (h *Host) liveDefinition(ctx context.Context, here *conn, name string) (str
 func (h *Host) prepareTarget(ctx context.Context, here, there *conn, svc conf.Service, node string) (checkedVM, error) {
 	live, err := h.liveDefinition(ctx, here, svc.Name)
 	if err != nil {
-		return checkedVM{}, nil // the migration itself reports what is wrong
+		return checkedVM{}, fmt.Errorf("cannot list the VM's disks to check the target: %w", err)
 	}
 	images := imagesOf(live, nil)
 	vm := checkedVM{live, h.findReplicas(ctx, here, images)}
