@@ -124,11 +124,16 @@ func (s *Sim) recordAway(m *rgmanager.Manager, name string) bool {
 // quorumHasAcknowledged reports whether a member of a host's quorum has the acknowledged record of
 // a VM on its disk, and has had the time to report it.
 func (s *Sim) quorumHasAcknowledged(h *host, name string) bool {
+	const sameView = 1000 // milliseconds within which all members see one view
 	p := h.proc
-	if p == nil || h.startBegan(name, p.viewAt+calm) && p.viewAt > s.formedAt {
-		return false
-	}
-	return slices.ContainsFunc(p.members, func(o member) bool { return s.host(o.id).storedTPM(name) >= s.acknowledgedTPM[name] })
+	return p != nil && slices.ContainsFunc(p.members, func(member member) bool {
+		o := s.host(member.id)
+		if o.proc == nil {
+			return false
+		}
+		joinedTooLate := o.proc.quorateAt > p.quorateAt+sameView && h.startBegan(name, o.proc.quorateAt+calm)
+		return !joinedTooLate && o.storedTPM(name) >= s.acknowledgedTPM[name]
+	})
 }
 
 // storedTPM returns the TPM state in a host's record of a VM, or 0.
