@@ -74,6 +74,8 @@ func TestUpgrade(t *testing.T) {
 	if got := s.failure(t); !strings.Contains(got, `"resource": "script:broken"`) || !strings.Contains(got, `"exit_code": 4`) || !strings.Contains(got, "no license") {
 		t.Errorf("with the new release on both hosts, clustat --json says %q", got)
 	}
+	// The record of a VM that the previous release has started learns the kind of its disk without a restart.
+	awaitScript(t, s.host1, "cmand record list vm:vm2 | grep -E '^current.*:(shared|local) '")
 	s.upgrade(t, s.host1, older)
 
 	if said := wrong(); said != "" {
