@@ -24,6 +24,9 @@ const (
 type healthChecks struct {
 	*link
 	monitor *health.Monitor
+	// awaitsHook holds true for each VM that lacked a disk at the last check of its migration's target, which a
+	// libvirt hook there may supply.
+	awaitsHook sync.Map
 }
 
 // checkQuestion asks a member to check now whether it could run some VMs. The member multicasts its updated

@@ -52,7 +52,8 @@ func (x *Executor) migrate(ctx context.Context, a rgmanager.Migrate, c *conf.Con
 
 // RecheckMigration repeats CheckMigration during a transfer, once the target has reported failing or hung
 // storage or a lost uplink for the VM. Other problems do not count, because the arriving VM itself takes ports
-// and huge pages there.
+// and huge pages there. The check is also repeated until a libvirt hook has supplied a missing disk, which may
+// turn out to be an old copy.
 func (h *healthChecks) RecheckMigration(ctx context.Context, service, node, live string) error {
 	_, target, err := h.node(ctx, node)
 	if err != nil {
@@ -66,7 +67,7 @@ func (h *healthChecks) RecheckMigration(ctx context.Context, service, node, live
 		m := h.core.Manager()
 		outage = m != nil && slices.ContainsFunc(m.Health(target.ID).Problems, isOutage)
 	})
-	if !answered || !outage {
+	if awaited, _ := h.awaitsHook.Load(service); !answered || !outage && awaited != true {
 		return nil
 	}
 	return h.CheckMigration(ctx, service, node, live)

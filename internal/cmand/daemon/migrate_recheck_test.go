@@ -26,3 +26,18 @@ func TestMigrationIsAbortedOnlyForAnOutage(t *testing.T) {
 		})
 	}
 }
+
+func TestDiskThatAHookSuppliesIsChecked(t *testing.T) {
+	for supplied, aborted := range map[string]bool{"": false, hooked: false, oldCopy: true} {
+		withFaults(t, func(t *testing.T, c *daemontest.Cluster, faults *readinessFaults) {
+			faults.set(2, hooked)
+			if err := c.Node(1).CheckMigration(t.Context(), "vm:a", "node2", "<domain/>"); err != nil {
+				t.Fatal(err)
+			}
+			faults.set(2, supplied)
+			if err := c.Node(1).RecheckMigration(t.Context(), "vm:a", "node2", "<domain/>"); (err != nil) != aborted {
+				t.Errorf("%q: %v", supplied, err)
+			}
+		})
+	}
+}

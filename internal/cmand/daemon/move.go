@@ -77,6 +77,9 @@ func (h *healthChecks) Look(ctx context.Context, service string, nodes cluster.N
 	for id, last := range reports {
 		if fresh := answers[id].Ready; live != "" && fresh != nil {
 			reports[id] = fresh.ForMigration(service, last)
+			if id != h.self {
+				h.awaitsHook.Store(service, fresh.AwaitsHook(service))
+			}
 		}
 	}
 	return reports

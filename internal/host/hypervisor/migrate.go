@@ -157,7 +157,7 @@ func (h *Host) conclude(ctx, after context.Context, j *job, t *tunnel, there *co
 	}
 	j.report(ctx, there)
 	if err := t.guard.Load().brokenSince(ctx); err != nil {
-		h.note(m.Name, "the VM has migrated with all its writes, but the replication failed during the switchover: "+err.Error())
+		h.note(m.Name, "the VM has migrated with all its writes, but a check failed just after the switchover: "+err.Error())
 	}
 	return 0, nil
 }
@@ -168,8 +168,8 @@ type TargetCheck func(ctx context.Context, service, node, live string) error
 // BeforeMigration installs a check that can refuse migrations. Call it before the first migration.
 func (h *Host) BeforeMigration(check TargetCheck) { h.checkTarget = check }
 
-// DuringMigration installs a check that runs periodically during a migration, and can abort it. Call it before
-// the first migration.
+// DuringMigration installs a check that runs periodically during a migration and at its switchover, and can abort it.
+// Call it before the first migration.
 func (h *Host) DuringMigration(check TargetCheck) { h.watchTarget = check }
 
 // checkedVM is the VM as the checks before a migration saw it.
@@ -183,7 +183,7 @@ func (h *Host) newGuard(ctx context.Context, here *conn, svc conf.Service, node 
 	conditions, err := h.replicaCondition(ctx, here, svc.Name, node, vm.replicas)
 	if h.watchTarget != nil {
 		check := func(ctx context.Context) error { return h.watchTarget(ctx, svc.FullName(), node, vm.live) }
-		conditions = append(conditions, condition{subject: node, check: check})
+		conditions = append(conditions, condition{subject: node, check: check, decisive: true})
 	}
 	return &guard{conditions: conditions, limits: h.limits}, err
 }

@@ -2,6 +2,7 @@ package hypervisor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -50,8 +51,8 @@ func placeOf(path string) (vmrecord.Place, error) {
 }
 
 // checkNewestData returns an error if a VM would start on an outdated DRBD replica, or on a local file in the
-// place of a shared or replicated image. An image that is missing passes, because a libvirt hook may supply it.
-func (h *Host) checkNewestData(ctx context.Context, c *conn, svc conf.Service, images []domxml.Disk, from source) error {
+// place of a shared or replicated image. It returns those images that are missing, which a libvirt hook may supply.
+func (h *Host) checkNewestData(ctx context.Context, c *conn, svc conf.Service, images []domxml.Disk, from source) (missing []string, _ error) {
 	recorded, names := from.record.Places, slices.Collect(maps.Keys(from.devices)) // bypassPools has renamed these
 	for _, d := range images {
 		names = append(names, d.Image())
@@ -62,12 +63,31 @@ func (h *Host) checkNewestData(ctx context.Context, c *conn, svc conf.Service, i
 		}
 		found, err := h.Locate(ctx, svc, image)
 		if err != nil {
-			return fmt.Errorf("cannot determine which storage holds disk %s: %w", image, err)
+			return nil, fmt.Errorf("cannot determine which storage holds disk %s: %w", image, err)
 		}
 		if err := recorded.Check(image, found); err != nil {
-			return fmt.Errorf("%w; if the disk was moved there, run: %s", err, vmrecord.MovedCommand(svc.FullName()))
+			return nil, withRemedy(svc, err)
+		}
+		if found.Kind == "" {
+			missing = append(missing, image)
 		}
 	}
-	return h.checkReplicas(ctx, c, svc.FullName(), images)
+	return missing, h.checkReplicas(ctx, c, svc.FullName(), images)
 }
 
+// checkSupplied destroys a VM that has just been created if a libvirt hook has supplied an old copy of one of
+// the given images. `runs` is false if the VM is known to be off again.
+func (h *Host) checkSupplied(ctx context.Context, c *conn, svc conf.Service, images []string, recorded vmrecord.Places) (runs bool, _ error) {
+	for _, image := range images {
+		found, _ := h.Locate(ctx, svc, image) // storage that does not respond is no reason to destroy a VM
+		if err := recorded.Check(image, found); err != nil {
+			failure := h.destroy(ctx, c, svc.Name, h.limits.destroy)
+			return failure != nil, errors.Join(withRemedy(svc, err), failure)
+		}
+	}
+	return true, nil
+}
+
+func withRemedy(svc conf.Service, oldCopy error) error {
+	return fmt.Errorf("%w; mount the storage, or, only if you have moved the disk there, run: %s", oldCopy, vmrecord.MovedCommand(svc.FullName()))
+}

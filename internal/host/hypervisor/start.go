@@ -146,30 +146,15 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 		return false, err
 	}
 	findVolumes(ctx, own, images)
-	if err := h.checkNewestData(ctx, own, svc, images, from); err != nil {
+	missing, err := h.checkNewestData(ctx, own, svc, images, from)
+	if err != nil {
 		return false, err
 	}
-	restored, begun, err := h.restore(ctx, own, svc, from)
-	if err != nil {
+	if begun, err := h.launch(ctx, own, svc, from); err != nil {
 		return begun, err
 	}
-	if !restored {
-		pending, err := retryCall(ctx, own, func(made bool) (bool, error) {
-			if made {
-				return true, nil
-			}
-			m, err := h.startable(ctx, own, svc, from)
-			if err == nil && m.State == "paused" && m.Reason == "starting up" {
-				return false, unanswered{errors.New("the VM is still starting")}
-			}
-			return m.Running, err
-		}, func(ctx context.Context, l *link) error { return h.create(ctx, l, svc.Name, from) })
-		if pending != nil && err != nil {
-			h.leave(svc.Name, pending)
-		}
-		if err != nil {
-			return pending != nil, err
-		}
+	if runs, err := h.checkSupplied(ctx, own, svc, missing, record.Places); err != nil {
+		return runs, err
 	}
 	if !record.Empty() {
 		h.definePending(ctx, own, svc.Name)
@@ -178,6 +163,28 @@ func (h *Host) start(ctx context.Context, svc conf.Service, record vmrecord.Reco
 		return true, nil
 	}
 	return true, h.awaitProgram(ctx, svc)
+}
+
+// launch restores the VM from its saved state, or else boots it. `begun` is as in StartError.
+func (h *Host) launch(ctx context.Context, own *conn, svc conf.Service, from source) (begun bool, err error) {
+	restored, begun, err := h.restore(ctx, own, svc, from)
+	if restored || err != nil {
+		return begun, err
+	}
+	pending, err := retryCall(ctx, own, func(made bool) (bool, error) {
+		if made {
+			return true, nil
+		}
+		m, err := h.startable(ctx, own, svc, from)
+		if err == nil && m.State == "paused" && m.Reason == "starting up" {
+			return false, unanswered{errors.New("the VM is still starting")}
+		}
+		return m.Running, err
+	}, func(ctx context.Context, l *link) error { return h.create(ctx, l, svc.Name, from) })
+	if pending != nil && err != nil {
+		h.leave(svc.Name, pending)
+	}
+	return err == nil || pending != nil, err
 }
 
 // startable looks up the VM before a start. It returns an error if the VM cannot be started.

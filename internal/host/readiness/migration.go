@@ -32,6 +32,11 @@ func (r Report) ForMigration(service string, last cluster.NodeHealth) cluster.No
 	return found
 }
 
+// AwaitsHook reports whether a VM's disk is missing on a node whose libvirt hooks may supply it.
+func (r Report) AwaitsHook(service string) bool {
+	return r.Hooks && slices.ContainsFunc(r.Problems[service], func(p Problem) bool { return p.Severity == cluster.Blocker && p.Check == diskCheck })
+}
+
 // UncheckedDisks is the problem of a node that has never been able to check the disks of a VM. Such a node may
 // have an old copy of a disk, and a migration would not notice that.
 var UncheckedDisks = Problem{Need: cluster.Need{Kind: cluster.NeedCurrentDisk}, Severity: cluster.Blocker, Check: diskCheck,

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -53,14 +54,18 @@ func TestOldCopy(t *testing.T) {
 	lacking.share.set(t, storageOK, l.host2)
 	run(t, l.host1, "clusvcadm", "-r", "vm:lacking")
 
-	// A hook may supply a missing disk, but it does not excuse an old one.
-	shell(t, l.host2, "mkdir -p /etc/libvirt/hooks/qemu.d; touch /etc/libvirt/hooks/qemu.d/none")
+	// A hook may supply a missing disk, but not an old one.
+	hook := "#!/bin/sh\ncase $1.$2 in web.prepare | web.migrate) cp /root/old.img " + web.image() + ";; esac\n"
+	shell(t, l.host2, "set -e; mkdir -p /etc/libvirt/hooks; mv "+web.image()+" /root/old.img")
+	allSucceed(t, l.host2.WriteFile("/etc/libvirt/hooks/qemu", hook, 0o755))
+	l.host2.Signal(syscall.SIGHUP, Named("libvirtd"))
 	if out := try(t, l.host1, "clusvcadm", "--drain", l.host1.ClusterName()); out.Exit == 0 || !strings.Contains(out.Stdout, notMounted) {
 		t.Errorf("the drain: exit status %d, %s", out.Exit, out.Stdout)
 	}
 	run(t, l.host1, "clusvcadm", "--undrain", l.host1.ClusterName())
 	web.continues(t, time.Now(), l.host1)
 
+	run(t, l.host2, "rm", web.image()) // the hook supplies it again, for the first start
 	allSucceed(t, l.host1.PowerOff())
 	cut := time.Now()
 	l.awaitIncident(t, web, notMounted)
