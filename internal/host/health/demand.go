@@ -124,11 +124,27 @@ func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration)
 	wg.Wait()
 	vms := m.selectVMs(func(v *vm) bool { return asked(v.svc.FullName()) })
 	report, err := m.check(ctx, readiness.Request{VMs: vms, MigrateTo: q.MigrateTo, Live: q.Live, Timeout: time.Until(deadline)}, false)
+	m.probeNow(ctx, m.unmetAmong(report, slices.Concat(storage, others)), func(found *readiness.Problem) bool { return found == nil })
 	m.submit(ctx)
 	if q.Live != "" && m.neverChecked(vms, report, err) {
 		return readiness.Report{Problems: map[string]readiness.Problems{vms[0].FullName(): {readiness.UncheckedDisks}}}, nil
 	}
 	return m.reply(report, asked), err
+}
+
+// unmetAmong returns the unmet needs that a check has found in use and that are not among those just probed. A
+// VM begins to use a mount again when that returns, while its last probe still says that it is missing.
+func (m *Monitor) unmetAmong(report readiness.Report, probed []*need) (unmet []*need) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, targets := range report.Uses {
+		for _, t := range targets {
+			if n := m.needs[t.Need]; n != nil && n.problem != nil && !n.hangs() && !slices.Contains(probed, n) && !slices.Contains(unmet, n) {
+				unmet = append(unmet, n)
+			}
+		}
+	}
+	return unmet
 }
 
 // neverChecked reports whether neither the check of a running VM's XML nor any earlier check of that VM has

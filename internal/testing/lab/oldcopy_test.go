@@ -39,8 +39,9 @@ func TestOldCopy(t *testing.T) {
 	l := newOutageLab(t, 2)
 	web, moved := l.guest(t, writer{name: "web"}), l.guest(t, writer{name: "moved"})
 	lacking, failing := l.guest(t, writer{name: "lacking"}), l.guest(t, writer{name: "failing"})
+	neighbor := l.guest(t, writer{name: "neighbor", share: moved.share})
 	l.form(t, "")
-	l.enable(t, web, moved, lacking, failing)
+	l.enable(t, web, moved, neighbor, lacking, failing)
 	notMounted := "the shared file system " + sharePath("web") + " is not mounted"
 
 	lacking.share.set(t, storageAbsent, l.host2)
@@ -50,7 +51,11 @@ func TestOldCopy(t *testing.T) {
 	web.unmount(t, l.host2)
 	l.refusesMoves(t, web, notMounted)
 
-	// A repair counts at once.
+	// A repair counts at once, although the probe of the mount for another VM still fails.
+	shell(t, l.host2, "umount -l "+sharePath(moved.share.name))
+	l.refusesMoves(t, neighbor, "does not exist")
+	moved.share.mount(t, l.host2)
+	run(t, l.host1, "clusvcadm", "-M", "vm:neighbor", "-m", l.host2.ClusterName())
 	lacking.share.set(t, storageOK, l.host2)
 	run(t, l.host1, "clusvcadm", "-r", "vm:lacking")
 
