@@ -83,6 +83,8 @@ func (m *Monitor) runChecks(ctx context.Context) {
 			retry = nil
 			m.recheckWhere(func(v *vm) bool { return v.retry })
 		case <-m.wake:
+			// Forget removed VMs at once, so that a VM that is added again inherits no result on some nodes only.
+			_ = m.configure(ctx) // it fails only when the daemon stops
 			if due == nil {
 				due = time.After(checkDelay)
 			}
