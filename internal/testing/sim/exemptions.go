@@ -489,6 +489,13 @@ var exemptions = []exemption{
 		ends:    never,
 		applies: func(s *Sim, _ subject) bool { return s.faultsOff },
 	}, {
+		name: "dependant-races-fencing", from: []check{i18Outcome},
+		reason: "A dependent service keeps an exclusive one off its node until it has stopped, which can be before or after fencing ends.",
+		ends:   neverInCluster,
+		applies: func(s *Sim, _ subject) bool {
+			return s.set.exclusive() && slices.ContainsFunc(s.set.services, func(svc service) bool { return strings.Contains(svc.attrs, "depend") })
+		},
+	}, {
 		name: "added-during-drain", from: []check{ruleDrainedState},
 		reason:  "An update added the service while the reply waited for the disks, and it has not been probed yet.",
 		ends:    "when the service has been probed",

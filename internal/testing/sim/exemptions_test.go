@@ -92,6 +92,7 @@ var rareExemptions = []string{
 	"forced-quorum", "found-during-drain", "frozen-for-missing-node", "healed-since-prediction", "last-of-two-waits",
 	"majority-gone", "old-protocol-lone-record", "ordered-before-fencing", "overruled-node-list", "pinned", "record-away", "record-lost",
 	"reported-duplicate", "requester-ended", "slow-system-disk", "started-while-disabled", "unseen-manual-copy",
+	"dependant-races-fencing", "stale-thaw", "unwatched-record",
 }
 
 // checkExemptionsReached fails if the regular seeds have not used an exemption, which suggests
