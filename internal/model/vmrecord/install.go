@@ -20,7 +20,7 @@ func (k Keeper) Prepare(ctx context.Context, svc conf.Service, newest cluster.Re
 	name, c := svc.FullName(), k.newest(&svc)
 	if why := k.Unwatched[name]; why != "" {
 		return Record{}, fmt.Errorf("the VM record is stale: %s; to start the VM without that node, "+
-			"disable it and run 'cmand record restore %s current'", why, name)
+			"make sure that it has no new snapshot, disable it and run 'cmand record restore %s current'", why, name)
 	}
 	if c.Version.Compare(newest) < 0 {
 		return Record{}, fmt.Errorf("this node lacks generation %d of the VM record (%s); start a node that has it, "+
