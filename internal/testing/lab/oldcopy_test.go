@@ -60,11 +60,12 @@ func TestOldCopy(t *testing.T) {
 	run(t, l.host1, "clusvcadm", "-r", "vm:lacking")
 
 	// A hook may supply a missing disk, but not an old one.
-	hook := "#!/bin/sh\ncase $1.$2 in web.prepare | web.migrate) cp /root/old.img " + web.image() + ";; esac\n"
+	hook := "#!/bin/sh\ncase $1.$2 in web.prepare | web.migrate) cp -n /root/old.img " + web.image() + ";; esac\nexit 0\n"
 	shell(t, l.host2, "set -e; mkdir -p /etc/libvirt/hooks; mv "+web.image()+" /root/old.img")
 	allSucceed(t, l.host2.WriteFile("/etc/libvirt/hooks/qemu", hook, 0o755))
 	l.host2.Signal(syscall.SIGHUP, Named("libvirtd"))
-	if out := try(t, l.host1, "clusvcadm", "--drain", l.host1.ClusterName()); out.Exit == 0 || !strings.Contains(out.Stdout, notMounted) {
+	out := try(t, l.host1, "clusvcadm", "--drain", l.host1.ClusterName())
+	if out.Exit == 0 || !strings.Contains(out.Stdout, notMounted) || !strings.Contains(out.Stdout, "aborted before the switchover") {
 		t.Errorf("the drain: exit status %d, %s", out.Exit, out.Stdout)
 	}
 	run(t, l.host1, "clusvcadm", "--undrain", l.host1.ClusterName())
@@ -74,6 +75,9 @@ func TestOldCopy(t *testing.T) {
 	allSucceed(t, l.host1.PowerOff())
 	cut := time.Now()
 	l.awaitIncident(t, web, notMounted)
+	if n := l.host2.Signal(0, QEMU(web.name)); n != 0 {
+		t.Errorf("%d QEMUs run on the old copy", n)
+	}
 	run(t, l.host2, "clusvcadm", "-d", "vm:web")
 	if out := try(t, l.host2, "clusvcadm", "-e", "vm:web", "-m", l.host2.ClusterName()); out.Exit == 0 {
 		t.Errorf("the VM was enabled on the old copy: %s", out.Stdout)
