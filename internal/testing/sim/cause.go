@@ -17,8 +17,6 @@ type causes struct {
 	restarts map[string]restarts // in place, one after the other, by service
 	// seenLocal holds the VMs whose disk was a local file when the cluster first recorded it.
 	seenLocal map[string]bool
-	// stoppedFor holds the nodes to which the latest stop of each VM was to relocate it.
-	stoppedFor map[string]cluster.NodeIDs
 }
 
 // failure is a stop that failed, and what it should have stopped.
@@ -35,8 +33,7 @@ type restarts struct {
 }
 
 func newCauses() causes {
-	return causes{failed: map[string]failure{}, restarts: map[string]restarts{}, seenLocal: map[string]bool{},
-		stoppedFor: map[string]cluster.NodeIDs{}}
+	return causes{failed: map[string]failure{}, restarts: map[string]restarts{}, seenLocal: map[string]bool{}}
 }
 
 // healthy is how long a VM and its host must have been well for a stop of
@@ -47,7 +44,6 @@ const healthy = 60_000
 func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	h := p.h
 	m := h.Runs[a.Service]
-	s.stoppedFor[a.Service] = p.relocationTargets(a.Service)
 	if m != nil {
 		s.askedFor(m).stop = s.now
 	}

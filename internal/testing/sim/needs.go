@@ -216,7 +216,6 @@ func (b blockable) Stop(ctx context.Context, svc conf.Service) error {
 	if b.Runs[svc.FullName()] != nil && !b.s.exempt(i16Stop, subject{unavoidable: b.mayStop}) {
 		b.touch("stop", svc.Name)
 	}
-	b.s.checkRelocation(b.s.host(b.ID), svc.FullName())
 	return b.Hypervisor.Stop(ctx, svc)
 }
 

@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
@@ -39,6 +41,32 @@ func (s *Sim) checkArrival(to *host, name string) {
 	}
 }
 
+// admitsStop runs the guard of a stop when its task begins, as the daemon does. A simulated task otherwise takes
+// effect only at its end, after the guest has shut down.
+func (p *process) admitsStop(a rgmanager.Stop) bool {
+	if !a.Guarded { // it is no part of a relocation
+		return true
+	}
+	move := daemon.Move{Service: a.Service, From: a.On, To: a.For}
+	if len(a.For) > 0 && daemon.GuardMove(context.Background(), p, p.core.Conf(), move) != nil {
+		return false
+	}
+	p.h.s.checkRelocation(p.h, a.Service)
+	return true
+}
+
+// remainder returns the part of a task that is left when it takes effect.
+func (o *op) remainder() *local.Task {
+	a, stops := o.task.Action.(rgmanager.Stop)
+	if !stops || !o.admitted {
+		return o.task
+	}
+	rest := *o.task
+	a.For = nil
+	rest.Action = a
+	return &rest
+}
+
 // relocationTargets returns the nodes to which the current job may relocate a running VM. It returns nil for
 // any other job, and in a cluster whose protocol has no such guard.
 func (p *process) relocationTargets(name string) (targets cluster.NodeIDs) {
@@ -67,7 +95,7 @@ func (s *Sim) checkRelocation(from *host, name string) {
 	if from.Runs[name] == nil {
 		return
 	}
-	targets := s.stoppedFor[name]
+	targets := from.proc.relocationTargets(name)
 	fit := func(h *host) bool {
 		return targets.Has(h.ID) && !h.Broken(name, "disk", "mount", "io", "storage", "uplink")
 	}

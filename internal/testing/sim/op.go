@@ -25,6 +25,8 @@ type op struct {
 	at    int64 // when
 	// mayBlock: the task is a stop that even hung storage must not prevent.
 	mayBlock bool
+	// admitted: the task is a relocation's stop whose targets were fit when it began.
+	admitted bool
 }
 
 // briefest is the least that a migration takes.
@@ -56,6 +58,9 @@ func (p *process) begin(t *local.Task) {
 			d = between(h.rng, 100, 4000) + s.planned.lingers[a.Service]
 		} else {
 			s.checkDestroyed(h, a.Service, "its node is told to")
+		}
+		if o.admitted = p.admitsStop(a); !o.admitted { // the guest is not asked to shut down
+			d = between(h.rng, 10, 200)
 		}
 	case rgmanager.Migrate:
 		s.taskBegun(p, a.Service, "migrate")
@@ -196,7 +201,7 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 	if h.s.set.agents != "" {
 		executor.Services = services{simhost.Agents{Host: h.Host}, h.rng}
 	}
-	end := executor.Execute(ctx, o.task)
+	end := executor.Execute(ctx, o.remainder())
 	h.s.taskPerformed(o, end)
 	return end
 }
