@@ -41,7 +41,7 @@ func TestUpgrade(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := h.Define(t.Context(), Guest{Name: fmt.Sprintf("vm%d", i+1)}); err != nil {
+		if err := h.Define(t.Context(), Guest{Name: fmt.Sprintf("vm%d", i+1), Unit: i}); err != nil {
 			t.Fatal(err)
 		}
 		s.startUnit(t, h)
