@@ -59,9 +59,7 @@ func (h *healthChecks) RecheckMigration(ctx context.Context, service, node, live
 	if err != nil {
 		return nil // the migration itself reports the error
 	}
-	isOutage := func(p cluster.Problem) bool {
-		return p.Affects(service) && (p.Severity == cluster.Failing || p.Severity == cluster.Hung)
-	}
+	isOutage := func(p cluster.Problem) bool { return p.Affects(service) && p.Severity.HarmsRunningVM() }
 	outage := false
 	answered := h.query(ctx, func() {
 		m := h.core.Manager()

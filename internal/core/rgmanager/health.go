@@ -94,9 +94,7 @@ func (m *Manager) anyProblems() bool {
 
 func anyProblem(*cluster.Problem) bool { return true }
 
-func harmsRunningVM(p *cluster.Problem) bool {
-	return p.Severity == cluster.Failing || p.Severity == cluster.Hung
-}
+func harmsRunningVM(p *cluster.Problem) bool { return p.Severity.HarmsRunningVM() }
 
 func isStorageFault(p *cluster.Problem) bool { return harmsRunningVM(p) && p.Need.Kind.IsStorage() }
 

@@ -52,12 +52,14 @@ func (m *Manager) objection(r Request, s *service, result cluster.Result) string
 // lastObjection explains a failure for which neither the cluster's state nor the requested node is to blame.
 func (m *Manager) lastObjection(r Request, s *service) string {
 	settled := s.State == cluster.Started || s.State == cluster.Stopped
-	choosesNode := r.Verb == cluster.Relocate || r.Verb == cluster.Enable && s.Owner == 0
+	if choosesNode := r.Verb == cluster.Relocate || r.Verb == cluster.Enable && s.Owner == 0; settled && choosesNode {
+		if why := m.rejections(s, s.Owner); why != "" {
+			return why
+		}
+	}
 	switch {
 	case r.Verb == cluster.Migrate && !s.migratory():
 		return "the service cannot be live-migrated; use clusvcadm -r"
-	case settled && choosesNode && m.rejections(s, s.Owner) != "":
-		return m.rejections(s, s.Owner)
 	case s.State == cluster.Disabled && len(s.MayRun) > 0:
 		return "the service is disabled, but may be running on " + m.names(s.MayRun)
 	case s.Owner != 0:

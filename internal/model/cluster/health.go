@@ -60,6 +60,9 @@ func (s Severity) Replicated() bool {
 	return s == Hung || s == Failing || s == Blocker || s == StartBlocker || s == Unshared
 }
 
+// HarmsRunningVM reports whether a problem of this severity also affects a VM that already runs.
+func (s Severity) HarmsRunningVM() bool { return s == Hung || s == Failing }
+
 // Problem is a need that a node does not meet.
 type Problem struct {
 	Need     Need
