@@ -144,8 +144,9 @@ type file struct {
 	size     int64
 }
 
-// metadataTime is the timeout for reading an agent's metadata.
-const metadataTime = 10 * time.Second
+// metadataTime is the timeout for reading an agent's metadata. Some agents need over ten seconds to load on an
+// overloaded host, and without metadata their old attribute names are not translated.
+const metadataTime = 30 * time.Second
 
 // Metadata runs an agent to get its metadata. A successful result is cached until the agent's file
 // changes. Failures are not cached, because they can be temporary, for example during an upgrade. The

@@ -109,13 +109,13 @@ func runAll(r *report, units []string, jobs int) {
 	rest := without(units, append([]string{simulation}, slowUnits...))
 	units = append(without(units, append(rest, simulation)), rest...)
 	// The component tests mostly wait, so they run beside all others. corosync must get the CPU
-	// promptly, so the tests that only compute have a lower priority.
+	// promptly, so the unit tests have a lower priority. The linters have no timeouts, and come last.
 	var components sync.WaitGroup
 	defer components.Wait()
 	components.Go(func() { drain(r, compile(r, dir, componentPackages), max(jobs/2, 1)) })
 	var lab []job
 	together(
-		func() { r.step("make check", nice(5, exec.Command("make", "-s", "check"))) },
+		func() { r.step("make check", nice(19, exec.Command("make", "-s", "check"))) },
 		func() { r.test(nice(5, goTest(units)), units...) },
 		func() { lab = compile(r, dir, labPackages) })
 	together(
