@@ -69,7 +69,7 @@ func (r *Replica) enter(v cluster.View) {
 // membership formed in between, or so many nodes stayed with this node that the rest had no quorum. If
 // neither holds, the other nodes may have made decisions without this node.
 func (r *Replica) keepsQuorum(before, v cluster.View) bool {
-	if v.Ring.Seq <= before.Ring.Seq+ringStep {
+	if r.followsDirectly(before, v) {
 		return before.Quorate && (r.manager == nil || r.manager.Quorate)
 	}
 	var along cluster.NodeIDs // members that stayed with this node; unknown for nodes without cmand
@@ -82,6 +82,16 @@ func (r *Replica) keepsQuorum(before, v cluster.View) bool {
 		along = before.Online // nodes have only left, so KeepsQuorum need not count votes; v.Quorate decides
 	}
 	return before.Quorate && (r.manager == nil || r.manager.KeepsQuorum(before.Online, along))
+}
+
+// followsDirectly reports whether the ring sequence number proves that no other quorum formed between two views.
+// The number only covers the nodes of the new view. If quorums can be disjoint, nodes that have left may have had
+// a quorum of their own, and a node that has joined may hold the device's vote for the new view.
+func (r *Replica) followsDirectly(before, v cluster.View) bool {
+	left := slices.ContainsFunc(before.Online, func(id cluster.NodeID) bool { return !v.Online.Has(id) })
+	joined := slices.ContainsFunc(v.Online, func(id cluster.NodeID) bool { return !before.Online.Has(id) })
+	unproven := left && joined && r.manager != nil && r.manager.OthersMayRunAlone()
+	return v.Ring.Seq <= before.Ring.Seq+ringStep && !unproven
 }
 
 // hello builds this node's hello for the current view change.

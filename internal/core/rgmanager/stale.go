@@ -36,6 +36,12 @@ func (m *Manager) StampDurable() bool { return m.Tracker.Durable(m.epochView()) 
 // time they leave the vote of the quorum device to the other nodes.
 func (m *Manager) Outdated() bool { return m.Tracker.Outdated(m.quorumView()) }
 
+// OthersMayRunAlone reports whether nodes can form a quorum without these members, who must then prove that
+// they have missed nothing.
+func (m *Manager) OthersMayRunAlone() bool {
+	return m.protocol >= FeatureNewestData && m.conf.WaitsIfStale()
+}
+
 // resetStaleCheck discards the results of the check for outdated state (Tracker.Stale) that a new view makes
 // obsolete.
 func (m *Manager) resetStaleCheck(ev View) {
