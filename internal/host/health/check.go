@@ -101,7 +101,11 @@ func (m *Monitor) checkDue(ctx context.Context) {
 	if m.configure(ctx) != nil {
 		return
 	}
-	for batch := range slices.Chunk(m.selectVMs(func(v *vm) bool { return all || due[v.svc.FullName()] }), checkBatch) {
+	m.checkVMs(ctx, func(v *vm) bool { return all || due[v.svc.FullName()] })
+}
+
+func (m *Monitor) checkVMs(ctx context.Context, wanted func(*vm) bool) {
+	for batch := range slices.Chunk(m.selectVMs(wanted), checkBatch) {
 		if _, err := m.check(ctx, readiness.Request{VMs: batch, Timeout: checkTimeout}, true); err != nil && ctx.Err() == nil {
 			m.o.Log.Warn("cannot check whether VMs can start on this node; run cmand doctor", "err", err)
 		}

@@ -37,6 +37,7 @@ type host struct {
 	skipped []cluster.Need // the last request's Hung
 	reports []cluster.NodeHealth
 	log     strings.Builder
+	moved   bool // all disks are on /spare
 }
 
 func withHost(t *testing.T, vms int, prepare, test func(*host)) {
@@ -101,7 +102,7 @@ func (h *host) checkVMs(_ context.Context, req readiness.Request) readiness.Repo
 		h.skipped = req.Hung
 		for _, svc := range req.VMs {
 			name, mount := svc.FullName(), images
-			if svc.Name == "0" {
+			if svc.Name == "0" || h.moved {
 				mount = spare
 			}
 			h.checked[name]++
@@ -191,9 +192,21 @@ func TestDamping(t *testing.T) {
 		h.set(images, "")
 		h.after(7*time.Second, "")
 		h.after(checkDelay, "")
-		h.counts("checks of a VM on the mount", func() int { return h.checked["vm:1"] }, 2)
+		h.counts("checks of a VM on the mount", func() int { return h.checked["vm:1"] }, 5) // first, two suspicions, failure, recovery
 		h.counts("checks of another VM", func() int { return h.checked["vm:0"] }, 1)
 	})
+}
+
+// The administrator moves the disks to other storage, and removes the old one.
+func TestNeedIsDerivedAgain(t *testing.T) {
+	for severity, reports := range map[cluster.Severity]int{cluster.Failing: 0, cluster.Hung: 2} {
+		withHost(t, 2, nil, func(h *host) {
+			h.do(func() { h.moved = true })
+			h.set(images, severity)
+			h.after(probeInterval+probeTimeout+checkDelay, "")
+			h.submitted(reports)
+		})
+	}
 }
 
 func TestHang(t *testing.T) {

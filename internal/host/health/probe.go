@@ -96,8 +96,20 @@ func (m *Monitor) watch(ctx context.Context, n *need) {
 			m.record(ctx, n, found)
 		default:
 			suspected = true
+			if found != nil {
+				go m.rederive(n)
+			}
 		}
 	}
+}
+
+// rederive checks the VMs of a need that begins to fail, while the failure awaits its confirmation. They may no
+// longer have that need, for example after a volume was moved to another disk.
+func (m *Monitor) rederive(n *need) {
+	m.checkVMs(m.lifetime, func(v *vm) bool {
+		_, uses := slices.BinarySearch(n.services, v.svc.FullName())
+		return uses
+	})
 }
 
 // probe returns the need's problem, or nil if it has none that is severe enough to report to other nodes. The
@@ -129,6 +141,10 @@ func (m *Monitor) record(ctx context.Context, n *need, found *readiness.Problem)
 	}
 	m.update(ctx, func() {
 		if n.problem = found; found != nil {
+			for _, service := range n.services { // a hang or a dry run gives Monitor.rederive no time
+				m.due[service] = true
+				wait.Wake(m.wake)
+			}
 			return
 		}
 		id := n.target.Need
