@@ -65,6 +65,11 @@ func (fileDriver) probe(ctx context.Context, root string, t Target) error {
 		return probeClustered(ctx, root, t, m)
 	}
 	err = readSample(root + t.Path)
+	if err == errCached {
+		if outage := probeDevices(ctx, root, t, m); outage != nil {
+			return outage
+		}
+	}
 	if outage, failed := classify(t, err).(*Outage); failed && err != unix.ESTALE {
 		return outage
 	}
@@ -79,10 +84,20 @@ func (fileDriver) probe(ctx context.Context, root string, t Target) error {
 	return classify(t, err)
 }
 
-// readSample reads the first block of a file. A damaged, empty or deleted file does not show whether its
+// errCached means that a file was not read, because that would disturb a guest.
+var errCached = errors.New("a guest writes to the file through the page cache")
+
+func readUnlessCached(path string) (int, error) {
+	if CachedByGuest(path) {
+		return 0, errCached
+	}
+	return readUncached(path)
+}
+
+// readSample reads the first block of a file. A damaged, empty, deleted or cached file does not show whether its
 // file system works, so other files in the same directory are then tried.
 func readSample(path string) error {
-	n, err := readUncached(path)
+	n, err := readUnlessCached(path)
 	if err == nil && n > 0 {
 		return nil
 	}
@@ -94,7 +109,7 @@ func readSample(path string) error {
 			if !e.Type().IsRegular() || e.Name() == filepath.Base(path) {
 				continue
 			}
-			n, failure := readUncached(filepath.Join(dir.Name(), e.Name()))
+			n, failure := readUnlessCached(filepath.Join(dir.Name(), e.Name()))
 			if failure == nil && n > 0 {
 				return nil
 			}
@@ -121,6 +136,11 @@ func probeClustered(ctx context.Context, root string, t Target, m mounts.Mount) 
 			return &Outage{t, cluster.Failing, "has withdrawn after an error"}
 		}
 	}
+	return probeDevices(ctx, root, t, m)
+}
+
+// probeDevices probes the block devices below a file system, if it has any.
+func probeDevices(ctx context.Context, root string, t Target, m mounts.Mount) error {
 	for _, device := range deviceNumbered(root, m.Number).targets(root) {
 		if outage, failed := errors.AsType[*Outage](blockDriver{}.probe(ctx, root, device)); failed {
 			return &Outage{t, outage.Severity, "is on " + device.String() + ", which " + outage.Reason}

@@ -171,11 +171,12 @@ func (s *Survey) lookUp(ctx context.Context, path string) (f file) {
 func (s *Survey) lstat(ctx context.Context, path string) file {
 	m := s.mountOf(path)
 	f, err := guard(ctx, s, mountTarget(m, path, false), s.Limit, func() (f file, err error) {
-		var st unix.Stat_t
-		if err = unix.Lstat(s.Root+path, &st); err == nil && st.Mode&unix.S_IFMT == unix.S_IFLNK {
+		// A query of the modification time would make NFS write the file's dirty pages first.
+		var st unix.Statx_t
+		if err = unix.Statx(unix.AT_FDCWD, s.Root+path, unix.AT_SYMLINK_NOFOLLOW|unix.AT_NO_AUTOMOUNT, unix.STATX_TYPE, &st); err == nil && st.Mode&unix.S_IFMT == unix.S_IFLNK {
 			f.link, err = os.Readlink(s.Root + path)
 		}
-		f.mode, f.device = st.Mode&unix.S_IFMT, st.Rdev
+		f.mode, f.device = uint32(st.Mode&unix.S_IFMT), unix.Mkdev(st.Rdev_major, st.Rdev_minor)
 		return f, err
 	})
 	// The lstat may have triggered an automount, so reload the mount table.
