@@ -6,6 +6,8 @@ import (
 	"os"
 
 	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/host/storage"
 )
 
 // Qcow2 holds the backing file, its format and the external data file that a qcow2 header names. The header
@@ -21,7 +23,11 @@ const (
 // ReadQcow2 reads the header of an image. It bypasses the page cache if possible, because another node
 // writes to the image, and a cached header would be stale when the VM starts on this node.
 func ReadQcow2(path string) (Qcow2, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|unix.O_DIRECT, 0)
+	flags := os.O_RDONLY | unix.O_DIRECT
+	if storage.CachedByGuest(path) { // the VM runs here, so the cache is current
+		flags = os.O_RDONLY
+	}
+	f, err := os.OpenFile(path, flags, 0)
 	if errors.Is(err, unix.EINVAL) {
 		f, err = os.Open(path)
 	}
