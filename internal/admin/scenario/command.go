@@ -68,7 +68,9 @@ func (w *World) Do(c Command, text string) (string, error) {
 	if v.answer != nil {
 		return v.answer(w, a), nil
 	}
-	err = v.run(w, v.name, a)
+	if err = v.run(w, v.name, a); err == nil {
+		w.reportRequests()
+	}
 	if err == nil && w.Auto && w.broken == nil {
 		w.settle()
 	}

@@ -280,6 +280,7 @@ func (w *World) settle() {
 		case failed || w.elapse() != nil:
 			return
 		default:
+			w.reportRequests()
 			timersLeft--
 		}
 	}

@@ -16,6 +16,8 @@ var healthVerbs = []verb{
 		help: "break a need of one VM or of all VMs on the node: " + strings.Join(simhost.NeedNames(), ", ")},
 	{name: "repair", form: "NEED NODE [SERVICE]", help: "repair that need", run: (*World).setNeed},
 	{name: "pause", form: "SERVICE CAUSE", help: "pause the VM; the cause is io, full, watchdog or dead", run: (*World).pause},
+	{name: "guest", form: "SERVICE LOAD", run: (*World).setLoad,
+		help: "set the disk load of a running VM: " + strings.Join(simhost.Loads, ", ")},
 	{name: "backoff", silent: true, help: "simulate retries, crash loop delays and resumes, whose timers are otherwise left out",
 		run: func(w *World, _ string, _ *args) error { w.backoff = true; return nil }},
 	{name: "incidents", help: "show the incidents, and the VMs without a failover target", answer: (*World).incidents},
@@ -45,6 +47,36 @@ func (w *World) setNeed(v string, a *args) error {
 func (w *World) reportHealth(id cluster.NodeID) {
 	if h := w.hosts.Host(id).Health(); w.up.Has(id) && !w.m.Health(id).Equal(h) {
 		w.step(rgmanager.HealthChanged{Node: id, Health: h})
+	}
+}
+
+func (w *World) setLoad(_ string, a *args) error {
+	name, load := a.services[0], a.words["LOAD"]
+	r, _ := w.m.Record(name)
+	switch {
+	case !slices.Contains(simhost.Loads, load):
+		return fmt.Errorf("unknown load %q; expected one of %s", load, strings.Join(simhost.Loads, ", "))
+	case r.Owner == 0 || !strings.HasPrefix(name, "vm:"):
+		return fmt.Errorf("%s is not a running VM", name)
+	}
+	w.hosts.Host(r.Owner).SetLoad(name, load)
+	return nil
+}
+
+// reportRequests has the owners report what their storage does to the disk requests of guests that are not paused.
+func (w *World) reportRequests() {
+	for _, name := range w.m.Names() {
+		r, _ := w.m.Record(name)
+		if !r.Started || !w.up.Has(r.Owner) || w.m.Services[name].Frozen {
+			continue
+		}
+		report := rgmanager.Impaired{Node: r.Owner, Service: name, Op: r.Op}
+		if q, asked := w.m.DiskQuery(name); asked {
+			report.Fault, report.Detail = w.hosts.Host(r.Owner).RequestFault(name, q)
+		}
+		if known := w.m.Fault(name); known != report.Fault && (known == "" || known.OfRequests()) {
+			w.step(report)
+		}
 	}
 }
 

@@ -55,7 +55,9 @@ type Run struct {
 	Since       int64 // time at which it began to run on this host
 	ByHand      bool  // started manually, without the cluster's knowledge
 	Health      cluster.Health
-	Plain, Deep int // numbers of status checks so far, without and with status_program
+	Idle        bool // the guest makes no disk requests
+	Hidden      bool // its outstanding requests show only in a drain
+	Plain, Deep int  // numbers of status checks so far, without and with status_program
 }
 
 // NewWorld returns a World without hosts. By default, all hosts can reach each other and the time is 0.

@@ -88,6 +88,31 @@ func (h Hypervisor) Check(_ context.Context, svc conf.Service, deep bool) (clust
 	return h.check(svc.FullName(), deep)
 }
 
+// DiskFault reports what broken storage does to the requests of a guest that is not paused.
+func (h Hypervisor) DiskFault(_ context.Context, name string, q cluster.DiskQuery) (_ cluster.Fault, detail string) {
+	h.w.Lock()
+	defer h.w.Unlock()
+	return h.RequestFault(machine+name, q)
+}
+
+// RequestFault is Hypervisor.DiskFault for a full service name.
+func (h *Host) RequestFault(service string, q cluster.DiskQuery) (_ cluster.Fault, detail string) {
+	r := h.Runs[service]
+	if r == nil {
+		return "", ""
+	}
+	stalled := !r.Idle && h.Broken(service, "storage")
+	switch {
+	case r.Hidden && (stalled || r.Idle) && !q.Drain:
+		return cluster.FaultSilent, "running, but idle or stalled"
+	case stalled:
+		return cluster.FaultStalled, "running, but its disk requests do not complete"
+	case !r.Idle && h.Broken(service, "io"):
+		return cluster.FaultErrors, "running, but its disk requests fail"
+	}
+	return "", ""
+}
+
 // StartFrom starts a VM from its record (stored definition and state), after the simulated delay.
 func (h Hypervisor) StartFrom(ctx context.Context, svc conf.Service, record vmrecord.Record) error {
 	h.w.pass()

@@ -10,15 +10,17 @@ import (
 )
 
 // needs maps the name of each need, a host resource that VMs depend on, to the problem reported when it is
-// broken.
+// broken. "probe" and "slow-probe" affect no guest.
 var needs = map[string]cluster.Problem{
-	"disk":    {Need: cluster.Need{Kind: "file", Name: "disk"}, Severity: cluster.Blocker, Text: "the disk does not exist"},
-	"sharing": {Need: cluster.Need{Kind: "file", Name: "local"}, Severity: cluster.Unshared, Text: "the disk is on a local file system"},
-	"mount":   {Need: cluster.Need{Kind: cluster.NeedCurrentDisk, Name: "disk"}, Severity: cluster.Blocker, Text: "the share is not mounted, so the disk is an old local copy"},
-	"io":      {Need: cluster.Need{Kind: cluster.NeedMount, Name: "failing"}, Severity: cluster.Failing, Text: "the storage returns I/O errors"},
-	"iso":     {Need: cluster.Need{Kind: cluster.NeedMount, Name: "iso", ReadOnly: true}, Severity: cluster.Failing, Text: "the ISO share returns I/O errors"},
-	"storage": {Need: cluster.Need{Kind: cluster.NeedMount, Name: "hanging"}, Severity: cluster.Hung, Text: "the storage does not respond"},
-	"uplink":  {Need: cluster.Need{Kind: cluster.NeedUplink, Name: "br0"}, Severity: cluster.Failing, Text: "the uplink has no carrier"},
+	"disk":       {Need: cluster.Need{Kind: "file", Name: "disk"}, Severity: cluster.Blocker, Text: "the disk does not exist"},
+	"sharing":    {Need: cluster.Need{Kind: "file", Name: "local"}, Severity: cluster.Unshared, Text: "the disk is on a local file system"},
+	"mount":      {Need: cluster.Need{Kind: cluster.NeedCurrentDisk, Name: "disk"}, Severity: cluster.Blocker, Text: "the share is not mounted, so the disk is an old local copy"},
+	"io":         {Need: cluster.Need{Kind: cluster.NeedMount, Name: "failing"}, Severity: cluster.Failing, Text: "the storage returns I/O errors"},
+	"iso":        {Need: cluster.Need{Kind: cluster.NeedMount, Name: "iso", ReadOnly: true}, Severity: cluster.Failing, Text: "the ISO share returns I/O errors"},
+	"storage":    {Need: cluster.Need{Kind: cluster.NeedMount, Name: "hanging"}, Severity: cluster.Hung, Text: "the storage does not respond"},
+	"probe":      {Need: cluster.Need{Kind: cluster.NeedServer, Name: "probed"}, Severity: cluster.Failing, Text: "the probe of the storage fails"},
+	"slow-probe": {Need: cluster.Need{Kind: cluster.NeedMount, Name: "probed"}, Severity: cluster.Hung, Text: "the probe of the storage does not return"},
+	"uplink":     {Need: cluster.Need{Kind: cluster.NeedUplink, Name: "br0"}, Severity: cluster.Failing, Text: "the uplink has no carrier"},
 }
 
 // NeedNames lists the host resources that SetNeed can break.
@@ -78,4 +80,15 @@ func (h *Host) Refusal(service string, from *Host) error {
 		return errors.New(text)
 	}
 	return nil
+}
+
+// Loads lists the disk loads of a guest. A guest is busy after its start. The outstanding requests of a hidden disk
+// show only in a drain, as with Ceph.
+var Loads = []string{"busy", "idle", "hidden-busy", "hidden-idle"}
+
+// SetLoad sets the disk load of a VM, if it runs on this host.
+func (h *Host) SetLoad(service, load string) {
+	if r := h.Runs[service]; r != nil {
+		r.Idle, r.Hidden = strings.HasSuffix(load, "idle"), strings.HasPrefix(load, "hidden")
+	}
 }

@@ -70,6 +70,8 @@ type Hypervisor interface {
 	// Check checks the health of a VM that should run on this node. If deep is set, it also runs the VM's
 	// status_program.
 	Check(ctx context.Context, svc conf.Service, deep bool) (cluster.Health, error)
+	// DiskFault reports whether the disk requests of a running guest fail or hang.
+	DiskFault(ctx context.Context, name string, q cluster.DiskQuery) (_ cluster.Fault, detail string)
 	// Watch calls f for every change until ctx ends.
 	Watch(ctx context.Context, f func(cluster.VMEvent)) error
 }

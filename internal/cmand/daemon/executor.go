@@ -374,7 +374,7 @@ func (x *Executor) check(ctx context.Context, a local.Check, t *local.Task) rgma
 	var err error
 	switch {
 	case svc.VM != nil:
-		health, err = x.Hypervisor.Check(ctx, *svc, a.Deep)
+		health, err = x.checkVM(ctx, a, *svc)
 	case x.Services == nil:
 		err = errNoAgents(svc.FullName())
 	default:

@@ -69,3 +69,18 @@ func (x *Executor) resume(ctx context.Context, a rgmanager.Resume, t *local.Task
 		x.Warn("cannot resume the VM", "service", a.Service, "err", err)
 	}
 }
+
+// checkVM checks a VM and, if a probe of its storage fails, the guest's own disk requests. Those can show a fault
+// even if libvirtd does not answer.
+func (x *Executor) checkVM(ctx context.Context, a local.Check, svc conf.Service) (cluster.Health, error) {
+	health, err := x.Hypervisor.Check(ctx, svc, a.Deep)
+	mayRun := err != nil || health.Fault == "" && (health.OK || health.ProgramFailed)
+	if !a.Suspect || !mayRun {
+		return health, err
+	}
+	fault, detail := x.Hypervisor.DiskFault(ctx, svc.Name, a.Disks)
+	if fault == "" || err != nil && fault != cluster.FaultStalled {
+		return health, err
+	}
+	return cluster.Health{OK: !health.ProgramFailed, ProgramFailed: health.ProgramFailed, Fault: fault, Detail: detail}, nil
+}

@@ -13,12 +13,18 @@ import (
 // (docs/dev/rhcs/rgmanager.md, "Status checks": status_child_max).
 const maxChecks = 5
 
+// suspectInterval is the time between the checks of a VM whose disk requests a decision depends on.
+const suspectInterval = 3 * time.Second
+
 // Check is the task that checks the health of a service that should run on this node. If Deep is set, it
 // also runs the VM's status_program.
 type Check struct {
 	On      cluster.NodeID
 	Service string
 	Deep    bool
+	// Suspect is set if a probe of the VM's storage fails. The check then also answers Disks.
+	Suspect bool
+	Disks   cluster.DiskQuery
 }
 
 // Node returns the node that runs the task.
@@ -68,7 +74,11 @@ func (c *Core) check(name string) (a Check, due bool) {
 	}
 	past := func(last time.Time, interval time.Duration) bool { return !c.now.Before(last.Add(interval)) }
 	a = Check{On: c.local, Service: name, Deep: svc.VM.StatusProgram != "" && past(c.checks.deep[name], svc.VM.DeepInterval)}
-	return a, c.checks.running[name] == nil && (a.Deep || past(c.checks.last[name], svc.VM.StatusInterval))
+	interval := svc.VM.StatusInterval
+	if a.Disks, a.Suspect = m.DiskQuery(name); a.Suspect || m.Fault(name).OfRequests() {
+		interval = min(interval, suspectInterval)
+	}
+	return a, c.checks.running[name] == nil && (a.Deep || past(c.checks.last[name], interval))
 }
 
 // gather queues the status checks that are due, and starts them up to the limit of maxChecks.
@@ -85,6 +95,22 @@ func (c *Core) gather() {
 		}
 	}
 	slices.SortStableFunc(c.checks.due, func(a, b string) int { return c.checks.last[a].Compare(c.checks.last[b]) })
+	c.checkNext()
+}
+
+// followSuspects queues the checks that are due for the VMs whose storage has a problem on this node. They cannot
+// wait for the next poll.
+func (c *Core) followSuspects() {
+	for _, p := range c.health.Problems {
+		if !p.Need.Kind.IsStorage() {
+			continue
+		}
+		for _, name := range p.Services {
+			if a, due := c.check(name); due && a.Suspect && !slices.Contains(c.checks.due, name) {
+				c.checks.due = append(c.checks.due, name)
+			}
+		}
+	}
 	c.checkNext()
 }
 
@@ -140,6 +166,9 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	}
 	if end.Err == nil && (end.Health.OK || end.Health.ProgramFailed) {
 		c.reportFault(a.Service, t.records[a.Service].Op, end.Health)
+	}
+	if end.Err != nil && c.replica.Manager().Fault(a.Service).OfRequests() {
+		c.reportFault(a.Service, t.records[a.Service].Op, cluster.Health{}) // the guest may work again
 	}
 	said, text := c.checks.said[a.Service], end.Health.Detail
 	if end.Err != nil {

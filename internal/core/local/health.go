@@ -16,7 +16,7 @@ func (c *Core) SetHealth(now time.Time, h cluster.NodeHealth) []Effect {
 }
 
 // syncHealth multicasts this node's health report if it differs from the one in the replicated state, or from
-// the one that was sent last.
+// the one that was sent last. It also checks the guests that the report puts in doubt.
 func (c *Core) syncHealth() {
 	m := c.replica.Manager()
 	if m == nil || m.Member(c.local).Incarnation == 0 {
@@ -27,6 +27,7 @@ func (c *Core) syncHealth() {
 		c.healthSent, c.healthSentAt = c.health, c.now
 		c.multicast(rgmanager.HealthChanged{Node: c.local, Health: c.health})
 	}
+	c.followSuspects()
 }
 
 // healthResend is the time after which an undelivered health report is sent again, because a view change may

@@ -11,7 +11,8 @@ import (
 
 // A started VM can stop working while its node stays a member. By default, such a fault is only reported in
 // the status. With fault_timeout, the VM is moved once its owner has been unhealthy for the whole timeout
-// while another node was healthy. If all nodes have the same fault, nothing is done.
+// while another node was healthy. If all nodes have the same fault, nothing is done. Only a live migration
+// follows from a probe alone; see evidence.go.
 
 var whyOwnerUnfit = reason.Define("owner-unfit", "fault_timeout expired on {0}: {1}")
 
@@ -45,6 +46,8 @@ type impairment struct {
 	Detail string        `json:",omitempty"`
 	// ProgramFails is set if the status_program has failed while the owner had a fault.
 	ProgramFails bool `json:",omitempty"`
+	// Overdue is set if fault_timeout has expired while the fault was cluster.FaultSilent.
+	Overdue bool `json:",omitempty" since:"12"`
 }
 
 func (i impairment) pausedByStorage() bool {
@@ -58,6 +61,7 @@ func (m *Manager) impaired(ev Impaired) {
 	}
 	if current := s.Owner == ev.Node && s.State == cluster.Started && s.LastOp == ev.Op; current {
 		s.Impairment.Fault, s.Impairment.Detail = ev.Fault, reason.Shorten(ev.Detail)
+		s.Impairment.Overdue = s.Impairment.Overdue && ev.Fault.OfRequests()
 	}
 }
 
@@ -99,6 +103,14 @@ const (
 
 // remedy returns the action that would make a VM work again, and the node that would then run it.
 func (m *Manager) remedy(s *service) (remedy, cluster.NodeID) {
+	if r, target := m.possibleRemedy(s); m.justified(s, r) {
+		return r, target
+	}
+	return noRemedy, 0
+}
+
+// possibleRemedy is like Manager.remedy, but takes the problems of the owner for those of the guest.
+func (m *Manager) possibleRemedy(s *service) (remedy, cluster.NodeID) {
 	if !m.unattended(s) || m.Locked || s.removed || len(s.MayRun) != 1 {
 		return noRemedy, 0
 	}
@@ -118,9 +130,8 @@ func (m *Manager) remedy(s *service) (remedy, cluster.NodeID) {
 	case m.ownerFault(s):
 		r = moveAway
 	}
-	restarts := r != moveAway || !s.migratory()
 	losesData := m.suffers(s, on, isUnshared)
-	forbidden := r == fenceOwner && !m.fencesFor(s) || restarts && !m.dependencyMet(s)
+	forbidden := r == fenceOwner && !m.fencesFor(s) || s.endsGuest(r) && !m.dependencyMet(s)
 	if r == noRemedy || losesData || forbidden || !m.ready().Has(on) {
 		return noRemedy, 0
 	}
@@ -140,9 +151,14 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 	if s.conf.VM == nil || s.conf.VM.FaultTimeout == 0 && !s.Impairment.ProgramFails && !dead {
 		return "", 0
 	}
-	switch r, _ := m.remedy(s); {
-	case r == noRemedy:
+	r, _ := m.remedy(s)
+	due := r != noRemedy || m.awaitsEvidence(s)
+	s.Impairment.Overdue = s.Impairment.Overdue && due
+	switch {
+	case !due, s.Impairment.Overdue && r == noRemedy:
 		return "", 0
+	case s.Impairment.Overdue:
+		return overdueTimer, overdueTime
 	case dead && r == restartGuest: // the guest is already dead, so a restart loses nothing
 		return deadTimer, retryDelays[0]
 	case dead && s.conf.VM.FaultTimeout == 0:
@@ -154,6 +170,7 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 // faultTimedOut applies the remedy when the fault timer expires. If the remedy fails, the timer starts
 // again.
 func (m *Manager) faultTimedOut(s *service) {
+	s.Impairment.Overdue = m.awaitsEvidence(s)
 	r, target := m.remedy(s)
 	j := &job{Kind: relocate, Origin: s.Owner, Target: target, Remedy: true,
 		Why: reason.New(whyOwnerUnfit, m.nodeName(s.Owner), m.problems(s, s.Owner, harmsRunningVM))}

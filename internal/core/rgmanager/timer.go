@@ -53,6 +53,7 @@ const (
 	stableTimer  purpose = "stable"  // stableTime, after which a VM's earlier failures are forgotten
 	faultTimer   purpose = "fault"   // fault_timeout
 	deadTimer    purpose = "dead"    // deadline for libvirtd to confirm that a QEMU process has exited
+	overdueTimer purpose = "overdue" // overdueTime
 )
 
 // GraceTime is how long a node's cmand may be absent, while its corosync is still in the membership, before
@@ -143,7 +144,7 @@ func (m *Manager) elapsed(ev Elapsed) {
 		m.spare(w.Node, "it is still a member after its eviction")
 	case retryTimer, resumeTimer, resumedTimer, stableTimer:
 		m.backoffElapsed(m.Services[w.Service], w.Purpose)
-	case faultTimer, deadTimer:
+	case faultTimer, deadTimer, overdueTimer:
 		m.faultTimedOut(m.Services[w.Service])
 	}
 }

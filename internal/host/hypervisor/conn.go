@@ -105,14 +105,14 @@ func (c *conn) drop() {
 // link is one connection to libvirtd.
 type link struct {
 	*libvirt.Connect
-	events int // ID of the lifecycle callback, or -1 if none is registered
+	events []int // IDs of the registered callbacks
 }
 
-// close closes the connection. It deregisters the callback first, because the callback holds a reference
+// close closes the connection. It deregisters the callbacks first, because each holds a reference
 // to the connection. Both steps call libvirtd and may hang.
 func (l *link) close() {
-	if l.events >= 0 {
-		l.DomainEventDeregister(l.events)
+	for _, id := range l.events {
+		l.DomainEventDeregister(id)
 	}
 	l.Close()
 }
@@ -304,7 +304,7 @@ func (c *conn) take() (*link, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &link{Connect: conn, events: -1}, nil
+	return &link{Connect: conn}, nil
 }
 
 // put returns l to the pool, or closes it if it is broken or not needed.

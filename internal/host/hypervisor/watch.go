@@ -77,8 +77,8 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 	var missed atomic.Bool
 	watcher := &conn{uri: from.uri, limits: from.limits, calls: slots}
 	defer watcher.Close()
-	_, err := do(ctx, watcher, from.limits.ask, func(_ context.Context, c *link) (_ struct{}, err error) {
-		c.events, err = c.DomainEventLifecycleRegister(nil, func(_ *libvirt.Connect, d *libvirt.Domain, e *libvirt.DomainEventLifecycle) {
+	_, err := do(ctx, watcher, from.limits.ask, func(_ context.Context, c *link) (none struct{}, _ error) {
+		id, err := c.DomainEventLifecycleRegister(nil, func(_ *libvirt.Connect, d *libvirt.Domain, e *libvirt.DomainEventLifecycle) {
 			name, err := d.GetName()
 			uuid, uerr := d.GetUUIDString()
 			if err != nil || uerr != nil {
@@ -88,6 +88,7 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 			ch := change{name: name, uuid: uuid}
 			if e.Event == libvirt.DOMAIN_EVENT_STOPPED {
 				ch.stopped = stoppedReason(e.Detail)
+				h.disks.forget(name)
 			}
 			select {
 			case changes <- ch:
@@ -95,7 +96,12 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 				missed.Store(true)
 			}
 		})
-		return struct{}{}, err
+		if err != nil {
+			return none, err
+		}
+		c.events = append(c.events, id)
+		h.watchDiskErrors(c)
+		return none, nil
 	})
 	if err != nil {
 		return err
@@ -133,6 +139,18 @@ func (h *Host) watchOnce(ctx context.Context, from *conn, slots chan struct{}, e
 				}
 			})
 		}
+	}
+}
+
+// watchDiskErrors records the I/O errors of all guests. Drivers other than QEMU's have no such event.
+func (h *Host) watchDiskErrors(c *link) {
+	id, err := c.DomainEventIOErrorReasonRegister(nil, func(_ *libvirt.Connect, d *libvirt.Domain, e *libvirt.DomainEventIOErrorReason) {
+		if name, err := d.GetName(); err == nil {
+			h.disks.noteError(name, e, time.Now())
+		}
+	})
+	if err == nil {
+		c.events = append(c.events, id)
 	}
 }
 

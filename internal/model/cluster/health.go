@@ -88,16 +88,3 @@ func (h NodeHealth) Equal(other NodeHealth) bool {
 		return a.Need == b.Need && a.Severity == b.Severity && a.Text == b.Text && slices.Equal(a.Services, b.Services)
 	})
 }
-
-// Fault is the reason why a VM that libvirt has started does not work. The empty value means that the VM
-// works.
-type Fault string
-
-// The faults of a started VM.
-const (
-	FaultIO       Fault = "io"       // paused by an I/O error
-	FaultFull     Fault = "full"     // paused because its storage is full
-	FaultWatchdog Fault = "watchdog" // paused by its watchdog device
-	FaultPaused   Fault = "paused"   // paused unexpectedly for any other reason
-	FaultDead     Fault = "dead"     // its QEMU process is gone, and libvirtd has not confirmed that
-)
