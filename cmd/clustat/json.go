@@ -74,6 +74,7 @@ type jsonService struct {
 	NotReady         []jsonNotReady `json:"not_ready,omitempty"`
 	Record           *jsonRecord    `json:"record,omitempty"`
 	Size             cluster.Size   `json:"size,omitzero"`
+	Suspended        bool           `json:"suspended,omitempty"`
 }
 
 // jsonNotReady is a node on which a VM would fail to start, with the reason.
@@ -192,7 +193,7 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 				service = &s
 				d.Services = append(d.Services, jsonService{s.Name, s.State.String(), int(s.State), append([]string{}, s.Flags.Names()...),
 					name(s.Owner), s.Owner, name(s.LastOwner), s.LastOwner, s.Restarts, s.LastTransition, append([]string{}, memberNames(st, s.DuplicateOn)...),
-					failureJSON(st, s.Failure), s.Incident, s.NoFailoverTarget, notReadyJSON(st, s), recordJSON(st, s.Record), s.Size})
+					failureJSON(st, s.Failure), s.Incident, s.NoFailoverTarget, notReadyJSON(st, s), recordJSON(st, s.Record), s.Size, s.Suspended})
 			}
 		}
 	}

@@ -72,8 +72,12 @@ func runMachine(ctx context.Context, h *hypervisor.Host, c resource.Call) error 
 		if c.First {
 			// This stop only cleans up a VM that may have been started outside the cluster. Fail at once if
 			// libvirt does not answer, so that a host without libvirtd does not wait for it at each boot.
-			if _, _, err := h.VM(ctx, svc.Name); err != nil {
+			vm, _, err := h.VM(ctx, svc.Name)
+			if err != nil {
 				return err
+			}
+			if vm.Suspended() && !svc.VM.NoKill { // a shutdown would resume it, although it may run on another node
+				return h.Destroy(ctx, svc.Name)
 			}
 		}
 		return h.Stop(ctx, svc)

@@ -304,11 +304,12 @@ func (d *Daemon) Run(ctx context.Context) error {
 	case d.core.Disarmed():
 		d.log.Error("cmand is exiting; services keep running because maintenance mode is on", "err", err)
 	case errors.Is(err, local.ErrOverdue):
-		d.stopServices(overdueTime)
+		d.stopServices(withPowerOffCause(context.Background(), err.Error()), overdueTime)
 	default:
 		d.log.Error("this node cannot continue; stopping its services", "err", err)
-		d.destroyAll()
+		d.destroyAll(err)
 	}
+	d.files.Go(d.history.flush)
 	ends(&d.files, filesTime)
 	if errors.Is(err, local.ErrLeft) {
 		d.left()
@@ -342,8 +343,8 @@ func ends(wg *sync.WaitGroup, limit time.Duration) bool {
 }
 
 // stopServices hard-stops the <service>s that run on this node. It does not stop VMs.
-func (d *Daemon) stopServices(limit time.Duration) {
-	ctx, cancel := context.WithTimeout(context.Background(), limit)
+func (d *Daemon) stopServices(ctx context.Context, limit time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var wg sync.WaitGroup
 	for _, name := range d.executor.services() {
@@ -357,11 +358,11 @@ func (d *Daemon) stopServices(limit time.Duration) {
 }
 
 // destroyAll destroys all configured VMs on this node, and hard-stops its <service>s.
-func (d *Daemon) destroyAll() {
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+func (d *Daemon) destroyAll(cause error) {
+	ctx, cancel := context.WithTimeout(withPowerOffCause(context.Background(), "cmand cannot continue: "+cause.Error()), time.Minute)
 	defer cancel()
 	var wg sync.WaitGroup
-	wg.Go(func() { d.stopServices(time.Minute) })
+	wg.Go(func() { d.stopServices(ctx, time.Minute) })
 	for _, c := range d.conf().Services {
 		if c.VM == nil {
 			continue

@@ -73,7 +73,7 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 		if a.Hard && !t.Isolated && svc != nil && svc.VM == nil {
 			x.awaitVMs(ctx, t.Conf)
 		}
-		err := x.stop(ctx, svc, a.Hard)
+		err := x.stopFor(ctx, svc, a.Hard, t.Stop)
 		ev := ended(err, a.Service, "stop")
 		ev.Unstarted = a.Guarded && errors.Is(err, cluster.ErrUnstarted)
 		return ev

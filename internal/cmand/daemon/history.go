@@ -40,7 +40,8 @@ type history struct {
 	waiting rgmanager.Time                   // when the oldest unsaved entry was added; 0 if there is none
 	counted map[cluster.Count]*cluster.Count // totals since cmand started; Number and Seconds are zero in the keys
 
-	lines int // number of lines in the file; only the goroutine of history.keep uses it
+	saving sync.Mutex // held by history.save
+	lines  int        // number of lines in the file
 }
 
 // openHistory reads the history file, and skips truncated or unreadable lines. If a line contains a secret,
@@ -165,8 +166,17 @@ func (h *history) keep(ctx context.Context) {
 	}
 }
 
+// flush writes the entries that were added after history.keep has ended.
+func (h *history) flush() {
+	if err := h.save(); err != nil {
+		h.log.Warn("cannot write the history", "err", err)
+	}
+}
+
 // save appends the unsaved entries to the file, or rewrites the file if it has become too long.
 func (h *history) save() error {
+	h.saving.Lock()
+	defer h.saving.Unlock()
 	h.mu.Lock()
 	all := h.entries[max(0, len(h.entries)-historySize):]
 	fresh := slices.Clone(all[max(0, len(all)-h.unsaved):])

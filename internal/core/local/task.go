@@ -35,6 +35,8 @@ type Task struct {
 	// Isolated is set while an isolated node stops its <service>s. The watchdog process kills its VMs later;
 	// see Core.stopIfIsolated.
 	Isolated bool
+	// Stop describes the circumstances of a rgmanager.Stop.
+	Stop StopContext
 
 	// recordLost is set if no member has the VM record that the task needs, so that waiting for it is
 	// useless.
@@ -127,6 +129,9 @@ func (c *Core) execute(a rgmanager.Action) {
 // task creates a task for an action. Queued tasks with the same key run one at a time.
 func (c *Core) task(a rgmanager.Action, key string) *Task {
 	t := &Task{Action: a, Conf: c.Conf(), Text: c.replica.Config(), key: key, Isolated: c.isolation.stopping}
+	if stop, ok := a.(rgmanager.Stop); ok {
+		t.Stop = c.stopContext(stop)
+	}
 	if service, version := t.NeedsRecord(); !version.IsZero() {
 		t.recordLost = c.records.storing == 0 && !c.replica.Manager().RecordAvailable(service)
 	}

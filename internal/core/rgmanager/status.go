@@ -67,6 +67,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		if s.Partial {
 			svc.FailedResources = s.FailedResources
 		}
+		svc.Suspended = svc.Incident != nil && s.Impairment.Fault == cluster.FaultSuspended // without an incident, the report may be old
 		m.showReadiness(&svc, s, online, anyProblems)
 		svc.Retrying = m.awaitsRetry(s) || s.Job != nil && s.Job.Retry
 		st.Services = append(st.Services, svc)

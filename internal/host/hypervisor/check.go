@@ -39,7 +39,7 @@ var stopReasons = map[string]string{
 // svc.VM.StatusTimeout.
 //
 // If `deep` is set, the status_program must also succeed within svc.VM.DeepTimeout, unless the VM was paused
-// on purpose. Health.Fault is set for an unintentional pause, and for a QEMU exit that libvirtd has not
+// on purpose. Health.Fault is set for a suspended guest, an unintentional pause, and a QEMU exit that libvirtd has not
 // confirmed.
 //
 // An error means that the check got no result. An error implies nothing about the state of the VM.
@@ -72,7 +72,7 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 	}
 	h.repairVolumes(ctx, at, svc)
 	health := h.runningHealth(ctx, at, m)
-	if intentional := m.State == "paused" && health.Fault == ""; !deep || svc.VM.StatusProgram == "" || intentional {
+	if intentional := m.State == "paused" && !health.Fault.IsFailure(); !deep || svc.VM.StatusProgram == "" || intentional {
 		return health, nil
 	}
 	failure := askProgram(ctx, svc)
@@ -84,7 +84,7 @@ func (h *Host) check(ctx context.Context, svc conf.Service, deep bool) (cluster.
 	}
 	// The program may have failed only because the VM was paused while the program ran.
 	if now, _, _ := h.look(ctx, svc.Name); now.State == "paused" && m.State != "paused" {
-		if health = h.runningHealth(ctx, at, now); health.Fault == "" {
+		if health = h.runningHealth(ctx, at, now); !health.Fault.IsFailure() {
 			return health, nil
 		}
 	}

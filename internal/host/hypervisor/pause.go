@@ -25,6 +25,8 @@ func (h *Host) runningHealth(ctx context.Context, c *conn, m cluster.VM) cluster
 	switch {
 	case m.State != "paused":
 		health.Detail = ""
+	case m.Suspended():
+		health.Fault, health.Detail = cluster.FaultSuspended, health.Detail+": the guest is suspended until virsh resume"
 	case slices.Contains(intentionalPauses, m.Reason):
 	case m.Reason == "watchdog":
 		health.Fault, health.Detail = cluster.FaultWatchdog, health.Detail+": the guest stopped resetting its watchdog device"
@@ -84,6 +86,14 @@ func requireIdleMonitor(d *libvirt.Domain) error {
 		return errors.New("another command to QEMU is in progress")
 	}
 	return ignore(err, libvirt.ERR_NO_SUPPORT)
+}
+
+// resumeSuspended continues a guest that an administrator has paused. It does nothing in any other state.
+func resumeSuspended(d *libvirt.Domain) error {
+	if m, err := readState(d); err != nil || !m.Suspended() {
+		return err
+	}
+	return d.Resume()
 }
 
 // Resume continues a VM that is paused by an I/O error. It does nothing in any other state, so a

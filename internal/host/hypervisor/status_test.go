@@ -85,7 +85,7 @@ func TestStatus(t *testing.T) {
 		if err := here.Resume(t.Context(), "one"); err != nil {
 			t.Error(err)
 		}
-		check(t, g, true, "paused, user")
+		reaches(t, g, cluster.Health{OK: true, Fault: cluster.FaultSuspended, Detail: "paused, user: the guest is suspended until virsh resume"})
 		sh(t, "virsh resume one")
 		check(t, g, true, "")
 	})

@@ -19,7 +19,8 @@ import (
 const stopTimeout = 120 * time.Second // default of the RHCS vm agent
 
 // Stop shuts down the VM of svc and returns when its QEMU has exited. It does nothing if the VM is not
-// running. Unless no_kill is set, the VM is destroyed if it is still running after svc.VM.StopTimeout, or if
+// running. A suspended guest is resumed first.
+// Unless no_kill is set, the VM is destroyed if it is still running after svc.VM.StopTimeout, or if
 // its guest is not executing and so cannot receive the request (docs/dev/rhcs/rgmanager.md, "Virtual
 // machines: actions"). If the snapshot attribute is set, Stop saves the VM's state instead, and falls back to
 // a shutdown if that fails. If libvirtd does not reply, Stop retries within these timeouts.
@@ -59,7 +60,7 @@ func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
 	case err != nil:
 	case !m.Running:
 		return nil
-	case acceptsShutdown(m.State):
+	case acceptsShutdown(m):
 		if err = h.shutdown(ctx, c, svc.Name, timeout-time.Since(began)); err == nil {
 			return nil
 		}
@@ -81,7 +82,7 @@ func (h *Host) stop(ctx context.Context, c *conn, svc conf.Service) error {
 	if isUnanswered(err) { // libvirtd has already failed to reply for the whole timeout
 		kill = min(kill, 2*h.limits.ask)
 	}
-	if derr := h.destroy(ctx, c, svc.Name, kill); derr != nil {
+	if _, derr := h.destroy(ctx, c, svc.Name, kill); derr != nil {
 		return fmt.Errorf("%w; the forced power-off also failed: %w", err, derr)
 	}
 	if h.poweredOff != nil {
@@ -95,8 +96,8 @@ func (h *Host) BeforePowerOff(check func(ctx context.Context, service string) er
 	h.checkPowerOff = check
 }
 
-// OnPowerOff sets a function that Stop calls after it had to destroy a VM. `cause` is the reason why the
-// graceful shutdown failed. Call OnPowerOff before the first Stop.
+// OnPowerOff sets a function that Stop and Destroy call after they have destroyed a running VM. `cause` is the
+// reason why the graceful shutdown failed, or nil if none was tried. Call OnPowerOff before the first Stop.
 func (h *Host) OnPowerOff(f func(ctx context.Context, service string, cause error)) { h.poweredOff = f }
 
 // state queries the VM's state until libvirtd replies. The timeout is the larger of `limit` and limits.ask.
@@ -117,9 +118,15 @@ func (h *Host) state(ctx context.Context, c *conn, name string, limit time.Durat
 // crashed.
 func savable(state string) bool { return state == "running" || state == "idle" || state == "paused" }
 
-// acceptsShutdown reports whether a guest in that state can act on a power button.
-func acceptsShutdown(state string) bool {
-	return state == "running" || state == "idle" || state == "in shutdown"
+// briefPauses are libvirt's reasons for a pause that ends by itself.
+var briefPauses = []string{"saving", "dumping", "creating snapshot", "shutting down"}
+
+// acceptsShutdown reports whether a guest can act on a power button, now or when its pause has ended.
+func acceptsShutdown(m cluster.VM) bool {
+	if m.State == "paused" {
+		return m.Suspended() || slices.Contains(briefPauses, m.Reason)
+	}
+	return m.State == "running" || m.State == "idle" || m.State == "in shutdown"
 }
 
 // shutdown asks the guest to power off. It waits until the VM has stopped, has entered a state in which it
@@ -127,7 +134,14 @@ func acceptsShutdown(state string) bool {
 func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Duration) error {
 	ctx, cancel := withLimit(ctx, limit)
 	defer cancel()
-	request := domainCall(name, func(d *libvirt.Domain) error { return ignore(d.Shutdown(), libvirt.ERR_NO_DOMAIN) })
+	request := domainCall(name, func(d *libvirt.Domain) error {
+		err := resumeSuspended(d)
+		if err == nil {
+			err = d.Shutdown()
+		}
+		// libvirt refuses the request during a brief pause, which the next request may outlast.
+		return ignore(err, libvirt.ERR_NO_DOMAIN, libvirt.ERR_OPERATION_INVALID)
+	})
 	repeat := sync.OnceFunc(func() { go repeatShutdown(ctx, c, request) })
 	_, err := retryCall(ctx, c, func(requested bool) (bool, error) {
 		if requested {
@@ -139,7 +153,7 @@ func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Du
 			return false, unanswered{err}
 		case !m.Running:
 			return true, nil
-		case !acceptsShutdown(m.State):
+		case !acceptsShutdown(m):
 			return false, fmt.Errorf("the VM's state changed to %s (%s) during the shutdown", m.State, m.Reason)
 		}
 		return false, nil
@@ -203,8 +217,12 @@ func ignore(err error, codes ...libvirt.ErrorNumber) error {
 // does nothing if the VM is not running. If libvirtd does not reply, Destroy retries for up to a minute.
 func (h *Host) Destroy(ctx context.Context, name string) error {
 	for _, c := range h.at(name) {
-		if err := h.destroy(ctx, c, name, h.limits.destroy); err != nil {
+		ran, err := h.destroy(ctx, c, name, h.limits.destroy)
+		if err != nil {
 			return fmt.Errorf("cannot destroy VM %q: %w", name, err)
+		}
+		if ran && h.poweredOff != nil {
+			h.poweredOff(ctx, "vm:"+name, nil)
 		}
 	}
 	// Wait only briefly: without quorum, DLM does not respond, and LVM commands block.
@@ -212,11 +230,13 @@ func (h *Host) Destroy(ctx context.Context, name string) error {
 	return nil
 }
 
-func (h *Host) destroy(ctx context.Context, c *conn, name string, limit time.Duration) error {
+// destroy kills a VM's QEMU, and reports whether it had a guest.
+func (h *Host) destroy(ctx context.Context, c *conn, name string, limit time.Duration) (ran bool, err error) {
 	ctx, cancel := withLimit(ctx, limit)
 	defer cancel()
-	_, err := retryCall(ctx, c, func(made bool) (bool, error) {
+	_, err = retryCall(ctx, c, func(made bool) (bool, error) {
 		m, _, err := h.lookup(ctx, c, name)
+		ran = ran || m.Running
 		switch {
 		case err != nil:
 			return false, unanswered{err}
@@ -230,5 +250,5 @@ func (h *Host) destroy(ctx context.Context, c *conn, name string, limit time.Dur
 		// Both error codes mean that the VM has already stopped.
 		return ignore(d.Destroy(), libvirt.ERR_NO_DOMAIN, libvirt.ERR_OPERATION_INVALID)
 	}))
-	return err
+	return ran, err
 }

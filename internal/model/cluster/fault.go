@@ -6,18 +6,19 @@ type Fault string
 
 // The faults of a started VM.
 const (
-	FaultIO       Fault = "io"       // paused by an I/O error
-	FaultFull     Fault = "full"     // paused because its storage is full
-	FaultWatchdog Fault = "watchdog" // paused by its watchdog device
-	FaultPaused   Fault = "paused"   // paused unexpectedly for any other reason
-	FaultDead     Fault = "dead"     // its QEMU process is gone, and libvirtd has not confirmed that
-	FaultErrors   Fault = "errors"   // running, but its disk requests fail
-	FaultStalled  Fault = "stalled"  // running, but a disk request stays outstanding
-	FaultSilent   Fault = "silent"   // running; a disk completes no requests, and it is unknown whether it has any
+	FaultIO        Fault = "io"        // paused by an I/O error
+	FaultFull      Fault = "full"      // paused because its storage is full
+	FaultWatchdog  Fault = "watchdog"  // paused by its watchdog device
+	FaultPaused    Fault = "paused"    // paused unexpectedly for any other reason
+	FaultDead      Fault = "dead"      // its QEMU process is gone, and libvirtd has not confirmed that
+	FaultErrors    Fault = "errors"    // running, but its disk requests fail
+	FaultStalled   Fault = "stalled"   // running, but a disk request stays outstanding
+	FaultSilent    Fault = "silent"    // running; a disk completes no requests, and it is unknown whether it has any
+	FaultSuspended Fault = "suspended" // paused by an administrator; the cluster only shows it
 )
 
 // IsFailure reports whether a guest with this fault is known to have failed.
-func (f Fault) IsFailure() bool { return f != "" && f != FaultSilent }
+func (f Fault) IsFailure() bool { return f != "" && f != FaultSilent && f != FaultSuspended }
 
 // OfRequests reports whether the fault is an answer to a DiskQuery.
 func (f Fault) OfRequests() bool { return f == FaultErrors || f == FaultStalled || f == FaultSilent }

@@ -124,6 +124,8 @@ type Service struct {
 	MaxRestarts int              `json:"max_restarts,omitempty"` // restarts in place before relocation; 0 is unlimited
 	// Incident is set while the service should be running, but is down, impaired or in an unknown state.
 	Incident *Incident `json:"incident,omitempty"`
+	// Suspended is set while an administrator has paused the VM, for example with virsh suspend.
+	Suspended bool `json:"suspended,omitempty"`
 	// Record is the replication status of the VM's record, which holds its definition, UEFI variables and
 	// similar state. It is nil if there is no record.
 	Record *RecordStatus `json:"record,omitempty"`

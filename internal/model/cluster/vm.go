@@ -43,5 +43,10 @@ type Health struct {
 	FailedResources string
 }
 
+// Suspended reports whether an administrator has paused the guest, which then stays paused.
+func (m VM) Suspended() bool {
+	return m.State == "paused" && (m.Reason == "user" || m.Reason == "from snapshot")
+}
+
 // Incoming reports whether the domain is only the target of a migration, which may still fail.
 func (m VM) Incoming() bool { return m.State == "paused" && m.Reason == "migrating" }

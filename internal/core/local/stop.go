@@ -1,0 +1,31 @@
+package local
+
+import "fangnetz/internal/core/rgmanager"
+
+// StopContext is what the executor needs to know about a stop, beyond the manager's action.
+type StopContext struct {
+	// Cause is the reason for a hard stop, for the history. It is empty if the manager has recorded the stop.
+	Cause string
+	// Elsewhere is set if another node may be running the service too.
+	Elsewhere bool
+}
+
+func (c *Core) stopContext(a rgmanager.Stop) StopContext {
+	m := c.replica.Manager()
+	if m == nil || m.Services[a.Service] == nil {
+		return StopContext{Cause: "this node is not part of a quorum"}
+	}
+	about := StopContext{Elsewhere: len(m.MayRunOn(a.Service).Without(c.local)) > 0}
+	switch job := m.Services[a.Service].Job; {
+	case !a.Hard:
+	case a.Guarded && job != nil:
+		about.Cause = job.Why.String()
+	case m.CutOff(c.local):
+		about.Cause = "this node has been fenced from its storage"
+	case c.isolation.stopping:
+		about.Cause = "corosync delivers no messages"
+	case a.Op == rgmanager.Op{}:
+		about.Cause = "this node is not part of a quorum"
+	}
+	return about
+}
