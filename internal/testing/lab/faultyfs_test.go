@@ -25,6 +25,11 @@ const (
 	storageAbsent  storageMode = "ENOENT"     // not mounted yet
 	storageHung    storageMode = "hang"       // a hard NFS mount: only SIGKILL ends a request
 	storageStuck   storageMode = "unkillable" // nothing ends a request
+
+	// These modes affect only cmand's probes.
+	probesFail             = probesOnly + storageFailing
+	probesHang             = probesOnly + storageHung
+	probesOnly storageMode = "probes: "
 )
 
 // shareMark, in the environment, makes the test program the FUSE server of the named share.
@@ -80,6 +85,9 @@ func sharePath(name string) string { return "/srv/" + name }
 func (f *faultyFS) pass(in *fuse.InHeader, only storageMode, request func() fuse.Status) fuse.Status {
 	for {
 		text, _ := os.ReadFile(f.modeFile)
+		if rest, ok := bytes.CutPrefix(text, []byte(probesOnly)); ok && isCmand(in.Pid) {
+			text = rest
+		}
 		switch mode := storageMode(text); {
 		case mode == storageFailing:
 			return fuse.EIO
@@ -94,6 +102,12 @@ func (f *faultyFS) pass(in *fuse.InHeader, only storageMode, request func() fuse
 		}
 		time.Sleep(100 * time.Millisecond)
 	}
+}
+
+func isCmand(thread uint32) bool {
+	command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", thread))
+	program, _, _ := bytes.Cut(command, []byte{0})
+	return bytes.Contains(program, []byte("cmand"))
 }
 
 var pendingSignals = regexp.MustCompile(`(?m)^S(?:ig|hd)Pnd:\s+(\w+)`)

@@ -2,6 +2,7 @@ package lab
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -68,6 +69,8 @@ type writer struct {
 	share     *share
 	source    string // attributes of the disk's <source>; empty: the image file
 	devices   string // further XML
+	driver    string // attributes of the disk's <driver>; empty: error_policy='stop'
+	idles     bool   // after its first write
 	powersOff bool   // after its first write
 }
 
@@ -93,6 +96,9 @@ const writerCode = "\x31\xc0\x8e\xd8\x8e\xc0\xfb" + // ds = es = 0; sti
 	"\xb1\x09\xf4\xe2\xfd\xeb\xce" + // hlt for nine timer ticks; jmp loop
 	"\x01\x01\x00\x00\xe0\x30" // the command: write one sector at LBA 1
 
+// idlerCode jumps back to the wait for timer ticks instead of to the next write.
+var idlerCode = strings.Replace(writerCode, "\xeb\xce", "\xeb\xf9", 1)
+
 func (w writer) image() string { return filepath.Join(sharePath(w.share.name), w.name+".img") }
 
 // define creates the disk, and defines the guest on a host.
@@ -106,6 +112,9 @@ func (w writer) define(t testing.TB, h *Host) {
 	}
 	disk := make([]byte, 1<<20)
 	copy(disk, writerCode)
+	if w.idles {
+		copy(disk, idlerCode)
+	}
 	copy(disk[510:], "\x55\xaa")
 	_, err := binary.Encode(disk[512:], binary.LittleEndian, s)
 	source := "type='file'><source file='" + w.image() + "'/>"
@@ -115,8 +124,8 @@ func (w writer) define(t testing.TB, h *Host) {
 	definition := fmt.Sprintf(`<domain type='qemu'><name>%s</name><memory unit='MiB'>16</memory>
 <os><type arch='x86_64' machine='pc'>hvm</type></os><features><acpi/><tcg><tb-cache unit='MiB'>4</tb-cache></tcg></features>
 <devices><controller type='usb' model='none'/><memballoon model='none'/>
-<disk %s<driver name='qemu' type='raw' cache='none' error_policy='stop'/><target dev='hda' bus='ide'/></disk>%s</devices>
-%s</domain>`, w.name, source, w.devices, UnalignedRAM(16))
+<disk %s<driver name='qemu' type='raw' cache='none' %s/><target dev='hda' bus='ide'/></disk>%s</devices>
+%s</domain>`, w.name, source, cmp.Or(w.driver, "error_policy='stop'"), w.devices, UnalignedRAM(16))
 	file := "/root/" + w.name + ".xml"
 	allSucceed(t, err, os.WriteFile(filepath.Join(w.share.dir, "data", w.name+".img"), disk, 0o644), h.WriteFile(file, definition, 0o644))
 	run(t, h, "virsh", "define", file)

@@ -105,16 +105,16 @@ func storageGuideBlocks(t *testing.T, heading string) (first, second, third stri
 }
 
 // startCephCluster follows the guide, and returns the key of its client.
-func startCephCluster(t *testing.T, l *Lab, c cephServer) (key string) {
+func startCephCluster(t *testing.T, l *Lab, c cephServer, monitor, rm string) (key string) {
 	admin, node, disk := storageGuideBlocks(t, "Ceph RBD")
-	disk = regexp.MustCompile(`\s*<host name='mon[23].*`).ReplaceAllString(strings.Replace(disk, "mon1.example.com", storageAddress, 1), "")
+	disk = regexp.MustCompile(`\s*<host name='mon[23].*`).ReplaceAllString(strings.Replace(disk, "mon1.example.com", monitor, 1), "")
 	image := make([]byte, 1<<20)
 	copy(image, writerCode)
 	copy(image[510:], "\x55\xaa")
 	must(t, os.WriteFile(filepath.Join(c.dir, "vm1.img"), image, 0o600))
 	c.sh(t, admin)
 	key = strings.TrimSpace(string(c.sh(t, "cat libvirt.key")))
-	text := strings.NewReplacer("</cluster>", `<rm><vm name="vm1" xmlfile="/root/vm1.xml" autostart="0"/></rm></cluster>`, `token="2000"`, `token="3000"`, ` delay="5"`, "").
+	text := strings.NewReplacer("</cluster>", `<rm `+rm+`><vm name="vm1" xmlfile="/root/vm1.xml" autostart="0"/></rm></cluster>`, `token="2000"`, `token="3000"`, ` delay="5"`, "").
 		Replace(Article{Version: 1}.Text(l.Hosts))
 	for _, h := range l.Hosts {
 		must(t, h.WriteFile("/root/libvirt.key", key+"\n", 0o600))
@@ -137,7 +137,7 @@ func TestStorageCeph(t *testing.T) {
 	prereq.Long(t)
 	l := start(t, 2, programs(t)...)
 	host1, host2, ceph := l.Hosts[0], l.Hosts[1], startCeph(t, l)
-	key := startCephCluster(t, l, ceph)
+	key := startCephCluster(t, l, ceph, storageAddress, "")
 	run(t, host1, "clusvcadm", "-e", "vm:vm1", "-m", host1.ClusterName())
 	ceph.awaitWrite(t, "the guest writes", func(s writerSector) bool { return s.Count > 3 })
 
@@ -183,4 +183,31 @@ func TestStorageCeph(t *testing.T) {
 	if out := try(t, host1, "sh", "-c", "cmand doctor; clustat --json; cat /var/log/cmand.log /var/log/cluster/*"); strings.Contains(out.Stdout+out.Stderr, key) {
 		t.Error("the Ceph key is in a log or a reply")
 	}
+}
+
+// TestStorageCephFaults keeps a guest whose probe fails, and restarts one that has lost its own connection.
+func TestStorageCephFaults(t *testing.T) {
+	prereq.Long(t)
+	l := start(t, 2, programs(t)...)
+	host1, ceph := l.Hosts[0], startCeph(t, l)
+	for _, h := range l.Hosts {
+		shell(t, h, "echo "+storageAddress+" mon1.example.com >>/etc/hosts")
+	}
+	startCephCluster(t, l, ceph, "mon1.example.com", `fault_timeout="30"`)
+	run(t, host1, "clusvcadm", "-e", "vm:vm1", "-m", host1.ClusterName())
+	ceph.awaitWrite(t, "the guest writes", func(s writerSector) bool { return s.Count > 3 })
+
+	shell(t, host1, "grep -v mon1 /etc/hosts >/root/hosts; cat /root/hosts >/etc/hosts") // the lab's name server is silent
+	awaitScript(t, host1, "clustat --json -s vm:vm1 | grep '\"cause\".*is unreachable'")
+	time.Sleep(50 * time.Second)
+	before := ceph.awaitWrite(t, "the disk is readable", func(writerSector) bool { return true })
+	if s := ceph.awaitWrite(t, "the guest writes", func(s writerSector) bool { return s.Count > before.Count }); s.Boot != 1 {
+		t.Fatal("a silent name server has restarted the guest")
+	}
+
+	shell(t, host1, "nft 'add table inet ceph; add chain inet ceph in { type filter hook input priority 0; }; add rule inet ceph in ip saddr "+storageAddress+" drop'")
+	cut := time.Now()
+	ceph.awaitWrite(t, "the guest writes again", func(s writerSector) bool { return s.Boot == 2 })
+	measured(t, "fault to next write", cut, time.Now())
+	wantOutput(t, host1, "clustat --history vm:vm1", "forced power-off: fault_timeout expired")
 }
