@@ -115,9 +115,21 @@ func (s *Sim) replied(p *process, r rgmanager.Reply) {
 	}
 	w.answered = true
 	s.checkPrediction(w, r)
+	s.checkCause(w, r)
 	s.trace(p.h.ID, "answer to %s %s: %s", w.verb, w.service, r.Result)
 	if r.Result == cluster.Success && !s.exempt(i9Success, subject{request: w}) {
 		s.succeeded(p, w, r)
+	}
+}
+
+// selfExplanatory lists the results whose own text says all that there is to say.
+var selfExplanatory = []cluster.Result{cluster.Success, cluster.AlreadyRunning, cluster.NoService, cluster.NoQuorum,
+	cluster.FrozenService, cluster.Deadlock}
+
+// checkCause checks that the reply to a failed request for a service names the cause.
+func (s *Sim) checkCause(w *request, r rgmanager.Reply) {
+	if w.service != "" && r.Problem == "" && !slices.Contains(selfExplanatory, r.Result) {
+		s.fail("I9", "the answer to %s %s names no cause: %q", w.verb, w.service, r)
 	}
 }
 
@@ -134,6 +146,19 @@ func (s *Sim) succeeded(p *process, w *request, r rgmanager.Reply) {
 		s.rememberSetting(s.frozen, p, w)
 	case cluster.Disable:
 		s.rememberSetting(s.disabled, p, w)
+		s.checkStopped(w)
+	case cluster.Stop:
+		s.checkStopped(w)
+	}
+}
+
+// checkStopped checks Success of a stop or disable: no copy that is older than the request still runs (I9).
+func (s *Sim) checkStopped(w *request) {
+	for _, h := range s.hosts {
+		r := h.Runs[w.service]
+		if s.violated(i9Stopped, subject{host: h, service: w.service, run: r}, r != nil && r.Since <= w.at) {
+			s.fail("I9", "%s %s is answered with Success, but it still runs on node %d", w.verb, w.service, h.ID)
+		}
 	}
 }
 
