@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"libvirt.org/go/libvirt"
 
@@ -20,15 +21,15 @@ func withDevices(devices string) string {
 }
 
 func TestRefusedPowerOff(t *testing.T) {
-	h := driver(t)
+	d := newWorld(t).libvirtd(t, "source")
+	d.put("test", true) // it ignores the power button
+	h, svc := d.host(t), vm("test")
+	h.limits.ask, h.limits.destroy, svc.VM.StopTimeout = defaultLimits.ask, defaultLimits.destroy, 100*time.Millisecond
 	h.BeforePowerOff(func(context.Context, string) error { return cluster.ErrUnstarted })
-	if err := act(t.Context(), h.all()[0], 0, "test", suspend); err != nil { // so that it cannot shut down
-		t.Fatal(err)
-	}
-	if err := h.Stop(t.Context(), vm("test")); !errors.Is(err, cluster.ErrUnstarted) {
+	if err := h.Stop(t.Context(), svc); !errors.Is(err, cluster.ErrUnstarted) {
 		t.Errorf("Stop = %v; want the refusal", err)
 	}
-	wantState(t, h, "test", "paused")
+	wantState(t, h, "test", "running")
 	if err := h.Destroy(t.Context(), "test"); err != nil { // a node without quorum has no choice
 		t.Error(err)
 	}

@@ -141,7 +141,7 @@ func TestStartFromFile(t *testing.T) {
 	}
 }
 
-func TestPausedIsDestroyed(t *testing.T) {
+func TestSuspendedIsShutDown(t *testing.T) {
 	h := driver(t)
 	if err := act(t.Context(), h.all()[0], 0, "test", suspend); err != nil {
 		t.Fatal(err)
@@ -152,8 +152,8 @@ func TestPausedIsDestroyed(t *testing.T) {
 	if err := h.Stop(t.Context(), vm("test")); err != nil {
 		t.Fatal(err)
 	}
-	if m := wantState(t, h, "test", "shut off"); m.Reason != "destroyed" {
-		t.Errorf("it was stopped by %s; want destroyed", m.Reason)
+	if m := wantState(t, h, "test", "shut off"); m.Reason != "shutdown" {
+		t.Errorf("it was stopped by %s; want shutdown", m.Reason)
 	}
 }
 

@@ -88,14 +88,6 @@ func requireIdleMonitor(d *libvirt.Domain) error {
 	return ignore(err, libvirt.ERR_NO_SUPPORT)
 }
 
-// resumeSuspended continues a guest that an administrator has paused. It does nothing in any other state.
-func resumeSuspended(d *libvirt.Domain) error {
-	if m, err := readState(d); err != nil || !m.Suspended() {
-		return err
-	}
-	return d.Resume()
-}
-
 // Resume continues a VM that is paused by an I/O error. It does nothing in any other state, so a
 // VM that an administrator has suspended stays paused. QEMU repeats the failed request, and pauses
 // the guest again if the storage still fails.

@@ -70,4 +70,3 @@ func (h *Host) checkNewestData(ctx context.Context, c *conn, svc conf.Service, i
 	}
 	return h.checkReplicas(ctx, c, svc.FullName(), images)
 }
-

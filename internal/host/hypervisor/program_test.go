@@ -69,7 +69,7 @@ func TestStatusProgram(t *testing.T) {
 		if err := act(t.Context(), h.all()[0], 0, "test", suspend); err != nil {
 			t.Fatal(err)
 		}
-		if health, err := h.Check(t.Context(), svc, true); err != nil || health != (cluster.Health{OK: true, Detail: "paused, user"}) {
+		if health, err := h.Check(t.Context(), svc, true); err != nil || !health.OK || health.Fault != cluster.FaultSuspended {
 			t.Errorf("Check = %+v, %v", health, err)
 		}
 	})

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"libvirt.org/go/libvirt"
@@ -19,11 +20,11 @@ import (
 const stopTimeout = 120 * time.Second // default of the RHCS vm agent
 
 // Stop shuts down the VM of svc and returns when its QEMU has exited. It does nothing if the VM is not
-// running. A suspended guest is resumed first.
-// Unless no_kill is set, the VM is destroyed if it is still running after svc.VM.StopTimeout, or if
-// its guest is not executing and so cannot receive the request (docs/dev/rhcs/rgmanager.md, "Virtual
-// machines: actions"). If the snapshot attribute is set, Stop saves the VM's state instead, and falls back to
-// a shutdown if that fails. If libvirtd does not reply, Stop retries within these timeouts.
+// running. A suspended guest is resumed first. Unless no_kill is set, the VM is destroyed if it is still running
+// after svc.VM.StopTimeout, or if a fault has halted its guest, which then cannot receive the request
+// (docs/dev/rhcs/rgmanager.md, "Virtual machines: actions"). If the snapshot attribute is set, Stop saves
+// the VM's state instead, and falls back to a shutdown if that fails. If libvirtd does not reply, Stop
+// retries within these timeouts.
 //
 // After an error, the caller must assume that the VM is still running.
 func (h *Host) Stop(ctx context.Context, svc conf.Service) error {
@@ -134,8 +135,11 @@ func acceptsShutdown(m cluster.VM) bool {
 func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Duration) error {
 	ctx, cancel := withLimit(ctx, limit)
 	defer cancel()
-	request := domainCall(name, func(d *libvirt.Domain) error {
-		err := resumeSuspended(d)
+	var suspended atomic.Bool
+	request := domainCall(name, func(d *libvirt.Domain) (err error) {
+		if suspended.Load() {
+			err = d.Resume()
+		}
 		if err == nil {
 			err = d.Shutdown()
 		}
@@ -148,6 +152,7 @@ func (h *Host) shutdown(ctx context.Context, c *conn, name string, limit time.Du
 			repeat()
 		}
 		m, _, err := h.lookup(ctx, c, name)
+		suspended.Store(m.Suspended())
 		switch {
 		case err != nil:
 			return false, unanswered{err}

@@ -51,6 +51,14 @@ func TestForcedPowerOffIsReported(t *testing.T) {
 	}
 }
 
+func TestDestroyIsReportedOnce(t *testing.T) {
+	h, reports := driver(t), 0
+	h.OnPowerOff(func(context.Context, string, error) { reports++ })
+	if err := errors.Join(h.Destroy(t.Context(), "test"), h.Destroy(t.Context(), "test")); err != nil || reports != 1 {
+		t.Errorf("two calls of Destroy = %v with %d reports; want 1", err, reports)
+	}
+}
+
 // The first request reaches a real guest before its kernel has started.
 func TestStopDuringBoot(t *testing.T) {
 	prereq.Long(t)

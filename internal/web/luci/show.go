@@ -120,6 +120,9 @@ func (p picture) advice(s cluster.Service) []string {
 		if s.Retrying {
 			remedy[cluster.IncidentDown] = "Fix the cause. The start is repeated automatically."
 		}
+		if s.Suspended {
+			remedy[i.Kind] = "The cluster resumes it only to shut it down."
+		}
 		if s.AwaitsRoom {
 			remedy[i.Kind] = "Stop or move another service, or add a node."
 		}
