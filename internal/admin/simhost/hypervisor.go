@@ -31,6 +31,8 @@ func (h *Host) Machine(name string) cluster.VM {
 	m := cluster.VM{Name: strings.TrimPrefix(name, machine), State: "shut off", Reason: "unknown", Revision: uint64(h.TPM[name]) + 1}
 	m.Defined = h.Defined[name]
 	switch {
+	case h.Runs[name] != nil && h.Runs[name].Health.Fault == cluster.FaultSuspended:
+		m.Running, m.State, m.Reason = true, "paused", "user"
 	case h.Runs[name] != nil:
 		m.Running, m.State, m.Reason = true, "running", "booted"
 	case h.Incoming[name] > 0:

@@ -1,11 +1,19 @@
 package daemon_test
 
 import (
+	"context"
 	"errors"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/core/local"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/testing/daemontest"
 )
 
@@ -20,4 +28,71 @@ func TestForcedPowerOffIsInEveryHistory(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestKillByTheWatchdogIsInTheHistory(t *testing.T) {
+	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+		owner := c.Service(1, "vm:a").Owner
+		recorded := func() bool {
+			entries, _ := c.Node(owner).History(t.Context(), "vm:a")
+			return slices.ContainsFunc(entries, func(e cluster.Entry) bool { return e.What == "destroy" && strings.Contains(e.Reason, "watchdog") })
+		}
+		c.World.Kill("a")
+		if c.Pass(10 * time.Second); recorded() {
+			t.Error("a crash counts as a kill by the watchdog")
+		}
+		for id := cluster.NodeID(1); id <= 3; id++ {
+			c.Net.Hang(id, true)
+		}
+		c.Pass(2 * time.Minute)
+		c.World.Kill("a")
+		if c.Pass(time.Second); !recorded() {
+			t.Error("the history lacks the kill")
+		}
+	})
+}
+
+var suspended = cluster.Health{OK: true, Fault: cluster.FaultSuspended, Detail: "paused, user"}
+
+func TestSuspendedShowsOnEveryNode(t *testing.T) {
+	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+		for _, health := range []cluster.Health{suspended, {OK: true}} {
+			c.World.Ail("a", health)
+			c.Pass(time.Minute)
+			for id := cluster.NodeID(1); id <= 3; id++ {
+				if s := c.Service(id, "vm:a"); s.State != cluster.Started || s.Suspended != (health == suspended) {
+					t.Errorf("node %d shows %+v for a guest with %+v", id, s, health)
+				}
+			}
+		}
+	})
+}
+
+// shutdowns counts the graceful stops, which resume a suspended guest.
+type shutdowns struct {
+	simhost.Hypervisor
+	count int
+}
+
+func (h *shutdowns) Stop(ctx context.Context, svc conf.Service) error {
+	h.count++
+	return h.Hypervisor.Stop(ctx, svc)
+}
+
+func TestSuspendedDuplicateIsNotResumed(t *testing.T) {
+	doc, err := conf.Parse("cluster.conf", []byte(`<cluster name="c" config_version="1"><clusternodes>
+<clusternode name="n" nodeid="1"/></clusternodes><rm><vm name="a"/></rm></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, _ := doc.Config()
+	for elsewhere, want := range map[bool]int{false: 1, true: 0} {
+		h := &shutdowns{Hypervisor: simhost.Hypervisor{Host: simhost.NewWorld().Host(1)}}
+		h.Begin("vm:a", simhost.Run{Health: suspended})
+		task := &local.Task{Action: rgmanager.Stop{On: 1, Service: "vm:a"}, Conf: c, Stop: local.StopContext{Elsewhere: elsewhere}}
+		(&daemon.Executor{Hypervisor: h}).Execute(t.Context(), task)
+		if h.count != want || len(h.Runs) > 0 {
+			t.Errorf("elsewhere %v: %d shutdowns, and %v still runs; want %d", elsewhere, h.count, h.Names(), want)
+		}
+	}
 }
