@@ -169,9 +169,9 @@ var rmRules = []Rule{
 			{"remember_state", Flag, "", "0", "Keep the enabled, disabled, frozen, drained and locked states when all nodes reboot. Otherwise autostart decides after a cold start.", Extension},
 			{"shutdown_timeout", Number, "s", "300", "Time allowed for the migrate shutdown policy. Services that remain after it are stopped.", Extension},
 			{"fault_timeout", Number, "s", "0", "Time after which a VM is moved off a node that is unfit for it, counted while another node is fit. " +
-				"After a network fault the VM is live-migrated. After storage errors it is destroyed and restarted on the other node. " +
+				"After a network fault the VM is live-migrated. After storage errors that reach the guest, it is destroyed and restarted on the other node. " +
 				"A guest that its watchdog paused is restarted. Nothing is done if no node is fit or the storage is full. 0 means never. Values below 30 act as 30, because the nodes notice a common fault at different times.", Extension},
-			{"fault_fencing", Flag, "", "0", "Extends fault_timeout to storage that hangs and to a QEMU that cannot be destroyed. The node's healthy VMs are migrated, " +
+			{"fault_fencing", Flag, "", "0", "Extends fault_timeout to disk requests that hang and to a QEMU that cannot be destroyed. The node's healthy VMs are migrated, " +
 				"and then the node is fenced. Nodes are fenced one at a time, and never at the cost of quorum or of a guest that has nowhere to go.", Extension},
 			{"failback_delay", Number, "s", "0", "Time for which a node that failed must be a member before services fail back to it. The time also begins when its storage or uplink works again.", Extension},
 		},
