@@ -106,6 +106,9 @@ func (c *Core) followSuspects() {
 			continue
 		}
 		for _, name := range p.Services {
+			if c.Conf().Service(name) == nil {
+				continue // the report is older than the configuration
+			}
 			if a, due := c.check(name); due && a.Suspect && !slices.Contains(c.checks.due, name) {
 				c.checks.due = append(c.checks.due, name)
 			}
