@@ -19,6 +19,8 @@ type causes struct {
 	seenLocal map[string]bool
 	// stoppedFor holds the nodes to which the latest stop of each VM was to relocate it.
 	stoppedFor map[string]cluster.NodeIDs
+
+	harm
 }
 
 // failure is a stop that failed, and what it should have stopped.
@@ -36,7 +38,7 @@ type restarts struct {
 
 func newCauses() causes {
 	return causes{failed: map[string]failure{}, restarts: map[string]restarts{}, seenLocal: map[string]bool{},
-		stoppedFor: map[string]cluster.NodeIDs{}}
+		stoppedFor: map[string]cluster.NodeIDs{}, harm: newHarm()}
 }
 
 // healthy is how long a VM and its host must have been well for a stop of
@@ -50,6 +52,9 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	s.stoppedFor[a.Service] = p.relocationTargets(a.Service)
 	if m != nil {
 		s.askedFor(m).stop = s.now
+	}
+	if a.Hard {
+		s.checkHardStop(h, a)
 	}
 	if svc := p.core.Manager().Services[a.Service]; m != nil && svc != nil && svc.Job != nil && svc.Job.Remedy && m.Health.Fault != cluster.FaultWatchdog {
 		s.checkRemedy(h, a.Service)

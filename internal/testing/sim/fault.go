@@ -22,6 +22,7 @@ func (s *Sim) do(c scenario.Command) {
 		defer func() { s.predicting = false }()
 	}
 	o := s.parse(c)
+	s.noteInjected(o)
 	for _, h := range o.nodes {
 		o.happen(s, h)
 		o.change(s, h)
@@ -68,6 +69,8 @@ func (s *Sim) do(c scenario.Command) {
 		for _, h := range s.hosts {
 			h.pause(o.svc, cluster.Fault(o.words[1]))
 		}
+	case "guest":
+		s.setGuest(o.svc, o.words[1])
 	case "update":
 		s.update(o.at, o.words, o.nodes)
 	case "drain", "undrain":

@@ -21,7 +21,11 @@ type scheduleGenerator struct {
 var generators = []scheduleGenerator{
 	{name: "random", schedule: New, share: 28},
 	{name: "services", schedule: NewServices, share: 10},
-	{name: "faults", schedule: NewFaults, share: 10},
+	{name: "faults", schedule: NewFaults, share: 7},
+	{name: "probes", schedule: NewProbes, share: 3, reaches: []*regexp.Regexp{
+		regexp.MustCompile(`impaired .*its disk requests fail`),
+		regexp.MustCompile(`impaired .*idle or stalled`),
+	}},
 	{name: "maintenance", schedule: NewMaintenance, share: 10},
 	{name: "outages", schedule: newOutage, share: 7},
 	{name: "device", schedule: NewDevice, share: 7},

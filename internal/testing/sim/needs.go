@@ -96,6 +96,11 @@ func (h *host) setNeed(need string, broken bool, services []string) {
 			services = append(services, "vm:"+name)
 		}
 	}
+	for _, name := range services {
+		if h.Broken(name, falseAlarms...) {
+			h.s.falseAlarmAt[name] = h.s.now
+		}
+	}
 	h.SetNeed(need, broken, services...)
 	for _, name := range services {
 		switch o, out := h.outages[name], h.Broken(name, "io", "storage", "uplink"); {
@@ -127,7 +132,7 @@ func (p *process) monitor() {
 		return
 	}
 	for _, name := range p.h.Names() {
-		if p.h.Broken(name, "io") {
+		if p.h.Broken(name, "io") && !p.h.Runs[name].Idle && !p.h.s.reportsErrors[name] {
 			p.h.pause(name, cluster.FaultIO)
 		}
 	}
@@ -145,7 +150,7 @@ func (p *process) AwaitFirst(context.Context) {
 
 // Gate implements daemon.Health.
 func (p *process) Gate(ctx context.Context, service string) *cluster.Problem {
-	if !p.h.Broken(service, "storage") {
+	if !p.h.Broken(service, "storage", "slow-probe") {
 		return nil
 	}
 	p.AwaitFirst(ctx)

@@ -59,6 +59,9 @@ func (h powerSwitch) cutOff(device string, victim *host, a rgmanager.Fence) erro
 	if !victim.gone {
 		h.s.fences = append(h.s.fences, h.s.now)
 	}
+	if a.Op != (rgmanager.Op{}) { // else an administrator runs fence_node
+		h.s.checkFenced(victim, h.host)
+	}
 	act := func(victim *host) { victim.lose(h.host, device, a.Split) }
 	how := victim.how(device)
 	if how == simhost.Outcome("from"+h.ID.String()) {
@@ -187,6 +190,7 @@ func (h powerSwitch) Evict(_ context.Context, id cluster.NodeID) error {
 	if !h.reaches(victim) {
 		return errSilent
 	}
+	h.s.checkFenced(victim, h.host)
 	victim.loseRing()
 	return nil
 }

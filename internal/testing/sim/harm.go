@@ -1,0 +1,152 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"fangnetz/internal/admin/simhost"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+)
+
+// falseAlarms are the needs whose probes fail while every guest works.
+var falseAlarms = []string{"probe", "slow-probe"}
+
+// NewProbes makes a schedule with fault_timeout and fault_fencing, in which probes fail falsely and storage fails
+// under idle and busy guests.
+func NewProbes(seed uint64) *Schedule {
+	r := rand.New(rand.NewPCG(seed, 20<<32))
+	p := &Schedule{Seed: seed, settings: randomSettings(r)}
+	p.settings.fencing = []string{"power"}
+	p.settings.limits += ` fault_timeout="30" fault_fencing="1"`
+	g := generator{r: r, set: p.settings}
+	for _, svc := range p.settings.services {
+		p.add(25_000, fmt.Sprintf("guest vm:%s %s", svc.name, pick(r, simhost.Loads...)))
+		if r.IntN(2) == 0 {
+			p.add(25_000, fmt.Sprintf("guest vm:%s reports", svc.name))
+		}
+	}
+	for range 1 + r.IntN(3) {
+		at, node := between(r, 30_000, 60_000), g.node()
+		what := fmt.Sprintf("%s %s %s", pick(r, "probe", "slow-probe", "io", "storage"), node, pick(r, g.service(), ""))
+		p.add(at, "break "+what)
+		p.add(at+between(r, 20_000, 100_000), "repair "+what)
+		switch later := at + between(r, 0, 60_000); r.IntN(4) {
+		case 0:
+			p.add(later, "killed "+node)
+			p.add(later+2000, "up "+node)
+		case 1:
+			p.add(later, "guest "+g.service()+" "+pick(r, simhost.Loads...))
+		}
+	}
+	return p
+}
+
+// harm is the state of I20: a guest is switched off hard only if it or its own node has a fault, or an administrator
+// asked for it. It holds the latest time of each fault, by what really happens on the hosts.
+type harm struct {
+	guestFaultAt  map[*simhost.Run]int64
+	nodeFaultAt   map[cluster.NodeID]int64
+	falseAlarmAt  map[string]int64 // by VM: the end of a false alarm
+	met           map[meeting]bool
+	reportsErrors map[string]bool // the VMs that an I/O error does not pause
+}
+
+// meeting says that a host has been in one ring with another during one boot of the first.
+type meeting struct {
+	host, other cluster.NodeID
+	boot        int
+}
+
+func newHarm() harm {
+	return harm{map[*simhost.Run]int64{}, map[cluster.NodeID]int64{}, map[string]int64{}, map[meeting]bool{}, map[string]bool{}}
+}
+
+// setGuest sets the disk load of a running VM. The word "reports" gives the VM error_policy='report' instead.
+func (s *Sim) setGuest(name, word string) {
+	if word == "reports" {
+		s.reportsErrors[name] = true
+		return
+	}
+	for _, h := range s.hosts {
+		h.SetLoad(name, word)
+	}
+}
+
+// falselyAlarmed reports whether a probe for a VM has failed falsely on some host in the last minute.
+func (s *Sim) falselyAlarmed(name string) bool {
+	return s.recent(s.falseAlarmAt[name]) || slices.ContainsFunc(s.hosts, func(h *host) bool { return h.Broken(name, falseAlarms...) })
+}
+
+func (s *Sim) recent(at int64) bool { return at != 0 && s.now-at < healthy }
+
+// noteInjected notes the faults that may end before the next sample.
+func (s *Sim) noteInjected(o order) {
+	if slices.Contains([]string{"killed", "ring", "lose", "stall", "hang", "upgrade"}, o.verb) {
+		for _, h := range o.nodes {
+			s.nodeFaultAt[h.ID] = s.now
+		}
+	}
+}
+
+func (s *Sim) sampleFaults() {
+	for _, h := range s.hosts {
+		s.noteFaults(h)
+	}
+	s.after(1000, s.sampleFaults)
+}
+
+// noteFaults records the faults that a host and its guests have now. Storage counts only if a guest suffers from it.
+func (s *Sim) noteFaults(h *host) {
+	p := h.proc
+	absent := p == nil || p.stalledUntil > s.now || h.hangs > s.now || h.ring == nil || h.ring.torn
+	fault := absent || !p.quorate || h.cut || h.Muted() || h.slow > 0
+	for _, o := range s.hosts {
+		met := meeting{o.ID, h.ID, o.Boots}
+		if o.ring != nil && o.ring == h.ring {
+			s.met[met] = true
+		}
+		split := o.group != h.group || h.parted.Has(o.ID)
+		fault = fault || split && o.powered && s.met[met]
+	}
+	for name, r := range h.Runs {
+		if r.Health.Fault != "" || !r.Idle && h.Broken(name, "io", "storage") || h.How("stop", name) != simhost.Works {
+			s.guestFaultAt[r], fault = s.now, true
+		}
+	}
+	if fault {
+		s.nodeFaultAt[h.ID] = s.now
+	}
+}
+
+// checkHardStop is I20 for a stop without a shutdown. After fault_timeout, the fault must be the guest's own.
+func (s *Sim) checkHardStop(h *host, a rgmanager.Stop) {
+	r := h.Runs[a.Service]
+	if !a.Guarded || r == nil {
+		s.checkHarm(h, a.Service, nil, "its node is told to")
+		return
+	}
+	s.noteFaults(h)
+	if s.violated(i20Harm, subject{host: h, service: a.Service}, !s.recent(s.guestFaultAt[r])) {
+		s.fail("I20", "%s is destroyed on node %d after fault_timeout, although it works", a.Service, h.ID)
+	}
+}
+
+// checkFenced is I20 for the guests of a host that the cluster fences or evicts.
+func (s *Sim) checkFenced(victim, by *host) {
+	for _, name := range victim.Names() {
+		s.checkHarm(victim, name, by, fmt.Sprintf("node %d fences its node", by.ID))
+	}
+}
+
+// checkHarm fails if a guest runs on a host that has had no fault in the last minute. `by` is the fencing host, or nil.
+func (s *Sim) checkHarm(h *host, name string, by *host, how string) {
+	if h.Runs[name] == nil || !isVM(name) {
+		return
+	}
+	s.noteFaults(h)
+	if s.violated(i20Harm, subject{host: h, other: by, service: name}, !s.recent(s.nodeFaultAt[h.ID])) {
+		s.fail("I20", "%s is switched off on node %d, which has no fault: %s", name, h.ID, how)
+	}
+}
