@@ -3,6 +3,7 @@ package daemon
 import (
 	"context"
 	"errors"
+	"time"
 
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
@@ -25,11 +26,13 @@ func withPowerOffCause(ctx context.Context, cause string) context.Context {
 // the graceful shutdown failed, or nil if none was tried. An exiting daemon can write only its own history.
 func (d *Daemon) ReportPowerOff(ctx context.Context, service string, failure error) {
 	cause, _ := ctx.Value(powerOffCause{}).(string)
-	if failure != nil {
+	switch {
+	case failure != nil:
 		cause = failure.Error()
-	}
-	if cause == "" {
-		return // the manager has recorded it
+	case d.powerOffRecorded(service):
+		return
+	case cause == "":
+		cause = "the VM was started outside cluster control"
 	}
 	d.log.Warn("forced power-off of a VM that did not shut down gracefully", "service", service, "err", cause)
 	select {
@@ -38,6 +41,17 @@ func (d *Daemon) ReportPowerOff(ctx context.Context, service string, failure err
 	default:
 		d.broadcastAside(ctx, aside{PowerOff: &powerOff{service, cause}})
 	}
+}
+
+// powerOffRecorded reports whether the manager has just announced the power-off of a VM on this node. It does that for
+// the owner when quorum is lost.
+func (d *Daemon) powerOffRecorded(service string) bool {
+	entries := d.history.of(service)
+	if len(entries) == 0 {
+		return false
+	}
+	last := entries[len(entries)-1]
+	return last.What == "destroy" && last.From == d.self && now()-last.Ended < time.Minute.Milliseconds()
 }
 
 // stopFor stops a service. It destroys a suspended VM that may also run on another node, because a shutdown would

@@ -30,6 +30,22 @@ func TestForcedPowerOffIsInEveryHistory(t *testing.T) {
 	})
 }
 
+func TestPowerOffIsRecordedOnce(t *testing.T) {
+	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
+		owner := c.Service(1, "vm:a").Owner
+		c.Net.Part(map[cluster.NodeID]int{owner: 1})
+		c.Pass(100 * time.Millisecond)
+		for _, service := range []string{"vm:a", "vm:nested"} { // the manager records only the first
+			c.Node(owner).ReportPowerOff(t.Context(), service, nil)
+			c.Pass(100 * time.Millisecond)
+			entries, _ := c.Node(owner).History(t.Context(), service)
+			if entries = slices.DeleteFunc(entries, func(e cluster.Entry) bool { return e.What != "destroy" }); len(entries) != 1 {
+				t.Errorf("the power-offs of %s are %+v; want one", service, entries)
+			}
+		}
+	})
+}
+
 func TestKillByTheWatchdogIsInTheHistory(t *testing.T) {
 	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
 		owner := c.Service(1, "vm:a").Owner

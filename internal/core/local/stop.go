@@ -7,7 +7,7 @@ import (
 
 // StopContext is what the executor needs to know about a stop, beyond the manager's action.
 type StopContext struct {
-	// Cause is the reason for a hard stop, for the history. It is empty if the manager has recorded the stop.
+	// Cause is the reason for a hard stop, for the history.
 	Cause string
 	// Elsewhere is set if another node may be running the service too.
 	Elsewhere bool
@@ -27,7 +27,7 @@ func (c *Core) stopContext(a rgmanager.Stop) StopContext {
 		about.Cause = "this node has been fenced from its storage"
 	case c.isolation.stopping:
 		about.Cause = "corosync delivers no messages"
-	case a.Op == rgmanager.Op{}:
+	default:
 		about.Cause = "this node is not part of a quorum"
 	}
 	return about
