@@ -29,7 +29,13 @@ func TestSuspendedGuest(t *testing.T) {
 	awaitScript(t, r.host2, "! "+shown+" || exit 1")
 
 	run(t, r.host1, "virsh", "suspend", "vm1")
-	run(t, r.host1, "cman_tool", "leave", "-w", "-t", "120")
+	r.host1.Signal(syscall.SIGTERM, Named("cmand"))
+	eventually(t, 3*time.Minute, "vm1 ends on host1", func() string {
+		if len(r.host1.Processes(QEMU("vm1"))) > 0 {
+			return "its QEMU still runs"
+		}
+		return ""
+	})
 	if text, err := r.host1.ConsoleText("vm1"); err != nil || !strings.Contains(text, "power button") {
 		t.Errorf("vm1 has not shut down: %v", err)
 	}
