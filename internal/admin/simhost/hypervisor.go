@@ -31,6 +31,8 @@ func (h *Host) Machine(name string) cluster.VM {
 	m := cluster.VM{Name: strings.TrimPrefix(name, machine), State: "shut off", Reason: "unknown", Revision: uint64(h.TPM[name]) + 1}
 	m.Defined = h.Defined[name]
 	switch {
+	case h.Runs[name] != nil && h.Runs[name].Health.Fault == cluster.FaultSuspended:
+		m.Running, m.State, m.Reason = true, "paused", "user"
 	case h.Runs[name] != nil:
 		m.Running, m.State, m.Reason = true, "running", "booted"
 	case h.Incoming[name] > 0:
@@ -86,6 +88,31 @@ func (h Hypervisor) VM(_ context.Context, name string) (cluster.VM, bool, error)
 // Check runs the status check of a VM.
 func (h Hypervisor) Check(_ context.Context, svc conf.Service, deep bool) (cluster.Health, error) {
 	return h.check(svc.FullName(), deep)
+}
+
+// DiskFault reports what broken storage does to the requests of a guest that is not paused.
+func (h Hypervisor) DiskFault(_ context.Context, name string, q cluster.DiskQuery) (_ cluster.Fault, detail string) {
+	h.w.Lock()
+	defer h.w.Unlock()
+	return h.RequestFault(machine+name, q)
+}
+
+// RequestFault is Hypervisor.DiskFault for a full service name.
+func (h *Host) RequestFault(service string, q cluster.DiskQuery) (_ cluster.Fault, detail string) {
+	r := h.Runs[service]
+	if r == nil {
+		return "", ""
+	}
+	stalled := !r.Idle && h.Broken(service, "storage")
+	switch {
+	case r.Hidden && (stalled || r.Idle) && !q.Drain:
+		return cluster.FaultSilent, "running, but idle or stalled"
+	case stalled:
+		return cluster.FaultStalled, "running, but its disk requests do not complete"
+	case !r.Idle && h.Broken(service, "io"):
+		return cluster.FaultErrors, "running, but its disk requests fail"
+	}
+	return "", ""
 }
 
 // StartFrom starts a VM from its record (stored definition and state), after the simulated delay.

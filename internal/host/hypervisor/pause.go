@@ -25,6 +25,8 @@ func (h *Host) runningHealth(ctx context.Context, c *conn, m cluster.VM) cluster
 	switch {
 	case m.State != "paused":
 		health.Detail = ""
+	case m.Suspended():
+		health.Fault, health.Detail = cluster.FaultSuspended, health.Detail+": the guest is suspended until virsh resume"
 	case slices.Contains(intentionalPauses, m.Reason):
 	case m.Reason == "watchdog":
 		health.Fault, health.Detail = cluster.FaultWatchdog, health.Detail+": the guest stopped resetting its watchdog device"

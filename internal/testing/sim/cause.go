@@ -17,6 +17,8 @@ type causes struct {
 	restarts map[string]restarts // in place, one after the other, by service
 	// seenLocal holds the VMs whose disk was a local file when the cluster first recorded it.
 	seenLocal map[string]bool
+
+	harm
 }
 
 // failure is a stop that failed, and what it should have stopped.
@@ -33,7 +35,7 @@ type restarts struct {
 }
 
 func newCauses() causes {
-	return causes{failed: map[string]failure{}, restarts: map[string]restarts{}, seenLocal: map[string]bool{}}
+	return causes{failed: map[string]failure{}, restarts: map[string]restarts{}, seenLocal: map[string]bool{}, harm: newHarm()}
 }
 
 // healthy is how long a VM and its host must have been well for a stop of
@@ -46,6 +48,9 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	m := h.Runs[a.Service]
 	if m != nil {
 		s.askedFor(m).stop = s.now
+	}
+	if a.Hard {
+		s.checkHardStop(h, a)
 	}
 	if svc := p.core.Manager().Services[a.Service]; m != nil && svc != nil && svc.Job != nil && svc.Job.Remedy && m.Health.Fault != cluster.FaultWatchdog {
 		s.checkRemedy(h, a.Service)
