@@ -23,24 +23,27 @@ printf '%s ' "$plug:$action" >>"$0.log"
 
 func TestSplitReboot(t *testing.T) {
 	for name, c := range map[string]struct {
+		agent   string
 		method  string // the agent's default
 		devices []string
 		want    string // | is the moment at which recovery begins
 	}{
-		"default action":     {"onoff", []string{"plug=1"}, "1:off | 1:on "},
-		"explicit reboot":    {"onoff", []string{"plug=1 option=Reboot"}, "1:off | 1:on "},
-		"only the last":      {"onoff", []string{"plug=1", "plug=2"}, "1:reboot 2:off | 2:on "},
-		"off stays off":      {"onoff", []string{"plug=1 action=off"}, "1:off | "},
-		"explicit on":        {"onoff", []string{"plug=1 action=off", "plug=2", "plug=1 action=on"}, "1:off 2:reboot 1:on | "},
-		"cycle":              {"onoff", []string{"plug=1 method=Cycle"}, "1:reboot | "},
-		"cycle by default":   {"cycle", []string{"plug=1"}, "1:reboot | "},
-		"onoff by request":   {"cycle", []string{"plug=1 method=onoff"}, "1:off | 1:on "},
-		"no attempt at on":   {"onoff", []string{"plug=1 retry_on=0"}, "1:reboot | "},
-		"network fencing":    {"onoff", []string{"plug=1 network_fencing=1"}, "1:reboot | "},
-		"power-on that errs": {"onoff", []string{"plug=1 broken=on"}, "1:off | exit status 1: no on"},
+		"default action":     {"fence_apc", "onoff", []string{"plug=1"}, "1:off | 1:on "},
+		"explicit reboot":    {"fence_apc", "onoff", []string{"plug=1 option=Reboot"}, "1:off | 1:on "},
+		"only the last":      {"fence_apc", "onoff", []string{"plug=1", "plug=2"}, "1:reboot 2:off | 2:on "},
+		"off stays off":      {"fence_apc", "onoff", []string{"plug=1 action=off"}, "1:off | "},
+		"explicit on":        {"fence_apc", "onoff", []string{"plug=1 action=off", "plug=2", "plug=1 action=on"}, "1:off 2:reboot 1:on | "},
+		"cycle":              {"fence_apc", "onoff", []string{"plug=1 method=Cycle"}, "1:reboot | "},
+		"cycle by default":   {"fence_apc", "cycle", []string{"plug=1"}, "1:reboot | "},
+		"onoff by request":   {"fence_apc", "cycle", []string{"plug=1 method=onoff"}, "1:off | 1:on "},
+		"no attempt at on":   {"fence_apc", "onoff", []string{"plug=1 retry_on=0"}, "1:reboot | "},
+		"network fencing":    {"fence_azure_arm", "onoff", []string{"plug=1 network_fencing=1"}, "1:reboot | "},
+		"on ends isolation":  {"fence_aws_vpc_net", "onoff", []string{"plug=1"}, "1:reboot | "},
+		"unknown agent":      {"fence_apc_wrapper", "onoff", []string{"plug=1"}, "1:reboot | "},
+		"power-on that errs": {"fence_apc", "onoff", []string{"plug=1 broken=on"}, "1:off | exit status 1: no on"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			agent := filepath.Join(t.TempDir(), "fence_library")
+			agent := filepath.Join(t.TempDir(), c.agent)
 			if err := os.WriteFile(agent, []byte(strings.Replace(libraryAgent, "METHOD", c.method, 1)), 0o755); err != nil {
 				t.Fatal(err)
 			}
