@@ -67,7 +67,7 @@ type Election struct {
 	// claim means that this node wants the votes, holding that it has won them, and master that it is the
 	// master. Both holding and master imply claim.
 	claim, holding, master bool
-	renewed                time.Duration // start of the lease; the claim expires VoteTimeout later
+	renewed                time.Duration // start of the lease; see Election.lease
 	masterSeen             time.Duration
 	contested              string // why this partition outranked a rival in the current ring
 	reason                 string // why this node has no claim
@@ -145,9 +145,22 @@ func (e *Election) Outdated(now time.Duration) {
 	}
 }
 
+// lease returns how long a claim outlasts the last heartbeat. A node of release 0.4 or older takes over a
+// silent claim after twice VoteTimeout, so the longer default applies only when no such node has a block.
+func (e *Election) lease() time.Duration {
+	older := e.where(func(p *peer) bool { return p.Format != 0 && p.Format < leaseFormat })
+	if older&^SetOf(e.set.Local) != 0 {
+		return e.set.VoteTimeout
+	}
+	return e.longestLease()
+}
+
+// longestLease allows for a settings file of release 0.4, which has no Lease.
+func (e *Election) longestLease() time.Duration { return max(e.set.Lease, e.set.VoteTimeout) }
+
 func (e *Election) expireLease(now time.Duration) {
-	if e.claim && now-e.renewed > e.set.VoteTimeout {
-		e.Withdraw(fmt.Sprintf("no heartbeat was written for %v", e.set.VoteTimeout))
+	if lease := e.lease(); e.claim && now-e.renewed > lease {
+		e.Withdraw(fmt.Sprintf("no heartbeat was written for %v", lease))
 	}
 }
 
@@ -283,7 +296,9 @@ func (e *Election) rivals(now time.Duration) (rivals Set) {
 
 // voteLifetime returns how long a vote can outlast the last heartbeat: the lease, followed by votequorum's
 // timeout.
-func (e *Election) voteLifetime() time.Duration { return 2*e.set.VoteTimeout + e.set.Interval }
+func (e *Election) voteLifetime() time.Duration {
+	return e.longestLease() + e.set.VoteTimeout + e.set.Interval
+}
 
 // silence returns how long a node's heartbeat may be missing before the node counts as dead in a split. That
 // time has already elapsed when corosync reports a dead node.
@@ -383,7 +398,7 @@ func (e *Election) stalled(now time.Duration) bool {
 func (e *Election) outlastsStall(now time.Duration) bool {
 	needsDisk := 2*e.votes(e.ring.Members) <= e.votes(e.nodes)+e.set.Votes
 	hadItsTurn := !e.stalled(now) && now-e.turnSince >= e.set.SyncTimeout*3/4
-	return e.Contending() && e.departed != 0 && needsDisk && !hadItsTurn && now-e.ringSince < e.set.VoteTimeout-e.set.SyncTimeout/4
+	return e.Contending() && e.departed != 0 && needsDisk && !hadItsTurn && now-e.ringSince < e.lease()-e.set.SyncTimeout/4
 }
 
 func (e *Election) votes(s Set) (sum int) {

@@ -293,8 +293,8 @@ func TestNeverTwoPartitions(t *testing.T) {
 	for i := range prereq.ByTier[uint64](60, 2000) {
 		seed := 1000 + i
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			rng := rand.New(rand.NewPCG(seed, 0))
-			w := newWorld(t, 2+rng.IntN(3), func(q *conf.QuorumDisk) { q.MasterWins = seed%2 == 0 })
+			rng, lease := rand.New(rand.NewPCG(seed, 0)), time.Duration(1+seed%3)*token
+			w := newWorld(t, 2+rng.IntN(3), func(q *conf.QuorumDisk) { q.MasterWins, q.Lease = seed%2 == 0, lease })
 			all := w.node(1).nodes
 			for range 80 {
 				n, on := w.nodes[rng.IntN(len(w.nodes))], rng.IntN(3) == 0
@@ -323,7 +323,7 @@ func TestNeverTwoPartitions(t *testing.T) {
 			rest := all &^ SetOf(1)
 			w.ring(1)
 			w.ring(rest.IDs()...)
-			w.run(3 * token)
+			w.run(lease + 2*token)
 			if v := w.voters(); v != SetOf(1) && v != rest {
 				t.Errorf("nodes %v vote in the end", v.IDs())
 			}
@@ -331,12 +331,47 @@ func TestNeverTwoPartitions(t *testing.T) {
 	}
 }
 
-// A stall shorter than quorum_dev_poll costs the survivor no vote, whenever its peer dies.
+// defaultTimings applies the timings of a <quorumd> without attributes.
+func defaultTimings(t *testing.T) func(*conf.QuorumDisk) {
+	d, err := conf.Parse("c", []byte(`<cluster name="c" config_version="1"><quorumd label="q"/>
+<clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes></cluster>`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, _ := d.Config()
+	return func(q *conf.QuorumDisk) { q.VoteTimeout, q.Lease = c.QuorumDisk.VoteTimeout, c.QuorumDisk.Lease }
+}
+
+// A node that boots behind a broken link must not take the votes while a lone node's lease lasts, whichever
+// release it runs. Release 0.4 knows only VoteTimeout.
+func TestLeaseOfALoneNode(t *testing.T) {
+	for _, older := range []bool{false, true} {
+		w := newWorld(t, 2, defaultTimings(t))
+		lone, booting := w.node(1), w.node(2)
+		if booting.frozen = true; older {
+			booting.set.Lease, w.disk.Blocks[2].Format = 0, leaseFormat-1
+		}
+		w.run(token)
+		w.ring(1)
+		w.run(token)
+		lone.hung, booting.frozen = true, false
+		w.ring(2)
+		w.restart(2)
+		if w.run(30 * time.Second); lone.interrupted != older {
+			t.Errorf("with an older peer: %v; the lone node has lost the votes: %v", older, lone.interrupted)
+		}
+		if w.run(3 * token); w.voters() != SetOf(2) {
+			t.Errorf("with an older peer: %v; nodes %v vote in the end", older, w.voters().IDs())
+		}
+	}
+}
+
+// By default, a path failover costs the survivor no vote, whenever its peer dies.
 func TestPathFailover(t *testing.T) {
-	const stall, poll = 30 * time.Second, 45 * time.Second
+	const stall = 30 * time.Second
 	for _, broken := range []bool{false, true} {
 		for _, death := range []time.Duration{0, token, stall - tick} {
-			w := newWorld(t, 2, func(q *conf.QuorumDisk) { q.VoteTimeout = poll })
+			w := newWorld(t, 2, defaultTimings(t))
 			survivor := w.node(1)
 			survivor.hung, survivor.broken = !broken, broken
 			w.run(death)
@@ -352,7 +387,7 @@ func TestPathFailover(t *testing.T) {
 			}
 		}
 	}
-	w := newWorld(t, 3, func(q *conf.QuorumDisk) { q.VoteTimeout = poll })
+	w := newWorld(t, 3, defaultTimings(t))
 	w.node(1).hung, w.node(3).frozen = true, true
 	w.ring(1, 2)
 	if w.run(token); !w.node(1).interrupted {

@@ -32,7 +32,9 @@ const (
 	// Fangnetz's own fields (Extension) follow the RHCS record in the same sector, so both are written
 	// atomically.
 	extensionOffset = 128
-	extensionFormat = 2
+	extensionFormat = 3
+	// leaseFormat is the first format whose writer allows for QuorumDisk.Lease. It adds no field.
+	leaseFormat = 3
 )
 
 // ErrNoHeader means that a device is not a quorum disk.

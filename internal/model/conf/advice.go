@@ -36,7 +36,6 @@ func (d *Document) Advice() Faults {
 		r.fault(Warning, totem, "token", "token %d: a node that is merely busy for that long is declared failed and fenced; expected at least %d", c.Totem.Token.Milliseconds(), shortToken.Milliseconds())
 	}
 	r.checkTimeouts(totem, c)
-	r.checkPathFailover(root, c)
 	if delay := c.FenceDaemon.PostFailDelay; delay > LongFenceDelay {
 		r.warn(root.SelectElement("fence_daemon"), "post_fail_delay", "post_fail_delay postpones fencing and failover by %v; the unit is seconds", delay)
 	}

@@ -104,20 +104,3 @@ func TestPushable(t *testing.T) {
 		})
 	}
 }
-
-func TestPathFailoverAdvice(t *testing.T) {
-	for extra, want := range map[string]bool{``: true, `<cman quorum_dev_poll="45000"/>`: false, `<totem token="60000"/>`: false} {
-		doc, err := Parse("cluster.conf", []byte(`<cluster name="c" config_version="1">`+extra+
-			`<quorumd label="q"/><clusternodes><clusternode name="a" nodeid="1"/><clusternode name="b" nodeid="2"/></clusternodes></cluster>`))
-		if err != nil {
-			t.Fatal(err)
-		}
-		got := false
-		for _, f := range doc.Advice() {
-			got = got || strings.Contains(f.Message, `<cman quorum_dev_poll="45000"/> outlasts a path failover`)
-		}
-		if got != want {
-			t.Errorf("with %q: advice %v, want %v", extra, got, want)
-		}
-	}
-}

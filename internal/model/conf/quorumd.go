@@ -17,6 +17,9 @@ const (
 	maxHeuristics = 10
 	maxCycles     = 3600 // upper limit for counts of heartbeat cycles, and for intervals in seconds
 	maxScore      = 1000
+
+	pathFailover = 30 * time.Second // how long multipath commonly takes to fail over from a dead path
+	stallMargin  = 3 * time.Second
 )
 
 // QuorumDisk is <quorumd>, with the automatic timings filled in.
@@ -33,7 +36,8 @@ type QuorumDisk struct {
 	TKOUp       int           // number of heartbeats after which a node counts as up
 	UpgradeWait int           // cycles with a heuristic score of at least MinScore before a node may become master
 	MasterWait  int           // cycles without a master before a node takes that role
-	VoteTimeout time.Duration // how long a node keeps the disk's votes after its last heartbeat or poll
+	VoteTimeout time.Duration // how long corosync counts the disk's votes after qdiskd's last poll
+	Lease       time.Duration // how long a node keeps the disk's votes after its last heartbeat; at least VoteTimeout
 	SyncTimeout time.Duration // how long a new membership waits for the vote: the token timeout
 
 	Heuristics       []Heuristic
@@ -151,8 +155,11 @@ func (r *reader) diskTimings(e *etree.Element, q *QuorumDisk, token time.Duratio
 	q.TKOUp = r.bounded(e, "tko_up", 1, maxCycles, max(tko/3, 2))
 	q.UpgradeWait = r.bounded(e, "upgrade_wait", 1, maxCycles, 2)
 	q.MasterWait = max(r.bounded(e, "master_wait", 1, maxCycles, tko/2), q.TKOUp+1)
-	q.VoteTimeout, q.SyncTimeout = max(token, q.Timeout), token
-	r.ticks(e.Parent().SelectElement("cman"), "quorum_dev_poll", time.Millisecond, int(token.Milliseconds()), &q.VoteTimeout)
+	var poll time.Duration
+	r.ticks(e.Parent().SelectElement("cman"), "quorum_dev_poll", time.Millisecond, int(token.Milliseconds()), &poll)
+	q.VoteTimeout, q.SyncTimeout = cmp.Or(poll, max(token, q.Timeout)), token
+	// The last quarter of a token timeout is reserved for the verdict, and a heartbeat precedes and follows the stall.
+	q.Lease = cmp.Or(poll, max(q.VoteTimeout, pathFailover+stallMargin+token/4+2*q.Interval))
 	switch {
 	case q.Interval < interval:
 		r.warn(e, "interval", "interval %v is too long for the token timeout of %v; using %v", interval, token, q.Interval)

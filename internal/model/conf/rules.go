@@ -14,7 +14,7 @@ var clusterRules = []Rule{
 			{"expected_votes", Number, "votes", "", "Total votes when all nodes are up; quorum is more than half of this. The default is the sum of all nodes' votes. " +
 				"The value rises automatically if the members have more votes. Only an update or cman_tool expected lowers it; a node that leaves or fails does not. " +
 				"If it is so low that two partitions could both be quorate, cmand waits for a majority or for cman_tool expected.", RHCS},
-			{"quorum_dev_poll", Number, "ms", "", "How long a node keeps the quorum disk's votes after its last heartbeat; at least the token. The default is the token, or interval times tko if that is longer.", RHCS},
+			{"quorum_dev_poll", Number, "ms", "", "How long a node keeps the quorum disk's votes after its last heartbeat; at least the token. The default outlasts a path failover of 30 s. A value that you set also lengthens the safety timeouts.", RHCS},
 			{"stale_state", "wait|warn", "", "", "What nodes do that gain quorum while absent nodes may have a newer cluster.conf, service settings or VM records. " +
 				"With wait, they start nothing until those nodes join or you run cman_tool expected -e 1. With warn, they log a warning and continue. The default is wait with a quorum device, and warn with two_node.", Extension},
 			{"cluster_id", Number, "", "", "Numeric ID that distinguishes the cluster on the network. By default it is derived from the name.", RHCS},

@@ -12,7 +12,7 @@ import (
 func (c *Config) Timing() timing.Settings {
 	device := c.Device()
 	return timing.Settings{Nodes: len(c.Nodes), Token: c.Totem.Token, Consensus: c.Totem.Consensus, Inquorate: c.InquorateTimeout,
-		Device: max(device.Timeout, device.SyncTimeout)}
+		Device: max(device.Timeout, device.SyncTimeout), Stall: c.DiskStall()}
 }
 
 // RingTimeout returns how soon after successful fencing the fenced node must have left the corosync
@@ -42,18 +42,15 @@ func (r *reader) checkTimeouts(totem *etree.Element, c *Config) {
 		seconds(c.InquorateTimeout), token.Milliseconds(), t.Consensus.Milliseconds(), seconds(t.VMKill), seconds(needed))
 }
 
-// pathFailover is how long multipath commonly takes to fail over from a dead path.
-const pathFailover = 30 * time.Second
-
-// checkPathFailover warns if the default quorum_dev_poll is too short for the quorum disk to keep its
-// votes during a path failover.
-func (r *reader) checkPathFailover(root *etree.Element, c *Config) {
+// DiskStall returns how long a new membership may wait for a stalled quorum disk, or 0 if
+// QuorumDevice.SyncTimeout already covers the disk's lease.
+//
+// This wait does not lengthen the timeouts after which an isolated node has ended its services, so failovers do
+// not get slower, and all releases derive the same timeouts. It must therefore end before the node kills its VMs.
+func (c *Config) DiskStall() time.Duration {
 	q := c.QuorumDisk
-	if _, chosen := attr(root.SelectElement("cman"), "quorum_dev_poll"); q == nil || chosen {
-		return
+	if q == nil || q.Lease <= q.VoteTimeout {
+		return 0
 	}
-	if needed := pathFailover + q.SyncTimeout/4 + 2*q.Interval; q.VoteTimeout < needed {
-		r.fault(Advice, root.SelectElement("quorumd"), "", `a node that depends on the quorum disk destroys its VMs if the disk stalls for %v; <cman quorum_dev_poll="%d"/> outlasts a path failover of %v`,
-			q.VoteTimeout, max(needed, 45*time.Second).Milliseconds(), pathFailover)
-	}
+	return min(q.Lease, q.VoteTimeout+c.InquorateTimeout/2+stallMargin)
 }

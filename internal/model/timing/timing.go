@@ -45,6 +45,7 @@ type Settings struct {
 	Consensus time.Duration // 0 means the default
 	Inquorate time.Duration // <rm inquorate_timeout>
 	Device    time.Duration // how long a quorum device can delay a new membership, or keep an outdated vote
+	Stall     time.Duration // how long a stalled quorum disk can delay a new membership, if that exceeds Device
 }
 
 // Timeouts are the results of Derive.
@@ -89,6 +90,9 @@ func Derive(s Settings) Timeouts {
 	}
 	t.Lease = max(t.Stale, outlast+Feed-half)
 	t.VMKill, t.Reset = t.Lease+half, t.Lease+s.Inquorate
+	if s.Stall > 0 {
+		outlast = max(outlast, Heartbeat+s.Token+t.Consensus+s.Stall+Feed)
+	}
 	t.StopServices = min(outlast, t.VMKill)
 
 	// The time to detect the node's failure is not deducted, because nodes whose corosync has just started

@@ -21,6 +21,7 @@ func forAll(f func(Settings)) {
 				for _, inquorate := range []time.Duration{10 * second, 60 * second, between(10*second, 3600*second)} {
 					f(Settings{Nodes: nodes, Token: token, Consensus: consensus, Inquorate: inquorate})
 					f(Settings{Nodes: nodes, Token: token, Consensus: consensus, Inquorate: inquorate, Device: between(token, 3*token)})
+					f(Settings{Nodes: nodes, Token: token, Consensus: consensus, Inquorate: inquorate, Device: token, Stall: token + inquorate/2 + 3*second})
 				}
 			}
 		}
@@ -52,6 +53,7 @@ func TestInequalities(t *testing.T) {
 			ascending("T9", d.Withdraw+CorosyncExit+detection+second, d.LinkRecovery, min(d.StopServices, d.VMKill-Feed))
 		}
 		ascending("T10", CorosyncExit+detection+Heartbeat, d.Rejoin)
+		ascending("T11", Heartbeat+s.Token+d.Consensus+s.Stall+Feed, d.StopServices, d.VMKill)
 	})
 }
 

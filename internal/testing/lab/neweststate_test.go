@@ -27,12 +27,12 @@ func stopCmand(t *testing.T, h *Host) {
 	awaitMatch(t, h, "^0\n", "pgrep", "-cx", "qdiskd|cmand")
 }
 
-// The disk of docs/quorum.md stalls for 30 s, first while a node dies and then on the lone survivor.
+// A disk with the default timings stalls for 30 s, first while a node dies and then on the lone survivor.
 func TestDiskMatrixPathFailover(t *testing.T) {
 	prereq.Long(t)
 	const stall = 30 * time.Second
 	c := newDiskCluster(t, 2)
-	c.formWith(t, `quorum_dev_poll="45000"`)
+	c.form(t, "", "")
 	defer c.untouched(t, c.host1)()
 	repair := hangDisk(t, c.host1)
 	time.Sleep(2 * time.Second)
