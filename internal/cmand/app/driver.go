@@ -24,7 +24,7 @@ func ringConfig(p paths, c *conf.Config, me *conf.Node) corosync.RingConfig {
 		SecAuth: c.Totem.SecAuth, KeyFile: inUse(p, c),
 	}
 	device := c.Device()
-	s.Device = corosync.Device{Votes: device.Votes, Timeout: device.Timeout, SyncTimeout: device.SyncTimeout}
+	s.Device = corosync.Device{Votes: device.Votes, Timeout: device.Timeout, SyncTimeout: device.SyncTimeout, Stall: c.DiskStall()}
 	if a := c.Arbiter; a != nil {
 		s.Device.Net = corosync.NetDevice{Host: a.Host, Port: a.Port, Algorithm: a.Algorithm, TieBreaker: a.TieBreaker, TLS: a.TLS}
 	}

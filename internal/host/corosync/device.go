@@ -12,7 +12,8 @@ type Device struct {
 	Votes       int
 	Timeout     time.Duration
 	SyncTimeout time.Duration
-	Net         NetDevice // zero for a quorum disk
+	Stall       time.Duration // a longer sync_timeout, from which no other timeout is derived
+	Net         NetDevice     // zero for a quorum disk
 }
 
 // NetDevice holds the settings that corosync-qdevice reads.
@@ -41,7 +42,7 @@ func (b *sections) device(d Device, votes int) {
 	b.line("\tdevice {")
 	b.line("\t\tvotes: %d", votes)
 	b.millis("\ttimeout", d.Timeout)
-	b.millis("\tsync_timeout", d.SyncTimeout)
+	b.millis("\tsync_timeout", max(d.SyncTimeout, d.Stall))
 	if d.Net.Host == "" {
 		b.line("\t\tmodel: disk")
 	} else {
