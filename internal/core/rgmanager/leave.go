@@ -9,6 +9,13 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
+// featureLongEvacuation lets migrations continue beyond the default shutdown_timeout.
+const featureLongEvacuation = 12
+
+// LongestEvacuation limits the migrations of a host shutdown if cluster.conf sets no shutdown_timeout. systemd
+// forces a poweroff or reboot after 30 minutes, and the remaining guests need time to shut down before that.
+const LongestEvacuation = 25 * time.Minute
+
 // leaving begins a node's graceful shutdown. The node's services are stopped or migrated, so that other nodes
 // can run them, and the node's cmand is then allowed to exit.
 func (m *Manager) leaving(ev Leaving) {
@@ -36,6 +43,9 @@ func (m *Manager) beginLeave(ev Leaving) {
 	}
 	if n.Policy == conf.ShutdownMigrate {
 		n.Until = m.Now + m.conf.ShutdownTimeout.Milliseconds()
+		if m.awaitsMigrations() {
+			n.Until = m.Now + LongestEvacuation.Milliseconds()
+		}
 		m.startTimer(m.conf.ShutdownTimeout, evacuateTimer, ev.Node)
 	}
 	for _, id := range m.nodesWhere((*node).takesPart) {
@@ -126,11 +136,39 @@ func (m *Manager) vacate(s *service) {
 	m.begin(s, j)
 }
 
-// evacuationOver handles the expiry of a leaving node's shutdown timeout. VMs whose migration has not
-// begun are stopped instead.
+// awaitsMigrations reports whether migrations may outlast the shutdown timeout. The source of a migration
+// aborts it if it stalls or cannot converge.
+func (m *Manager) awaitsMigrations() bool {
+	return m.protocol >= featureLongEvacuation && !m.conf.ShutdownTimeoutSet
+}
+
+// evacuationLimit returns the time that remains for a migration from a node, or 0 if there is no limit.
+func (m *Manager) evacuationLimit(n *node) time.Duration {
+	if n.Policy != conf.ShutdownMigrate || m.awaitsMigrations() && !n.leaves() {
+		return 0
+	}
+	return time.Duration(max(1, n.Until-m.Now)) * time.Millisecond
+}
+
+// evacuates reports whether a VM is migrating, or waits to migrate, for a shutdown or for fault_fencing, and may
+// take longer than the shutdown timeout.
+func (m *Manager) evacuates(s *service) bool {
+	return s.Job != nil && s.Job.Kind == migrate && m.node(s.Owner).Policy == conf.ShutdownMigrate && m.awaitsMigrations()
+}
+
+// Evacuations counts the migrations for which a planned stop may have to wait up to LongestEvacuation.
+func (m *Manager) Evacuations() int { return len(filter(m.order, m.evacuates)) }
+
+// evacuationOver handles the expiry of a leaving node's shutdown timeout. Unless the timeout is extended, VMs
+// whose migration has not begun are stopped instead.
 func (m *Manager) evacuationOver(id cluster.NodeID) {
 	n := m.node(id)
 	if n.Policy != conf.ShutdownMigrate {
+		return
+	}
+	migrates := slices.ContainsFunc(m.order, func(s *service) bool { return s.Owner == id && m.evacuates(s) })
+	if migrates && m.Now < n.Until {
+		m.startTimer(min(m.conf.ShutdownTimeout, m.evacuationLimit(n)), evacuateTimer, id)
 		return
 	}
 	n.Policy = ""

@@ -31,11 +31,7 @@ func (m *Manager) migrateOn(s *service) {
 	s.suspect(j.Target)
 	m.note(s.Owner, "notice", "Migrating %s to %s", s.name, m.nodeName(j.Target))
 	s.PendingMigration = &pendingMigration{Op: m.opOf(s), From: j.Node, To: j.Target}
-	a := Migrate{Op: j.Op, On: j.Node, Service: s.name, To: j.Target}
-	if n := m.node(j.Node); n.Policy == conf.ShutdownMigrate {
-		a.Within = time.Duration(max(1, n.Until-m.Now)) * time.Millisecond
-	}
-	m.do(a)
+	m.do(Migrate{Op: j.Op, On: j.Node, Service: s.name, To: j.Target, Within: m.evacuationLimit(m.node(j.Node))})
 }
 
 // pendingMigration is a migration whose result the source has not reported. Until the source reports or is

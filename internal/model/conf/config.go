@@ -57,6 +57,8 @@ type Config struct {
 	// are Fangnetz extensions: <rm shutdown_policy shutdown_timeout>.
 	ShutdownPolicy  string
 	ShutdownTimeout time.Duration
+	// ShutdownTimeoutSet is true if cluster.conf sets the timeout. Only then does it cancel a migration.
+	ShutdownTimeoutSet bool
 
 	// FaultTimeout is <rm fault_timeout>, the default of VM.FaultTimeout. The resource manager uses only
 	// the VM's value.

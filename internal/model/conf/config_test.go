@@ -117,6 +117,7 @@ func TestEverySettingIsRead(t *testing.T) {
 		InquorateTimeout:   30 * time.Second,
 		ShutdownPolicy:     "migrate",
 		ShutdownTimeout:    90 * time.Second,
+		ShutdownTimeoutSet: true,
 		Services: []Service{
 			{Type: "vm", Name: "v", Resources: []string{"vm:v"}, Exclusive: 1, Recovery: "relocate", MaxRestarts: 3, RestartExpire: 5 * time.Minute,
 				Depend: "vm:w", DependMode: "soft", Priority: 4, VM: &VM{XMLFile: "/x", Path: "/p", Snapshot: "/s", Migrate: "pause",

@@ -25,7 +25,10 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 	}
 	r.flag(rm, "remember_state", &c.RememberState)
 	c.Placement = r.placement(rm)
-	r.ticks(rm, "shutdown_timeout", time.Second, 1, &c.ShutdownTimeout)
+	var shutdown time.Duration
+	if r.ticks(rm, "shutdown_timeout", time.Second, 1, &shutdown); shutdown > 0 {
+		c.ShutdownTimeout, c.ShutdownTimeoutSet = shutdown, true
+	}
 	switch policy, given := attr(rm, "shutdown_policy"); policy {
 	case ShutdownStop, ShutdownMigrate, ShutdownFreeze:
 		c.ShutdownPolicy = policy

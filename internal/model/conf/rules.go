@@ -167,7 +167,7 @@ var rmRules = []Rule{
 				"With migrate, VMs are live-migrated and return when the node rejoins; whatever cannot move in time is stopped. " +
 				"With freeze, they are stopped and frozen, and start again on the same node when it rejoins.", Extension},
 			{"remember_state", Flag, "", "0", "Keep the enabled, disabled, frozen, drained and locked states when all nodes reboot. Otherwise autostart decides after a cold start.", Extension},
-			{"shutdown_timeout", Number, "s", "300", "Time allowed for the migrate shutdown policy. Services that remain after it are stopped.", Extension},
+			{"shutdown_timeout", Number, "s", "", "Time allowed for the migrations of the migrate shutdown policy and of fault_fencing. Services that remain after it are stopped. Without the attribute, the time is 300 s, and it is extended while migrations continue. A host shutdown extends it to at most 25 minutes, because systemd forces the shutdown after 30.", Extension},
 			{"fault_timeout", Number, "s", "0", "Time after which a VM is moved off a node that is unfit for it, counted while another node is fit. " +
 				"After a network fault the VM is live-migrated. After storage errors it is destroyed and restarted on the other node. " +
 				"A guest that its watchdog paused is restarted. Nothing is done if no node is fit or the storage is full. 0 means never. Values below 30 act as 30, because the nodes notice a common fault at different times.", Extension},

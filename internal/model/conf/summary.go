@@ -49,7 +49,7 @@ func (d *Document) summaries() []summary {
 		property{key: "memory_overcommit", value: strconv.Itoa(100 + c.Placement.ExtraPercent)},
 		property{key: "fault_timeout", value: sec(c.FaultTimeout)}, property{key: "fault_fencing", value: bit(c.FaultFencing)},
 		property{key: "failback_delay", value: sec(c.FailbackDelay)},
-		property{key: "shutdown_policy", value: c.ShutdownPolicy}, property{key: "shutdown_timeout", value: sec(c.ShutdownTimeout)}))
+		property{key: "shutdown_policy", value: c.ShutdownPolicy}, property{key: "shutdown_timeout", value: c.shutdownTimeoutText()}))
 	for _, fd := range c.Domains {
 		var members []string
 		for _, m := range fd.Members {
@@ -247,4 +247,12 @@ func orWord(s, otherwise string) string {
 		return otherwise
 	}
 	return s
+}
+
+// shutdownTimeoutText is empty for the default, which differs from the same number in cluster.conf.
+func (c *Config) shutdownTimeoutText() string {
+	if !c.ShutdownTimeoutSet {
+		return ""
+	}
+	return sec(c.ShutdownTimeout)
 }
