@@ -60,7 +60,7 @@ func (c *Core) patience() {
 	}
 	m, left := c.replica.Manager(), c.occupants()
 	if m != nil {
-		left += m.StopSteps()
+		left += m.StopSteps() + m.Evacuations()
 	}
 	if !c.leaveBy.IsZero() && left == c.left {
 		return
@@ -78,7 +78,9 @@ func (c *Core) patience() {
 				wait = max(wait, leaveTime+agentsTime)
 			}
 		}
-		if c.host && c.Conf().ShutdownPolicy == conf.ShutdownMigrate {
+		if m.Evacuations() > 0 {
+			wait += rgmanager.LongestEvacuation
+		} else if c.host && c.Conf().ShutdownPolicy == conf.ShutdownMigrate {
 			wait += c.Conf().ShutdownTimeout
 		}
 	}
