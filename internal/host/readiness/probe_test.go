@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 
 	"fangnetz/internal/model/cluster"
@@ -80,19 +81,29 @@ func TestTargetsAndUnsharedDisks(t *testing.T) {
 }
 
 func TestLostUplink(t *testing.T) {
-	bridge, guest := Link{"br0", "bridge", "", true, true}, Link{"vnet0", "tun", "br0", true, true}
-	for want, links := range map[string]Links{
-		"":                  {bridge, {"eth0", "", "br0", true, false}, {"eth1", "", "br0", true, true}},
-		"eth0, the uplink":  {bridge, guest, {"eth0", "", "br0", true, false}},
-		"bridge br0 is dow": {{"br0", "bridge", "", false, false}, {"eth0", "", "br0", true, true}},
-		"interface eth0 ha": {{"eth0", "", "", true, false}},
-	} {
-		if p := links.LostUplink(links[0]); (p == nil) != (want == "") || p != nil && p.Text[:len(want)] != want {
-			t.Errorf("%v: %v; want %q", links, p, want)
-		}
+	bridge := Link{Name: "br0", Kind: "bridge", Up: true, Carrier: true}
+	guest := Link{Name: "vnet0", Kind: "tun", Master: "br0", Up: true, Carrier: true}
+	port := func(name string, up, carrier bool) Link {
+		return Link{Name: name, Master: "br0", Up: up, Carrier: carrier}
 	}
-	if p := (Links{bridge, guest}).LostUplink(bridge); p != nil {
-		t.Errorf("an isolated bridge has %v", p)
+	down := Link{Name: "eth0"}
+	for name, tc := range map[string]struct {
+		links Links
+		want  string
+	}{
+		"spare uplink":       {Links{bridge, port("eth0", true, false), port("eth1", true, true)}, ""},
+		"isolated bridge":    {Links{bridge, guest}, ""},
+		"no carrier":         {Links{bridge, guest, port("eth0", true, false)}, "eth0, the uplink"},
+		"bridge port down":   {Links{bridge, guest, port("eth0", false, false)}, "eth0, the uplink"},
+		"bridge down":        {Links{{Name: "br0", Kind: "bridge"}, port("eth0", true, true)}, "bridge br0 is down"},
+		"macvtap no carrier": {Links{{Name: "eth0", Up: true}}, "interface eth0 has no carrier"},
+		"idle and down":      {Links{down, {Kind: "macvtap", Parent: "eth1", Up: true}}, ""},
+		"a guest arrives":    {Links{down, {Kind: "macvtap", Parent: "eth0"}}, ""},
+		"down under a guest": {Links{down, {Kind: "macvtap", Parent: "eth0", Up: true}}, "interface eth0 is down"},
+	} {
+		if p := tc.links.LostUplink(tc.links[0]); (p == nil) != (tc.want == "") || p != nil && !strings.HasPrefix(p.Text, tc.want) {
+			t.Errorf("%s: %v; want %q", name, p, tc.want)
+		}
 	}
 }
 

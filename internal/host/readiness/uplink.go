@@ -3,6 +3,7 @@ package readiness
 import (
 	"encoding/binary"
 	"fmt"
+	"iter"
 	"slices"
 	"syscall"
 
@@ -13,11 +14,13 @@ import (
 
 // Link is a network interface.
 type Link struct {
-	Name    string
-	Kind    string // bridge, bond, vlan, ...; empty for hardware
-	Master  string // the bridge or bond that it belongs to
-	Up      bool
-	Carrier bool
+	Name     string
+	Kind     string // bridge, bond, vlan, ...; empty for hardware
+	Master   string // the bridge or bond that it belongs to
+	Up       bool
+	Carrier  bool
+	Parent   string // the link on which a macvtap device or a VLAN is based
+	AltNames []string
 }
 
 // Links are the interfaces of a node.
@@ -31,8 +34,9 @@ func uplinkTarget(kind, name string) Target {
 	return Target{Need: cluster.Need{Kind: cluster.NeedUplink, Name: name}, Path: kind}
 }
 
+// named returns the link that has the name, or has it as an alternative name.
 func (all Links) named(name string) (Link, bool) {
-	if i := slices.IndexFunc(all, func(l Link) bool { return l.Name == name }); i >= 0 {
+	if i := slices.IndexFunc(all, func(l Link) bool { return l.Name == name || slices.Contains(l.AltNames, name) }); i >= 0 {
 		return all[i], true
 	}
 	return Link{}, false
@@ -64,6 +68,12 @@ func (all Links) LostUplink(l Link) *Problem {
 	switch {
 	case l.Kind == "openvswitch":
 		// An Open vSwitch bridge is not checked, because only ovs-vsctl knows its ports.
+	case l.Kind != "bridge" && !l.Up:
+		// A link that is down has no known carrier. libvirt sets it up when it starts or resumes a guest on it.
+		carriesGuest := func(o Link) bool { return o.Kind == "macvtap" && o.Parent == l.Name && o.Up }
+		if slices.ContainsFunc(all, carriesGuest) {
+			return lost("ip link set "+quote(l.Name)+" up", "interface "+l.Name+" is down, so VMs on it")
+		}
 	case l.Kind != "bridge" && !l.Carrier:
 		return lost("ip link show "+quote(l.Name)+" # check the cable and the switch port", "interface "+l.Name+" has no carrier, so VMs on it")
 	case l.Kind != "bridge", len(uplinks) == 0:
@@ -84,7 +94,7 @@ func readLinks() (all Links, err error) {
 		return nil, err
 	}
 	messages, err := syscall.ParseNetlinkMessage(dump)
-	names, masters := map[string]string{}, []string{} // interface indexes are kept as raw bytes
+	names, masters, parents := map[string]string{}, []string{}, []string{} // interface indexes are kept as raw bytes
 	for _, m := range messages {
 		if m.Header.Type != unix.RTM_NEWLINK || len(m.Data) < unix.SizeofIfInfomsg {
 			continue
@@ -93,26 +103,39 @@ func readLinks() (all Links, err error) {
 		l := Link{Name: unix.ByteSliceToString(netlinkAttribute(attributes, unix.IFLA_IFNAME)),
 			Kind: unix.ByteSliceToString(netlinkAttribute(netlinkAttribute(attributes, unix.IFLA_LINKINFO), unix.IFLA_INFO_KIND)),
 			Up:   flags&unix.IFF_UP != 0, Carrier: flags&unix.IFF_LOWER_UP != 0}
+		for alt := range netlinkAttributes(netlinkAttribute(attributes, unix.IFLA_PROP_LIST), unix.IFLA_ALT_IFNAME) {
+			l.AltNames = append(l.AltNames, unix.ByteSliceToString(alt))
+		}
 		names[string(index)] = l.Name
 		all, masters = append(all, l), append(masters, string(netlinkAttribute(attributes, unix.IFLA_MASTER)))
+		parents = append(parents, string(netlinkAttribute(attributes, unix.IFLA_LINK)))
 	}
 	for i, master := range masters {
-		all[i].Master = names[master]
+		all[i].Master, all[i].Parent = names[master], names[parents[i]]
 	}
 	return all, err
 }
 
 // netlinkAttribute returns the value of the first attribute of a type, or nil.
 func netlinkAttribute(b []byte, wanted uint16) []byte {
-	for len(b) >= unix.SizeofRtAttr {
-		length := int(binary.NativeEndian.Uint16(b))
-		if length < unix.SizeofRtAttr || length > len(b) {
-			return nil
-		}
-		if binary.NativeEndian.Uint16(b[2:])&^unix.NLA_F_NESTED == wanted {
-			return b[unix.SizeofRtAttr:length]
-		}
-		b = b[min(len(b), (length+3)&^3):]
+	for value := range netlinkAttributes(b, wanted) {
+		return value
 	}
 	return nil
+}
+
+// netlinkAttributes returns the values of all attributes of a type.
+func netlinkAttributes(b []byte, wanted uint16) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		for len(b) >= unix.SizeofRtAttr {
+			length := int(binary.NativeEndian.Uint16(b))
+			if length < unix.SizeofRtAttr || length > len(b) {
+				return
+			}
+			if binary.NativeEndian.Uint16(b[2:])&^unix.NLA_F_NESTED == wanted && !yield(b[unix.SizeofRtAttr:length]) {
+				return
+			}
+			b = b[min(len(b), (length+3)&^3):]
+		}
+	}
 }
