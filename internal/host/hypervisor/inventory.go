@@ -23,8 +23,8 @@ func (h *Host) Inventory(svc conf.Service) (readiness.Libvirt, error) {
 // inventory implements readiness.Libvirt. The readiness check sets the timeouts of its calls.
 type inventory struct{ c *conn }
 
-// inquire runs f on a libvirt connection until ctx ends. If libvirt replies that an object does not exist or
-// that the CPU is incompatible, the error is a readiness.Unmet: the requirement is known not to be met.
+// inquire runs f on a libvirt connection until ctx ends. If libvirt replies that an object does not exist,
+// the error is a readiness.Unmet: the requirement is known not to be met.
 func inquire[T any](ctx context.Context, i inventory, f func(*link) (T, error)) (T, error) {
 	v, err := do(ctx, i.c, 0, func(_ context.Context, l *link) (T, error) { return f(l) })
 	if refusal, ok := errors.AsType[fault](err); ok {
@@ -33,8 +33,6 @@ func inquire[T any](ctx context.Context, i inventory, f func(*link) (T, error)) 
 			err = readiness.Undefined
 		case libvirt.ERR_NO_STORAGE_VOL:
 			err = readiness.Missing
-		case libvirt.ERR_CPU_INCOMPATIBLE:
-			err = readiness.Unmet("is not available: " + refusal.message)
 		}
 	}
 	return v, err
@@ -204,10 +202,19 @@ func (i inventory) Capabilities(ctx context.Context, p readiness.Platform) (stri
 	return text, err
 }
 
+// CompareCPU has libvirt prepare the command line of an empty VM with the CPU, which runs the checks of a start.
+// virConnectCompareHypervisorCPU is stricter than a start: it refuses host features that QEMU does not report.
 func (i inventory) CompareCPU(ctx context.Context, p readiness.Platform, cpu string) error {
-	_, err := inquire(ctx, i, func(l *link) (libvirt.CPUCompareResult, error) {
-		return l.CompareHypervisorCPU(p.Emulator, p.Arch, p.Machine, p.Type, cpu, libvirt.CONNECT_COMPARE_CPU_FAIL_INCOMPATIBLE)
-	})
+	prepare := func(cpu string) error {
+		_, err := inquire(ctx, i, func(l *link) (string, error) {
+			return l.DomainXMLToNative("qemu-argv", domxml.Empty(p.Type, p.Arch, p.Machine, p.Emulator, cpu), 0)
+		})
+		return err
+	}
+	err := prepare(cpu)
+	if refusal, ok := errors.AsType[fault](err); ok && !isUnanswered(err) && prepare("") == nil {
+		return readiness.Unmet("is not available: " + refusal.message)
+	}
 	return err
 }
 

@@ -42,7 +42,7 @@ type Libvirt interface {
 	Secret(ctx context.Context, s domxml.Secret) error
 	// Capabilities returns the domain capabilities XML.
 	Capabilities(ctx context.Context, p Platform) (string, error)
-	// CompareCPU succeeds if the hypervisor can provide a <cpu>.
+	// CompareCPU succeeds unless libvirt would refuse to start a VM because of its <cpu>.
 	CompareCPU(ctx context.Context, p Platform, cpu string) error
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/xml"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -15,15 +16,10 @@ type capabilities struct {
 	VCPU struct {
 		Max int `xml:"max,attr"`
 	} `xml:"vcpu"`
-	Firmware []string   `xml:"os>enum>value"`
-	Models   []cpuModel `xml:"cpu>mode>model"`
-	Graphics []string   `xml:"devices>graphics>enum>value"`
-	Videos   []string   `xml:"devices>video>enum>value"`
-}
-
-type cpuModel struct {
-	Name   string `xml:",chardata"`
-	Usable string `xml:"usable,attr"`
+	Firmware []string `xml:"os>enum>value"`
+	Models   []string `xml:"cpu>mode>model"`
+	Graphics []string `xml:"devices>graphics>enum>value"`
+	Videos   []string `xml:"devices>video>enum>value"`
 }
 
 // platform checks KVM, the emulator, the machine type, firmware selection and the CPU.
@@ -71,22 +67,19 @@ func (c *vmCheck) supported(kind, name string, offered []string) {
 	}
 }
 
-// customCPU compares a named CPU model with the host's CPU, but only if libvirt would do so at the VM's
-// start.
-func (c *vmCheck) customCPU(ctx context.Context, p Platform, models []cpuModel) error {
-	want := c.domain.CPU
-	known := slices.ContainsFunc(models, func(m cpuModel) bool { return m.Name == want.Model })
-	unchecked := want.Check == "none" || want.Check == "" && p.Type == "qemu"
-	usable := slices.Contains(models, cpuModel{want.Model, "yes"})
-	for _, f := range want.Features {
-		usable = usable && cmp.Or(f.Policy, "require") != "require"
+// customCPU asks libvirt whether it would start a VM with the named CPU model and its features.
+//
+// With check="full", libvirt learns the answer only from the running QEMU. The comparison for check="partial"
+// stands in for that. It accepts every feature of the host or the hypervisor, so it refuses no VM that can start.
+func (c *vmCheck) customCPU(ctx context.Context, p Platform, models []string) error {
+	check := c.domain.CPU.Check
+	if check == "full" {
+		check = "partial"
 	}
-	switch {
-	case !known && len(models) > 0:
+	cpu := c.document.BareCPU(check)
+	err := cachedError(c, cpu, p, func() error { return c.libvirt.CompareCPU(ctx, p, cpu) })
+	if _, refused := errors.AsType[Unmet](err); refused && len(models) > 0 && !slices.Contains(models, c.domain.CPU.Model) {
 		return Unmet("is unknown to the installed QEMU or libvirt")
-	case unchecked, usable:
-		return nil
 	}
-	text := "<cpu mode='custom' match='exact'>" + want.Inner + "</cpu>"
-	return cachedError(c, text, p, func() error { return c.libvirt.CompareCPU(ctx, p, text) })
+	return err
 }

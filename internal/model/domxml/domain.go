@@ -87,18 +87,14 @@ type located struct {
 }
 
 type cpu struct {
-	Mode     string `xml:"mode,attr"`
-	Check    string `xml:"check,attr"`
-	Model    string `xml:"model"`
-	Features []struct {
-		Policy string `xml:"policy,attr"`
-	} `xml:"feature"`
+	Mode  string `xml:"mode,attr"`
+	Check string `xml:"check,attr"`
+	Model string `xml:"model"`
 	Cells []struct {
 		ID     string `xml:"id,attr"`
 		Memory string `xml:"memory,attr"`
 		Unit   string `xml:"unit,attr"`
 	} `xml:"numa>cell"`
-	Inner string `xml:",innerxml"`
 }
 
 type hugePages struct {

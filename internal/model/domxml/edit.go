@@ -49,6 +49,17 @@ func format(e *etree.Element) string {
 // String returns the XML of the definition.
 func (d *Document) String() string { return format(d.root) }
 
+// BareCPU returns the <cpu> element without the children that refer to other parts of the domain. Unless `check`
+// is empty, it replaces that attribute. The definition must have that element.
+func (d *Document) BareCPU(check string) string {
+	cpu := d.root.SelectElement("cpu").Copy()
+	removeChildren(cpu, "topology", "numa", "cache", "maxphysaddr")
+	if check != "" {
+		cpu.CreateAttr("check", check)
+	}
+	return format(cpu)
+}
+
 // DiskXML returns the <disk> element of Disks[i] as XML text.
 func (d *Document) DiskXML(i int) string { return format(d.disk(i)) }
 
