@@ -135,9 +135,7 @@ func (p *preview) refuse(a rgmanager.Action) string {
 		p.report(a.Service, a.On, "")
 	case rgmanager.Migrate:
 		source := p.report(a.Service, a.On, p.conf.NodeName(a.To))
-		// Only the target's host UUID is needed, because its problems are already in the replicated state.
-		target := readiness.Report{HostUUID: p.report(a.Service, a.To, "").HostUUID}
-		return readiness.MigrationProblem(a.Service, source, target)
+		return readiness.MigrationProblem(a.Service, source, p.report(a.Service, a.To, ""))
 	}
 	return ""
 }
@@ -153,7 +151,7 @@ func (p *preview) report(service string, node cluster.NodeID, peer string) (r re
 	if a.Ready != nil {
 		otherRoute := func(p readiness.Problem) bool { return p.Need.Kind == cluster.NeedLogin && p.Need.Name != peer }
 		problems := slices.DeleteFunc(slices.Clone(a.Ready.Problems[service]), otherRoute)
-		r = readiness.Report{HostUUID: a.Ready.HostUUID, Problems: map[string]readiness.Problems{service: problems}}
+		r = readiness.Report{HostUUID: a.Ready.HostUUID, Hooks: a.Ready.Hooks, Problems: map[string]readiness.Problems{service: problems}}
 		text = problems.Summary(cluster.Caution, cluster.Unknown, cluster.Unchecked)
 	}
 	if warning := fmt.Sprintf("%s on %s: %s", service, p.conf.NodeName(node), text); text != "" && !slices.Contains(p.warnings, warning) {

@@ -32,6 +32,7 @@ const (
 	hooked      = "a hook supplies it"
 	noDisk      = "the disk does not exist"
 	oldCopy     = "the disk is an old copy, and there is a hook"
+	lostUplink  = "the uplink is lost"
 	localDisk   = "the disk is local"
 )
 
@@ -55,7 +56,9 @@ func (f *readinessFaults) adjust(id cluster.NodeID, o *daemon.Options) {
 			time.Sleep(req.Timeout - time.Second)
 			p = readiness.Problem{Severity: cluster.Unknown, Text: fault}
 		case noDisk, hooked:
-			p.Check = "disks"
+			p.Need.Kind = "disk"
+		case lostUplink:
+			p.Need.Kind, p.Severity = cluster.NeedUplink, cluster.Failing
 		case oldCopy:
 			p.Need.Kind, p.Check = cluster.NeedCurrentDisk, "disks"
 		case localDisk:
@@ -231,7 +234,10 @@ func TestMigrationIsCheckedAfresh(t *testing.T) {
 		reported, now string
 		refused       bool
 	}{
-		{"no secret", "no secret", true},
+		{"no secret", "no secret", false},
+		{"no secret", slowCheck, false},
+		{noDisk, slowCheck, true},
+		{"", lostUplink, true},
 		{hungStorage, hungStorage, true},
 		{"", "no secret", false},
 		{"no secret", "", false},
@@ -282,6 +288,7 @@ func TestRelocationIsCheckedAfresh(t *testing.T) {
 		want                 cluster.Result
 	}{
 		{"", noDisk, "", cluster.RunsOnOriginal},
+		{"", "no secret", "", cluster.RunsOnOriginal},
 		{"", oldCopy, "", cluster.TryAgain},
 		{"", localDisk, "", cluster.TryAgain},
 		{"", localDisk, localDisk, cluster.Success},

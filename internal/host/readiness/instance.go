@@ -24,7 +24,19 @@ func (c *vmCheck) instance(ctx context.Context) {
 	if c.domain.UUID != "" && !domxml.SameUUID(uuid, c.domain.UUID) {
 		c.add(name, cluster.Blocker, "virsh domrename "+quote(c.svc.Name)+" NEWNAME", "a different VM (UUID %s) has the same name", uuid)
 	} else if active {
+		c.overrulePredictions()
 		c.running(ctx)
+	}
+}
+
+// overrulePredictions turns each predicted refusal by libvirt into a warning, because the VM runs on this node.
+func (c *vmCheck) overrulePredictions() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for i, p := range c.problems {
+		if p.leftToLibvirt() {
+			c.problems[i].Severity = cluster.Caution
+		}
 	}
 }
 

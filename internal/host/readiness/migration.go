@@ -14,22 +14,41 @@ func (p Problem) EndedEarly() bool {
 
 // ForMigration returns the problems that a migration would meet on the node that has checked the XML of the
 // running VM. `last` is the node's report about the VM's definition, which stands if the check ended early.
-//
-// A missing object other than a disk counts only if `last` has it too. The XML of a running VM has details,
-// such as CPU features, that the check judges more strictly than libvirt does.
 func (r Report) ForMigration(service string, last cluster.NodeHealth) cluster.NodeHealth {
 	found := cluster.NodeHealth{Hooks: r.Hooks}
 	if slices.ContainsFunc(r.Problems[service], Problem.EndedEarly) {
 		found.Problems = slices.Clone(last.Problems)
 	}
 	for _, p := range r.Problems[service] {
-		same := func(o cluster.Problem) bool { return o.Need == p.Need && o.Affects(service) }
-		doubtful := p.Severity == cluster.Blocker && p.Check != diskCheck && !slices.ContainsFunc(last.Problems, same)
-		if !doubtful && !slices.ContainsFunc(found.Problems, func(o cluster.Problem) bool { return same(o) && o.Text == p.Text }) {
+		same := func(o cluster.Problem) bool { return o.Need == p.Need && o.Text == p.Text && o.Affects(service) }
+		if !slices.ContainsFunc(found.Problems, same) {
 			found.Problems = append(found.Problems, cluster.Problem{Need: p.Need, Severity: p.Severity, Text: p.Text})
 		}
 	}
 	return found
+}
+
+func (p Problem) leftToLibvirt() bool {
+	return (&cluster.Problem{Need: p.Need, Severity: p.Severity}).LeftToLibvirt()
+}
+
+// MigrationProblem returns why a live migration between the nodes of two reports would fail, or "" if no reason
+// is known. It leaves out the problems for which the cluster refuses the target (cluster.Move.Forbids).
+//
+// The reports describe the VM's definition. A need that the source does not meet either is no reason, because
+// the guest runs without it. Nor is a need that a hook on the target may meet.
+func MigrationProblem(service string, source, target Report) string {
+	if source.HostUUID != "" && source.HostUUID == target.HostUUID {
+		return "both nodes have the host UUID " + source.HostUUID + "; set a unique host_uuid in /etc/libvirt/libvirtd.conf or virtqemud.conf"
+	}
+	own := source.Problems[service]
+	if text := own.Summary(cluster.MigrationBlocker); text != "" || target.Hooks {
+		return text
+	}
+	harmless := func(p Problem) bool {
+		return !p.leftToLibvirt() || slices.ContainsFunc(own, func(o Problem) bool { return o.Need == p.Need && o.Text == p.Text })
+	}
+	return slices.DeleteFunc(slices.Clone(target.Problems[service]), harmless).Summary(cluster.Blocker)
 }
 
 // UncheckedDisks is the problem of a node that has never been able to check the disks of a VM. Such a node may

@@ -96,15 +96,3 @@ type Node struct {
 
 // quote quotes a name as a single argument of a suggested shell command.
 func quote(s string) string { return cluster.ShellWord(s) }
-
-// MigrationProblem returns why a VM cannot be live-migrated between the nodes of two
-// reports, or the empty string.
-func MigrationProblem(service string, source, target Report) string {
-	if source.HostUUID != "" && source.HostUUID == target.HostUUID {
-		return "both nodes have the host UUID " + source.HostUUID + "; set a unique host_uuid in /etc/libvirt/libvirtd.conf or virtqemud.conf"
-	}
-	if text := source.Problems[service].Summary(cluster.MigrationBlocker); text != "" {
-		return text
-	}
-	return target.Problems[service].Summary(cluster.Hung, cluster.Failing, cluster.Blocker)
-}

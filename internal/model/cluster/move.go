@@ -1,6 +1,9 @@
 package cluster
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Move describes how a running VM would get to another node.
 type Move struct {
@@ -20,13 +23,27 @@ func (mv Move) Forbids(p *Problem) bool {
 	case Hung, Failing:
 		return true
 	case Blocker:
-		return lacking
+		return lacking && !(mv.Live && p.LeftToLibvirt())
 	case StartBlocker:
 		return lacking && !mv.Live
 	case Unshared:
 		return !mv.FromLocal
 	}
 	return false
+}
+
+// The kinds of needs that stand for a VM's disks and boot images. The check of the disks has not run if the VM's
+// configuration or definition is unusable.
+var diskKinds = []NeedKind{"disk", "CD-ROM image", "backing file", "backing chain", "data file", "image", "file", "volume",
+	"storage pool", "shared directory", "UEFI variable store", "kernel", "initrd", "configuration", "definition"}
+
+// LeftToLibvirt reports whether a problem only predicts that libvirt will refuse the VM, for example because of
+// its CPU, a device or a network. Such a prediction can be wrong, and libvirt's refusal of a live migration
+// leaves the guest running. The problem therefore ranks the node, but does not rule out a live migration.
+func (p *Problem) LeftToLibvirt() bool {
+	k := p.Need.Kind
+	holdsData := k.IsStorage() || k.MayBeOld() || slices.Contains(diskKinds, k)
+	return p.Severity == Blocker && !holdsData && k != NeedLibvirt
 }
 
 // MoveObstacles describes the problems in a target's report that rule out the move of a VM. It returns "" if
