@@ -146,7 +146,7 @@ func (m *Manager) bringBack(s *service) {
 		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterJoin, m.nodeName(id)))
 	case m.storageHangs(s):
 		m.noteUnmoved(id, s.name, m.whyPinned(s))
-	case !m.mayMove(s, s.Owner, id):
+	case !m.mayTry(s, id):
 		m.noteUnmoved(id, s.name, reason.New(whyReturnsWhenFit, m.problems(s, id, anyProblem)))
 	case m.onProbation(id):
 		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterDelay))

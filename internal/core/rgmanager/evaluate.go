@@ -161,7 +161,7 @@ func (m *Manager) stopsToo(s *service) bool {
 // moveTo moves a running service to a node that has a better placement score than its owner. An owner that
 // has not reported its services yet, or whose shared storage is not ready, is scored as if it were available.
 func (m *Manager) moveTo(s *service, id cluster.NodeID) {
-	if m.paused() || m.onProbation(id) || m.awaitsLibvirt(s, s.Owner) || m.storageHangs(s) || !m.mayMove(s, s.Owner, id) {
+	if m.paused() || m.onProbation(id) || m.awaitsLibvirt(s, s.Owner) || m.storageHangs(s) || !m.mayTry(s, id) {
 		return
 	}
 	movable := s.State == cluster.Started && s.Job == nil && !s.Frozen && len(s.DuplicateOn) < 2

@@ -127,6 +127,9 @@ func (m *Manager) remedy(s *service) (remedy, cluster.NodeID) {
 	if target, ok := m.alternative(s, on, placement.Healthy); ok {
 		return r, target
 	}
+	if target, ok := m.doubtfulTarget(s); ok && r == moveAway {
+		return r, target
+	}
 	return noRemedy, 0
 }
 

@@ -55,7 +55,9 @@ func (m *Manager) finished(s *service, j *job) {
 	if s.Owner != 0 && !m.stays(s, j) {
 		m.evacuate(s)
 	}
-	m.bringBack(s)
+	if !m.refusedAtHome(s, j) {
+		m.bringBack(s)
+	}
 	m.dependants(s.name)
 	// Consider a start in four cases: the service was stopped because its node is leaving, its dependency
 	// may be back, it was added to cluster.conf again, or a node that was not tried has joined.

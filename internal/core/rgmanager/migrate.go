@@ -118,7 +118,7 @@ func (m *Manager) tryNextTarget(s *service) bool {
 		return false
 	}
 	j.Tried = j.Tried.With(j.Target)
-	left := filter(j.untried(m.eligible().Without(s.Owner)), func(id cluster.NodeID) bool { return !j.Remedy || m.mayMove(s, s.Owner, id) })
+	left := filter(j.untried(m.eligible().Without(s.Owner)), func(id cluster.NodeID) bool { return !j.Remedy || m.mayTry(s, id) })
 	target, ok := m.bestTarget(s, left, left)
 	if ok {
 		j.Target, j.Phase = target, ""

@@ -13,19 +13,54 @@ import (
 // reports when it chooses a target, accepts a relocation or predicts a result. The VM's owner applies it again
 // to a fresh report, just before it stops or migrates the VM.
 
+// featureLibvirtJudges lets the manager begin a live migration despite a problem that is left to libvirt.
+const featureLibvirtJudges = 12
+
 // forbidden returns the class of the problems of node `to` that rule out a move of a VM from node `from`.
 func (m *Manager) forbidden(s *service, from, to cluster.NodeID, live bool) func(*cluster.Problem) bool {
 	return cluster.Move{Live: live, FromLocal: m.suffers(s, from, isUnshared), Hooks: m.node(to).Health.Hooks}.Forbids
 }
 
-// mayMove reports whether a VM that runs on `from` may be relocated to another node. A migration that the
-// manager begins by itself must pass this test too, so that the VM can also restart on its new node.
+// mayMove reports whether a VM that runs on `from` may be relocated to another node.
 func (m *Manager) mayMove(s *service, from, to cluster.NodeID) bool {
 	if m.protocol < FeatureNewestData {
 		return m.safeToMove11(s, to)
 	}
 	healthy := len(m.node(to).Health.Problems) == 0
 	return !m.awaitsLibvirt(s, to) && (healthy || !m.suffers(s, to, m.forbidden(s, from, to, false)))
+}
+
+// mayTry reports whether the manager may move a running service to a node by itself, with a job of the kind
+// service.moveKind. It is Manager.mayMove, so that a VM can also restart on its new node, but a live migration
+// disregards the problems that are left to libvirt.
+func (m *Manager) mayTry(s *service, to cluster.NodeID) bool {
+	if m.mayMove(s, s.Owner, to) {
+		return true
+	}
+	forbids := m.forbidden(s, s.Owner, to, false)
+	certain := func(p *cluster.Problem) bool { return forbids(p) && !p.LeftToLibvirt() }
+	return m.libvirtJudges(s, to) && !m.suffers(s, to, certain)
+}
+
+// libvirtJudges reports whether a VM would migrate live to a node that predicts libvirt's refusal.
+func (m *Manager) libvirtJudges(s *service, to cluster.NodeID) bool {
+	predicted := m.suffers(s, to, (*cluster.Problem).LeftToLibvirt)
+	return m.protocol >= featureLibvirtJudges && predicted && s.migratory() && !m.awaitsLibvirt(s, to)
+}
+
+// doubtfulTarget returns the best node for a live migration among those whose only problems are left to libvirt.
+func (m *Manager) doubtfulTarget(s *service) (cluster.NodeID, bool) {
+	certain := func(p *cluster.Problem) bool { return !p.LeftToLibvirt() }
+	nodes := filter(m.eligible().Without(s.Owner), func(id cluster.NodeID) bool {
+		return m.libvirtJudges(s, id) && !m.suffers(s, id, certain)
+	})
+	return m.bestTarget(s, nodes, nodes)
+}
+
+// refusedAtHome reports whether a job has failed to migrate a VM back to its home node, as that node predicted.
+// The next attempt then waits for another event, such as a better health report.
+func (m *Manager) refusedAtHome(s *service, j *job) bool {
+	return j.Kind == migrate && j.Drain != 0 && j.Drain == j.Target && s.Home == j.Target && m.libvirtJudges(s, s.Home)
 }
 
 // relocatesVM reports whether a job stops a running VM in order to start it on another node.

@@ -132,7 +132,9 @@ func (m *Manager) endRebalance(result cluster.Result, interruption string, skipp
 		lines = slices.Insert(lines, 0, interruption)
 	}
 	for _, name := range slices.Sorted(maps.Keys(r.Failed)) {
-		result = cmp.Or(result, cluster.Failure)
+		if s := m.Services[name]; s == nil || !m.libvirtJudges(s, r.Failed[name]) { // a predicted refusal is no failure
+			result = cmp.Or(result, cluster.Failure)
+		}
 		lines = append(lines, fmt.Sprintf("%s did not migrate to %s; see clustat --history %[1]s", name, m.nodeName(r.Failed[name])))
 	}
 	for _, v := range m.violations() {
@@ -157,7 +159,7 @@ func (m *Manager) bestImprovement(risky riskyMoves) (chosen improvement) {
 			if !leads || risky.covers(s, id) || !m.Rebalance.mayTry(s.name, id) {
 				continue
 			}
-			if m.mayMove(s, s.Owner, id) && !m.lacksMemory(s, id) && m.fit(s, id, online).Allowed() {
+			if m.mayTry(s, id) && !m.lacksMemory(s, id) && m.fit(s, id, online).Allowed() {
 				chosen = next
 			}
 		}
