@@ -45,7 +45,7 @@ func runHost(dir, logs string) error {
 // mountTree lays the host's disk, dir/upper, over the machine's own root, so
 // that every program is there under its usual path and every change is private.
 // What a boot empties is a fresh tmpfs. /dev has no kvm: guests run on TCG
-// wherever the lab does.
+// wherever the lab does, unless a test adds the device.
 func mountTree(dir, root, logs string) error {
 	layers := fmt.Sprintf("lowerdir=%s:/,upperdir=%s/upper,workdir=%s/work", filepath.Join(rackDir, "bin"), dir, dir)
 	const inert = unix.MS_NOSUID | unix.MS_NODEV | unix.MS_NOEXEC
