@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -11,7 +12,7 @@ import (
 
 // final looks whether a cluster without faults is whole again: I4, I5, I8, I9
 // and I10.
-func (s *Sim) final() {
+func (s *Sim) final(quietSince int64) {
 	hash, ring, listed := "", cluster.RingID{}, s.listed()
 	for _, h := range s.hosts {
 		if slices.Contains(listed, h) {
@@ -50,17 +51,29 @@ func (s *Sim) final() {
 			}
 		}
 	}
-	inForce := listed[0].proc.core.Text()
-	for version, text := range s.pushed {
-		if at := versionOf(inForce); s.violated(i5UpdateKept, subject{}, version > at || version == at && text != inForce) {
-			s.fail("I5", "an update to version %d was acknowledged, and is lost", version)
-		}
-	}
-	if n := len(s.fences); n > 0 && s.fences[n-1] > s.now-settleTime {
+	s.checkUpdatesKept(listed[0].proc.core.Text())
+	if n := len(s.fences); n > 0 && s.fences[n-1] > quietSince {
 		s.fail("I8", "nodes are fenced in a cluster without faults")
 	}
 	s.checkServices(listed[0].proc.core.Manager())
 	s.checkLeftovers(listed)
+	for _, name := range listed[0].proc.core.Manager().Names() {
+		s.checkRecordKept(listed[0].proc, name)
+	}
+}
+
+// checkUpdatesKept checks that no acknowledged update is lost (I5). It forgets those that were lost
+// under an exemption.
+func (s *Sim) checkUpdatesKept(inForce string) {
+	for _, version := range slices.Sorted(maps.Keys(s.pushed)) {
+		lost := version > versionOf(inForce) || version == versionOf(inForce) && s.pushed[version] != inForce
+		if s.violated(i5UpdateKept, subject{}, lost) {
+			s.fail("I5", "an update to version %d was acknowledged, and is lost", version)
+		}
+		if lost {
+			delete(s.pushed, version)
+		}
+	}
 }
 
 // checkServices looks whether every service is where it should be.
