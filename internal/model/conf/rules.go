@@ -14,7 +14,7 @@ var clusterRules = []Rule{
 			{"expected_votes", Number, "votes", "", "Total votes when all nodes are up; quorum is more than half of this. The default is the sum of all nodes' votes. " +
 				"The value rises automatically if the members have more votes. Only an update or cman_tool expected lowers it; a node that leaves or fails does not. " +
 				"If it is so low that two partitions could both be quorate, cmand waits for a majority or for cman_tool expected.", RHCS},
-			{"quorum_dev_poll", Number, "ms", "", "How long a node keeps the quorum disk's votes after its last heartbeat; at least the token. The default is the token, or interval times tko if that is longer.", RHCS},
+			{"quorum_dev_poll", Number, "ms", "", "How long a node keeps the quorum disk's votes after its last heartbeat; at least the token. The default outlasts a path failover of 30 s. A value that you set also lengthens the safety timeouts.", RHCS},
 			{"stale_state", "wait|warn", "", "", "What nodes do that gain quorum while absent nodes may have a newer cluster.conf, service settings or VM records. " +
 				"With wait, they start nothing until those nodes join or you run cman_tool expected -e 1. With warn, they log a warning and continue. The default is wait with a quorum device, and warn with two_node.", Extension},
 			{"cluster_id", Number, "", "", "Numeric ID that distinguishes the cluster on the network. By default it is derived from the name.", RHCS},
@@ -167,7 +167,7 @@ var rmRules = []Rule{
 				"With migrate, VMs are live-migrated and return when the node rejoins; whatever cannot move in time is stopped. " +
 				"With freeze, they are stopped and frozen, and start again on the same node when it rejoins.", Extension},
 			{"remember_state", Flag, "", "0", "Keep the enabled, disabled, frozen, drained and locked states when all nodes reboot. Otherwise autostart decides after a cold start.", Extension},
-			{"shutdown_timeout", Number, "s", "300", "Time allowed for the migrate shutdown policy. Services that remain after it are stopped.", Extension},
+			{"shutdown_timeout", Number, "s", "", "Time allowed for the migrations of the migrate shutdown policy and of fault_fencing. Services that remain after it are stopped. Without the attribute, the time is 300 s, and it is extended while migrations continue. A host shutdown extends it to at most 25 minutes, because systemd forces the shutdown after 30.", Extension},
 			{"fault_timeout", Number, "s", "0", "Time after which a VM is moved off a node that is unfit for it, counted while another node is fit. " +
 				"After a network fault the VM is live-migrated. After storage errors that reach the guest, it is destroyed and restarted on the other node. " +
 				"A guest that its watchdog paused is restarted. Nothing is done if no node is fit or the storage is full. 0 means never. Values below 30 act as 30, because the nodes notice a common fault at different times.", Extension},
