@@ -102,7 +102,7 @@ func (d Daemon) Start(argv []string, env ...string) (*Child, error) {
 	cmd.Stdout, cmd.Stderr = out, out
 	cmd.Env = append([]string{"PATH=" + os.Getenv("PATH")}, env...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
-	if err := cmd.Start(); err != nil {
+	if err := Spawn(cmd); err != nil {
 		return nil, fmt.Errorf("cannot start %s: %v", d.Name, err)
 	}
 	c := &Child{LogOffset: info.Size(), daemon: d, cmd: cmd, done: make(chan struct{})}

@@ -63,7 +63,7 @@ func Start(cmd *exec.Cmd) (*Process, error) {
 	cmd.WaitDelay = cmp.Or(cmd.WaitDelay, outputTimeout)
 	outputs, err := redirect(cmd)
 	if err == nil {
-		err = cmd.Start()
+		err = Spawn(cmd)
 	}
 	for _, o := range outputs {
 		o.to.Close()
