@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"fangnetz/internal/sys/proc"
 )
 
 const (
@@ -85,7 +87,7 @@ func (o *output) drain() {
 	defer o.from.Close()
 	cat := exec.Command("/bin/cat")
 	cat.Stdin, cat.SysProcAttr = o.from, &syscall.SysProcAttr{Setsid: true}
-	if err := cat.Run(); err != nil {
+	if proc.Spawn(cat) != nil || cat.Wait() != nil {
 		_ = o.from.SetReadDeadline(time.Time{})
 		_, _ = io.Copy(io.Discard, o.from)
 	}
