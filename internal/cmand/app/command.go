@@ -22,6 +22,7 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/host/corosync"
+	"fangnetz/internal/sys/proc"
 )
 
 // version is set by the linker.
@@ -60,6 +61,9 @@ func Run(args []string, stdout, stderr io.Writer) int {
 			said = sink
 			logs := openRHCSLog(sink, p.logDir, syslogSocket)
 			defer logs.flush(flushTime)
+			if err := proc.ExemptSelfFromOOM(); err != nil {
+				logs.logger().Info("cannot exempt cmand and corosync from the OOM killer", "err", err)
+			}
 			err := serve(p, logs)
 			if err != nil {
 				notify(status(err.Error()))

@@ -256,6 +256,7 @@ func (c *Corosync) connect(ctx context.Context) error {
 		}
 		return foreign
 	}
+	c.opts.exemptFromOOM()
 	if err != nil {
 		return fmt.Errorf("cannot connect to corosync: %w", err)
 	}

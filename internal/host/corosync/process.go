@@ -79,6 +79,14 @@ func StopRunning(ctx context.Context, runDir string) error {
 	return Options{}.process().Stop(ctx)
 }
 
+// exemptFromOOM protects the running corosync from the OOM killer, because its death ends the node's VMs.
+// corosync has no children that could inherit the exemption.
+func (o Options) exemptFromOOM() {
+	if pid, _ := o.ownPID(); pid != 0 {
+		_ = proc.ExemptFromOOM(pid) // cmand has logged the same failure for itself
+	}
+}
+
 // spawn starts a corosync that outlives cmand.
 func spawn(o Options) (*proc.Child, error) {
 	if err := o.copyRingID(diskStateDir, o.memoryStateDir()); err != nil {
