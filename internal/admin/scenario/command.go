@@ -103,7 +103,7 @@ func (w *World) shown(all bool) string {
 			if a.Backoff != rgmanager.NoBackoff && !w.backoff {
 				continue
 			}
-		case rgmanager.Probe, rgmanager.Find, rgmanager.Note, rgmanager.History:
+		case rgmanager.Probe, rgmanager.Find, rgmanager.Inquire, rgmanager.Note, rgmanager.History:
 			if note, _ := a.(rgmanager.Note); !all || note.ForMonitors {
 				continue
 			}

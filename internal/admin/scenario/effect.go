@@ -25,6 +25,9 @@ func (w *World) carryOut(a rgmanager.Action) {
 	switch a := a.(type) {
 	case rgmanager.Fence:
 		w.fences = append(w.fences, a)
+	case rgmanager.Inquire:
+		// Scenarios have no network besides the cluster's, so nothing is found out.
+		w.step(rgmanager.Inquired{Op: a.Op, About: a.About})
 	case rgmanager.PowerOn:
 		// Report success, but leave the fenced node off until the scenario starts it.
 		w.step(rgmanager.PoweredOn{Op: a.Op})

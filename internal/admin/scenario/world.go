@@ -235,7 +235,10 @@ func (w *World) repeatView() {
 	}
 	w.loadEpochs()
 	ev := rgmanager.View{Ring: cluster.RingID{Node: 1, Seq: w.ring}, Online: w.reached, Quorate: w.quorate,
-		Left: w.left, CorosyncStays: true, Unclean: w.unclean}
+		Left: w.left, CorosyncStays: true}
+	if w.unclean {
+		ev.Recalled = map[cluster.NodeID]rgmanager.Recollection{w.up[0]: {Crashed: true}}
+	}
 	w.left, w.unclean = nil, false
 	for _, id := range w.up {
 		member := rgmanager.Member{Node: id, Host: fmt.Sprint(w.hosts.Host(id).Boots)}

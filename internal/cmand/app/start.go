@@ -193,7 +193,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	o := daemon.Options{
 		Config: p.config, StateDir: p.stateDir, RunDir: p.runDir, Log: b.log,
 		Self:    local.Self{Boot: rand.Text(), Host: b.boot, Unfenced: string(unfenced) == b.boot && !devices.Renumbered(b.conf), Expected: b.expected.read(), Watchdog: n.watchdog.armedTime()},
-		Channel: n.channel, Quorum: n.channel, Fencer: agents, FenceRunner: agents, Validate: validator(p, n.host),
+		Channel: n.channel, Quorum: n.channel, Fencer: agents, FenceRunner: agents, Inquirer: inquirer{devices, p, me.ID}, Validate: validator(p, n.host),
 		Objections: func(ctx context.Context, next *conf.Document) []string {
 			c, _ := next.Config()
 			return slices.Concat(devices.KeyObjections(active.Load(), c), n.channel.NeedsRestart(ctx, running(c)), services.Objections(ctx, next),

@@ -17,8 +17,12 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 	case local.Send:
 		d.send(ctx, e.Data)
 	case local.Applied:
-		if _, routine := e.Event.(rgmanager.RecordsReported); !routine && !rgmanager.Quiet(e.Event) {
-			d.log.Info("event", "what", e.Event.String())
+		switch e.Event.(type) {
+		case rgmanager.RecordsReported, rgmanager.Inquired: // routine
+		default:
+			if !rgmanager.Quiet(e.Event) {
+				d.log.Info("event", "what", e.Event.String())
+			}
 		}
 		if p, ok := e.Event.(rgmanager.Proposed); ok {
 			d.configHistory.proposed = p
@@ -26,7 +30,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 		d.changed()
 	case *local.Task:
 		switch e.Action.(type) {
-		case local.Look, local.Listen, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords:
+		case local.Look, local.Listen, local.Check, local.Compute, local.StoreIntent, local.RefreshRecord, rgmanager.StoreRecords, rgmanager.Inquire:
 			// These tasks are too frequent to log.
 		default:
 			if !rgmanager.Quiet(e.Action) {

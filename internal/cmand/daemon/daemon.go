@@ -151,6 +151,8 @@ type Options struct {
 	Keyring Keyring
 	// FenceRunner runs fence agents for fence_node and fence_check. If it is nil, both are refused.
 	FenceRunner FenceRunner
+	// Inquirer asks about an absent node before its startup fencing. It may be nil.
+	Inquirer Inquirer
 	// Examine runs the checks of cmand doctor on this host, in a separate process. If it is nil, the request
 	// is refused.
 	Examine func(ctx context.Context) (cluster.Examination, error)
@@ -216,7 +218,7 @@ func New(o Options, config string) *Daemon {
 	past, recorded := readRecord(o)
 	var older string
 	codec := replica.NewSmallCodec()
-	o.Self.Node, o.Self.Unclean = self, past.Unclean(o.Self.Host)
+	o.Self.Node, o.Self.Unclean, o.Self.Left = self, past.Unclean(o.Self.Host), past.Clean
 	if o.Self.Epochs, older = past.Claim(codec.Conf(config)); older != "" {
 		o.Log.Warn(older)
 	}
@@ -240,7 +242,7 @@ func New(o Options, config string) *Daemon {
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine}
 	d.healthChecks = healthChecks{link: l, monitor: health.New(health.Options{
 		Node: self, Cluster: &d.healthChecks, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}
-	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Network: o.Ring, EpochStore: o.EpochStore, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
+	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Network: o.Ring, EpochStore: o.EpochStore, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}
 	d.stateFiles = stateFiles{o: &o, storeDiskEpoch: d.executor.StoreDiskEpoch, record: past, recorded: recorded, writing: make(chan struct{}, 1), recording: make(chan struct{}, 1)}
 	d.openRecords(&o)
 	d.core = local.NewCore(o.Self, config, codec, time.Now())

@@ -21,7 +21,8 @@ import (
 // for concurrent use, and holds no state of its own.
 type Executor struct {
 	Fencer       Fencer
-	Network      Network // nil in a single-node cluster
+	Network      Network  // nil in a single-node cluster
+	Inquirer     Inquirer // if nil, nothing is found out about absent nodes
 	EpochStore   EpochStore
 	Hypervisor   Hypervisor
 	Services     Services // if nil, <service>s cannot start
@@ -88,6 +89,8 @@ func (x *Executor) Execute(ctx context.Context, t *local.Task) rgmanager.Event {
 		return ended(x.Services.Convalesce(ctx, t.Text, a.Service), a.Service, "start")
 	case rgmanager.Fence:
 		return x.fence(ctx, a, t.Conf)
+	case rgmanager.Inquire:
+		return x.inquire(ctx, a, t.Conf)
 	case rgmanager.PowerOn:
 		return x.powerOn(ctx, a, t.Conf)
 	case local.ReadDiskEpoch:

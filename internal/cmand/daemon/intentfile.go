@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 
 	"fangnetz/internal/core/local"
+	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/wait"
 )
@@ -34,7 +35,7 @@ func readIntent(o Options, c *conf.Config) (saved local.SavedIntent) {
 	case saved.Cluster != c.Name:
 		err = fmt.Errorf("the file belongs to cluster %q", saved.Cluster)
 	case saved.Restored:
-		saved.Host = o.Self.Host
+		saved.Host, saved.Attendance = o.Self.Host, rgmanager.Attendance{}
 		return saved
 	default:
 		return saved

@@ -62,14 +62,15 @@ type Core struct {
 
 	absentSinceFence bool // this node has lost contact with the cluster since any member last began fencing; see watchAbsence
 
-	work    map[string][]*Task     // task queues, by Task.key; the first task of each is running
-	fencing map[rgmanager.Op]*Task // running Fence and PowerOn tasks
-	probing *Task                  // the latest probe, running or waiting
-	looking map[string]*Task       // tasks that are checking what runs on this node, by VM name; "" checks all services
-	checks  checks
-	records vmRecords
-	codec   *replica.Codec
-	parsed  struct { // caches the parsed configuration while there is no manager
+	work      map[string][]*Task              // task queues, by Task.key; the first task of each is running
+	fencing   map[rgmanager.Op]*Task          // running Fence and PowerOn tasks
+	probing   *Task                           // the latest probe, running or waiting
+	looking   map[string]*Task                // tasks that are checking what runs on this node, by VM name; "" checks all services
+	inquiries map[cluster.NodeID]rgmanager.Op // running Inquire tasks, by the node that they concern
+	checks    checks
+	records   vmRecords
+	codec     *replica.Codec
+	parsed    struct { // caches the parsed configuration while there is no manager
 		text string
 		conf *conf.Config
 	}
@@ -82,6 +83,7 @@ func NewCore(self Self, config string, codec *replica.Codec, now time.Time) *Cor
 		local: self.Node, self: self, now: now, born: now, codec: codec,
 		replica: replica.New(self.replica(), config, codec), pending: map[string]*pendingRequest{},
 		work: map[string][]*Task{}, fencing: map[rgmanager.Op]*Task{}, looking: map[string]*Task{}, checks: newChecks(),
+		inquiries: map[cluster.NodeID]rgmanager.Op{},
 	}
 	c.records = vmRecords{stored: map[string]cluster.RecordVersion{}, watched: map[string]*watchedVM{}}
 	maps.Copy(c.records.stored, self.Records)

@@ -21,6 +21,8 @@ type SavedIntent struct {
 	// the current boot.
 	Restored bool `json:",omitempty"`
 	rgmanager.Intent
+	// Attendance is the state of the nodes when the file was written.
+	Attendance rgmanager.Attendance `json:",omitzero"`
 }
 
 // intentTimeout is how long a reply waits for a quorum to write the request's effect to disk.
@@ -48,6 +50,9 @@ type intentStore struct {
 	writing bool
 	retryAt time.Time // when to retry; zero unless the latest write failed
 	held    []heldReply
+
+	attendance    rgmanager.Attendance // that of the latest write
+	attendanceDue bool                 // the manager's attendance may differ from it
 }
 
 // heldReply is a successful reply that waits until enough nodes have stored a revision of the intent.
@@ -116,10 +121,12 @@ func (c *Core) syncIntent() {
 	}
 	next := rgmanager.IntentStored{Node: c.local, Incarnation: m.Incarnation(c.local), Revision: m.Revision}
 	retry := !store.retryAt.IsZero() && !c.now.Before(store.retryAt)
-	if next == store.latest && !retry {
+	if next == store.latest && !retry && !c.attendanceChanged() {
 		return
 	}
-	saved := SavedIntent{Format: IntentFormat, Cluster: c.Conf().Name, Host: c.self.Host, Intent: m.Intent()}
+	saved := SavedIntent{Format: IntentFormat, Cluster: c.Conf().Name, Host: c.self.Host, Intent: m.Intent(), Attendance: m.Attendance()}
+	store.attendance, store.attendanceDue = saved.Attendance, false
+	c.replica.SetAttendance(saved.Attendance)
 	store.latest, store.writing = next, true
 	c.replica.SetIntent(saved.Intent)
 	c.start(c.task(StoreIntent{c.local, saved}, ""))

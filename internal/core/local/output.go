@@ -81,6 +81,7 @@ func (c *Core) applyOutput(out replica.Output) {
 		c.configActivated()
 	}
 	c.requestDiskEpoch()
+	c.followAttendance(out.Events, out.Loaded)
 	c.syncIntent()
 	c.followLeaveAll(out.Events)
 	c.depart()
@@ -95,6 +96,7 @@ func (c *Core) configActivated() {
 		c.expected = m.ExpectedByHand
 	}
 	c.replica.SetExpected(c.expected)
+	c.intent.attendanceDue = true // a node may have been added
 	c.emit(ConfigActivated{c.Conf(), c.expected})
 	c.followServices()
 }
@@ -131,6 +133,7 @@ func (c *Core) reset() {
 	c.queue(c.task(rgmanager.Stage{On: c.local}, configKey)) // remove the staged file of an update that may have been aborted
 	c.cancelFencing()
 	clear(c.fencing)
+	clear(c.inquiries)
 	c.probing, c.probeAt, c.timers = nil, time.Time{}, nil
 	clear(c.looking)
 	clear(c.checks.running)

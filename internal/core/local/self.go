@@ -18,6 +18,7 @@ type Self struct {
 	Intent   SavedIntent                   // administrative settings, such as disabled and frozen services, as read from disk
 	Disarmed bool                          // maintenance mode has disarmed the watchdog since the host booted
 	Unclean  bool                          // this host went down before cmand had left the cluster
+	Left     bool                          // the previous cmand left the cluster in order
 	Epochs   epoch.Epochs                  // sequence numbers of this node's latest quorums, as read from disk
 	Expected int                           // votes set by cman_tool expected since the host booted; 0 means as in cluster.conf
 	InForce  bool                          // this node's cluster.conf was active in its latest quorum
@@ -42,5 +43,5 @@ type Self struct {
 func (s Self) replica() replica.Self {
 	return replica.Self{Member: rgmanager.Member{Node: s.Node, Host: s.Host, Unfenced: s.Unfenced, Watchdog: s.Watchdog.Milliseconds()}, Boot: s.Boot,
 		Unclean: s.Unclean, Epochs: s.Epochs, Expected: s.Expected, InForce: s.InForce, Versions: s.Versions,
-		Intent: s.Intent.Intent, Warm: s.Intent.Host == s.Host}
+		Intent: s.Intent.Intent, Warm: s.Intent.Host == s.Host, Recalled: s.recollection()}
 }

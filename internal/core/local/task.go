@@ -90,6 +90,8 @@ func (c *Core) execute(a rgmanager.Action) {
 		c.queue(c.task(a, a.Service))
 	case rgmanager.Fence:
 		c.beginFence(a)
+	case rgmanager.Inquire:
+		c.inquire(a)
 	case rgmanager.PowerOn:
 		c.beginPowerOn(a)
 	case rgmanager.Unfence:
@@ -254,6 +256,8 @@ func (c *Core) endLocalTask(t *Task, ev rgmanager.Event) bool {
 		if ev != nil {
 			c.applyOutput(c.replica.Finished(ev))
 		}
+	case rgmanager.Inquire:
+		c.inquired(a, ev)
 	case StoreIntent:
 		c.intentWritten(ev)
 	case Persist:

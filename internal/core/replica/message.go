@@ -122,6 +122,8 @@ type hello struct {
 
 	Intent rgmanager.Intent `json:",omitzero"`  // the administrators' settings on the sender's disk; omitted by members of a running cluster
 	Warm   bool             `json:",omitempty"` // the sender has stored Intent since its host booted
+
+	Recalled rgmanager.Recollection `json:",omitzero"` // what the sender has stored about its latest quorum; set only if Blank
 }
 
 func (h hello) versions() Versions { return Versions{h.Oldest, max(h.Oldest, h.Newest)} }

@@ -72,14 +72,15 @@ type Replica struct {
 // Self is the information about this node that its replica sends to the other members.
 type Self struct {
 	rgmanager.Member
-	Boot     string           // ID that changes each time cmand starts
-	Intent   rgmanager.Intent // the administrators' settings, such as disabled services, as last stored here
-	Warm     bool             // Intent was stored since the host booted
-	Unclean  bool             // this host went down before cmand had left the cluster
-	Epochs   epoch.Epochs     // the epochs read from disk
-	Expected int              // votes set by cman_tool expected since the host booted; 0 means as in cluster.conf
-	InForce  bool             // this node's cluster.conf was active in its latest quorum
-	Versions                  // lets tests imitate another release; zero means Spoken()
+	Boot     string                 // ID that changes each time cmand starts
+	Intent   rgmanager.Intent       // the administrators' settings, such as disabled services, as last stored here
+	Warm     bool                   // Intent was stored since the host booted
+	Unclean  bool                   // this host went down before cmand had left the cluster
+	Recalled rgmanager.Recollection // what this node has stored about its latest quorum
+	Epochs   epoch.Epochs           // the epochs read from disk
+	Expected int                    // votes set by cman_tool expected since the host booted; 0 means as in cluster.conf
+	InForce  bool                   // this node's cluster.conf was active in its latest quorum
+	Versions                        // lets tests imitate another release; zero means Spoken()
 }
 
 func (s Self) versions() Versions { return cmp.Or(s.Versions, Spoken()) }
@@ -141,6 +142,11 @@ func (r *Replica) SetUnfenced() { r.self.Unfenced = true }
 // SetIntent records the administrators' settings that this node has stored, for its hello in later view
 // changes.
 func (r *Replica) SetIntent(i rgmanager.Intent) { r.self.Intent, r.self.Warm = i, true }
+
+// SetAttendance records the state of the nodes in this node's quorum, for its hello in later view changes.
+func (r *Replica) SetAttendance(a rgmanager.Attendance) {
+	r.self.Recalled = rgmanager.Recollection{Attendance: a}
+}
 
 // SetExpected records the expected votes that an administrator has set, for this node's hello in later view
 // changes. 0 means as in cluster.conf.

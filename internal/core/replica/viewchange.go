@@ -97,7 +97,7 @@ func (r *Replica) hello() *hello {
 		h.Intent, h.Warm = r.self.Intent, r.self.Warm
 	}
 	if h.Blank {
-		h.Config = r.config
+		h.Config, h.Recalled = r.config, r.self.Recalled
 		if c := r.codec.Conf(r.config); c != nil {
 			h.Version, h.Votes = c.Version, c.VotesOf(cluster.NodeIDs{r.local})
 		}
@@ -199,6 +199,9 @@ func (r *Replica) endViewChange() {
 	r.status = Normal
 	view := rgmanager.View{Left: change.left, LastOp: change.greatest(func(h hello) uint64 { return h.LastOp }), Unclean: unclean, Lapsed: !first.Blank && !first.Quorate}
 	view.Intent, view.ColdStart = change.newestIntent()
+	if first.Blank && r.Protocol() >= rgmanager.FeatureAbsence {
+		view.Recalled = change.recollections()
+	}
 	r.membership(view, restarted)
 	backlog := r.backlog
 	r.backlog = nil
@@ -226,6 +229,15 @@ func (v *viewChange) newestIntent() (newest rgmanager.Intent, coldStart bool) {
 		}
 	}
 	return newest, coldStart
+}
+
+// recollections returns what each member has stored about its latest quorum.
+func (v *viewChange) recollections() map[cluster.NodeID]rgmanager.Recollection {
+	all := map[cluster.NodeID]rgmanager.Recollection{}
+	for id, h := range v.hellos {
+		all[id] = h.Recalled
+	}
+	return all
 }
 
 // greatest returns the greatest value that the given function returns for any hello.

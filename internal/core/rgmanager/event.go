@@ -57,8 +57,10 @@ type (
 		// Protocol is the protocol version that all members use. 0 keeps the current version.
 		Protocol int `json:",omitempty"`
 		// Unclean is set when the cluster forms and none of its members had shut down cleanly. Each of
-		// them may have been fenced by a node that is absent from this view.
+		// them may have been fenced by a node that is absent from this view. FeatureAbsence uses Recalled instead.
 		Unclean bool `json:"Wary"`
+		// Recalled is set when the cluster forms. It holds what each member has stored about its latest quorum.
+		Recalled map[cluster.NodeID]Recollection `json:",omitempty" since:"12"`
 		// Lapsed is set if the state comes from members that were not continuously in the quorum, such as
 		// a node that hung. Other nodes may have made decisions in the meantime.
 		Lapsed bool `json:",omitempty"`
@@ -409,6 +411,7 @@ var eventTypes = []Event{
 	Sighted{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Proposed{}, Acknowledged{},
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
 	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{}, RunsUnwatched{},
+	Inquired{},
 }
 
 // DecodeEvent parses the output of EncodeEvent. It returns an error for an event kind that this release

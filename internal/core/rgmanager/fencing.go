@@ -59,12 +59,18 @@ func (m *Manager) graceOver(id cluster.NodeID) {
 // scheduleFencing makes a node a victim. Fencing begins after delay, during which the node may still
 // rejoin (docs/dev/rhcs/cman.md, "Fencing semantics").
 func (m *Manager) scheduleFencing(id cluster.NodeID, delay time.Duration, why reason.Reason) {
+	m.makeVictim(id, victim{Why: why}, delay)
+}
+
+// makeVictim is like scheduleFencing, with v as the initial state of the fencing.
+func (m *Manager) makeVictim(id cluster.NodeID, v victim, delay time.Duration) {
 	n := m.node(id)
 	if n.victim() {
 		return
 	}
 	m.move(id, fencePending)
-	n.Victim.Why = why
+	v.Since = n.Victim.Since
+	n.Victim = v
 	m.noteNodeFailed(id)
 	m.abandonNode(id)
 	if slices.ContainsFunc(m.methods(id), m.fabric) {
@@ -73,6 +79,8 @@ func (m *Manager) scheduleFencing(id cluster.NodeID, delay time.Duration, why re
 	switch {
 	case n.ByHand != nil && m.Now-n.ByHand.At < 2*m.conf.RingTimeout().Milliseconds():
 		m.fencedByHand(id)
+	case v.Suspected:
+		m.awaitInquiry(id, delay)
 	case delay > 0:
 		m.startTimer(delay, fenceTimer, id)
 	default:
@@ -130,6 +138,12 @@ type victim struct {
 	Tried []attempt `json:",omitempty"`
 	// Told holds the keys of the failures that are already in the history, so that each is recorded once.
 	Told []string `json:",omitempty"`
+	// AtStartup is set if the node was absent when the quorum formed. An inquiry then precedes each round, and
+	// Inquiry identifies the latest one.
+	AtStartup bool `json:",omitempty" since:"12"`
+	Inquiry   Op   `json:",omitzero" since:"12"`
+	// Suspected is set if the node may be running the cluster. It is fenced only if an inquiry rules that out.
+	Suspected bool `json:",omitempty" since:"12"`
 }
 
 // attempt is one run of a fence agent.

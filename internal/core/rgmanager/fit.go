@@ -73,6 +73,8 @@ func (m *Manager) unavailable(id cluster.NodeID) reason.Code {
 		return whyNotProbed
 	case n.cutOff():
 		return whyFabricFenced
+	case n.watchdogUnstored():
+		return whyWatchdogUnstored
 	case m.keptOut(id):
 		return whyNotUnfenced
 	case n.storageBlocks():

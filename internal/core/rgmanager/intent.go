@@ -22,6 +22,8 @@ type Intent struct {
 	Maintenance Maintenance `json:",omitzero"`
 	// Unwatched survives a cold start too, like the VM records that it marks as stale.
 	Unwatched map[string]unwatched `json:",omitempty" since:"12"`
+	// Watchdogs survives a cold start too, so that a node can be fenced by its watchdog after one.
+	Watchdogs map[cluster.NodeID]int64 `json:",omitempty" since:"12"`
 }
 
 // serviceIntent holds the administrator's settings for one service (see type wanted) that are stored on disk.
@@ -67,7 +69,7 @@ func (e IntentStored) String() string { return fmt.Sprintf("intent stored on %d"
 // Intent returns a copy of the current intent.
 func (m *Manager) Intent() Intent {
 	i := Intent{Revision: m.Revision, Locked: m.Locked && !m.conf.Disabled, Maintenance: m.Maintenance, Services: map[string]serviceIntent{}}
-	i.Unwatched = maps.Clone(m.Unwatched)
+	i.Unwatched, i.Watchdogs = maps.Clone(m.Unwatched), maps.Clone(m.Watchdogs)
 	i.Drained = m.nodesWhere(func(n *node) bool { return n.Drained })
 	for _, s := range m.order {
 		if of := s.intent(); of != (serviceIntent{}) && !s.removed {
@@ -97,6 +99,9 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 	m.Revision, m.Locked, m.Maintenance = i.Revision, i.Locked || m.conf.Disabled, i.Maintenance
 	if m.protocol >= FeatureNewestData {
 		m.Unwatched = maps.Clone(i.Unwatched)
+	}
+	if m.protocol >= FeatureAbsence {
+		m.Watchdogs = maps.Clone(i.Watchdogs)
 	}
 	for id, n := range m.Nodes {
 		n.Drained = i.Drained.Has(id)

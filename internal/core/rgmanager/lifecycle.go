@@ -40,8 +40,8 @@ const (
 	// fenceClaimed means that an agent has reported success, but the node is still in the corosync
 	// membership or may still be killing its VMs.
 	fenceClaimed Lifecycle = "fence claimed"
-	// awaitAck means that the node is not fenced automatically. It must rejoin, or an administrator must
-	// confirm with fence_ack_manual that it is off.
+	// awaitAck means that the node is not fenced for now. It must rejoin, an inquiry must show that it is not
+	// running the cluster, or an administrator must confirm with fence_ack_manual that it is off.
 	awaitAck Lifecycle = "await ack"
 )
 
@@ -69,6 +69,7 @@ var lifecycleMoves = map[Lifecycle][]Lifecycle{
 var lifecycleTimers = map[purpose][]Lifecycle{
 	graceTimer:    {lost},
 	fenceTimer:    {fencePending},
+	inquiryTimer:  {awaitAck},
 	ringTimer:     {fenceClaimed},
 	outliveTimer:  {fencePending, fencing, fenceClaimed, awaitAck},
 	evacuateTimer: {leaving, released},

@@ -177,6 +177,7 @@ func (m *Manager) apply(ev Event) {
 	case View:
 		m.membership(ev)
 		m.markUnlisted()
+		m.recordWatchdogs()
 	case Request:
 		m.request(ev)
 	case Done:
@@ -185,6 +186,8 @@ func (m *Manager) apply(ev Event) {
 		m.found(ev)
 	case Fenced:
 		m.fenced(ev)
+	case Inquired:
+		m.inquired(ev)
 	case PoweredOn:
 		m.poweredOn(ev)
 	case Expected:

@@ -18,6 +18,9 @@ func (m *Manager) membership(ev View) {
 	if !wasQuorate || ev.Lapsed {
 		m.restoreIntent(ev.Intent, ev.ColdStart)
 	}
+	if ev.Recalled != nil && m.protocol >= FeatureAbsence {
+		m.Recalled = maps.Clone(ev.Recalled)
+	}
 	m.freeSlot() // services that wait for a departed node must be reconsidered
 	m.resetStaleCheck(ev)
 	m.Ring, m.Quorate, m.LastOp = ev.Ring, ev.Quorate, max(m.LastOp, ev.LastOp)
@@ -52,8 +55,9 @@ func (m *Manager) membership(ev View) {
 		}
 		return
 	case !wasQuorate:
+		superseded := m.mayBeSuperseded(ev.Latest)
 		m.Tracker.Form(m.quorumView(), ev.Latest)
-		m.form(ev.Unclean && m.conf.TwoNode)
+		m.form(superseded, ev.Unclean && m.conf.TwoNode && m.protocol < FeatureAbsence)
 		m.intentChanged()
 		return
 	}
@@ -208,21 +212,22 @@ func (m *Manager) trustedOff(id cluster.NodeID) bool {
 // node has reported what it runs, has been fenced, or is trusted through clean_start
 // (docs/dev/rhcs/rgmanager.md, "Daemon life cycle, quorum, fencing").
 //
-// `unclean` is set in a two-node cluster if the members did not shut down cleanly. A lone member then does not
-// fence its peer: the peer may have fenced it, and the two would fence each other forever. The member waits
-// until the peer joins or an administrator acknowledges that the peer is off.
-func (m *Manager) form(unclean bool) {
+// If `superseded` is set, the nodes that were down are fenced too (see mayBeSuperseded). `unclean` is the rule of
+// protocol 11 for a two-node cluster: a lone member that did not shut down cleanly never fences its peer.
+func (m *Manager) form(superseded, unclean bool) {
 	m.state.Formed = true
 	m.closeBranches()
 	m.note(0, "notice", "Quorum formed")
 	m.record(cluster.Entry{What: "quorum", Reason: "formed"})
 	m.Queued = nil
+	m.recallDown()
+	m.recallWatchdogs()
 	var mayRun cluster.NodeIDs
 	for _, id := range m.nodeIDs() {
 		n := m.node(id)
 		switch {
 		case n.takesPart():
-		case n.down():
+		case n.down() && (!superseded || n.Online):
 			continue
 		case m.trustedOff(id):
 			n.Shared.Unverified = true
@@ -233,10 +238,11 @@ func (m *Manager) form(unclean bool) {
 			n.Victim.Error = reason.New(whyUncleanStart)
 			m.note(0, "warning", "not fencing %s: %s", m.nodeName(id), n.Victim.Error)
 		default:
-			m.scheduleFencing(id, m.conf.FenceDaemon.PostJoinDelay, reason.New(whyNeverJoined))
+			m.fenceAtStartup(id)
 		}
 		mayRun = mayRun.With(id)
 	}
+	m.Recalled = nil
 	for _, s := range m.order {
 		m.forgetObserved(s)
 		// A node that left cleanly stays in MayRun if it left a failed or frozen service behind.

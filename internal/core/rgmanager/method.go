@@ -11,20 +11,25 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// fence starts a fencing round, in which one member tries the victim's methods in cluster.conf order
+// fence begins the fencing of a victim whose delay has expired.
+func (m *Manager) fence(id cluster.NodeID) {
+	switch n := m.node(id); {
+	case n.State != fencePending || !m.Quorate:
+	case m.Maintenance.On:
+		m.suspendFencing(id)
+	case n.Victim.AtStartup:
+		m.inquire(id)
+	default:
+		m.beginRound(id)
+	}
+}
+
+// beginRound starts a fencing round, in which one member tries the victim's methods in cluster.conf order
 // (docs/dev/rhcs/cman.md, "Fencing semantics"). The member with the lowest node ID runs the first round. If
 // all methods fail, the next member runs the next round, because the fence device may be unreachable from
 // only one member.
-func (m *Manager) fence(id cluster.NodeID) {
-	n := m.node(id)
-	if n.State != fencePending || !m.Quorate {
-		return
-	}
-	if m.Maintenance.On {
-		m.suspendFencing(id)
-		return
-	}
-	v := &n.Victim
+func (m *Manager) beginRound(id cluster.NodeID) {
+	v := &m.node(id).Victim
 	v.By, v.Method, v.Tried = m.memberAfter(v.By), 0, nil
 	if m.CutOff(v.By) { // this member is itself fabric-fenced, so it must not fence the victim
 		m.roundFailed(id)
@@ -41,16 +46,6 @@ func (m *Manager) memberAfter(id cluster.NodeID) cluster.NodeID {
 		return up[i]
 	}
 	return m.lowestMember()
-}
-
-// selfFence returns the time after which a lost node's watchdog is certain to have reset it. It returns 0 in
-// a two-node cluster, and if the node has reported no armed watchdog; the node may then never reset
-// (docs/dev/rhcs/fencing-quorum.md, "Self-fencing and watchdogs").
-func (m *Manager) selfFence(n *node) time.Duration {
-	if n.Watchdog == 0 || m.conf.TwoNode {
-		return 0
-	}
-	return m.Timeouts().Watchdog + time.Duration(n.Watchdog)*time.Millisecond
 }
 
 // methods returns the fence methods of a node, in cluster.conf order.

@@ -23,6 +23,9 @@ func (m *Manager) speak(protocol int) {
 	if protocol != 0 {
 		m.protocol = protocol
 	}
+	if m.protocol < FeatureAbsence {
+		m.forgetAbsence()
+	}
 	if m.protocol < FeatureNewestData {
 		m.Unwatched = nil
 		for _, n := range m.Nodes {

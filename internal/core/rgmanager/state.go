@@ -57,6 +57,10 @@ type state struct {
 	VMRecords map[string]vmRecord `json:",omitempty"`
 	// Unwatched marks the records that are stale because their VM has been outside cluster.conf, by service name.
 	Unwatched map[string]unwatched `json:",omitempty" since:"12"`
+	// Watchdogs holds the latest watchdog timeout of each node that has one, in milliseconds.
+	Watchdogs map[cluster.NodeID]int64 `json:",omitempty" since:"12"`
+	// Recalled holds what the members of a new cluster have stored, until their first quorum forms.
+	Recalled map[cluster.NodeID]Recollection `json:",omitempty" since:"12"`
 	// RecordKeys has the keys with which records are encrypted for the members.
 	RecordKeys map[cluster.NodeID]recordKey `json:",omitempty"`
 	// Rebalance is the clusvcadm --rebalance in progress.
@@ -128,6 +132,8 @@ type node struct {
 	Problem reason.Reason `json:",omitzero"`
 	// Watchdog is the timeout of the node's armed watchdog in milliseconds. 0 means that it has none.
 	Watchdog int64 `json:",omitempty"`
+	// WatchdogChanged is the revision of the Intent that must be durable before the node gets services.
+	WatchdogChanged Revision `json:",omitzero" since:"12"`
 	// Health is the latest health report from the node's cmand.
 	Health health `json:",omitzero"`
 	// FenceCheck is nil until a member has queried the node's fence devices.

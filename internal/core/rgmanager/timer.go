@@ -26,7 +26,11 @@ type timer struct {
 }
 
 func (w *timer) wait() Wait {
-	return Wait{ID: w.Op, On: w.On, For: w.For, Backoff: backoffKinds[w.Purpose]}
+	kind := backoffKinds[w.Purpose]
+	if w.Purpose == inquiryTimer { // an endless retry, like that of a start
+		kind = UntilAttempt
+	}
+	return Wait{ID: w.Op, On: w.On, For: w.For, Backoff: kind}
 }
 
 // purpose identifies what a timer is for. In the comments below, "the node" is timer.Node.
@@ -35,6 +39,7 @@ type purpose string
 const (
 	graceTimer    purpose = "grace"    // GraceTime, in which the node's cmand may rejoin
 	fenceTimer    purpose = "fence"    // pause before fencing the node, or before retrying its fence methods
+	inquiryTimer  purpose = "inquiry"  // pause before the members ask about the node again
 	ringTimer     purpose = "ring"     // deadline to leave the membership after an agent reported success
 	outliveTimer  purpose = "outlive"  // time that a fabric-fenced node needs to kill its VMs
 	unfenceTimer  purpose = "unfence"  // pause before the node retries unfencing
@@ -121,6 +126,8 @@ func (m *Manager) elapsed(ev Elapsed) {
 		m.graceOver(w.Node)
 	case fenceTimer:
 		m.fence(w.Node)
+	case inquiryTimer:
+		m.inquire(w.Node)
 	case ringTimer:
 		m.stillInRing(w.Node)
 	case byHandTimer:

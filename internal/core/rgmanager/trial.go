@@ -108,6 +108,8 @@ func (t *trial) take(actions []Action) {
 		case Fence:
 			// Ending maintenance mode can fence nodes. The dry run only lists that step.
 			t.Steps = append(t.Steps, t.m.Named(a.String()))
+		case Inquire:
+			t.Steps = append(t.Steps, t.m.Named(Fence{On: a.On, Victim: a.About}.String())+" (unless it is running the cluster)")
 		case Find, Probe:
 			t.todo = append(t.todo, a)
 		}
@@ -192,4 +194,4 @@ func (m *Manager) Named(text string) string {
 	})
 }
 
-var nodeIDRef = regexp.MustCompile(`\b(on|by|to|from|fence|fencing|unfence|evict|probe|depart) (\d+)\b`)
+var nodeIDRef = regexp.MustCompile(`\b(on|by|about|to|from|fence|fencing|unfence|evict|probe|depart) (\d+)\b`)

@@ -48,10 +48,11 @@ func unfenceDevices(n *conf.Node) []conf.Device {
 	return n.Unfence
 }
 
-// keptOut reports whether a member gets no services because it is fabric-fenced or not yet unfenced.
+// keptOut reports whether a member gets no services because it is fabric-fenced or not yet unfenced, or
+// because a change of its watchdog is not durable yet.
 func (m *Manager) keptOut(id cluster.NodeID) bool {
 	n := m.node(id)
-	return n.cutOff() || !n.unfenced() && m.needsUnfencing(id)
+	return n.cutOff() || !n.unfenced() && m.needsUnfencing(id) || n.watchdogUnstored()
 }
 
 // contested reports whether a node of a two-node cluster is neither a member nor known to be off. That node

@@ -47,6 +47,7 @@ func (m *Manager) finishStep() {
 			m.work = m.work[1:]
 			do()
 		}
+		m.admitStoredWatchdogs()
 		m.advanceMaintenance()
 		m.stopRemoved()
 		m.dispatchQueue()

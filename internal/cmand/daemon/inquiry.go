@@ -1,0 +1,61 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// Inquirer finds out what a node outside the corosync membership is doing.
+type Inquirer interface {
+	// Ask asks the node itself, without the cluster's messages. It returns rgmanager.FindingNone for no answer.
+	Ask(ctx context.Context, c *conf.Config, node cluster.NodeID) rgmanager.Finding
+	// Status queries the devices of one of the node's fence methods.
+	Status(ctx context.Context, c *conf.Config, node cluster.NodeID, method int) ([]cluster.DeviceState, error)
+}
+
+const (
+	// askTime is the timeout for asking a node. It delays the startup fencing of a dead node.
+	askTime = 5 * time.Second
+	// powerTime is the timeout for querying the fence devices of a node.
+	powerTime = 30 * time.Second
+)
+
+func (x *Executor) inquire(ctx context.Context, a rgmanager.Inquire, c *conf.Config) rgmanager.Event {
+	ev := rgmanager.Inquired{Op: a.Op, About: a.About}
+	if x.Inquirer == nil {
+		return ev
+	}
+	asking, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	ev.Finding = x.Inquirer.Ask(asking, c, a.About)
+	if ev.Finding == rgmanager.FindingNone && a.Power && x.poweredOff(ctx, c, a.About) {
+		ev.Finding = rgmanager.FindingOff
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	return ev
+}
+
+// poweredOff reports whether all devices of any of a node's fence methods report that it is off.
+func (x *Executor) poweredOff(ctx context.Context, c *conf.Config, id cluster.NodeID) bool {
+	node := c.NodeByID(id)
+	if node == nil {
+		return false
+	}
+	mayBeOn := func(d cluster.DeviceState) bool { return d.On || d.NoStatus || d.Error != "" }
+	for method := range node.Fence {
+		asking, cancel := context.WithTimeout(ctx, powerTime)
+		devices, err := x.Inquirer.Status(asking, c, id, method)
+		cancel()
+		if err == nil && len(devices) > 0 && !slices.ContainsFunc(devices, mayBeOn) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,144 @@
+package rgmanager
+
+import (
+	"fmt"
+	"time"
+
+	"fangnetz/internal/core/reason"
+	"fangnetz/internal/model/cluster"
+)
+
+// A forming quorum has not seen an absent node fail, and may itself be the side that is cut off. Before each
+// round of startup fencing, a member therefore asks about the node outside the cluster network. An answer only
+// decides whether fencing begins. It never replaces fencing.
+
+// inquiryPause is the interval at which the members ask about a node that they do not fence.
+const inquiryPause = 10 * time.Second
+
+var (
+	whyRunsCluster   = reason.Define("runs-cluster", "{0} is running the cluster, but corosync cannot reach it; check the cluster network and the firewall")
+	whyMayRunCluster = reason.Define("may-run-cluster", "{0} may be running the cluster: it does not answer over SSH, and no fence device reports it off; waiting for it to join, or for fence_ack_manual")
+	whyYields        = reason.Define("yields", "{0} is waiting too, but corosync cannot reach it; that node has the lower ID and fences this one")
+)
+
+// Finding is what a member has found out about an absent node.
+type Finding string
+
+// The values of Finding.
+const (
+	FindingNone    Finding = ""        // no conclusive answer
+	FindingRunning Finding = "running" // it has quorum without the members, or its cmand is restarting
+	FindingWaiting Finding = "waiting" // it runs no service, and waits for the fencing of the member that asked
+	FindingStopped Finding = "stopped" // it answers, and its cmand is stopped
+	FindingOff     Finding = "off"     // its fence devices report that it is powered off
+)
+
+// FindingOf interprets the status of another node's cmand for the node `asker`.
+func FindingOf(st cluster.Status, asker cluster.NodeID) Finding {
+	if !st.Quorate {
+		return FindingNone
+	}
+	for _, svc := range st.Services {
+		if svc.Owner != 0 && st.Member(svc.Owner).Online {
+			return FindingRunning
+		}
+	}
+	if st.AwaitsFencing(asker) {
+		return FindingWaiting
+	}
+	return FindingRunning
+}
+
+// Inquire asks a member to find out what an absent node is doing. The member answers with Inquired.
+type Inquire struct {
+	Op        Op
+	On, About cluster.NodeID
+	// Power asks for the state of the node's fence devices too, if the node itself does not answer.
+	Power bool
+}
+
+// Node returns the member that asks.
+func (a Inquire) Node() cluster.NodeID { return a.On }
+
+func (a Inquire) String() string { return fmt.Sprintf("inquire about %d by %d", a.About, a.On) }
+
+// Inquired answers an Inquire.
+type Inquired struct {
+	Op      Op
+	About   cluster.NodeID
+	Finding Finding
+}
+
+// Since returns the protocol version that introduced the event.
+func (Inquired) Since() int       { return FeatureAbsence }
+func (Inquired) kind() string     { return "inquired" }
+func (e Inquired) String() string { return fmt.Sprintf("inquired about %d: %q", e.About, e.Finding) }
+
+// fenceAtStartup schedules the fencing of a node that is absent from a forming quorum.
+func (m *Manager) fenceAtStartup(id cluster.NodeID) {
+	v := victim{Why: reason.New(whyNeverJoined), AtStartup: m.protocol >= FeatureAbsence}
+	// Only with two_node can an absent node have a quorum of its own without an administrator's help.
+	v.Suspected = m.conf.TwoNode && !m.node(id).Online && m.anyRecalls(func(r Recollection) bool { return r.leftRunning(id) })
+	m.makeVictim(id, v, m.conf.FenceDaemon.PostJoinDelay)
+}
+
+// inquire asks about a victim, and repeats that until Manager.inquired begins the fencing.
+func (m *Manager) inquire(id cluster.NodeID) {
+	if m.Maintenance.On {
+		m.suspendFencing(id)
+		return
+	}
+	m.awaitInquiry(id, inquiryPause)
+	v := m.node(id).Victim
+	m.do(Inquire{Op: v.Inquiry, On: m.lowestMember(), About: id, Power: v.Suspected})
+}
+
+// awaitInquiry holds a victim back, and schedules the next inquiry about it.
+func (m *Manager) awaitInquiry(id cluster.NodeID, pause time.Duration) {
+	if n := m.node(id); n.State != awaitAck {
+		m.move(id, awaitAck)
+		n.Victim.Inquiry = m.nextOp()
+	}
+	m.startTimer(pause, inquiryTimer, id)
+}
+
+// inquired begins the fencing of a victim, unless the victim is running the cluster or is suspected of that.
+func (m *Manager) inquired(ev Inquired) {
+	v := &m.node(ev.About).Victim
+	if !m.timerRuns(inquiryTimer, ev.About) || v.Inquiry != ev.Op {
+		return
+	}
+	v.Suspected = v.Suspected || ev.Finding == FindingRunning && m.conf.TwoNode
+	// If both nodes of a pair wait, only the one with the lower ID fences, so that one of them survives.
+	ruledOut := ev.Finding == FindingOff || ev.Finding == FindingStopped || ev.Finding == FindingWaiting && m.lowestMember() < ev.About
+	switch {
+	case ev.Finding == FindingRunning:
+		m.spareAtStartup(ev.About, whyRunsCluster)
+	case v.Suspected && ev.Finding == FindingWaiting && !ruledOut:
+		m.spareAtStartup(ev.About, whyYields)
+	case v.Suspected && !ruledOut:
+		m.spareAtStartup(ev.About, whyMayRunCluster)
+	default:
+		m.move(ev.About, fencePending)
+		m.beginRound(ev.About)
+	}
+}
+
+// spareAtStartup shows why a victim is not fenced, and logs each new reason once.
+func (m *Manager) spareAtStartup(id cluster.NodeID, code reason.Code) {
+	if v := &m.node(id).Victim; v.Error.Code != code {
+		v.Error = reason.New(code, m.nodeName(id))
+		m.note(0, "warning", "not fencing %s: %s", m.nodeName(id), v.Error)
+		m.tell(id, "not fenced: ", v.Error)
+	}
+}
+
+// endInquiry hands a victim over to the rules of the previous protocol version.
+func (m *Manager) endInquiry(id cluster.NodeID) {
+	v := &m.node(id).Victim
+	if m.timerRuns(inquiryTimer, id) {
+		m.move(id, fencePending)
+		m.startTimer(inquiryPause, fenceTimer, id)
+	}
+	v.AtStartup, v.Suspected, v.Inquiry = false, false, Op{}
+}

@@ -1,0 +1,95 @@
+package rgmanager
+
+import (
+	"maps"
+	"time"
+
+	"fangnetz/internal/core/reason"
+	"fangnetz/internal/model/cluster"
+)
+
+// The Intent holds each node's watchdog timeout, so that a quorum can fence a node by its watchdog without
+// having seen it. A node that joins with a slower watchdog, or with none, gets no services until every later
+// quorum is certain to know that.
+
+var whyWatchdogUnstored = reason.Define("watchdog-unstored", "its watchdog has changed, and too few nodes have saved that; check the state directory on each node")
+
+// selfFence returns the time after which a lost node's watchdog is certain to have reset it. It returns 0 in
+// a two-node cluster, and if the node has reported no armed watchdog; the node may then never reset
+// (docs/dev/rhcs/fencing-quorum.md, "Self-fencing and watchdogs").
+func (m *Manager) selfFence(n *node) time.Duration {
+	if n.Watchdog == 0 || m.conf.TwoNode {
+		return 0
+	}
+	return m.Timeouts().Watchdog + time.Duration(n.Watchdog)*time.Millisecond
+}
+
+// recallWatchdogs gives the absent nodes of a forming quorum their stored timeouts. It does nothing in a cluster
+// with DLM, because a watchdog releases no locks, and the locks of a node that was never seen are unknown.
+func (m *Manager) recallWatchdogs() {
+	if m.protocol < FeatureAbsence || m.conf.DLM.Wanted {
+		return
+	}
+	for _, id := range m.nodesWhere(func(n *node) bool { return n.Incarnation == 0 }) {
+		m.node(id).Watchdog = m.Watchdogs[id]
+	}
+}
+
+// recordWatchdogs brings the stored watchdog timeouts up to date after a view.
+func (m *Manager) recordWatchdogs() {
+	if m.protocol < FeatureAbsence || !m.Quorate {
+		return
+	}
+	next := map[cluster.NodeID]int64{}
+	var weakened cluster.NodeIDs
+	for _, id := range m.nodeIDs() {
+		n, timeout := m.node(id), m.Watchdogs[id]
+		switch {
+		case n.takesPart():
+			if timeout != 0 && (n.Watchdog == 0 || n.Watchdog > timeout) {
+				weakened = weakened.With(id)
+			}
+			timeout = n.Watchdog
+		case n.down() && timeout != 0 && len(m.leftBehind(id)) > 0:
+			timeout = 0 // a cmand that leaves in order disarms the watchdog
+		}
+		if timeout != 0 {
+			next[id] = timeout
+		}
+	}
+	if maps.Equal(next, m.Watchdogs) {
+		return
+	}
+	m.Watchdogs = next
+	m.intentChanged()
+	for _, id := range weakened {
+		m.node(id).WatchdogChanged = m.Revision
+	}
+}
+
+// watchdogUnstored reports whether a later quorum could still rely on a watchdog that the node no longer has.
+func (n *node) watchdogUnstored() bool { return n.WatchdogChanged != Revision{} }
+
+// admitStoredWatchdogs gives work to the members whose changed watchdog is durable.
+func (m *Manager) admitStoredWatchdogs() {
+	for _, id := range m.nodesWhere((*node).watchdogUnstored) {
+		n := m.node(id)
+		if !m.Quorate || !m.Durable(n.WatchdogChanged) {
+			continue
+		}
+		if n.WatchdogChanged = (Revision{}); n.answers() {
+			m.nodeAvailable(id)
+		}
+	}
+}
+
+// forgetWatchdogs drops the stored timeouts, because an older protocol version does not keep them current.
+func (m *Manager) forgetWatchdogs() {
+	if len(m.Watchdogs) > 0 {
+		m.intentChanged()
+	}
+	m.Watchdogs = nil
+	for _, n := range m.Nodes {
+		n.WatchdogChanged = Revision{}
+	}
+}
