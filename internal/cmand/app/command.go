@@ -49,7 +49,7 @@ func Run(args []string, stdout, stderr io.Writer) int {
 			&cli.StringFlag{Name: "watchdog", Usage: "reset a hung node with the watchdog device `FILE`; empty disables it", Value: "/dev/watchdog", Destination: &p.watchdog},
 		},
 		Commands: []*cli.Command{reloadCommand(&p, stdout), simulateCommand(stdout, stderr), doctorCommand(&p, stdout), recordCommand(&p, stdout), arbiterSetupCommand(&p, stdout),
-			reportCommand(&p, stdout, stderr), storageCommand(&p, stdout), watchdogCommand(stderr), qdiskdCommand(&p, stdout, stderr), probeCommand(&p, stdout), relayCommand(stdout)},
+			reportCommand(&p, stdout, stderr), storageCommand(&p, stdout), watchdogCommand(stderr), standInCommand(&p, stderr), qdiskdCommand(&p, stdout, stderr), probeCommand(&p, stdout), relayCommand(stdout)},
 		OnUsageError: func(_ *cli.Context, err error, _ bool) error { return usageError{err} },
 		Action: func(c *cli.Context) error {
 			if c.Args().Present() {
@@ -127,7 +127,7 @@ const (
 
 // serve runs the daemon until it exits or a signal stops it. The first signal makes the daemon leave the
 // cluster cleanly. A second signal stops the daemon immediately and leaves the VMs running. During a
-// systemd restart, the first signal acts like the second, because the next cmand takes over the VMs. If the
+// systemd restart, the first signal announces the restart, and the next cmand takes over the VMs. If the
 // shutdown hangs, serve logs the hang and returns as after a second signal.
 func serve(p paths, logs *rhcsLog) error {
 	log := logs.logger()
@@ -239,9 +239,7 @@ func (e *ending) end(why purpose) {
 	switch why {
 	case toRestart:
 		e.log.Info("cmand is restarting; services keep running")
-		e.kill()
-		e.late = time.After(endTime)
-		return
+		go e.node.daemon.Restart(e.running)
 	case toShutDown:
 		e.node.daemon.Shutdown()
 	default:

@@ -68,7 +68,8 @@ func (q inquirer) askHost(ctx context.Context, host, clusterName string, id clus
 // stateScript returns the command that tells the state of a node whose cmand does not answer. The watchdog
 // process runs from the start of cmand until cmand has left the cluster.
 func stateScript(p paths) string {
-	return fmt.Sprintf("test -e %s || echo %s", ssh.Quote(watchdogSocket(p)), rgmanager.FindingStopped)
+	return fmt.Sprintf("test -e %s && echo %s || test -e %s || echo %s",
+		ssh.Quote(standInFile(p)), rgmanager.FindingRunning, ssh.Quote(watchdogSocket(p)), rgmanager.FindingStopped)
 }
 
 // findingOfScript reads the last line of the output, because a login shell can print other lines first.

@@ -43,11 +43,23 @@ func (g *watchdogProcess) send(ctx context.Context, next *watchdog.Config) (watc
 	if next != nil {
 		g.config = *next
 	}
+	return g.Configure(ctx, g.effective())
+}
+
+// current returns the configuration that the watchdog process has.
+func (g *watchdogProcess) current() watchdog.Config {
+	g.sending.Lock()
+	defer g.sending.Unlock()
+	return g.effective()
+}
+
+// effective applies maintenance mode to the last configuration. The caller holds g.sending.
+func (g *watchdogProcess) effective() watchdog.Config {
 	c := g.config
 	if isDisarmed(g.disarmedFile) {
 		// A watchdog process from the previous release ignores Suspended. Clearing VMs and Services leaves it
 		// nothing to kill.
 		c.Suspended, c.VMs, c.Services = true, nil, ""
 	}
-	return g.Configure(ctx, c)
+	return c
 }

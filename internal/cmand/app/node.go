@@ -27,9 +27,9 @@ const stopTime = 15 * time.Second
 
 // node holds all components of a running cmand.
 type node struct {
-	daemon   *daemon.Daemon
-	channel  channel
-	runDir   string
+	daemon  *daemon.Daemon
+	channel channel
+	paths
 	host     *hypervisor.Host
 	watchdog *watchdogProcess // nil in a single-node cluster
 	qdisk    *qdiskd.Supervisor
@@ -104,7 +104,7 @@ type channel interface {
 }
 
 // run serves the control socket and runs the daemon. When the daemon exits, run leaves the cluster cleanly,
-// unless ctx was canceled or the shutdown timed out while a VM or service may still be running here.
+// unless cmand restarts, ctx was canceled, or the shutdown timed out while a VM or service may still be running here.
 func (n *node) run(ctx context.Context) error {
 	serving, stop := context.WithCancel(ctx)
 	served := make(chan error, 1)
@@ -114,6 +114,10 @@ func (n *node) run(ctx context.Context) error {
 	err := n.daemon.Run(ctx)
 	stop()
 	n.host.Close()
+	if errors.Is(err, local.ErrRestart) {
+		n.handOver()
+		return nil
+	}
 	if ctx.Err() != nil {
 		// cmand was told to exit at once, for example by a second signal. corosync and the watchdog process
 		// keep running, and the other nodes fence this node unless cmand is restarted.

@@ -62,7 +62,7 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &node{listener: listener, runDir: b.runDir, qdisk: b.quorumDisk(), log: b.log}
+	n := &node{listener: listener, paths: p, qdisk: b.quorumDisk(), log: b.log}
 	b.log.Info("Resource Group Manager Starting", "node", b.me.Name, "nodeid", b.me.ID, "version", version)
 	// Start the watchdog before joining, because this node can lose quorum as soon as it has joined.
 	if n.watchdog, err = openWatchdog(ctx, p, b.conf, b.log); err != nil {

@@ -57,7 +57,9 @@ func storageCommand(p *paths, stdout io.Writer) *cli.Command {
 			action("status", "list the shared volume groups or the GFS2 mounts", storageScript.status),
 			action("stop-unit", "", storageScript.stopUnit),
 			{Name: "fence", Hidden: true, Action: func(c *cli.Context) error { return fenceForDLM(c.Context, wire.New(p.socket), c.App.Reader) }},
-			{Name: "fence-peer", Hidden: true, Action: func(c *cli.Context) error { return fencePeer(c.Context, wire.New(p.socket)) }},
+			{Name: "fence-peer", Hidden: true, Action: func(c *cli.Context) error {
+				return acrossRestart(c.Context, *p, func() error { return fencePeer(c.Context, wire.New(p.socket)) })
+			}},
 			{Name: "lvmlockd-unmanaged", Hidden: true, Action: func(*cli.Context) error {
 				// This is the ExecCondition of LVM's systemd units. It fails if cmand manages lvmlockd, so
 				// that systemd skips them.

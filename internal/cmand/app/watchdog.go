@@ -48,9 +48,14 @@ type watchdogProcess struct {
 
 func watchdogSocket(p paths) string { return filepath.Join(p.runDir, "watchdog.sock") }
 
+func watchdogArgs(p paths) []string { return []string{"cmand", "watchdog", watchdogSocket(p)} }
+
 // openWatchdog takes over the watchdog process of an earlier cmand on this node, or starts one. A single-node
 // cluster cannot lose quorum, so openWatchdog then stops any leftover process and returns nil.
 func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger) (*watchdogProcess, error) {
+	if err := stopStandIn(ctx, p); err != nil {
+		log.Warn("cannot stop the stand-in of the previous cmand; taking over the watchdog process from it", "err", err)
+	}
 	ctx, cancel := context.WithTimeout(ctx, watchdogTime)
 	defer cancel()
 	o := watchdog.ClientOptions{Socket: watchdogSocket(p), Log: log.Info, Warn: log.Warn}
@@ -62,7 +67,7 @@ func openWatchdog(ctx context.Context, p paths, c *conf.Config, log *slog.Logger
 		return nil, old.Disarm(ctx)
 	}
 	// /proc/self/exe runs this release, even if an upgrade has replaced the program file.
-	o.Path, o.Args = "/proc/self/exe", []string{"cmand", "watchdog", o.Socket}
+	o.Path, o.Args = "/proc/self/exe", watchdogArgs(p)
 	client, err := watchdog.Dial(ctx, o)
 	if err != nil {
 		return nil, err

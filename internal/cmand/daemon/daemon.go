@@ -182,11 +182,11 @@ type Daemon struct {
 	examiner
 	observer
 
-	o         Options
-	executor  Executor
-	since     time.Time
-	leave     chan bool // receives the request to leave; true if the host is shutting down
-	leaveOnce sync.Once
+	o            Options
+	executor     Executor
+	since, ended time.Time // of the event loop
+	leave        chan bool // receives the request to leave; true if the host is shutting down
+	leaveOnce    sync.Once
 
 	// The loop owns these fields. Other goroutines reach them through runOnLoop and query.
 
@@ -268,8 +268,22 @@ func (d *Daemon) Leave() { d.leaveOnce.Do(func() { d.leave <- false }) }
 // happens to the services.
 func (d *Daemon) Shutdown() { d.leaveOnce.Do(func() { d.leave <- true }) }
 
-// Run runs the daemon until ctx is canceled, the daemon has left (local.ErrLeft), leaving has timed out
-// (local.ErrOverdue), or a fatal error occurs, such as the loss of corosync. After a fatal error outside
+// Restart announces a restart to the other nodes. Run then returns local.ErrRestart, and the services keep
+// running.
+func (d *Daemon) Restart(ctx context.Context) {
+	d.runOnLoop(ctx, func() []local.Effect { return d.core.Restart(time.Now()) })
+}
+
+// StandIn returns what may feed the watchdog until the next cmand runs, and the active cluster.conf. Call it only
+// after Run has returned local.ErrRestart.
+func (d *Daemon) StandIn() (s local.StandIn, config string, ok bool) {
+	s, ok = d.core.StandIn(d.ended)
+	s.For -= time.Since(d.ended)
+	return s, d.core.Text(), ok
+}
+
+// Run runs the daemon until ctx is canceled, the daemon has left (local.ErrLeft) or restarts (local.ErrRestart),
+// leaving has timed out (local.ErrOverdue), or a fatal error occurs, such as the loss of corosync. After a fatal error outside
 // maintenance mode, Run stops this node's services before returning, because other nodes will take them
 // over.
 func (d *Daemon) Run(ctx context.Context) error {
@@ -293,6 +307,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	}
 	d.keepConfig(&d.files)
 	err := d.loop(inner)
+	d.ended = time.Now()
 	close(d.stopped)
 	cancel()
 	// Wait for the tasks first, so that none of them starts a VM after the VMs have been destroyed below.
@@ -300,7 +315,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 		d.log.Error("local operations did not finish before the timeout", "for", tasksTime)
 	}
 	switch {
-	case errors.Is(err, local.ErrLeft) || ctx.Err() != nil:
+	case errors.Is(err, local.ErrLeft) || errors.Is(err, local.ErrRestart) || ctx.Err() != nil:
 	case d.core.Disarmed():
 		d.log.Error("cmand is exiting; services keep running because maintenance mode is on", "err", err)
 	case errors.Is(err, local.ErrOverdue):

@@ -40,6 +40,8 @@ type Core struct {
 	released bool      // the manager has allowed this node to leave
 	overdue  bool      // this node runs no services, and its wait for other nodes has timed out
 
+	restart restart
+
 	deviceLostAt time.Time // when the quorum device stopped voting; zero if it votes or does not exist
 	deviceKnown  bool      // SetDevice has been called
 

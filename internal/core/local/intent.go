@@ -148,4 +148,5 @@ func (c *Core) intentWritten(ev rgmanager.Event) {
 		c.multicast(store.latest)
 	}
 	c.syncIntent()
+	c.followRestart()
 }

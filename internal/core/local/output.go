@@ -86,6 +86,7 @@ func (c *Core) applyOutput(out replica.Output) {
 	c.followLeaveAll(out.Events)
 	c.depart()
 	c.patience()
+	c.followRestart()
 }
 
 // configActivated emits the active configuration, with the expected votes if cman_tool expected has

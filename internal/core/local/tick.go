@@ -22,7 +22,7 @@ type timer struct {
 // Next returns when Tick must be called next. Any other call can change that time.
 func (c *Core) Next() time.Time {
 	next := c.heartbeatAt
-	for _, at := range []time.Time{c.checkAt, c.auditAt, c.viewChangeAt, c.probeAt, c.rewriteAt, c.lookAt, c.isolationDeadline(), c.leaveBy} {
+	for _, at := range []time.Time{c.checkAt, c.auditAt, c.viewChangeAt, c.probeAt, c.rewriteAt, c.lookAt, c.isolationDeadline(), c.leaveBy, c.restart.by} {
 		if !at.IsZero() && at.Before(next) {
 			next = at
 		}
@@ -93,5 +93,6 @@ func (c *Core) Tick(now time.Time) []Effect {
 		c.applyOutput(c.replica.Audit())
 		c.auditAt = now.Add(auditTime)
 	}
+	c.followRestart()
 	return c.end()
 }

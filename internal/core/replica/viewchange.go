@@ -21,6 +21,9 @@ const ViewChangeTimeout = 10 * time.Second
 // members know, plus this step.
 const ringStep = 4
 
+// Follows reports whether no node of the ring `next` can have been in another ring since `before`.
+func Follows(next, before cluster.RingID) bool { return next.Seq <= before.Seq+ringStep }
+
 // viewChange is a view change in progress. It collects the hello in which each member describes its state.
 type viewChange struct {
 	key      string

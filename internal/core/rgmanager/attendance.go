@@ -16,12 +16,13 @@ type Presence string
 
 // The values of Presence.
 const (
-	PresenceMember   Presence = "member"
-	PresenceLeaving  Presence = "leaving"
-	PresenceLeft     Presence = "left"     // it has stopped its services, in order or through its watchdog
-	PresenceFenced   Presence = "fenced"   // a fence device or an administrator has confirmed that it is off
-	PresenceUnfenced Presence = "unfenced" // it is absent, and may run services or hold locks
-	PresenceAwaited  Presence = "awaited"  // it is absent, and may be running the cluster
+	PresenceMember     Presence = "member"
+	PresenceRestarting Presence = "restarting"
+	PresenceLeaving    Presence = "leaving"
+	PresenceLeft       Presence = "left"     // it has stopped its services, in order or through its watchdog
+	PresenceFenced     Presence = "fenced"   // a fence device or an administrator has confirmed that it is off
+	PresenceUnfenced   Presence = "unfenced" // it is absent, and may run services or hold locks
+	PresenceAwaited    Presence = "awaited"  // it is absent, and may be running the cluster
 )
 
 func (p Presence) down() bool { return p == PresenceLeft || p == PresenceFenced }
@@ -60,7 +61,7 @@ func (r Recollection) leftRunning(peer cluster.NodeID) bool {
 	switch r.Attendance.Nodes[peer] {
 	case PresenceAwaited:
 		return true
-	case PresenceMember, PresenceUnfenced:
+	case PresenceMember, PresenceRestarting, PresenceUnfenced:
 		return r.Crashed || r.Left || r.Rebooted
 	}
 	return r.Crashed // the peer may have started and fenced the node
@@ -80,6 +81,8 @@ func (m *Manager) Attendance() Attendance {
 
 func (m *Manager) presence(id cluster.NodeID) Presence {
 	switch n := m.node(id); {
+	case n.Restarting:
+		return PresenceRestarting
 	case n.leaves():
 		return PresenceLeaving
 	case n.takesPart():
@@ -97,7 +100,7 @@ func (m *Manager) presence(id cluster.NodeID) Presence {
 // ChangesAttendance reports whether an event can change the result of Manager.Attendance.
 func ChangesAttendance(ev Event) bool {
 	switch ev.(type) {
-	case View, Leaving, Inquired, Fenced, Acknowledged, Elapsed, DLMFenceRequested:
+	case View, Restarting, Leaving, Inquired, Fenced, Acknowledged, Elapsed, DLMFenceRequested:
 		return true
 	}
 	return false
@@ -150,5 +153,6 @@ func (m *Manager) forgetAbsence() {
 	m.forgetWatchdogs()
 	for _, id := range m.nodeIDs() {
 		m.endInquiry(id)
+		m.node(id).Restarting = false // a running timer keeps its length
 	}
 }

@@ -10,8 +10,8 @@ import (
 )
 
 // nodeLost handles a node whose cmand has left the membership. If cmand left cleanly, the node's managed
-// services count as stopped. If only cmand is gone and corosync is still a member, cmand has GraceTime to
-// return. If the whole node is gone, its fencing is scheduled.
+// services count as stopped. If only cmand is gone and corosync is still a member, cmand has GraceTime or
+// RestartTime to return. If the whole node is gone, its fencing is scheduled.
 func (m *Manager) nodeLost(id cluster.NodeID, delay time.Duration) {
 	n := m.node(id)
 	switch {
@@ -27,8 +27,7 @@ func (m *Manager) nodeLost(id cluster.NodeID, delay time.Duration) {
 			m.migrationResolved(s, id)
 		}
 	case n.Online:
-		m.move(id, lost)
-		m.startTimer(GraceTime, graceTimer, id)
+		m.awaitDaemon(id)
 	default:
 		m.note(0, "info", "State change: %s DOWN", m.nodeName(id))
 		m.scheduleFencing(id, delay, reason.New(whyNodeLost))

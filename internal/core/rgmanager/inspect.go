@@ -37,6 +37,9 @@ func (m *Manager) MayRunOn(name string) cluster.NodeIDs {
 	return nil
 }
 
+// Online returns the nodes in the corosync membership.
+func (m *Manager) Online() cluster.NodeIDs { return m.online() }
+
 // Passed returns the cluster time in milliseconds. Only differences between two values are meaningful.
 func (m *Manager) Passed() Time { return m.Now }
 

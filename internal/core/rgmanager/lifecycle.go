@@ -31,7 +31,7 @@ const (
 	// released means that the node's cmand has been given permission to exit.
 	released Lifecycle = "released"
 	// lost means that the node's cmand is gone while its corosync is still a member. cmand has GraceTime
-	// to return.
+	// to return, or RestartTime if it has announced a restart.
 	lost Lifecycle = "lost"
 	// fencePending means that the node will be fenced when a delay expires.
 	fencePending Lifecycle = "fence pending"
@@ -146,6 +146,7 @@ func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
 		n.Victim = victim{Since: m.Now}
 	}
 	m.reprieve(id)
+	n.Restarting = n.Restarting && to != down && !to.victim()
 	n.SaidOff = to == down && !n.takesPart()
 	n.Probed = n.answers() && (to == leaving || to == released)
 	if n.State = to; !n.leaves() {

@@ -186,6 +186,8 @@ func (m *Manager) apply(ev Event) {
 		m.found(ev)
 	case Fenced:
 		m.fenced(ev)
+	case Restarting:
+		m.restarting(ev)
 	case Inquired:
 		m.inquired(ev)
 	case PoweredOn:

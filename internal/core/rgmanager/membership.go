@@ -107,6 +107,7 @@ func (m *Manager) changes(ev View) (left, joined []cluster.NodeID) {
 		n := m.node(id)
 		member, up := here[id]
 		n.Online = ev.Online.Has(id)
+		n.Restarting = n.Restarting && n.Online
 		if n.takesPart() && (!up || member.Incarnation != n.Incarnation) {
 			left = append(left, id)
 			clean := n.State == released || reasons[id] == cluster.LeftCleanly
@@ -145,7 +146,7 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 	m.leavePowerAlone(id)
 	n.Incarnation, n.Stored = m.nextOp().N, Revision{}
 	n.rejoin(member)
-	n.Shared.Evicted = false
+	n.Shared.Evicted, n.Restarting = false, false
 	n.DeviceUnreported = m.protocol >= FeatureNewestData && m.conf.Device().Kind != ""
 	n.Watchdog, n.Unfence, n.Problem = member.Watchdog, Op{}, reason.Reason{}
 }
@@ -229,6 +230,8 @@ func (m *Manager) form(superseded, unclean bool) {
 		case n.takesPart():
 		case n.down() && (!superseded || n.Online):
 			continue
+		case m.mayBeRestarting(id):
+			m.awaitRestart(id)
 		case m.trustedOff(id):
 			n.Shared.Unverified = true
 			m.move(id, down)

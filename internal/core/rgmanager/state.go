@@ -85,6 +85,8 @@ type node struct {
 	// Lingers is set if the node's cmand has left gracefully and its corosync keeps voting
 	// (View.CorosyncStays).
 	Lingers bool `json:",omitempty"`
+	// Restarting is set from the announcement of a restart until the next cmand joins, or the node is given up.
+	Restarting bool `json:",omitempty" since:"12"`
 	// DeviceLost is set if the quorum device does not vote for the node.
 	DeviceLost bool `json:",omitempty"`
 	// DeviceUnreported is set from a node's join until it has reported whether the quorum device votes for it.

@@ -82,6 +82,9 @@ func (m *Manager) rejectReason(c *conf.Config) string {
 	if m.maintenanceForbids(c) {
 		return "Nodes and services cannot be changed in maintenance mode. Run clusvcadm --maintenance off first."
 	}
+	if why := m.restartForbids(c); why != "" {
+		return why
+	}
 	for _, id := range m.nodeIDs() {
 		n := m.node(id)
 		switch {

@@ -88,3 +88,38 @@ cs_error_t member_quorum_open(quorum_handle_t *h, uintptr_t owner)
 	}
 	return err;
 }
+
+static const struct cpg_name observers = {.length = 14, .value = "cmand-observer"};
+
+static void on_observer_deliver(cpg_handle_t h, const struct cpg_name *name, uint32_t node, uint32_t pid, void *msg, size_t len)
+{
+	observerMessage(cpg_owner(h), node);
+}
+
+static void on_observer_ring(cpg_handle_t h, struct cpg_ring_id ring, uint32_t len, const uint32_t *online)
+{
+	observerRing(cpg_owner(h), ring.nodeid, ring.seq, (uint32_t *)online, len);
+}
+
+cs_error_t observer_cpg_open(cpg_handle_t *h, uintptr_t owner)
+{
+	cpg_model_v1_data_t model = {
+		.model = CPG_MODEL_V1,
+		.cpg_deliver_fn = on_observer_deliver,
+		.cpg_totem_confchg_fn = on_observer_ring,
+		.flags = CPG_MODEL_V1_DELIVER_INITIAL_TOTEM_CONF,
+	};
+	return cpg_model_initialize(h, CPG_MODEL_V1, (cpg_model_data_t *)&model, (void *)owner);
+}
+
+cs_error_t observer_cpg_join(cpg_handle_t h)
+{
+	return cpg_join(h, &observers);
+}
+
+cs_error_t observer_cpg_send(cpg_handle_t h)
+{
+	char byte = 0;
+	struct iovec part = {&byte, 1};
+	return cpg_mcast_joined(h, CPG_TYPE_AGREED, &part, 1);
+}
