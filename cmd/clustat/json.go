@@ -53,6 +53,7 @@ type jsonMember struct {
 	ClockOffset *int64            `json:"clock_offset,omitempty"`
 	Storage     *cluster.Storage  `json:"storage,omitempty"`
 	Capacity    *cluster.Capacity `json:"capacity,omitempty"`
+	Restarting  bool              `json:"restarting,omitempty"` // the members wait for its cmand to restart
 }
 
 type jsonService struct {
@@ -181,7 +182,7 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 	for _, m := range st.Members {
 		if opts.member == nil || *opts.member == m.Name {
 			member = &entry{Member: m}
-			d.Members = append(d.Members, jsonMember{m.Name, m.ID, m.Online, m.Local, m.Configured, m.Manager, m.Master, m.QuorumDevice, m.Drained, m.Problem, m.ClockOffset, m.Storage, m.Capacity})
+			d.Members = append(d.Members, jsonMember{m.Name, m.ID, m.Online, m.Local, m.Configured, m.Manager, m.Master, m.QuorumDevice, m.Drained, m.Problem, m.ClockOffset, m.Storage, m.Capacity, m.Restarting})
 		}
 	}
 	var service *cluster.Service

@@ -11,16 +11,17 @@ import (
 
 // options holds the command-line options that control rendering. It excludes -v, -I and -Q.
 type options struct {
-	member  *string // nil means all members
-	service *string // full name; nil means all services
-	long    bool
-	fast    bool
-	xml     bool
-	json    bool // takes precedence over xml
-	watch   bool // --watch was given, so warnings appear in the text output instead of on stderr
-	user    bool // the user is not root, so members are listed as corosync reports them
-	columns int
-	form    form
+	member   *string // nil means all members
+	service  *string // full name; nil means all services
+	long     bool
+	fast     bool
+	xml      bool
+	json     bool // takes precedence over xml
+	watch    bool // --watch was given, so warnings appear in the text output instead of on stderr
+	user     bool // the user is not root, so members are listed as corosync reports them
+	columns  int
+	terminal bool // stdout is a terminal
+	form     form
 }
 
 // notFound is the exit status if the named member or service does not exist.

@@ -45,7 +45,7 @@ func (c *command) show(st cluster.Status, opts options, interval time.Duration) 
 		fmt.Fprintln(c.stderr, err)
 		return 1
 	}
-	opts.columns = term.columns
+	opts.columns, opts.terminal = term.columns, term.is
 	if interval == 0 {
 		return c.round(st, opts, "")
 	}
@@ -115,7 +115,7 @@ func (c *command) watch(ctx context.Context, opts options) int {
 		fmt.Fprintln(c.stderr, err)
 		return 1
 	}
-	opts.columns, opts.watch = term.columns, true
+	opts.columns, opts.terminal, opts.watch = term.columns, term.is, true
 	clear := term.clear
 	if opts.json {
 		clear = ""

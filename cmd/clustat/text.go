@@ -66,6 +66,7 @@ func textMembers(w io.Writer, v view, opts options) int {
 	fmt.Fprintf(w, " %s%-4s %s\n", field("Member Name", width), "ID", "Status")
 	fmt.Fprintf(w, " %s%-4s %s\n", field("------ ----", width), "----", "------")
 	for _, e := range shown {
+		e.Restarting = e.Restarting && opts.terminal // RHCS did not have this label
 		if !e.hidden {
 			fmt.Fprintf(w, " %s %4d %s\n", field(e.Name, width), e.ID, v.statusColumn(e))
 		}
@@ -93,6 +94,9 @@ func (v view) statusColumn(e entry) string {
 	}
 	if e.quorumDisk {
 		words = append(words, "Quorum Disk")
+	}
+	if e.Restarting {
+		words = append(words, "Restarting")
 	}
 	if e.Drained {
 		words = append(words, "Drained") // RHCS did not have this label

@@ -30,7 +30,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		st.Members = append(st.Members, cluster.Member{Name: name, ID: id, Configured: configured,
 			Known: configured || n.Online || n.takesPart(), Online: n.Online, Local: id == local, Manager: n.takesPart() && !n.leaves() && !m.keptOut(id),
 			Drained: n.Drained, Problem: cmp.Or(n.Problem.String(), m.hostProblem(id)), ClockOffset: m.offset(n), Capacity: m.capacity(id),
-			NeededForQuorum: m.stopsCluster(id)})
+			NeededForQuorum: m.stopsCluster(id), Restarting: n.Restarting})
 		m.showStorage(&st.Members[len(st.Members)-1])
 	}
 	for _, n := range m.conf.Nodes {

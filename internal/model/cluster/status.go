@@ -97,6 +97,8 @@ type Member struct {
 	QuorumDevice bool   `json:"quorum_device"`          //
 	Drained      bool   `json:"drained,omitempty"`      // clusvcadm --drain: nothing is started there
 	ClockOffset  *int64 `json:"clock_offset,omitempty"` // offset from the clock of most members, in ms; nil if unknown
+	// Restarting is set while the members wait for the node's cmand to restart. Its services keep running.
+	Restarting bool `json:"restarting,omitempty"`
 	// Problem explains why the node gets no services although its cmand is running, such as failed
 	// unfencing.
 	Problem string `json:"problem,omitempty"`
