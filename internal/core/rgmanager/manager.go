@@ -201,6 +201,7 @@ func (m *Manager) apply(ev Event) {
 		m.unfenced(ev)
 	case Probed:
 		m.probed(ev)
+		m.recordWatchdogs()
 	case Broken:
 		m.broken(ev)
 	case Sighted:
@@ -221,6 +222,7 @@ func (m *Manager) apply(ev Event) {
 		m.acknowledged(ev)
 	case StorageChanged:
 		m.storageChanged(ev)
+		m.recordWatchdogs()
 	case DLMFenceRequested:
 		m.dlmFenceRequested(ev)
 	case Leaving:

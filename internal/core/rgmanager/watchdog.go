@@ -24,10 +24,9 @@ func (m *Manager) selfFence(n *node) time.Duration {
 	return m.Timeouts().Watchdog + time.Duration(n.Watchdog)*time.Millisecond
 }
 
-// recallWatchdogs gives the absent nodes of a forming quorum their stored timeouts. It does nothing in a cluster
-// with DLM, because a watchdog releases no locks, and the locks of a node that was never seen are unknown.
+// recallWatchdogs gives the absent nodes of a forming quorum their stored timeouts.
 func (m *Manager) recallWatchdogs() {
-	if m.protocol < FeatureAbsence || m.conf.DLM.Wanted {
+	if m.protocol < FeatureAbsence {
 		return
 	}
 	for _, id := range m.nodesWhere(func(n *node) bool { return n.Incarnation == 0 }) {
@@ -35,7 +34,7 @@ func (m *Manager) recallWatchdogs() {
 	}
 }
 
-// recordWatchdogs brings the stored watchdog timeouts up to date after a view.
+// recordWatchdogs brings the stored watchdog timeouts up to date, after a view or a node's report.
 func (m *Manager) recordWatchdogs() {
 	if m.protocol < FeatureAbsence || !m.Quorate {
 		return
@@ -45,10 +44,11 @@ func (m *Manager) recordWatchdogs() {
 	for _, id := range m.nodeIDs() {
 		n, timeout := m.node(id), m.Watchdogs[id]
 		switch {
-		case n.takesPart():
-			if timeout != 0 && (n.Watchdog == 0 || n.Watchdog > timeout) {
-				weakened = weakened.With(id)
-			}
+		case n.runsDLM() || n.Shared.Report.State != "":
+			timeout = 0 // a watchdog releases no DLM locks
+		case n.takesPart() && timeout != 0 && (n.Watchdog == 0 || n.Watchdog > timeout):
+			timeout, weakened = n.Watchdog, weakened.With(id)
+		case n.answers():
 			timeout = n.Watchdog
 		case n.down() && timeout != 0 && len(m.leftBehind(id)) > 0:
 			timeout = 0 // a cmand that leaves in order disarms the watchdog
