@@ -10,7 +10,8 @@
 // node.
 //
 // [Serve] runs the process, and [Client] is cmand's connection to the process. The process outlives cmand, so
-// killing cmand has no effect if cmand is restarted and sends keepalives again within T/2. The decision logic
+// killing cmand has no effect if cmand is restarted and sends keepalives again within T/2. During an announced
+// restart, a stand-in of cmand is the client. The decision logic
 // is in judge.go, which reads no clock and touches no process.
 package watchdog
 
