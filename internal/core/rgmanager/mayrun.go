@@ -32,7 +32,10 @@ func (s *service) suspectAtFormation(notDown cluster.NodeIDs) {
 // ruleOut records that a node does not run a service. The target of a pending migration stays in MayRun,
 // because the VM can still arrive there.
 func (m *Manager) ruleOut(s *service, id cluster.NodeID, why evidence) {
-	m.checkEvidence(s.name, id, why)
+	// Manager.stopNow skips the stop on a lost node that an earlier answer has ruled out.
+	if skipped := why == stoppedThere && !s.MayRun.Has(id); !skipped {
+		m.checkEvidence(s.name, id, why)
+	}
 	if s.PendingMigration == nil || s.PendingMigration.To != id {
 		s.MayRun = s.MayRun.Without(id)
 	}
