@@ -25,6 +25,7 @@ func (s *Sim) do(c scenario.Command) {
 	for _, h := range o.nodes {
 		o.happen(s, h)
 		o.change(s, h)
+		o.absent(s, h)
 	}
 	switch o.verb {
 	case "cut":
@@ -41,6 +42,8 @@ func (s *Sim) do(c scenario.Command) {
 		s.recount()
 	case "planned":
 		s.planned.promised = true
+	case "runs":
+		s.checkRuns(o.svc)
 	case "brief":
 		s.endsWhenWhole = true
 	case "reboots":

@@ -19,7 +19,8 @@ type scheduleGenerator struct {
 // generators feeds the regular tests, the long run and the trace hash. Bug reports cite a name and
 // a seed, so add a generator rather than change the schedules of an existing one.
 var generators = []scheduleGenerator{
-	{name: "random", schedule: New, share: 28},
+	{name: "random", schedule: New, share: 26},
+	{name: "absences", schedule: NewAbsences, share: 2},
 	{name: "services", schedule: NewServices, share: 10},
 	{name: "faults", schedule: NewFaults, share: 10},
 	{name: "maintenance", schedule: NewMaintenance, share: 10},

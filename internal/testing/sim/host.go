@@ -63,6 +63,8 @@ type host struct {
 	stuckUntil int64 // its machines cannot be killed
 	aloneSince int64 // without a quorum of its corosync's
 	hangs      int64 // until then its corosync and its cmand get no processor
+
+	absence
 }
 
 // disk is what outlives a power cut.
@@ -99,7 +101,7 @@ func (h *host) guard(boot int) {
 			late = s.now
 		}
 	}
-	if p := h.proc; h.disarmed || p != nil && p.stalledUntil <= s.now && p.core.Feeds(s.time()) {
+	if p := h.proc; h.disarmed || p != nil && p.stalledUntil <= s.now && p.core.Feeds(s.time()) || h.standInFeeds() {
 		h.fed = s.now
 	}
 	limit := s.settings(h.disk.conf).conf.InquorateTimeout.Milliseconds()
@@ -164,7 +166,7 @@ func (h *host) leaveRing() {
 		h.ring.torn = true
 	}
 	h.corosync, h.ring, h.pending, h.unsent, h.expected = false, nil, nil, nil, 0
-	h.apart = h.lied != nil
+	h.apart, h.standIn = h.lied != nil, nil
 	h.s.topology()
 }
 

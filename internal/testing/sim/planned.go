@@ -71,6 +71,9 @@ func (p plannedStops) slowness() (ms int64) {
 
 // checkDestroyed fails if something that runs is ended without a graceful stop.
 func (s *Sim) checkDestroyed(h *host, service, how string) {
+	if h.Runs[service] != nil {
+		s.checkSpared(h, service+" is destroyed: "+how)
+	}
 	if h.Runs[service] != nil && s.violated(i17Destroyed, subject{}, true) {
 		s.fail("I17", "%s is destroyed on node %d: %s", service, h.ID, how)
 	}

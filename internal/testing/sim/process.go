@@ -64,11 +64,12 @@ func (h *host) spawn() {
 	}
 	s := h.s
 	s.boots++
-	unclean := h.disk.record.Unclean(h.bootID())
+	unclean, left := h.disk.record.Unclean(h.bootID()), h.disk.record.Clean
+	h.standIn = nil
 	h.disk.record.Host, h.disk.record.Clean, h.disk.staged = h.bootID(), false, ""
 	latest, _ := h.disk.record.Claim(s.codec.Conf(h.disk.conf))
 	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, shown: map[string]string{}, condemned: map[cluster.NodeID]int64{}}
-	self := local.Self{Node: h.ID, Boot: p.boot(), Host: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Epochs: latest, InForce: h.disk.record.InForce(s.codec.Conf(h.disk.conf)), Versions: h.release}
+	self := local.Self{Node: h.ID, Boot: p.boot(), Host: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Left: left, Epochs: latest, InForce: h.disk.record.InForce(s.codec.Conf(h.disk.conf)), Versions: h.release}
 	self.Intent = h.disk.intent
 	self.Clock = func(now time.Time) time.Time { return now.Add(h.skew) }
 	self.Disarmed = h.disarmed
@@ -313,6 +314,10 @@ func typeName(e local.Effect) string {
 func (p *process) end(err error) {
 	h, s := p.h, p.h.s
 	s.trace(h.ID, "cmand ends: %v", err)
+	if errors.Is(err, local.ErrRestart) {
+		p.endForRestart()
+		return
+	}
 	if s.planned.promised && errors.Is(err, local.ErrLeft) {
 		p.leaveSlowly()
 		return
