@@ -46,10 +46,11 @@ func (StoreIntent) String() string { return "store intent" }
 
 // intentStore is the Core's progress in storing the intent.
 type intentStore struct {
-	latest  rgmanager.IntentStored // the event to multicast if the latest write succeeds
-	writing bool
-	retryAt time.Time // when to retry; zero unless the latest write failed
-	held    []heldReply
+	latest   rgmanager.IntentStored // the event to multicast if the latest write succeeds
+	writing  bool
+	confirms bool      // the latest write has more than a new attendance, so the members wait for it
+	retryAt  time.Time // when to retry; zero unless the latest write failed
+	held     []heldReply
 
 	attendance    rgmanager.Attendance // that of the latest write
 	attendanceDue bool                 // the manager's attendance may differ from it
@@ -127,6 +128,7 @@ func (c *Core) syncIntent() {
 	saved := SavedIntent{Format: IntentFormat, Cluster: c.Conf().Name, Host: c.self.Host, Intent: m.Intent(), Attendance: m.Attendance()}
 	store.attendance, store.attendanceDue = saved.Attendance, false
 	c.replica.SetAttendance(saved.Attendance)
+	store.confirms = next != store.latest || retry
 	store.latest, store.writing = next, true
 	c.replica.SetIntent(saved.Intent)
 	c.start(c.task(StoreIntent{c.local, saved}, ""))
@@ -144,7 +146,7 @@ func (c *Core) intentWritten(ev rgmanager.Event) {
 		if !failedBefore {
 			c.log(LevelError, "cannot save the enable, disable, freeze, drain and lock settings; retrying", "err", end.Error)
 		}
-	default:
+	case store.confirms || failedBefore:
 		c.multicast(store.latest)
 	}
 	c.syncIntent()
