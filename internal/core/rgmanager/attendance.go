@@ -106,6 +106,17 @@ func ChangesAttendance(ev Event) bool {
 	return false
 }
 
+// keepRecollections keeps what the members of a new cluster have stored, until they form a quorum. It drops that
+// when corosync has no quorum, because the absent nodes may then have one. With two_node they always may.
+func (m *Manager) keepRecollections(ev View) {
+	switch {
+	case !ev.Quorate && !m.conf.TwoNode:
+		m.Recalled = nil
+	case ev.Recalled != nil && m.protocol >= FeatureAbsence:
+		m.Recalled = maps.Clone(ev.Recalled)
+	}
+}
+
 // anyRecalls reports whether the recollection of any member satisfies a predicate.
 func (m *Manager) anyRecalls(is func(Recollection) bool) bool {
 	return slices.ContainsFunc(slices.Collect(maps.Values(m.Recalled)), is)

@@ -18,9 +18,7 @@ func (m *Manager) membership(ev View) {
 	if !wasQuorate || ev.Lapsed {
 		m.restoreIntent(ev.Intent, ev.ColdStart)
 	}
-	if ev.Recalled != nil && m.protocol >= FeatureAbsence {
-		m.Recalled = maps.Clone(ev.Recalled)
-	}
+	m.keepRecollections(ev)
 	m.freeSlot() // services that wait for a departed node must be reconsidered
 	m.resetStaleCheck(ev)
 	m.Ring, m.Quorate, m.LastOp = ev.Ring, ev.Quorate, max(m.LastOp, ev.LastOp)

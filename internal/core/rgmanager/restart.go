@@ -80,6 +80,12 @@ func (r Recollection) sawRestart() bool {
 	return false
 }
 
+// restartsInPlace reports whether the members come from a restart of cmand, and corosync has kept its quorum
+// since. Services still run on them, and may need the vote of the quorum device.
+func (m *Manager) restartsInPlace() bool {
+	return m.anyRecalls(func(r Recollection) bool { return r.describes(m.Ring) || !r.Rebooted && r.sawRestart() })
+}
+
 // awaitRestart makes a forming quorum wait for the cmand of an online node.
 func (m *Manager) awaitRestart(id cluster.NodeID) {
 	m.node(id).Restarting = true

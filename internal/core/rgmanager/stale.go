@@ -33,8 +33,8 @@ func (m *Manager) StampsDisk() bool { return m.quorumView().StampsDisk() }
 func (m *Manager) StampDurable() bool { return m.Tracker.Durable(m.epochView()) }
 
 // Outdated reports whether the members are waiting for an absent node that may have newer state. During that
-// time they leave the vote of the quorum device to the other nodes.
-func (m *Manager) Outdated() bool { return m.Tracker.Outdated(m.quorumView()) }
+// time they leave the vote of the quorum device to the other nodes, unless the cluster is only restarting.
+func (m *Manager) Outdated() bool { return m.Tracker.Outdated(m.quorumView()) && !m.restartsInPlace() }
 
 // resetStaleCheck discards the results of the check for outdated state (Tracker.Stale) that a new view makes
 // obsolete.
