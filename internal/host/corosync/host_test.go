@@ -17,7 +17,7 @@ import (
 )
 
 // The test binary plays three parts besides its own: the first process of a
-// host (its namespaces and mounts), and a client of the channel in a host.
+// host (its namespaces and mounts), a client of the channel in a host, and an Observer.
 func TestMain(m *testing.M) {
 	var err error
 	switch part := os.Getenv("MEMBER_TEST"); part {
@@ -27,6 +27,8 @@ func TestMain(m *testing.M) {
 		err = hostMain()
 	case "client":
 		err = clientMain()
+	case "observer":
+		err = observerMain()
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
