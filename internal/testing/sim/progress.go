@@ -29,7 +29,7 @@ func (s *Sim) outlived() {
 		o := m.Conf().Service(c.Depend)
 		hangs := func(p cluster.Problem) bool { return p.Severity == cluster.Hung && p.Affects(name) }
 		unstoppable := muted || svc.Owner != 0 && slices.ContainsFunc(m.Health(svc.Owner).Problems, hangs) // I16
-		restarting := slices.ContainsFunc(s.runsOn(name), m.Restarts) // its node has no cmand, for at most RestartTime
+		restarting := slices.ContainsFunc(s.runsOn(name), m.Restarts)                                      // its node has no cmand, for at most RestartTime
 		if frozen := (svc.Flags|other.Flags)&cluster.Frozen != 0; o == nil || frozen || unstoppable || restarting {
 			delete(s.bereft, name)
 			continue
