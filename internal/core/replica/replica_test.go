@@ -144,6 +144,8 @@ func (b *bus) take(id cluster.NodeID, out Output) {
 			n.event(b.t, rgmanager.Done{Op: a.Op, Node: id})
 		case rgmanager.Wait:
 			n.event(b.t, rgmanager.Elapsed{Wait: a.ID})
+		case rgmanager.Inquire:
+			n.event(b.t, rgmanager.Inquired{Op: a.Op, About: a.About})
 		case rgmanager.Fence: // the agent fails as long as the victim lives
 			ev := rgmanager.Fenced{Op: a.Op, Victim: a.Victim}
 			if b.nodes[a.Victim] != nil {
