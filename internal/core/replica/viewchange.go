@@ -21,8 +21,9 @@ const ViewChangeTimeout = 10 * time.Second
 // members know, plus this step.
 const ringStep = 4
 
-// Follows reports whether no node of the ring `next` can have been in another ring since `before`.
-func Follows(next, before cluster.RingID) bool { return next.Seq <= before.Seq+ringStep }
+// Follows reports whether the nodes of the ring `before` cannot have formed another ring before `next`, which
+// would have taken two steps. A corosync that has just started adds one to the number that it has stored.
+func Follows(next, before cluster.RingID) bool { return next.Seq < before.Seq+2*ringStep }
 
 // viewChange is a view change in progress. It collects the hello in which each member describes its state.
 type viewChange struct {
