@@ -62,7 +62,7 @@ func start(ctx context.Context, p paths, logs *rhcsLog) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	n := &node{listener: listener, runDir: b.runDir, qdisk: b.quorumDisk(), log: b.log}
+	n := &node{listener: listener, paths: p, qdisk: b.quorumDisk(), log: b.log}
 	b.log.Info("Resource Group Manager Starting", "node", b.me.Name, "nodeid", b.me.ID, "version", version)
 	// Start the watchdog before joining, because this node can lose quorum as soon as it has joined.
 	if n.watchdog, err = openWatchdog(ctx, p, b.conf, b.log); err != nil {
@@ -194,7 +194,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 	o := daemon.Options{
 		Config: p.config, StateDir: p.stateDir, RunDir: p.runDir, Log: b.log,
 		Self:    local.Self{Boot: rand.Text(), Host: b.boot, Unfenced: string(unfenced) == b.boot && !devices.Renumbered(b.conf), Expected: b.expected.read(), Watchdog: n.watchdog.armedTime()},
-		Channel: n.channel, Quorum: n.channel, Fencer: agents, FenceRunner: agents, Validate: validator(p, n.host),
+		Channel: n.channel, Quorum: n.channel, Fencer: agents, FenceRunner: agents, Inquirer: inquirer{devices, p, me.ID}, Validate: validator(p, n.host),
 		Objections: func(ctx context.Context, next *conf.Document) []string {
 			c, _ := next.Config()
 			return slices.Concat(devices.KeyObjections(active.Load(), c), n.channel.NeedsRestart(ctx, running(c)), services.Objections(ctx, next),

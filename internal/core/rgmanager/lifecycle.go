@@ -31,7 +31,7 @@ const (
 	// released means that the node's cmand has been given permission to exit.
 	released Lifecycle = "released"
 	// lost means that the node's cmand is gone while its corosync is still a member. cmand has GraceTime
-	// to return.
+	// to return, or RestartTime if it has announced a restart.
 	lost Lifecycle = "lost"
 	// fencePending means that the node will be fenced when a delay expires.
 	fencePending Lifecycle = "fence pending"
@@ -40,8 +40,8 @@ const (
 	// fenceClaimed means that an agent has reported success, but the node is still in the corosync
 	// membership or may still be killing its VMs.
 	fenceClaimed Lifecycle = "fence claimed"
-	// awaitAck means that the node is not fenced automatically. It must rejoin, or an administrator must
-	// confirm with fence_ack_manual that it is off.
+	// awaitAck means that the node is not fenced for now. It must rejoin, an inquiry must show that it is not
+	// running the cluster, or an administrator must confirm with fence_ack_manual that it is off.
 	awaitAck Lifecycle = "await ack"
 )
 
@@ -69,6 +69,7 @@ var lifecycleMoves = map[Lifecycle][]Lifecycle{
 var lifecycleTimers = map[purpose][]Lifecycle{
 	graceTimer:    {lost},
 	fenceTimer:    {fencePending},
+	inquiryTimer:  {awaitAck},
 	ringTimer:     {fenceClaimed},
 	outliveTimer:  {fencePending, fencing, fenceClaimed, awaitAck},
 	evacuateTimer: {leaving, released},
@@ -145,6 +146,7 @@ func (m *Manager) move(id cluster.NodeID, to Lifecycle) {
 		n.Victim = victim{Since: m.Now}
 	}
 	m.reprieve(id)
+	n.Restarting = n.Restarting && to != down && !to.victim()
 	n.SaidOff = to == down && !n.takesPart()
 	n.Probed = n.answers() && (to == leaving || to == released)
 	if n.State = to; !n.leaves() {

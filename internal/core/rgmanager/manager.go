@@ -177,6 +177,7 @@ func (m *Manager) apply(ev Event) {
 	case View:
 		m.membership(ev)
 		m.markUnlisted()
+		m.recordWatchdogs()
 	case Request:
 		m.request(ev)
 	case Done:
@@ -185,6 +186,10 @@ func (m *Manager) apply(ev Event) {
 		m.found(ev)
 	case Fenced:
 		m.fenced(ev)
+	case Restarting:
+		m.restarting(ev)
+	case Inquired:
+		m.inquired(ev)
 	case PoweredOn:
 		m.poweredOn(ev)
 	case Expected:
@@ -196,6 +201,7 @@ func (m *Manager) apply(ev Event) {
 		m.unfenced(ev)
 	case Probed:
 		m.probed(ev)
+		m.recordWatchdogs()
 	case Broken:
 		m.broken(ev)
 	case Sighted:
@@ -216,6 +222,7 @@ func (m *Manager) apply(ev Event) {
 		m.acknowledged(ev)
 	case StorageChanged:
 		m.storageChanged(ev)
+		m.recordWatchdogs()
 	case DLMFenceRequested:
 		m.dlmFenceRequested(ev)
 	case Leaving:

@@ -26,6 +26,9 @@ func (m *Manager) speak(protocol int) {
 	if m.protocol < featureGuestEvidence {
 		m.forgetOverdue()
 	}
+	if m.protocol < FeatureAbsence {
+		m.forgetAbsence()
+	}
 	if m.protocol < FeatureNewestData {
 		m.Unwatched = nil
 		for _, n := range m.Nodes {

@@ -57,6 +57,10 @@ type state struct {
 	VMRecords map[string]vmRecord `json:",omitempty"`
 	// Unwatched marks the records that are stale because their VM has been outside cluster.conf, by service name.
 	Unwatched map[string]unwatched `json:",omitempty" since:"12"`
+	// Watchdogs holds the latest watchdog timeout of each node that has one, in milliseconds.
+	Watchdogs map[cluster.NodeID]int64 `json:",omitempty" since:"12"`
+	// Recalled holds what the members of a new cluster have stored, until their first quorum forms.
+	Recalled map[cluster.NodeID]Recollection `json:",omitempty" since:"12"`
 	// RecordKeys has the keys with which records are encrypted for the members.
 	RecordKeys map[cluster.NodeID]recordKey `json:",omitempty"`
 	// Rebalance is the clusvcadm --rebalance in progress.
@@ -81,6 +85,8 @@ type node struct {
 	// Lingers is set if the node's cmand has left gracefully and its corosync keeps voting
 	// (View.CorosyncStays).
 	Lingers bool `json:",omitempty"`
+	// Restarting is set from the announcement of a restart until the next cmand joins, or the node is given up.
+	Restarting bool `json:",omitempty" since:"12"`
 	// DeviceLost is set if the quorum device does not vote for the node.
 	DeviceLost bool `json:",omitempty"`
 	// DeviceUnreported is set from a node's join until it has reported whether the quorum device votes for it.
@@ -128,6 +134,8 @@ type node struct {
 	Problem reason.Reason `json:",omitzero"`
 	// Watchdog is the timeout of the node's armed watchdog in milliseconds. 0 means that it has none.
 	Watchdog int64 `json:",omitempty"`
+	// WatchdogChanged is the revision of the Intent that must be durable before the node gets services.
+	WatchdogChanged Revision `json:",omitzero" since:"12"`
 	// Health is the latest health report from the node's cmand.
 	Health health `json:",omitzero"`
 	// FenceCheck is nil until a member has queried the node's fence devices.

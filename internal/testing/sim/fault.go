@@ -26,6 +26,7 @@ func (s *Sim) do(c scenario.Command) {
 	for _, h := range o.nodes {
 		o.happen(s, h)
 		o.change(s, h)
+		o.absent(s, h)
 	}
 	switch o.verb {
 	case "cut":
@@ -42,6 +43,8 @@ func (s *Sim) do(c scenario.Command) {
 		s.recount()
 	case "planned":
 		s.planned.promised = true
+	case "runs":
+		s.checkRuns(o.svc)
 	case "brief":
 		s.endsWhenWhole = true
 	case "reboots":
