@@ -81,7 +81,10 @@ func (h *Host) checkSupplied(ctx context.Context, c *conn, svc conf.Service, ima
 	for _, image := range images {
 		found, _ := h.Locate(ctx, svc, image) // storage that does not respond is no reason to destroy a VM
 		if err := recorded.Check(image, found); err != nil {
-			failure := h.destroy(ctx, c, svc.Name, h.limits.destroy)
+			ran, failure := h.destroy(ctx, c, svc.Name, h.limits.destroy)
+			if ran && failure == nil && h.poweredOff != nil {
+				h.poweredOff(ctx, svc.FullName(), err)
+			}
 			return failure != nil, errors.Join(withRemedy(svc, err), failure)
 		}
 	}
