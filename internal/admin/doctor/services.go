@@ -76,7 +76,11 @@ func (h *host) usesController(m conf.FenceMethod) bool {
 func fenceMethods(_ context.Context, h *host, say *notes) error {
 	independent := slices.ContainsFunc(h.Node.Fence, func(m conf.FenceMethod) bool { return len(m.Devices) > 0 && !h.usesController(m) })
 	if len(h.Conf.Nodes) > 1 && !independent && slices.ContainsFunc(h.Node.Fence, h.usesController) {
-		say.advise("editor "+h.File+" # add a second <method>, such as a PDU",
+		second := "a PDU, or fence_watchdog, which needs no device"
+		if h.Conf.TwoNode { // an isolated node keeps quorum, and does not reset itself
+			second = "a PDU"
+		}
+		say.advise("editor "+h.File+" # add a second <method>, such as "+second,
 			"every fence method of this node needs its BMC, which loses power with the node; after a power failure its services wait for fence_ack_manual")
 	}
 	return nil
