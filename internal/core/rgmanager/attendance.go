@@ -150,7 +150,9 @@ func (m *Manager) recallDown() {
 // corosync membership. For that they need the vote of the quorum device, and must have fenced the members by
 // their watchdogs. `latest` is the highest epoch that a member has stored.
 func (m *Manager) mayBeSuperseded(latest uint64) bool {
-	if m.protocol < FeatureAbsence || m.conf.TwoNode || m.Stale.DiskRead && m.Stale.DiskEpoch <= latest {
+	wouldHaveWaited := m.quorumView().ProvesByRoster() // the roster of an offline node lists the members
+	ruledOutByDisk := m.Stale.DiskRead && m.Stale.DiskEpoch <= latest
+	if m.protocol < FeatureAbsence || m.conf.TwoNode || wouldHaveWaited || ruledOutByDisk {
 		return false
 	}
 	selfFences := func(id cluster.NodeID) bool { return slices.ContainsFunc(m.methods(id), m.selfFencing) }

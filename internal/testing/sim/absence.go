@@ -176,13 +176,13 @@ func (a absences) slowRestarts() {
 	a.plain()
 	set := a.settings
 	nodes, last := set.nodes, set.nodes[len(set.nodes)-1]
-	// With a quorum device, the absent node could have taken over. With two_node, it could cut the other off.
+	// With a quorum device, a lost node could have taken over. With two_node, an absent one could cut the other off.
 	dispensable := len(nodes) > 2 || set.twoNode && !slices.Contains(set.fencing, "fabric")
 	for _, id := range nodes {
 		a.add(55_000, "spared", id)
 	}
 	switch kind := a.r.IntN(3); {
-	case kind == 0 && dispensable:
+	case kind == 0 && (dispensable || set.device != ""):
 		nodes = nodes.Without(last)
 		a.add(30_000, "leave", last)
 	case kind == 1 && dispensable:
