@@ -18,6 +18,7 @@ import (
 	"fangnetz/internal/host/fence"
 	"fangnetz/internal/host/resource"
 	"fangnetz/internal/host/storage"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/timing"
@@ -195,6 +196,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 		Config: p.config, StateDir: p.stateDir, RunDir: p.runDir, Log: b.log,
 		Self:    local.Self{Boot: rand.Text(), Host: b.boot, Unfenced: string(unfenced) == b.boot && !devices.Renumbered(b.conf), Expected: b.expected.read(), Watchdog: n.watchdog.armedTime()},
 		Channel: n.channel, Quorum: n.channel, Fencer: agents, FenceRunner: agents, Inquirer: inquirer{devices, p, me.ID}, Validate: validator(p, n.host),
+		WatchdogKills: func() []watchdog.Kill { return watchdog.TakeKills(watchdogSocket(p)) },
 		Objections: func(ctx context.Context, next *conf.Document) []string {
 			c, _ := next.Config()
 			return slices.Concat(devices.KeyObjections(active.Load(), c), n.channel.NeedsRestart(ctx, running(c)), services.Objections(ctx, next),

@@ -21,6 +21,7 @@ import (
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/host/readiness"
 	"fangnetz/internal/host/storage"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/model/vmrecord"
@@ -153,6 +154,8 @@ type Options struct {
 	Keyring Keyring
 	// FenceRunner runs fence agents for fence_node and fence_check. If it is nil, both are refused.
 	FenceRunner FenceRunner
+	// WatchdogKills returns the VMs that the watchdog process has killed since the previous call. It may be nil.
+	WatchdogKills func() []watchdog.Kill
 	// Inquirer asks about an absent node before its startup fencing. It may be nil.
 	Inquirer Inquirer
 	// Examine runs the checks of cmand doctor on this host, in a separate process. If it is nil, the request
@@ -296,6 +299,7 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.files.Go(func() { d.begun(inner) })
 	d.files.Go(func() { d.history.keep(inner) })
 	d.wg.Go(func() { d.feed(inner) })
+	d.wg.Go(func() { d.recordWatchdogKills(inner) })
 	d.wg.Go(func() { d.watchRing(inner) })
 	d.wg.Go(func() { d.mindKeys(inner) })
 	d.wg.Go(func() { d.monitorDevice(inner) })

@@ -8,6 +8,7 @@ import (
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/wait"
 )
 
 // powerOff announces that the sender had to destroy a VM in order to stop it. It is sent as an aside, a
@@ -72,6 +73,23 @@ func (d *Daemon) recordPowerOff(node cluster.NodeID, p powerOff) {
 	at := now()
 	d.history.add(cluster.Entry{Began: at, Ended: at, Service: p.Service, What: "destroy", From: node,
 		Result: cluster.Success, Reason: "forced power-off: " + d.conf().Secrets.Redact(p.Reason)})
+}
+
+// killsInterval is the time between two looks for VMs that the watchdog process has killed.
+const killsInterval = 5 * time.Second
+
+// recordWatchdogKills adds the VMs that the watchdog process kills to this node's history, also those that it has
+// killed while no cmand ran.
+func (d *Daemon) recordWatchdogKills(ctx context.Context) {
+	for d.o.WatchdogKills != nil {
+		for _, k := range d.o.WatchdogKills() {
+			d.recordPowerOff(d.self, powerOff{"vm:" + k.VM, "the watchdog process killed the VM at " + k.At.Format(time.DateTime) +
+				", because this node had no quorum, or cmand or corosync did not respond"})
+		}
+		if wait.Sleep(ctx, killsInterval) != nil {
+			return
+		}
+	}
 }
 
 // CheckStorage returns an error if the forced power-off of a VM would block libvirtd, because the VM's

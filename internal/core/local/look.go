@@ -62,9 +62,6 @@ func (c *Core) Changed(now time.Time, ev cluster.VMEvent) []Effect {
 		return c.end()
 	}
 	c.noteDestroyed(name, ev.VM)
-	if record.Started && record.Owner == c.local && !c.checks.stopped[name] {
-		c.recordWatchdogKill(name, ev.VM)
-	}
 	delete(c.checks.stopped, name)
 	if !ev.VM.Running {
 		c.checks.stopped[name] = true

@@ -1,9 +1,6 @@
 package local
 
-import (
-	"fangnetz/internal/core/rgmanager"
-	"fangnetz/internal/model/cluster"
-)
+import "fangnetz/internal/core/rgmanager"
 
 // StopContext is what the executor needs to know about a stop, beyond the manager's action.
 type StopContext struct {
@@ -31,15 +28,4 @@ func (c *Core) stopContext(a rgmanager.Stop) StopContext {
 		about.Cause = "this node is not part of a quorum"
 	}
 	return about
-}
-
-// recordWatchdogKill adds a VM that the watchdog process has killed to this node's history. libvirt reports such a
-// VM as crashed, or as failed if it is transient.
-func (c *Core) recordWatchdogKill(service string, vm cluster.VM) {
-	killed := !vm.Running && (vm.Reason == "crashed" || vm.Reason == "failed")
-	unfed := !c.Feeds(c.now) && c.now.Sub(c.replica.LastHeard(c.local)) >= c.timeouts().VMKill
-	if at := c.now.UnixMilli(); killed && unfed {
-		c.emit(rgmanager.History{Entry: cluster.Entry{Began: at, Ended: at, Service: service, What: "destroy", From: c.local,
-			Reason: "forced power-off: the watchdog was not fed, because cmand received no messages from corosync"}})
-	}
 }

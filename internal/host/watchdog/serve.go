@@ -226,6 +226,11 @@ func (p *process) looker() {
 				p.say(p.o.Warn, "cannot kill VM", "vm", q.name, "pid", q.pid, "err", kerr)
 			} else if !q.told {
 				p.say(p.o.Warn, "killing VM", "vm", q.name, "pid", q.pid)
+				go func() {
+					if err := noteKill(p.o.Socket, q.name); err != nil {
+						p.say(p.o.Warn, "cannot note the kill for the history", "vm", q.name, "err", err)
+					}
+				}()
 			}
 			q.told = true
 		}

@@ -1,0 +1,41 @@
+package watchdog
+
+import (
+	"net/url"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// The process kills VMs when cmand may be dead. It therefore leaves one file for each killed VM beside its socket,
+// which is in memory. The file's name is the VM's, and its text is killFormat.
+
+const killFormat = "1\n"
+
+// Kill is a VM that the watchdog process has killed.
+type Kill struct {
+	VM string
+	At time.Time
+}
+
+func killsDir(socket string) string { return filepath.Join(filepath.Dir(socket), "killed") }
+
+func noteKill(socket, vm string) error {
+	if err := os.MkdirAll(killsDir(socket), 0o700); err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(killsDir(socket), url.PathEscape(vm)), []byte(killFormat), 0o600)
+}
+
+// TakeKills returns the VMs that the watchdog process with this socket has killed since the previous call.
+func TakeKills(socket string) (kills []Kill) {
+	files, _ := os.ReadDir(killsDir(socket)) // the directory exists only after a kill
+	for _, f := range files {
+		vm, badName := url.PathUnescape(f.Name())
+		info, err := f.Info()
+		if err == nil && badName == nil && os.Remove(filepath.Join(killsDir(socket), f.Name())) == nil {
+			kills = append(kills, Kill{vm, info.ModTime()})
+		}
+	}
+	return kills
+}
