@@ -136,7 +136,8 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 	if n.SaidOff && !n.cutOff() && n.Host == member.Host && member.Host != "" {
 		m.neverOff(id)
 	}
-	if m.contested() { // the node may have had its own quorum and started services
+	// The node may have had its own quorum and started services, or may bring newer VM records.
+	if m.contested() || m.mayBringNewerState(n) {
 		m.mayRunAll(id)
 	}
 	m.move(id, dormant)

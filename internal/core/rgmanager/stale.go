@@ -42,6 +42,13 @@ func (m *Manager) OthersMayRunAlone() bool {
 	return m.protocol >= FeatureNewestData && m.conf.WaitsIfStale()
 }
 
+// mayBringNewerState reports whether the quorum has formed without a joining node, and without proof that it
+// has missed nothing. No service then starts until that node has reported.
+func (m *Manager) mayBringNewerState(n *node) bool {
+	unproven := m.conf.DisjointQuorums() && !m.conf.WaitsIfStale()
+	return m.protocol >= FeatureNewestData && unproven && n.Incarnation == 0
+}
+
 // resetStaleCheck discards the results of the check for outdated state (Tracker.Stale) that a new view makes
 // obsolete.
 func (m *Manager) resetStaleCheck(ev View) {
