@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"path/filepath"
 	"strings"
 
 	"fangnetz/internal/api/wire"
@@ -66,17 +67,20 @@ func (q inquirer) askHost(ctx context.Context, host, clusterName string, id clus
 }
 
 // stateScript returns the command that tells the state of a node whose cmand does not answer. The watchdog
-// process runs from the start of cmand until cmand has left the cluster.
+// process runs from the start of cmand until cmand has left the cluster. A node without claim.json has never
+// joined, so its guests do not count.
 func stateScript(p paths) string {
-	return fmt.Sprintf("test -e %s && echo %s || test -e %s || echo %s",
-		ssh.Quote(standInFile(p)), rgmanager.FindingRunning, ssh.Quote(watchdogSocket(p)), rgmanager.FindingStopped)
+	return fmt.Sprintf(`if test -e %s; then echo %s; elif test -e %s; then :; `+
+		`elif test -e %s && grep -qsx -e qemu-kvm -e 'qemu-system.*' /proc/[0-9]*/comm; then echo %s; else echo %s; fi`,
+		ssh.Quote(standInFile(p)), rgmanager.FindingRunning, ssh.Quote(watchdogSocket(p)),
+		ssh.Quote(filepath.Join(p.stateDir, "claim.json")), rgmanager.FindingGuests, rgmanager.FindingStopped)
 }
 
 // findingOfScript reads the last line of the output, because a login shell can print other lines first.
 func findingOfScript(out string) rgmanager.Finding {
 	out = strings.TrimSpace(out)
 	switch f := rgmanager.Finding(out[strings.LastIndexByte(out, '\n')+1:]); f {
-	case rgmanager.FindingStopped, rgmanager.FindingRunning:
+	case rgmanager.FindingStopped, rgmanager.FindingGuests, rgmanager.FindingRunning:
 		return f
 	}
 	return rgmanager.FindingNone

@@ -17,7 +17,8 @@ const inquiryPause = 10 * time.Second
 
 var (
 	whyRunsCluster   = reason.Define("runs-cluster", "{0} is running the cluster, but corosync cannot reach it; check the cluster network and the firewall")
-	whyMayRunCluster = reason.Define("may-run-cluster", "{0} may be running the cluster: it does not answer over SSH, and no fence device reports it off; waiting for it to join, or for fence_ack_manual")
+	whyMayRunCluster = reason.Define("may-run-cluster", "{0} may be running the cluster: its cmand does not answer over SSH, and no fence device reports it off; check the cluster network and the firewall, or run fence_node {0}")
+	whyRunsGuests    = reason.Define("runs-guests", "{0} runs guests while its cmand is stopped; start cmand there, shut the guests down, or run fence_node {0}")
 	whyYields        = reason.Define("yields", "{0} is waiting too, but corosync cannot reach it; that node has the lower ID and fences this one")
 )
 
@@ -29,7 +30,8 @@ const (
 	FindingNone    Finding = ""        // no conclusive answer
 	FindingRunning Finding = "running" // it has quorum without the members, or its cmand is restarting
 	FindingWaiting Finding = "waiting" // it runs no service, and waits for the fencing of the member that asked
-	FindingStopped Finding = "stopped" // it answers, and its cmand is stopped
+	FindingStopped Finding = "stopped" // it answers, its cmand is stopped, and it runs no guest
+	FindingGuests  Finding = "guests"  // it answers, its cmand is stopped, and it runs frozen or unmanaged guests
 	FindingOff     Finding = "off"     // its fence devices report that it is powered off
 )
 
@@ -102,7 +104,7 @@ func (m *Manager) awaitInquiry(id cluster.NodeID, pause time.Duration) {
 	m.startTimer(pause, inquiryTimer, id)
 }
 
-// inquired begins the fencing of a victim, unless the victim is running the cluster or is suspected of that.
+// inquired begins the fencing of a victim, unless it runs guests or the cluster, or is suspected of the latter.
 func (m *Manager) inquired(ev Inquired) {
 	v := &m.node(ev.About).Victim
 	if !m.timerRuns(inquiryTimer, ev.About) || v.Inquiry != ev.Op {
@@ -114,6 +116,8 @@ func (m *Manager) inquired(ev Inquired) {
 	switch {
 	case ev.Finding == FindingRunning:
 		m.spareAtStartup(ev.About, whyRunsCluster)
+	case ev.Finding == FindingGuests:
+		m.spareAtStartup(ev.About, whyRunsGuests)
 	case v.Suspected && ev.Finding == FindingWaiting && !ruledOut:
 		m.spareAtStartup(ev.About, whyYields)
 	case v.Suspected && !ruledOut:

@@ -151,3 +151,44 @@ func TestIsolatedDuringRestart(t *testing.T) {
 		return ""
 	})
 }
+
+// A forming cluster spares a stopped peer that runs a frozen guest. When the watchdog process kills the guest of a
+// dead cmand, the next cmand records that.
+func TestStoppedPeer(t *testing.T) {
+	prereq.Long(t)
+	r := formAbsenceRig(t, 2)
+	run(t, r.host1, "clusvcadm", "-Z", "vm:vm2")
+	before, began := r.qemuPIDs(r.host2), time.Now()
+	r.endUnit(t, r.host2)
+	r.endUnit(t, r.host1)
+	if err := r.host1.Start(t.Context(), "cmand"); err != nil {
+		t.Fatal(err)
+	}
+	awaitText(t, r.host1, "runs guests while its cmand is stopped", "clustat", "--history")
+	if err := r.host2.Start(t.Context(), "cmand"); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, time.Minute, "vm1 runs again", func() string {
+		if len(r.qemuPIDs(r.host1)) == 0 {
+			return "it does not"
+		}
+		return ""
+	})
+	if after := r.qemuPIDs(r.host2); len(before) != 1 || !slices.Equal(before, after) {
+		t.Fatalf("the VMs of host2 changed from %v to %v", before, after)
+	}
+	r.notFenced(t, began)
+
+	r.endUnit(t, r.host2)
+	r.host1.Signal(syscall.SIGKILL, Named("cmand"))
+	eventually(t, 2*time.Minute, "the watchdog process has killed vm1", func() string {
+		if len(r.qemuPIDs(r.host1)) > 0 {
+			return "it runs"
+		}
+		return ""
+	})
+	if err := r.host1.Start(t.Context(), "cmand"); err != nil {
+		t.Fatal(err)
+	}
+	awaitText(t, r.host1, "the watchdog process killed the VM", "clustat", "--history", "vm:vm1")
+}

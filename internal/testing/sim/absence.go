@@ -103,7 +103,9 @@ func (h powerSwitch) Ask(_ context.Context, _ *conf.Config, id cluster.NodeID) r
 	case !o.powered || !connected:
 	case o.standIn != nil:
 		return rgmanager.FindingRunning
-	case p == nil && o.disk.record.Clean:
+	case o.hasLeft() && slices.ContainsFunc(o.Names(), isVM):
+		return rgmanager.FindingGuests
+	case o.hasLeft():
 		return rgmanager.FindingStopped
 	case p != nil && p.stalledUntil <= h.s.now && p.core.Manager() != nil:
 		return rgmanager.FindingOf(p.core.Manager().Status(id), h.ID)

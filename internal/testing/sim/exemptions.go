@@ -202,6 +202,11 @@ var exemptions = []exemption{
 			return disarmed || h.switchedAt > 0 && s.now-h.switchedAt < 60_000
 		},
 	}, {
+		name: "left-in-order", from: []check{i3Killed},
+		reason:  "A node that leaves in order keeps its frozen and unmanaged guests, and stops its watchdog process.",
+		ends:    "when its cmand starts again",
+		applies: func(_ *Sim, c subject) bool { return c.host.hasLeft() },
+	}, {
 		name: "hung-software-watchdog", from: []check{i3Killed},
 		reason:  "The node has no watchdog device, and the process that replaces it hangs.",
 		ends:    "never for that node",
@@ -417,15 +422,14 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "two-node-peer-joining", from: []check{i13Start},
-		reason: "With two_node, the start was decided before the records of the joining node arrived.",
-		ends:   "5 s after the join, or when a start that began before the join ends",
+		reason: "With two_node, the start was decided before the other node joined.",
+		ends:   "when that start ends",
 		applies: func(s *Sim, c subject) bool {
 			p := c.host.proc
 			if !s.disturbed(twoNodeQuorum, c.service) || p == nil {
 				return false
 			}
-			justJoined := p.viewAt > p.quorateAt+brief && s.now-p.viewAt < 5000
-			return justJoined || c.host.startBegan(c.service, p.viewAt)
+			return c.host.startBegan(c.service, p.viewAt)
 		},
 	}, {
 		name: "two-node-lone-record", from: []check{i13Acknowledged},

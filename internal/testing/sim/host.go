@@ -86,6 +86,9 @@ func (h *host) boot() {
 	}
 }
 
+// hasLeft reports whether the host's cmand has left in order, which stops the watchdog process.
+func (h *host) hasLeft() bool { return h.proc == nil && h.disk.record.Clean }
+
 // guard is the watchdog of a host: what runs on it is killed when that is not
 // fed for half the time that cluster.conf gives, and the host is reset when it
 // runs on all the same.
@@ -101,7 +104,7 @@ func (h *host) guard(boot int) {
 			late = s.now
 		}
 	}
-	if p := h.proc; h.disarmed || p != nil && p.stalledUntil <= s.now && p.core.Feeds(s.time()) || h.standInFeeds() {
+	if p := h.proc; h.disarmed || h.hasLeft() || p != nil && p.stalledUntil <= s.now && p.core.Feeds(s.time()) || h.standInFeeds() {
 		h.fed = s.now
 	}
 	limit := s.settings(h.disk.conf).conf.InquorateTimeout.Milliseconds()
