@@ -439,6 +439,13 @@ var exemptions = []exemption{
 			return s.set.twoNode && !s.set.waits && mayRunOnAbsent(c.manager, c.service)
 		},
 	}, {
+		name: "restart-after-failed-store", from: []check{i13Acknowledged},
+		reason: "A cmand that could not store its records has restarted alone. A change that it finds in libvirt can lose against the peer's record.",
+		ends:   "when the peer joins or is fenced",
+		applies: func(s *Sim, c subject) bool {
+			return c.host.proc.beganLagging && mayRunOnAbsent(c.manager, c.service)
+		},
+	}, {
 		name: "superseded-write", from: []check{i13Acknowledged},
 		reason: "A former holder published a write that its failure had lost. The later run elsewhere wins.",
 		ends:   onlyOnce,

@@ -88,12 +88,11 @@ func (q startsByQuorum) checkEnforced(t *testing.T) {
 
 // rareExemptions apply too seldom for the regular seeds to reach them reliably.
 var rareExemptions = []string{
-	"stale-thaw", // reached by testdata/thaws_beside_an_arbiter.txt
 	"added-during-drain", "any-duplicate", "definition-gone", "destroyed-by-restore", "disabled-in-one-half", "failure-before-quorum",
 	"forced-quorum", "found-during-drain", "frozen-for-missing-node", "healed-since-prediction", "last-of-two-waits",
 	"majority-gone", "old-protocol-lone-record", "ordered-before-fencing", "overruled-node-list", "pinned", "record-away", "record-lost",
 	"reported-duplicate", "requester-ended", "slow-system-disk", "started-while-disabled", "unseen-manual-copy",
-	"dependant-races-fencing", "stale-thaw", "unwatched-record",
+	"dependant-races-fencing", "left-in-order", "restart-after-failed-store", "stale-thaw", "unwatched-record",
 }
 
 // checkExemptionsReached fails if the regular seeds have not used an exemption, which suggests

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	epochs "fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
@@ -16,6 +17,8 @@ import (
 
 // process is one life of a host's cmand.
 type process struct {
+	beganLagging bool // the previous cmand had some state only in memory
+
 	h       *host
 	gen     int
 	core    *local.Core
@@ -69,6 +72,7 @@ func (h *host) spawn() {
 	h.disk.record.Host, h.disk.record.Clean, h.disk.staged = h.bootID(), false, ""
 	latest, _ := h.disk.record.Claim(s.codec.Conf(h.disk.conf))
 	p := &process{h: h, gen: s.boots, asked: map[string]*request{}, quorateAt: s.now, shown: map[string]string{}, condemned: map[cluster.NodeID]int64{}}
+	p.beganLagging = latest.Roster.Of(h.ID) == epochs.Lagging
 	self := local.Self{Node: h.ID, Boot: p.boot(), Host: h.bootID(), Unfenced: h.unfenced, Unclean: unclean, Left: left, Epochs: latest, InForce: h.disk.record.InForce(s.codec.Conf(h.disk.conf)), Versions: h.release}
 	self.Intent = h.disk.intent
 	self.Clock = func(now time.Time) time.Time { return now.Add(h.skew) }

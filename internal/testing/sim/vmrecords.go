@@ -94,7 +94,7 @@ func (s *Sim) noteAcknowledgedRecords(p *process, ev rgmanager.Event) {
 			continue
 		}
 		tpm := simhost.RecordedTPM(c.Record)
-		if !s.exempt(i13Acknowledged, subject{manager: m, service: name, holder: c.Version.Holder, tpm: tpm}) {
+		if !s.exempt(i13Acknowledged, subject{host: p.h, manager: m, service: name, holder: c.Version.Holder, tpm: tpm}) {
 			s.acknowledgedTPM[name] = max(s.acknowledgedTPM[name], tpm)
 		}
 	}
