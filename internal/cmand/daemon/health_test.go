@@ -56,7 +56,7 @@ func (f *readinessFaults) adjust(id cluster.NodeID, o *daemon.Options) {
 			time.Sleep(req.Timeout - time.Second)
 			p = readiness.Problem{Severity: cluster.Unknown, Text: fault}
 		case noDisk, hooked:
-			p.Need.Kind = "disk"
+			p.Need.Kind, p.Check = "disk", "disks"
 		case lostUplink:
 			p.Need.Kind, p.Severity = cluster.NeedUplink, cluster.Failing
 		case oldCopy:

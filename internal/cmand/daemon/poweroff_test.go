@@ -12,6 +12,7 @@ import (
 	"fangnetz/internal/cmand/daemon"
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/host/watchdog"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/testing/daemontest"
@@ -47,22 +48,26 @@ func TestPowerOffIsRecordedOnce(t *testing.T) {
 }
 
 func TestKillByTheWatchdogIsInTheHistory(t *testing.T) {
-	bubble(t, 3, 2, func(t *testing.T, c *daemontest.Cluster) {
-		owner := c.Service(1, "vm:a").Owner
+	kills := make(chan []watchdog.Kill, 1)
+	withKills := func(id cluster.NodeID, o *daemon.Options) {
+		o.WatchdogKills = func() []watchdog.Kill {
+			if id != 1 || len(kills) == 0 {
+				return nil
+			}
+			return <-kills
+		}
+	}
+	bubbleWith(t, 3, 2, withKills, func(t *testing.T, c *daemontest.Cluster) {
 		recorded := func() bool {
-			entries, _ := c.Node(owner).History(t.Context(), "vm:a")
+			entries, _ := c.Node(1).History(t.Context(), "vm:a")
 			return slices.ContainsFunc(entries, func(e cluster.Entry) bool { return e.What == "destroy" && strings.Contains(e.Reason, "watchdog") })
 		}
 		c.World.Kill("a")
 		if c.Pass(10 * time.Second); recorded() {
 			t.Error("a crash counts as a kill by the watchdog")
 		}
-		for id := cluster.NodeID(1); id <= 3; id++ {
-			c.Net.Hang(id, true)
-		}
-		c.Pass(2 * time.Minute)
-		c.World.Kill("a")
-		if c.Pass(time.Second); !recorded() {
+		kills <- []watchdog.Kill{{VM: "a", At: time.Now()}}
+		if c.Pass(10 * time.Second); !recorded() {
 			t.Error("the history lacks the kill")
 		}
 	})
