@@ -13,6 +13,8 @@ var ErrRestart = errors.New("restarting")
 const (
 	// announceTime is how long a restart waits for its announcement. It outlasts one view change.
 	announceTime = 12 * time.Second
+	// slowDiskTime replaces announceTime while writes of the epoch hold back this node's messages.
+	slowDiskTime = time.Minute
 	// announceStoreTime is how long a restart waits for this node's disk to record the announcement.
 	announceStoreTime = 2 * time.Second
 )
@@ -37,6 +39,9 @@ func (c *Core) Restart(now time.Time) []Effect {
 // followRestart sends the announcement, and ends the daemon once the other members can do without it.
 func (c *Core) followRestart() {
 	m, r := c.replica.Manager(), &c.restart
+	if heldBack := !r.began.IsZero() && c.persisting > 0; heldBack {
+		r.by = r.began.Add(slowDiskTime)
+	}
 	switch {
 	case r.began.IsZero():
 	case !c.now.Before(r.by):
