@@ -60,6 +60,7 @@ const (
 	i18Predicted     check = "I18: a request or a crash of a node"
 	i18Protection    check = "I18: a started service on a node whose failure is predicted"
 	i18Outcome       check = "I18: a predicted failover"
+	i20Harm          check = "I20: a guest that is switched off hard"
 	ruleRegistered   check = "unfence: a start with fabric fencing"
 	ruleNotCutOff    check = "unfence: a start on a node that its own quorum has cut off"
 	rulePlacement    check = "rule: a start or migration, for all placement rules"

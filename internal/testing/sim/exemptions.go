@@ -460,6 +460,20 @@ var exemptions = []exemption{
 		applies: func(s *Sim, c subject) bool { return s.newestStoredTPM(c.service) < c.tpm },
 	},
 
+	// I20: hard power-offs.
+	{
+		name: "uncleared-failed-stop", from: []check{i20Harm},
+		reason: "fault_fencing does not repeat a failed stop. It fences the node for it, even if the cause has ended.",
+		ends:   "when an administrator disables the service, or its node is fenced",
+		applies: func(_ *Sim, c subject) bool {
+			if c.other == nil || c.other.proc == nil || c.other.proc.core.Manager() == nil {
+				return false
+			}
+			svc := c.other.proc.core.Manager().Services[c.service]
+			return svc != nil && svc.State == cluster.Failed
+		},
+	},
+
 	// Faults of protocol 11, whose decisions a newer node must repeat.
 	{
 		name: "old-protocol", from: []check{i9Stopped, i13Unwatched, i15Departure},

@@ -115,7 +115,7 @@ func (h *host) guard(boot int) {
 			if isVM(name) { // a service cannot be killed
 				s.trace(h.ID, "kills %s: the watchdog is not fed", vmOf(name))
 				s.checkDestroyed(h, name, "the watchdog is not fed")
-				s.checkHarm(h, name, "its watchdog is not fed")
+				s.checkHarm(h, name, nil, "its watchdog is not fed")
 				h.vanish(name, "crashed")
 			}
 		}
