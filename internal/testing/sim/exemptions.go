@@ -393,7 +393,7 @@ var exemptions = []exemption{
 		applies: always,
 	}, {
 		name: "started-while-disabled", from: []check{i11Virsh},
-		reason:  "The cluster can adopt a disabled VM that an administrator starts with virsh.",
+		reason:  "The cluster can adopt a disabled VM that an administrator starts or moves with virsh, also during the disable.",
 		ends:    atNextSetting,
 		applies: always,
 	}, {

@@ -145,7 +145,10 @@ func (s *Sim) succeeded(p *process, w *request, r rgmanager.Reply) {
 	case cluster.Freeze:
 		s.rememberSetting(s.frozen, p, w)
 	case cluster.Disable:
-		s.rememberSetting(s.disabled, p, w)
+		startedByHand := func(h *host) bool { return h.Runs[w.service] != nil && h.Runs[w.service].ByHand }
+		if !slices.ContainsFunc(s.hosts, startedByHand) || !s.exempt(i11Virsh, subject{service: w.service}) {
+			s.rememberSetting(s.disabled, p, w)
+		}
 		s.checkStopped(w)
 	case cluster.Stop:
 		s.checkStopped(w)
