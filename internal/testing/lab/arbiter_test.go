@@ -132,8 +132,8 @@ func TestArbiter(t *testing.T) {
 	host1.Signal(syscall.SIGKILL, Named("cmand"))
 	must(host1.Start(t.Context(), "cmand"))
 	awaitOnEach(t, deviceVotes+" && clustat -Q", host1)
-	run(t, host1, "sh", "-c", "echo absolutely | fence_ack_manual "+host2.ClusterName()) // instead of post_join_delay
 	started("a", host1)
+	awaitOnEach(t, "echo absolutely | fence_ack_manual "+host2.ClusterName()+" 2>&1 | grep -q 'is not waiting to be fenced'", host1)
 	if after := run(t, host1, "pgrep", "-ox", "corosync-qdevic"); after != before {
 		t.Errorf("corosync-qdevice was restarted with cmand: process %s, then %s", before, after)
 	}
