@@ -42,11 +42,13 @@ func (m *Manager) OthersMayRunAlone() bool {
 	return m.protocol >= FeatureNewestData && m.conf.WaitsIfStale()
 }
 
+// formsUnproven reports whether a quorum may form without proof that it has missed no change.
+func (m *Manager) formsUnproven() bool { return m.conf.DisjointQuorums() && !m.conf.WaitsIfStale() }
+
 // mayBringNewerState reports whether the quorum has formed without a joining node, and without proof that it
 // has missed nothing. No service then starts until that node has reported.
 func (m *Manager) mayBringNewerState(n *node) bool {
-	unproven := m.conf.DisjointQuorums() && !m.conf.WaitsIfStale()
-	return m.protocol >= FeatureNewestData && unproven && n.Incarnation == 0
+	return m.protocol >= FeatureNewestData && m.formsUnproven() && n.Incarnation == 0
 }
 
 // resetStaleCheck discards the results of the check for outdated state (Tracker.Stale) that a new view makes
