@@ -81,7 +81,10 @@ const killsInterval = 5 * time.Second
 // recordWatchdogKills adds the VMs that the watchdog process kills to this node's history, also those that it has
 // killed while no cmand ran.
 func (d *Daemon) recordWatchdogKills(ctx context.Context) {
-	for d.o.WatchdogKills != nil {
+	if d.o.WatchdogKills == nil {
+		return
+	}
+	for {
 		for _, k := range d.o.WatchdogKills() {
 			d.recordPowerOff(d.self, powerOff{"vm:" + k.VM, "the watchdog process killed the VM at " + k.At.Format(time.DateTime) +
 				", because this node had no quorum, or cmand or corosync did not respond"})
