@@ -12,6 +12,10 @@ type group struct {
 	name    string
 	strict  bool
 	members []*service
+	// counts caches the number of members on each node, and `counted` the nodes on which each member is
+	// counted. Both are nil until Manager.peers needs them.
+	counts  map[cluster.NodeID]int
+	counted map[*service]cluster.NodeIDs
 }
 
 // indexGroups links the services to their anti-affinity groups.
@@ -32,24 +36,43 @@ func (m *Manager) indexGroups() {
 	}
 }
 
-// peersOn returns the other members of the service's anti-affinity group that are on a node or are moving
-// to it. For a strict group, it also returns members that are leaving the node or may be running there.
-func (s *service) peersOn(id cluster.NodeID) (names []string) {
-	if s.group == nil {
-		return nil
-	}
+// meets reports whether o is another member of the service's anti-affinity group that is on a node or is moving
+// to it. For a strict group, a member that is leaving the node or may be running there counts too.
+func (s *service) meets(o *service, id cluster.NodeID) bool {
+	return o != s && (o.location() == id || s.group.strict && o.footprint().Has(id))
+}
+
+// countPeers counts the members of its group that a service meets on a node.
+func (s *service) countPeers(id cluster.NodeID) (n int) {
 	for _, o := range s.group.members {
-		there := o.location() == id || s.group.strict && o.footprint().Has(id)
-		if o != s && there {
-			names = append(names, o.name)
+		if s.meets(o, id) {
+			n++
 		}
 	}
-	return names
+	return n
+}
+
+// namePeers lists those members, for a message.
+func (m *Manager) namePeers(s *service, id cluster.NodeID) string {
+	const needed = 8 // cluster.Abbreviate shows fewer names, and only counts the rest
+	names, found := make([]string, m.peers(s, id)), 0
+	for _, o := range s.group.members {
+		if found == min(len(names), needed) {
+			break
+		}
+		if s.meets(o, id) {
+			names[found] = o.name
+			found++
+		}
+	}
+	return cluster.Abbreviate(names)
 }
 
 // comparePeers orders two nodes for a service. The node with fewer other members of the service's
 // anti-affinity group sorts first.
-func (s *service) comparePeers(a, b cluster.NodeID) int { return len(s.peersOn(a)) - len(s.peersOn(b)) }
+func (m *Manager) comparePeers(s *service, a, b cluster.NodeID) int {
+	return m.peers(s, a) - m.peers(s, b)
+}
 
 // violations lists the started services that share a node with another member of their group.
 func (m *Manager) violations() (list []cluster.Violation) {

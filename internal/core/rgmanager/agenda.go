@@ -15,21 +15,40 @@ import (
 // resting service.
 type agenda struct {
 	awake []*service // in the order of Manager.order
-	// owners holds the owner that each service had when it was removed from the awake list, indexed by
-	// service.index.
-	owners []cluster.NodeID
-	// resting counts the resting services by owner.
-	resting map[cluster.NodeID]int
+	// shares holds what each resting service adds to `resting` and `allocated`, indexed by service.index.
+	shares []share
+	// resting counts the resting services by location, and `allocated` sums their sizes by footprint.
+	resting   map[cluster.NodeID]int
+	allocated map[cluster.NodeID]cluster.Size
+	// queued finds a resting service by the latest operation of its queued job.
+	queued map[Op]*service
 	// lines caches the result of Manager.lines. It is nil if that must be recomputed.
 	lines []*line
+}
+
+// share is the place and the size of a service at the time when it was removed from the awake list.
+type share struct {
+	location  cluster.NodeID
+	footprint cluster.NodeIDs
+	size      cluster.Size
+}
+
+// count adds a share to the sums of the resting services, or subtracts it if sign is -1.
+func (a *agenda) count(of share, sign int) {
+	a.resting[of.location] += sign
+	for _, id := range of.footprint {
+		a.allocated[id] = a.allocated[id].Plus(cluster.Size{Memory: cluster.MiB(sign) * of.size.Memory, CPUs: sign * of.size.CPUs})
+	}
 }
 
 // keepsAgenda reports whether the agenda stays valid across an event. It accepts only the frequent event
 // types that accompany a VM start. Any other event discards the agenda.
 func keepsAgenda(ev Event) bool {
-	switch ev.(type) {
+	switch ev := ev.(type) {
 	case Done, Found, RecordChanged, Measured, IntentStored:
 		return true
+	case RecordsReported:
+		return ev.Key == nil
 	}
 	return false
 }
@@ -37,41 +56,61 @@ func keepsAgenda(ev Event) bool {
 // prepareAgenda updates the agenda before an event is applied, or discards it if keepsAgenda rejects the
 // event.
 func (m *Manager) prepareAgenda(ev Event) {
-	if !keepsAgenda(ev) {
+	if !keepsAgenda(ev) || m.uncached {
 		m.agenda = nil
 		return
 	}
 	if m.agenda == nil {
-		m.agenda = &agenda{awake: slices.Clone(m.order), owners: make([]cluster.NodeID, len(m.order)), resting: map[cluster.NodeID]int{}}
+		m.agenda = &agenda{awake: slices.Clone(m.order), shares: make([]share, len(m.order)),
+			resting: map[cluster.NodeID]int{}, allocated: map[cluster.NodeID]cluster.Size{}, queued: map[Op]*service{}}
+		m.forgetPeers()
 	}
 	a, anyProblems := m.agenda, m.anyProblems()
 	awake := a.awake[:0]
 	for _, s := range a.awake {
 		if s.rests(anyProblems) {
-			a.owners[s.index] = s.Owner
-			a.resting[s.Owner]++
+			a.rest(s)
 		} else {
 			awake = append(awake, s)
 		}
 	}
 	a.awake = awake
+	if done, ok := ev.(Done); ok && a.queued[done.Op] != nil {
+		m.wake(a.queued[done.Op])
+	}
 }
 
-// rests reports whether a service is idle: it has no job, and Manager.supervise has nothing to do for it.
+// rest adds a service that leaves the awake list to the sums.
+func (a *agenda) rest(s *service) {
+	s.booked = s.footprint()
+	a.shares[s.index] = share{s.location(), s.booked, s.Demand.Size}
+	a.count(a.shares[s.index], 1)
+	s.recountPeer()
+	if s.Job != nil && s.Job.Op != (Op{}) {
+		a.queued[s.Job.Op] = s
+	}
+}
+
+// rests reports whether a service is idle: it has no job or only waits for a slot, and Manager.supervise has
+// nothing to do for it.
 func (s *service) rests(anyProblems bool) bool {
+	if working := s.Job != nil && (s.SlotWait == nil || s.Job.Phase != queued); working {
+		return false
+	}
 	timed := s.Backoff.Timer != (Op{}) || s.FaultTimer != (Op{})
-	if s.Job != nil || timed || s.Impairment != (impairment{}) {
+	if timed || s.Impairment != (impairment{}) {
 		return false
 	}
 	if s.State == cluster.Started {
 		mayGetFaultTimer := anyProblems && s.conf.VM != nil && s.conf.VM.FaultTimeout > 0
 		return s.Backoff == (backoff{}) && !mayGetFaultTimer
 	}
-	return s.State == cluster.Disabled || s.SlotWait != nil
+	awaitsRoom := s.State == cluster.Stopped && len(s.AwaitsRoom) > 0 && !s.Backoff.Reported
+	return s.State == cluster.Disabled || s.SlotWait != nil || awaitsRoom
 }
 
-// wake adds a service to the agenda's awake list. Call it before changing the service's state, job or
-// SlotWait.
+// wake adds a service to the agenda's awake list. Call it before changing the service's state, job, place,
+// size, SlotWait or AwaitsRoom.
 func (m *Manager) wake(s *service) {
 	a := m.agenda
 	if a == nil || m.Services[s.name] != s {
@@ -82,7 +121,7 @@ func (m *Manager) wake(s *service) {
 	}
 	if at, found := slices.BinarySearchFunc(a.awake, s.index, func(o *service, index int) int { return o.index - index }); !found {
 		a.awake = slices.Insert(a.awake, at, s)
-		a.resting[a.owners[s.index]]--
+		a.count(a.shares[s.index], -1)
 	}
 }
 

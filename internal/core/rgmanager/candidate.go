@@ -56,7 +56,7 @@ func (m *Manager) explain(s *service, v placement.Verdict) reason.Reason {
 	case placement.NoMemory:
 		return reason.New(v.Rule, s.Demand.Memory, max(0, m.freeFor(s, v.Node)))
 	case placement.AntiAffinity:
-		return reason.New(v.Rule, s.group.name, cluster.Abbreviate(s.peersOn(v.Node)))
+		return reason.New(v.Rule, s.group.name, m.namePeers(s, v.Node))
 	case placement.NoFailback:
 		return reason.New(v.Rule, s.domain.Name, m.nodeName(s.Owner))
 	case placement.Restricted, placement.OutsideDomain, placement.LowerPriority:

@@ -11,16 +11,20 @@ import (
 // byMemory reports whether <rm placement="memory"> is in effect.
 func (m *Manager) byMemory() bool { return m.conf.Placement.ByMemory }
 
-// rank sorts the services by priority. With memory placement, larger VMs go first within a
-// priority, because small ones can fill the gaps afterwards.
+// rank sorts the services by Manager.compareRank.
 func (m *Manager) rank() {
 	m.ranked = slices.Clone(m.order)
-	slices.SortStableFunc(m.ranked, func(a, b *service) int {
-		if a.conf.Priority == b.conf.Priority && m.byMemory() {
-			return cmp.Compare(b.Demand.Memory, a.Demand.Memory)
-		}
-		return cmp.Compare(a.conf.Priority, b.conf.Priority)
-	})
+	slices.SortFunc(m.ranked, m.compareRank)
+	m.roomless = filter(m.ranked, (*service).awaitsRoom)
+}
+
+// compareRank orders services by priority, and then as in cluster.conf. With memory placement, larger VMs go
+// first within a priority, because small ones can fill the gaps afterwards.
+func (m *Manager) compareRank(a, b *service) int {
+	if a.conf.Priority == b.conf.Priority && m.byMemory() {
+		return cmp.Or(cmp.Compare(b.Demand.Memory, a.Demand.Memory), a.index-b.index)
+	}
+	return cmp.Or(cmp.Compare(a.conf.Priority, b.conf.Priority), a.index-b.index)
 }
 
 // footprint returns the nodes on which a service's memory and CPUs count as allocated: those that may be
@@ -69,6 +73,9 @@ func (m *Manager) capacity(id cluster.NodeID) *cluster.Capacity {
 			continue
 		}
 		c := &cluster.Capacity{Host: n.Size.Size, Usable: m.conf.Placement.Usable(n.Size.Memory), Unmanaged: n.Size.Unmanaged}
+		if m.agenda != nil {
+			c.Allocated = m.agenda.allocated[id]
+		}
 		for _, g := range c.Unmanaged {
 			if g.Running {
 				c.Allocated = c.Allocated.Plus(g.Size)
@@ -76,7 +83,7 @@ func (m *Manager) capacity(id cluster.NodeID) *cluster.Capacity {
 		}
 		m.ledger[id] = c
 	}
-	for _, s := range m.order {
+	for _, s := range m.awake() {
 		s.booked = s.footprint()
 		m.ledger.add(s.booked, s.Demand.Size)
 	}

@@ -28,6 +28,7 @@ type hostModel struct {
 	pending []Action
 	faulty  bool // some starts and migrations fail
 	moves   int
+	plain   *Manager // if set, it gets the same events and must decide alike
 }
 
 func newHostModel(t *testing.T, seed uint64) *hostModel {
@@ -64,7 +65,12 @@ func (h *hostModel) view() {
 
 func (h *hostModel) step(ev Event) {
 	h.m.Now++
-	for _, a := range h.m.Step(ev) {
+	actions := h.m.Step(ev)
+	if h.plain != nil {
+		h.plain.Now++
+		stepPlainly(h.T, h.plain, ev, h.m, actions)
+	}
+	for _, a := range actions {
 		switch a := a.(type) {
 		case Start:
 			h.occupy(a.Service, a.On)
@@ -218,12 +224,15 @@ func (h *hostModel) checkForecast(id cluster.NodeID) {
 }
 
 // TestCapacityProperties checks that no start or migration exceeds a node's memory or breaks a
-// strict rule, that no VM waits while it fits, that a second rebalance moves nothing, and that
-// the protection report predicts a real failure.
+// strict rule, that no VM waits while it fits, that a second rebalance moves nothing, that the
+// protection report predicts a real failure, and that the caches change no decision.
 func TestCapacityProperties(t *testing.T) {
 	for seed := range *capacitySeeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			h := newHostModel(t, seed)
+			if seed%4 < 2 {
+				h.plain = uncachedCopy(t, h.m)
+			}
 			h.settle()
 			h.faulty = seed%2 == 1
 			for range 40 {

@@ -28,14 +28,10 @@ func (m *Manager) drain(r Request) {
 	n.Drained, n.Drain = r.Verb == cluster.Drain, &drain{Request: r, Began: m.Now, Failed: map[string]reason.Reason{}}
 	m.intentChanged()
 	if n.Drained {
-		for _, s := range m.ranked {
-			m.evacuate(s)
-		}
+		m.placeEach(m.ranked, m.evacuate)
 		return
 	}
-	for _, s := range m.ranked {
-		m.bringBack(s)
-	}
+	m.placeEach(m.ranked, m.bringBack)
 	m.evaluate()
 	m.failback(r.Target)
 }
@@ -150,7 +146,7 @@ func (m *Manager) bringBack(s *service) {
 		m.noteUnmoved(id, s.name, reason.New(whyReturnsWhenFit, m.problems(s, id, anyProblem)))
 	case m.onProbation(id):
 		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterDelay))
-	case !m.fit(s, id, online).Allowed() || s.comparePeers(id, s.Owner) > 0:
+	case !m.fit(s, id, online).Allowed() || m.comparePeers(s, id, s.Owner) > 0:
 		s.Home = 0
 		why := m.explain(s, m.rater(s, online)(id))
 		m.noteUnmoved(id, s.name, reason.New(whyHomeIneligible, why))

@@ -16,11 +16,11 @@ func (m *Manager) evaluate() { m.considerThose(func(*service) bool { return true
 // considerThose is like Manager.evaluate, but only for the services that the predicate selects.
 func (m *Manager) considerThose(which func(*service) bool) {
 	online := m.eligible()
-	for _, s := range m.ranked {
+	m.placeEach(m.ranked, func(s *service) {
 		if which(s) {
 			m.consider(s, online)
 		}
-	}
+	})
 }
 
 // transitional reports whether a state is an intermediate one, which a service can leave only through a
@@ -132,9 +132,7 @@ func (m *Manager) stay(id cluster.NodeID) {
 // their home node: the one that a drain or shutdown moved them from. A service that has a job is checked when
 // the job ends.
 func (m *Manager) failback(id cluster.NodeID) {
-	for _, s := range m.ranked {
-		m.offerNode(s, id)
-	}
+	m.placeEach(m.ranked, func(s *service) { m.offerNode(s, id) })
 }
 
 // offerNode is Manager.failback for one service: it moves s to node id if that is its home or a better node.
@@ -165,7 +163,7 @@ func (m *Manager) moveTo(s *service, id cluster.NodeID) {
 		return
 	}
 	movable := s.State == cluster.Started && s.Job == nil && !s.Frozen && len(s.DuplicateOn) < 2
-	if !movable || m.outlivesDependency(s) || m.Locked || s.Owner == id || m.stopsToo(s) || s.comparePeers(id, s.Owner) > 0 {
+	if !movable || m.outlivesDependency(s) || m.Locked || s.Owner == id || m.stopsToo(s) || m.comparePeers(s, id, s.Owner) > 0 {
 		return
 	}
 	online := m.eligible()

@@ -34,7 +34,7 @@ func (f facts) Node(id cluster.NodeID) placement.Node {
 	return f.m.nodeFacts(f.s, id, (*service).takes)
 }
 func (f facts) Fitness(id cluster.NodeID) placement.Fitness { return f.m.fitness(f.s, id) }
-func (f facts) Peers(id cluster.NodeID) int                 { return len(f.s.peersOn(id)) }
+func (f facts) Peers(id cluster.NodeID) int                 { return f.m.peers(f.s, id) }
 func (f facts) Memory(id cluster.NodeID) int64              { return f.m.loadWith(f.s, id) }
 
 // fit applies all placement filters to one node. `online` is the set of nodes that the caller chooses from,

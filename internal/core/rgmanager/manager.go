@@ -31,6 +31,12 @@ type Manager struct {
 	// agenda caches which services an event can affect. It is nil unless the latest event is one of the
 	// frequent types that accompany a VM start (see keepsAgenda).
 	agenda *agenda
+	// roomless includes every service that awaits room, in the order of `ranked`.
+	roomless []*service
+	// placing is the service that Manager.placeEach is visiting, or nil.
+	placing *service
+	// uncached turns off the agenda and the counts of anti-affinity groups, for tests that compare decisions.
+	uncached bool
 
 	// The following fields are valid for one Step only.
 

@@ -87,11 +87,19 @@ func (m *Manager) measured(id cluster.NodeID, r Measurement) {
 	if news.Host != nil {
 		m.node(id).Size = *news.Host
 	}
+	resized := false // after a move, the new owner usually reports the known size
 	for name, size := range news.Sizes {
-		m.Services[name].Demand = demand{size, id}
+		s := m.Services[name]
+		if s.Demand.Size != size {
+			m.wake(s)
+			resized = true
+		}
+		s.Demand = demand{size, id}
+	}
+	if m.byMemory() && resized {
+		m.rank()
 	}
 	if m.byMemory() && !news.IsZero() {
-		m.rank()
 		m.freeSlot()
 	}
 }

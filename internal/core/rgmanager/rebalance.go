@@ -172,7 +172,7 @@ func (m *Manager) bestImprovement(risky riskyMoves) (chosen improvement) {
 func (m *Manager) benefit(s *service, id cluster.NodeID, online cluster.NodeIDs) (_ improvement, helps bool) {
 	from, to := m.capacity(s.Owner), m.capacity(id)
 	source, target := load(from, 0), load(to, s.Demand.Memory)
-	i := improvement{service: s, target: id, separated: s.comparePeers(s.Owner, id), relief: source - max(target, load(from, -s.Demand.Memory))}
+	i := improvement{service: s, target: id, separated: m.comparePeers(s, s.Owner, id), relief: source - max(target, load(from, -s.Demand.Memory))}
 	rating := func(id cluster.NodeID) placement.Score {
 		score, _ := s.domain.Score(id, 0, online)
 		return score

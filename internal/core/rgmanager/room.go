@@ -24,7 +24,7 @@ func (m *Manager) noRoom(s *service, id cluster.NodeID) reason.Code {
 	switch {
 	case !m.constrained(s) || s.keepsPlace(id):
 		return ""
-	case s.group != nil && s.group.strict && len(s.peersOn(id)) > 0:
+	case s.group != nil && s.group.strict && m.peers(s, id) > 0:
 		return placement.AntiAffinity
 	case m.byMemory() && m.lacksMemory(s, id):
 		return placement.NoMemory
@@ -74,11 +74,20 @@ func (m *Manager) stuck(s *service) reason.Reason {
 	return reason.Reason{}
 }
 
+func (s *service) awaitsRoom() bool { return len(s.AwaitsRoom) > 0 }
+
 // awaitRoom records in AwaitsRoom the nodes that reject a stopped service only because of memory or strict
 // anti-affinity. It logs a warning when the service begins to wait for those nodes.
 func (m *Manager) awaitRoom(s *service, online cluster.NodeIDs) {
-	waited := len(s.AwaitsRoom) > 0
-	if s.AwaitsRoom = m.fullNodes(s, online); len(s.AwaitsRoom) == 0 || waited || s.Job != nil && s.Job.Retry {
+	waited := s.awaitsRoom()
+	m.wake(s)
+	if s.AwaitsRoom = m.fullNodes(s, online); !s.awaitsRoom() || waited {
+		return
+	}
+	if at, listed := slices.BinarySearchFunc(m.roomless, s, m.compareRank); !listed {
+		m.roomless = slices.Insert(m.roomless, at, s)
+	}
+	if s.Job != nil && s.Job.Retry {
 		return
 	}
 	why := reason.New(whyAwaitsRoom, m.whyFull(s, s.AwaitsRoom))
@@ -109,14 +118,38 @@ func (m *Manager) useFreedRoom() {
 	if !m.slotFreed || !m.constrains() {
 		return
 	}
-	for _, s := range m.ranked {
+	m.roomless = slices.DeleteFunc(m.roomless, func(s *service) bool { return !s.awaitsRoom() })
+	var known roomCheck
+	for _, s := range m.roomless {
 		awaited := s.AwaitsRoom
-		if len(awaited) == 0 || s.Job != nil || !slices.ContainsFunc(awaited, func(id cluster.NodeID) bool { return m.noRoom(s, id) == "" }) {
+		if s.Job != nil || !slices.ContainsFunc(m.worthChecking(s, &known), func(id cluster.NodeID) bool { return m.noRoom(s, id) == "" }) {
 			continue
 		}
+		known = roomCheck{}
 		online := m.eligible()
 		if m.consider(s, filter(online, awaited.Has)); s.Job != nil {
 			s.Job.Tried = filter(online, func(id cluster.NodeID) bool { return !awaited.Has(id) })
 		}
 	}
+}
+
+// roomCheck remembers which of the awaited nodes have an amount of memory free.
+type roomCheck struct {
+	memory          cluster.MiB
+	awaited, enough cluster.NodeIDs
+}
+
+// worthChecking returns the nodes that a waiting service awaits, without some that lack the memory for it.
+// Consecutive services usually have the same size and await the same nodes, so they share one check. It does not
+// compute Manager.ledger, because the later decisions of a step depend on when that happens.
+func (m *Manager) worthChecking(s *service, known *roomCheck) cluster.NodeIDs {
+	holdsMemory := s.Owner != 0 || len(s.booked) > 0
+	if !m.byMemory() || m.ledger == nil || holdsMemory || m.uncached {
+		return s.AwaitsRoom
+	}
+	if known.memory != s.Demand.Memory || !slices.Equal(known.awaited, s.AwaitsRoom) {
+		enough := filter(s.AwaitsRoom, func(id cluster.NodeID) bool { return !m.lacksMemory(s, id) })
+		*known = roomCheck{s.Demand.Memory, s.AwaitsRoom, enough}
+	}
+	return known.enough
 }

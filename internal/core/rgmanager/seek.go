@@ -197,11 +197,14 @@ func (m *Manager) found(ev Found) {
 	for _, s := range ev.Services {
 		asked[s.Op] = s
 	}
-	services := m.ranked
-	if !m.constrains() {
-		// Without memory placement or anti-affinity, priority order does not matter here, so only the
-		// services that are not idle are scanned.
-		services = slices.Clone(m.awake())
+	var services []*service
+	for _, s := range m.awake() {
+		if j := s.Job; j != nil && len(j.Awaiting) > 0 && asked[j.Op].Op == j.Op {
+			services = append(services, s)
+		}
+	}
+	if m.constrains() { // otherwise the services do not compete for room
+		slices.SortFunc(services, m.compareRank)
 	}
 	for _, s := range services {
 		j := s.Job
