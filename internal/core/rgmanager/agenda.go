@@ -133,3 +133,10 @@ func (m *Manager) awake() []*service {
 	}
 	return m.agenda.awake
 }
+
+// anyJob reports whether a service that has a job satisfies a predicate. A queued job can rest, so Manager.awake
+// does not list all jobs.
+func (m *Manager) anyJob(is func(*service) bool) bool {
+	matches := func(s *service) bool { return s != nil && s.Job != nil && is(s) }
+	return slices.ContainsFunc(m.awake(), matches) || slices.ContainsFunc(m.Queued, func(name string) bool { return matches(m.Services[name]) })
+}

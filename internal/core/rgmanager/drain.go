@@ -226,12 +226,10 @@ func (m *Manager) remains(id cluster.NodeID) (failed, later []string) {
 // undrain request.
 func (m *Manager) moving(id cluster.NodeID) bool {
 	drained := m.node(id).Drained
-	for name, s := range m.Services {
+	return m.anyJob(func(s *service) bool {
 		// A job may still move a service that noteUnmoved has recorded as not moved.
-		_, noted := m.node(id).Drain.Failed[name]
-		if j := s.Job; j != nil && (j.Drain == id || drained && (noted || s.Owner == id || s.MayRun.Has(id) || j.Node == id || j.Target == id || j.Origin == id)) {
-			return true
-		}
-	}
-	return false
+		_, noted := m.node(id).Drain.Failed[s.name]
+		j := s.Job
+		return j.Drain == id || drained && (noted || s.Owner == id || s.MayRun.Has(id) || j.Node == id || j.Target == id || j.Origin == id)
+	})
 }

@@ -199,3 +199,20 @@ func BenchmarkGrowth(b *testing.B) {
 		}
 	}
 }
+
+// TestDrainAwaitsQueuedMoves drains a node while a migration between other nodes holds the only slots.
+func TestDrainAwaitsQueuedMoves(t *testing.T) {
+	m := large(t, 3, 3)
+	if err := m.load(strings.Replace(m.Config, "<rm>", `<rm max_migrations="1">`, 1)); err != nil {
+		t.Fatal(err)
+	}
+	m.index()
+	m.Step(Request{ID: "1", From: 1, Verb: cluster.Migrate, Service: "vm:vm0", Target: 2})
+	m.Step(Request{ID: "2", From: 1, Verb: cluster.Drain, Target: 3})
+	if j := m.Services["vm:vm2"].Job; j == nil || j.Phase != queued {
+		t.Fatalf("the job of vm:vm2 is %v; want a queued migration", j)
+	}
+	if actions := m.Step(Measured{Node: 1}); m.node(3).Drain == nil {
+		t.Errorf("the drain has ended before its migration: %v", actions)
+	}
+}
