@@ -79,10 +79,10 @@ FROM  ?= 1
 simulate: ## run SEEDS random cluster simulations, starting at seed FROM
 	go test -timeout 0 -v -run '^TestSchedules$$' ./internal/testing/sim -seeds $(SEEDS) -from $(FROM)
 
-.PHONY: bench-status bench-migration bench-failover bench-fullhost bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
+.PHONY: bench-status bench-migration bench-failover bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci bench-micro
 LAB_BENCH := go test ./internal/testing/lab -run '^$$' -timeout 40m -bench
 bench: ## measure the figures of docs/performance.md, one benchmark at a time, as root
-	@$(MAKE) -s -j1 bench-status bench-migration bench-failover bench-fullhost bench-scale bench-token bench-records bench-dlm bench-luci
+	@$(MAKE) -s -j1 bench-status bench-migration bench-failover bench-fullhost bench-reboot bench-scale bench-token bench-records bench-dlm bench-luci
 bench-status: deps-bench build ## measure clustat beside Pacemaker
 	$(LAB_BENCH) '^BenchmarkStatus$$' -benchtime 31x
 bench-migration: deps-demo build ## measure live migration
@@ -92,6 +92,8 @@ bench-failover: deps-bench build ## measure failover with each kind of quorum
 	$(LAB_BENCH) '^BenchmarkFailover$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
 bench-fullhost: deps-bench build ## measure the drain and failover of a full node
 	$(LAB_BENCH) '^BenchmarkFullHost$$/$(ONLY)' -benchtime 1x -count $(or $(COUNT),3)
+bench-reboot: deps-bench build ## measure a rolling reboot beside Pacemaker
+	for run in $$(seq $(or $(COUNT),3)); do $(LAB_BENCH) '^BenchmarkRollingReboot$$/$(ONLY)' -benchtime 1x || exit; done
 .PHONY: token-hold
 token-hold: deps-demo build ## test a token of TOKEN ms under migration load for HOLD=10m
 	$(LAB_BENCH) '^BenchmarkTokenHold$$' -benchtime 1x -timeout 0 $(TOKEN:%=-hold-token %) $(HOLD:%=-hold %)
@@ -104,6 +106,7 @@ bench-luci: ## measure luci's pages
 	go test ./internal/web/luci -run '^$$' -bench '^BenchmarkStatusPage$$' -benchtime 20x -count 3
 bench-scale: ## measure the resource manager on large clusters
 	go test ./internal/core/rgmanager -run '^$$' -bench '^Benchmark(NodeDeath|Recovery|Replica|Placement|Protection)$$' -benchtime 5x -count 3
+	go test ./internal/core/rgmanager -run '^$$' -bench '^BenchmarkGrowth$$' -benchtime 9x
 	go test -p 1 ./internal/admin/confcheck ./internal/admin/scenario -run '^$$' -bench '^Benchmark(Check|Failover)$$' -benchtime 3x -count 3
 bench-token: deps-demo build ## measure an idle ring
 	$(LAB_BENCH) '^BenchmarkToken$$' -benchtime 3x

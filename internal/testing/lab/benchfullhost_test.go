@@ -68,7 +68,8 @@ func newFullHost(b *testing.B) *fullHost {
 	return f
 }
 
-func (f *fullHost) fangnetz(b *testing.B) {
+// startFangnetz starts a cluster whose VMs are disabled.
+func (f *fullHost) startFangnetz(b *testing.B) {
 	var nodes, devices, vms strings.Builder
 	for _, h := range f.Hosts {
 		fmt.Fprintf(&nodes, `<clusternode name="%s" nodeid="%d"><fence><method name="1"><device name="%s"/></method></fence></clusternode>`, h.ClusterName(), h.number, h.Name)
@@ -77,20 +78,29 @@ func (f *fullHost) fangnetz(b *testing.B) {
 	for _, name := range f.vms {
 		fmt.Fprintf(&vms, `<vm name="%s" autostart="0"/>`, name)
 	}
-	run(b, f.full, "virsh", f.each("define /root/VM.xml;"))
 	for _, h := range f.Hosts {
 		must(b, h.WriteFile(confFile, fmt.Sprintf(`<cluster name="full" config_version="1"><totem token="%d"/><fence_daemon post_join_delay="300"/>
 <clusternodes>%s</clusternodes><fencedevices>%s</fencedevices><rm>%s</rm></cluster>`, fullHostToken, &nodes, &devices, &vms), 0o640))
 		must(b, h.Start(b.Context(), "cmand"))
 	}
 	awaitOutput(b, f.full, `rgmanager="1"`, len(f.Hosts), "clustat", "-x")
+}
+
+func (f *fullHost) fangnetz(b *testing.B) {
+	run(b, f.full, "virsh", f.each("define /root/VM.xml;"))
+	f.startFangnetz(b)
 	run(b, f.full, "sh", "-ec", f.each("clusvcadm -e vm:VM -m "+f.full.ClusterName()+";"))
 	f.drain(b, "clusvcadm --drain "+f.full.ClusterName())
 	run(b, f.full, "clusvcadm", "--undrain", f.full.ClusterName())
 	f.cutPower(b)
 }
 
-func (f *fullHost) pacemaker(b *testing.B) {
+// startPacemaker starts a cluster that runs each VM on its home, and moves it back there.
+func (f *fullHost) startPacemaker(b *testing.B, home func(vm int) *Host) {
+	var homes string
+	for i, name := range f.vms {
+		homes += fmt.Sprintf(`<rsc_location id="%s-home" rsc="%[1]s" node="%s" score="100"/>`, name, home(i).Name)
+	}
 	settings := func(id string, pairs ...string) string {
 		return strings.ReplaceAll(nvpairs(pairs...), ` id="`, ` id="`+id+"-")
 	}
@@ -104,9 +114,12 @@ func (f *fullHost) pacemaker(b *testing.B) {
 		resources: `<primitive id="power" class="stonith" type="fence_ipmilan"><instance_attributes id="power-settings">` +
 			nvpairs("ip="+f.full.PowerAddress(), "username="+PowerUser, "password="+PowerPassword, "lanplus=1", "cipher=3", "pcmk_host_list="+f.full.Name, "pcmk_host_argument=none") +
 			`</instance_attributes></primitive>` + f.each(guest),
-		constraints: f.each(`<rsc_location id="VM-home" rsc="VM" node="`+f.full.Name+`" score="100"/>`) +
-			`<rsc_location id="power-away" rsc="power" node="` + f.full.Name + `" score="-INFINITY"/>`,
+		constraints: homes + `<rsc_location id="power-away" rsc="power" node="` + f.full.Name + `" score="-INFINITY"/>`,
 	}.start(b, f.Hosts, len(f.vms)+1)
+}
+
+func (f *fullHost) pacemaker(b *testing.B) {
+	f.startPacemaker(b, func(int) *Host { return f.full })
 	standby := "crm_attribute --node " + f.full.Name + " --name standby --update "
 	f.drain(b, standby+"on")
 	run(b, f.full, "sh", "-ec", standby+"off")

@@ -115,24 +115,34 @@ func (h *Host) Started(guest string) (time.Time, error) {
 
 // lastLogged is the time of the last line of a guest's QEMU log that begins with what.
 func (h *Host) lastLogged(guest, what string) (time.Time, error) {
-	var last time.Time
+	times, err := h.logged(guest, what)
+	if len(times) == 0 {
+		return time.Time{}, err
+	}
+	return times[len(times)-1], err
+}
+
+// logged returns the times of all lines of a guest's QEMU log that begin with what.
+func (h *Host) logged(guest, what string) (times []time.Time, err error) {
 	log, err := os.ReadFile(filepath.Join(h.Logs(), "libvirt/qemu", guest+".log"))
 	if errors.Is(err, os.ErrNotExist) {
-		return last, nil
+		return nil, nil
 	}
 	if err != nil {
-		return last, err
+		return nil, err
 	}
 	for line := range strings.Lines(string(log)) {
 		stamp, _, found := strings.Cut(line, ": "+what)
 		if !found {
 			continue
 		}
-		if last, err = time.Parse("2006-01-02 15:04:05.999-0700", stamp); err != nil {
-			return last, fmt.Errorf("%s: no time in %q: %v", h.Name, line, err)
+		at, err := time.Parse("2006-01-02 15:04:05.999-0700", stamp)
+		if err != nil {
+			return nil, fmt.Errorf("%s: no time in %q: %v", h.Name, line, err)
 		}
+		times = append(times, at)
 	}
-	return last, nil
+	return times, nil
 }
 
 // Tick is one line of a guest's counter.
