@@ -48,6 +48,8 @@ func longEntries(tree fs.FS) ([]entry, error) {
 	return append(entries,
 		stockEntry("container systemd", "bookworm", "-containers "+documents+"systemd.md"),
 		stockEntry("container shutdown", "bookworm", "-containers -hosts=3 "+documents+"shutdown.md"),
+		stockEntry("container reboot three", "bookworm", "-containers -hosts=3 "+documents+"reboot.md"),
+		stockEntry("container reboot pair", "bookworm", "-containers "+documents+"reboot.md"),
 		stockEntry("vm tutorial bookworm", "bookworm", tutorial),
 		stockEntry("vm storage bookworm", "bookworm", documents+"storage.md"),
 		stockEntry("vm tutorial trixie", "trixie", tutorial),

@@ -208,7 +208,13 @@ func (r *reader) do(ctx context.Context, s transcript.Step) ([]string, error) {
 func (r *reader) typed(ctx context.Context, s transcript.Step) (string, error) {
 	switch s.Where {
 	case "you":
-		out, err := r.lab.Administrator(ctx, r.dir, s.Command).CombinedOutput()
+		var names []string
+		for _, h := range r.lab.Hosts {
+			names = append(names, h.Name)
+		}
+		cmd := r.lab.Administrator(ctx, r.dir, s.Command)
+		cmd.Env = append(cmd.Environ(), "HOSTS="+strings.Join(names, " "))
+		out, err := cmd.CombinedOutput()
 		var failed *exec.ExitError
 		if errors.As(err, &failed) {
 			err = fmt.Errorf("exit status %d", failed.ExitCode())
