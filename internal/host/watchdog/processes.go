@@ -247,6 +247,12 @@ func guest(cmdline []byte) (name string, isQEMU bool) {
 	return name, true
 }
 
+// GuestName returns the name of the guest in the content of /proc/PID/cmdline, or "" if it names none.
+func GuestName(cmdline []byte) string {
+	name, _ := guest(cmdline)
+	return name
+}
+
 // options splits a QEMU option list at commas. A doubled comma stands for a literal one.
 func options(list string) []string {
 	const comma = "\x00" // NUL cannot occur in an argument
