@@ -5,7 +5,7 @@ import "fangnetz/internal/sys/getopt"
 var help = getopt.Help{
 	Name:    "clusvcadm",
 	Summary: "start, stop and move cluster services and VMs",
-	Usage:   []string{"ACTION [-m NODE | -F] [--dry-run] [-q]"},
+	Usage:   []string{"ACTION [-m NODE | -F] [--dry-run] [-q]", "--reboot NODE...|all [--if-needed] [--stop-vms] [--no-wait] [--dry-run]"},
 	Options: []getopt.Item{
 		{"-e SERVICE", "enable and start the service, by default on this node; name a VM as vm:NAME"},
 		{"-d SERVICE", "stop and disable the service; also clears the failed state"},
@@ -21,6 +21,8 @@ var help = getopt.Help{
 		{"--sync VM", "wait until all members have stored the VM's definition, disk chain and TPM"},
 		{"--drain NODE", "move all services off the node for maintenance"},
 		{"--undrain NODE", "return the node to service and move the services back"},
+		{"--reboot", "reboot the named nodes in turn, or all, or localhost; VMs migrate away and back"},
+		{"--cancel-reboot", "cancel the rolling reboot, and bring the current node back"},
 		{"--rebalance", "live-migrate VMs to even out memory and resolve anti-affinity violations"},
 		{"--maintenance on|off", "suspend or resume fencing and recovery in the whole cluster, for network work"},
 		{"-l", "lock: prevent services from starting on any node"},
@@ -29,6 +31,11 @@ var help = getopt.Help{
 		{"-m NODE, -n NODE", "the target node for -e, -r and -M"},
 		{"-F", "with -e: let the failover domain choose the node"},
 		{"--force", "with --maintenance on: proceed although DLM lockspaces exist"},
+		{"--if-needed", "with --reboot: skip the nodes that need no reboot"},
+		{"--stop-vms", "with --reboot: allow stopping the VMs that cannot migrate"},
+		{"--no-wait", "with --reboot: only queue the nodes"},
+		{"--hook-timeout SECONDS", "with --reboot: limit the upgrade hooks of each node; default 3600"},
+		{"--boot-timeout SECONDS", "with --reboot: limit the wait for each node; default 1800"},
 		{"--dry-run", "show what the action would do, and change nothing"},
 		{"-q", "print only usage and connection errors"},
 		{"-v", "print the version"},
@@ -38,5 +45,6 @@ var help = getopt.Help{
 		"clusvcadm -e vm:web",
 		"clusvcadm -M vm:web -m node2",
 		"clusvcadm --drain node1 --dry-run",
+		"clusvcadm --reboot all",
 	},
 }

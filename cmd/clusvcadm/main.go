@@ -27,7 +27,8 @@ import (
 var version = "unknown" // set by the linker
 
 // long lists the long options, which RHCS did not have.
-var long = []string{"dry-run", "force", "drain:", "undrain:", "maintenance:", "rebalance", "sync:", "abort:", "console:"}
+var long = []string{"dry-run", "force", "drain:", "undrain:", "maintenance:", "rebalance", "sync:", "abort:", "console:",
+	"reboot", "cancel-reboot", "if-needed", "stop-vms", "no-wait", "hook-timeout:", "boot-timeout:"}
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
@@ -56,6 +57,7 @@ type options struct {
 	byDomain bool
 	dryRun   bool
 	force    bool
+	reboot   rebootOptions
 }
 
 // whole reports whether the verb applies to a whole node instead of a service.
@@ -88,6 +90,8 @@ func (c *command) run(ctx context.Context, args []string) int {
 			}
 		case "drain", "undrain":
 			q.verb, q.service, node = cluster.Verb(opt.Long), "", &opt.Arg
+		case "reboot", "cancel-reboot":
+			q.verb = cluster.Verb(opt.Long)
 		case "force":
 			q.force = true
 		case "rebalance":
@@ -95,6 +99,7 @@ func (c *command) run(ctx context.Context, args []string) int {
 		case "sync", "abort", "console":
 			q.verb, q.service = cluster.Verb(opt.Long), opt.Arg
 		}
+		q.reboot.take(opt)
 		switch opt.Letter {
 		case 'm', 'n':
 			q.target = &opt.Arg
@@ -133,6 +138,11 @@ func (c *command) dispatch(ctx context.Context, q options, node *string) int {
 	switch {
 	case q.force && q.verb != cluster.MaintenanceOn:
 		fmt.Fprintln(c.stderr, "Cannot use '--force' without '--maintenance on'")
+		return 1
+	case q.verb == rebootVerb || q.verb == cancelRebootVerb:
+		return c.reboot(ctx, q)
+	case q.reboot.given != "":
+		fmt.Fprintf(c.stderr, "Cannot use '--%s' without '--reboot'\n", q.reboot.given)
 		return 1
 	case q.verb == syncVerb:
 		return c.sync(ctx, q)

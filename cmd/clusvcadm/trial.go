@@ -16,6 +16,11 @@ func (c *command) try(ctx context.Context, a wire.Action, st cluster.Status, wor
 	ctx, cancel := context.WithTimeout(ctx, 4*c.patience)
 	defer cancel()
 	answer, err := c.client.Act(ctx, a)
+	return c.showTrial(a.Service, st, words, answer, err)
+}
+
+// showTrial prints the response to a dry run, and returns the exit status.
+func (c *command) showTrial(service string, st cluster.Status, words string, answer wire.Answer, err error) int {
 	if refusal, ok := errors.AsType[*wire.Refusal](err); ok {
 		fmt.Fprintf(c.stdout, "%s\ncmand rejected the dry run: %s\n", words, refusal.Message)
 		return 1
@@ -38,7 +43,7 @@ func (c *command) try(ctx context.Context, a wire.Action, st cluster.Status, wor
 	}
 	fmt.Fprintf(c.stdout, "Result: %s\n", c.form.release.Words(answer.Result))
 	if answer.Owner != 0 && answer.Result == cluster.Success {
-		fmt.Fprintf(c.stdout, "%s would be running on %s\n", a.Service, memberName(st, answer.Owner))
+		fmt.Fprintf(c.stdout, "%s would be running on %s\n", service, memberName(st, answer.Owner))
 	}
 	return answer.Result.ExitStatus()
 }

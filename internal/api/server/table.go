@@ -39,6 +39,7 @@ func routes() []route {
 		{"POST", wire.AbortPath, wire.Operate, maxRequest, withJSON(serveAbort)},
 		{"GET", wire.CountersPath, wire.Look, 0, serveCounters},
 		{"POST", wire.ActPath, wire.Operate, maxRequest, withJSON(serveAct)},
+		{"POST", wire.RebootPath, wire.Configure, maxRequest, inspecting(serveReboot)},
 		{"GET", wire.ConfigPath, wire.Configure, 0, serveConfig},
 		{"PUT", wire.ConfigPath, wire.Configure, wire.MaxConfig, serveUpdate},
 		{"POST", wire.ConfigPath, wire.Configure, wire.MaxConfig, serveObjections},

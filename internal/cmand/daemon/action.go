@@ -133,6 +133,8 @@ func (d *Daemon) perform(ctx context.Context, t *local.Task) rgmanager.Event {
 			}
 			return nil
 		}))
+	case rgmanager.RebootTask:
+		return d.performRebootTask(ctx, a)
 	case local.StoreIntent:
 		return done(d.writeIntent(ctx, a.SavedIntent))
 	case local.Persist:

@@ -24,6 +24,7 @@ type aside struct {
 	Abort    *abort            `json:",omitempty"`          // asks to abort a migration
 	Sync     *recordSync       `json:",omitempty"`          // asks to multicast a VM's changes in libvirt (clusvcadm --sync); local.Core answers
 	Observe  *observation      `json:",omitempty"`          // asks for the node's resource usage or for a VM screenshot
+	Reboot   *question         `json:",omitempty"`          // asks what the node knows about its own reboot
 	Answer   *answer           `json:"Rehearsed,omitempty"` // answers any of the questions above
 	KeyStep  *keyStep          `json:",omitempty"`
 	KeyDone  *keyDone          `json:",omitempty"`
@@ -51,6 +52,7 @@ type answer struct {
 	Ready   *readiness.Report    `json:",omitempty"` // answers aside.Check
 	Usage   *cluster.Usage       `json:",omitempty"` // answers aside.Observe
 	Image   []byte               `json:",omitempty"` // answers aside.Observe
+	Reboot  *cluster.RebootFacts `json:",omitempty"` // answers aside.Reboot
 	Problem string               `json:",omitempty"` // why the request failed
 }
 
@@ -109,6 +111,9 @@ func (d *Daemon) heard(ctx context.Context, a local.Aside) {
 	}
 	if q := what.Observe; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerObservation(ctx, *q) })
+	}
+	if q := what.Reboot; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerRebootFacts(ctx, *q) })
 	}
 	if q := what.Abort; q != nil && q.On == d.self {
 		end := answer{ID: q.ID, Problem: d.abortHere(q.Service, q.By)}

@@ -166,6 +166,8 @@ type Options struct {
 	Sizer Sizer
 	// Observer measures the load and takes screenshots. If it is nil, both are refused.
 	Observer Observer
+	// Rebooter runs the upgrade hooks and reboots this host. If it is nil, a rolling reboot stops at this node.
+	Rebooter Rebooter
 	// Override opens the pipe of fence_ack_manual; see OpenPipe. If it is nil, there is no pipe.
 	Override func(path string) (Pipe, error)
 	Log      *slog.Logger

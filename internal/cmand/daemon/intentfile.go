@@ -35,7 +35,7 @@ func readIntent(o Options, c *conf.Config) (saved local.SavedIntent) {
 	case saved.Cluster != c.Name:
 		err = fmt.Errorf("the file belongs to cluster %q", saved.Cluster)
 	case saved.Restored:
-		saved.Host, saved.Attendance = o.Self.Host, rgmanager.Attendance{}
+		saved.Host, saved.Attendance, saved.Rolling = o.Self.Host, rgmanager.Attendance{}, nil
 		return saved
 	default:
 		return saved

@@ -94,7 +94,7 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 	}
 	if a.DryRun {
 		answers, err := d.dryRuns(ctx, []wire.Action{a})
-		return answers[0], err
+		return d.warnOfLastCopies(ctx, a, answers[0]), err
 	}
 	by := server.Caller(ctx)
 	if refusal := ""; a.Verb == cluster.Relocate {
@@ -113,7 +113,7 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 	if errors.Is(err, errSilent) && caller.Err() == nil {
 		return wire.Answer{Result: cluster.TryAgain, Problem: err.Error()}, nil
 	}
-	return wire.Answer{Result: r.Result, Owner: r.Owner, Problem: r.Problem}, err
+	return d.warnOfLastCopies(ctx, a, wire.Answer{Result: r.Result, Owner: r.Owner, Problem: r.Problem}), err
 }
 
 // joinWait is how long after a membership change a request waits for the nodes that are joining.

@@ -66,6 +66,9 @@ type heldReply struct {
 
 // changesIntent reports whether a request must be on disk before it is acknowledged.
 func changesIntent(ev rgmanager.Event) bool {
+	if _, ok := ev.(rgmanager.RebootRequest); ok {
+		return true
+	}
 	r, _ := ev.(rgmanager.Request)
 	switch r.Verb {
 	case cluster.Enable, cluster.Disable, cluster.Freeze, cluster.Unfreeze, cluster.Drain, cluster.Undrain, cluster.Lock, cluster.Unlock:

@@ -30,6 +30,9 @@ func hidden(ev rgmanager.Event, secrets *conf.Secrets) rgmanager.Event {
 	case rgmanager.PoweredOn:
 		e.Error = secrets.Redact(e.Error)
 		return e
+	case rgmanager.RebootTaskDone:
+		e.Error = secrets.Redact(e.Error)
+		return e
 	case rgmanager.Unfenced:
 		e.Error = secrets.Redact(e.Error)
 		return e

@@ -98,7 +98,7 @@ func (c *Core) execute(a rgmanager.Action) {
 		c.beginPowerOn(a)
 	case rgmanager.Unfence:
 		c.queue(c.task(a, unfenceKey))
-	case rgmanager.Evict:
+	case rgmanager.Evict, rgmanager.RebootTask:
 		c.start(c.task(a, ""))
 	case rgmanager.StopFencing:
 		if t := c.fencing[a.Op]; t != nil {

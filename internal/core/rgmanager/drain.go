@@ -1,33 +1,61 @@
 package rgmanager
 
 import (
-	"cmp"
 	"slices"
 	"strings"
+	"time"
 
 	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
+// A drain is a goal. The state holds the flag node.Drained and the requests that wait for a result. The moves follow
+// from them, so no failure of a cmand can lose one.
+
+// featureDrainGoal covers those rules, and the warnings of Manager.drainWarnings. In protocol 11 a node has one
+// request at a time, and only that request and the end of a job begin a move.
+const featureDrainGoal = 12
+
+// joinTime is how long a drain waits for a member that has not reported its services.
+const joinTime = time.Minute
+
+var whyReversed = reason.Define("reversed", "reversed by the {0} request of {1}")
+
 // drain handles a drain or undrain request. A drained node accepts no services. Its services are migrated,
 // or relocated if they cannot migrate. Frozen services, and services with no eligible target, stay. An
 // undrain moves the services back.
 func (m *Manager) drain(r Request) {
-	n := m.node(r.Target)
 	switch {
 	case m.conf.NodeByID(r.Target) == nil:
 		m.refuse(&r, cluster.TargetDead, 0, "")
-		return
 	case !m.Quorate:
 		m.refuse(&r, cluster.NoQuorum, 0, "")
-		return
-	case n.Drain != nil:
+	case m.node(r.Target).Drain != nil && m.protocol < featureDrainGoal:
 		m.refuse(&r, cluster.TryAgain, 0, m.nodeName(r.Target)+" is being drained or undrained")
-		return
+	default:
+		if why := m.drainRequested(r); why != "" {
+			m.refuse(&r, cluster.TryAgain, 0, why)
+			return
+		}
+		m.pursue(r)
 	}
-	n.Drained, n.Drain = r.Verb == cluster.Drain, &drain{Request: r, Began: m.Now, Failed: map[string]reason.Reason{}}
+}
+
+// pursue makes a request the goal of its node. A request without an ID comes from a rolling reboot, and gets no
+// reply.
+func (m *Manager) pursue(r Request) {
+	id, n, drained := r.Target, m.node(r.Target), r.Verb == cluster.Drain
+	if n.Drain != nil && n.Drained != drained {
+		m.reverse(r)
+	}
+	if n.Drain == nil {
+		n.Drain = &drain{Request: r, Began: m.Now, Failed: map[string]reason.Reason{}}
+	} else {
+		n.Drain.Joined = append(n.Drain.Joined, r)
+	}
+	n.Drained = drained
 	m.intentChanged()
-	if n.Drained {
+	if drained {
 		for _, s := range m.ranked {
 			m.evacuate(s)
 		}
@@ -37,16 +65,98 @@ func (m *Manager) drain(r Request) {
 		m.bringBack(s)
 	}
 	m.evaluate()
-	m.failback(r.Target)
+	m.failback(id)
 }
 
-// drain is a pending drain or undrain request. It is answered when all moves have ended, and the result
+// reverse fails the requests that r contradicts, and cancels their moves unless those have begun.
+func (m *Manager) reverse(r Request) {
+	why := reason.New(whyReversed, r.Verb, r.By)
+	for _, s := range m.order {
+		j := s.Job
+		if j == nil || j.Phase != queued || j.Then == finding || !j.serves(r.Target) || m.node(s.Owner).leaves() {
+			continue
+		}
+		if j.Then == stopping {
+			m.transition(s, cluster.Started)
+		}
+		j.addReason(why)
+		m.finish(s, cluster.Failure)
+	}
+	m.endDrain(r.Target, cluster.TryAgain, why.String())
+}
+
+// serves reports whether the job is an automatic move from a drained node, or back to a node.
+func (j *job) serves(id cluster.NodeID) bool {
+	moves := j.Request == nil && (j.Kind == migrate || j.Kind == relocate)
+	return moves && (j.Drain == id || j.Drain == 0 && j.Target == id && !j.Remedy)
+}
+
+// drain holds the drain or undrain requests of a node. They are answered when all moves have ended, and the result
 // depends on where the services are then.
 type drain struct {
 	Request Request
-	Began   Time
+	// Joined holds the later requests with the same verb.
+	Joined []Request `json:",omitempty" since:"12"`
+	Began  Time
 	// Failed holds the reason why a service was not moved or why its move failed, by full service name.
 	Failed map[string]reason.Reason
+	// Overdue is set when the requests have waited joinTime for a joining member.
+	Overdue bool `json:",omitempty" since:"12"`
+}
+
+// requests returns the requests that wait for a reply. d may be nil.
+func (d *drain) requests() []Request {
+	if d == nil {
+		return nil
+	}
+	return filter(append([]Request{d.Request}, d.Joined...), func(r Request) bool { return r.ID != "" || r.From != 0 })
+}
+
+// pursueDrains begins the moves that the drained nodes still need. It reads all services, so it runs only after
+// an event that can have made such a move possible (Manager.drainsDue).
+func (m *Manager) pursueDrains() {
+	due := m.drainsDue && m.protocol >= featureDrainGoal && m.Quorate
+	if m.drainsDue = false; !due || !m.anyNode(func(n *node) bool { return n.Drained }) {
+		return
+	}
+	for _, s := range m.ranked {
+		if s.StuckOn != s.Owner && len(s.MayRun) == 1 && m.node(s.Owner).State == ready {
+			m.evacuate(s)
+		}
+	}
+}
+
+// interruptMoves marks the moves of drains and undrains whose source or target has lost its cmand. Their failure
+// says nothing about the next attempt.
+func (m *Manager) interruptMoves(left cluster.NodeIDs) {
+	if m.protocol < featureDrainGoal || len(left) == 0 {
+		return
+	}
+	for _, s := range m.order {
+		s.StuckOn = 0
+		switch j := s.Job; {
+		case j == nil || !left.Has(j.Origin) && !left.Has(j.Target):
+		case j.Drain != 0:
+			j.Interrupted = true
+		case j.serves(j.Target) && m.node(j.Target).Drain != nil:
+			j.Joined = j.Joined.With(j.Target)
+		}
+	}
+}
+
+// forgetDrainGoals drops the state that protocol 11 cannot represent.
+func (m *Manager) forgetDrainGoals() {
+	for _, id := range m.nodeIDs() {
+		if d := m.node(id).Drain; d != nil && (len(d.Joined) > 0 || d.Overdue || len(d.requests()) == 0) {
+			m.endDrain(id, cluster.TryAgain, "a member runs an older release; repeat the request")
+		}
+		m.stopTimer(drainTimer, id)
+	}
+	for _, s := range m.order {
+		if s.StuckOn = 0; s.Job != nil {
+			s.Job.Interrupted = false
+		}
+	}
 }
 
 // noteUnmoved records why the pending drain or undrain of node id could not move a service. The reason
@@ -77,6 +187,8 @@ func (m *Manager) evacuate(s *service) {
 		m.noteUnmoved(id, s.name, reason.Combine(whyDetail, reason.New(whyNoTarget), m.stuck(s)))
 	case m.storageHangs(s):
 		m.noteUnmoved(id, s.name, m.whyPinned(s))
+	case !m.sparesGuest(s).IsZero():
+		m.noteUnmoved(id, s.name, m.sparesGuest(s))
 	case k == relocate && !m.mayMove(s, id, target):
 		m.noteUnmoved(id, s.name, reason.Combine(whyDetail, reason.New(whyNoTarget), m.whyUnfit(s, target)))
 	case m.Locked && k == relocate:
@@ -107,6 +219,8 @@ func (m *Manager) updateHome(s *service, j *job) {
 		s.Home = 0 // an administrator has moved or stopped the service
 	case returning && s.Owner != j.Target && (s.Owner == 0 || j.Phase == queued || !m.eligible().Has(j.Target) || unfit):
 		// Move the service back later: it is stopped, its move had not begun, or its home node cannot take it.
+		s.Home = j.Target
+	case returning && s.Owner != j.Target && j.Interrupted:
 		s.Home = j.Target
 	case j.Tried.Has(s.Home) && m.eligible().Has(s.Home):
 		s.Home = 0 // the service failed to start on its home node
@@ -167,8 +281,7 @@ func (m *Manager) bringBack(s *service) {
 // answerDrains replies to the drain and undrain requests whose moves have all ended.
 func (m *Manager) answerDrains() {
 	for _, id := range m.nodeIDs() {
-		d := m.node(id).Drain
-		if d == nil || m.moving(id) {
+		if m.node(id).Drain == nil || m.moving(id) || m.awaitsMembers(id) {
 			continue
 		}
 		result := cluster.Success
@@ -176,22 +289,41 @@ func (m *Manager) answerDrains() {
 		if len(failed) > 0 {
 			result = cluster.Failure
 		}
-		why := strings.Join(slices.Concat(failed, later, m.unmanagedGuests(id)), "\n")
-		m.node(id).Drain = nil
-		m.do(Reply{On: d.Request.From, ID: d.Request.ID, Result: result, Problem: why})
-		m.record(cluster.Entry{Began: d.Began, What: string(d.Request.Verb), By: d.Request.By, To: id, Result: result, Reason: why})
+		why := strings.Join(slices.Concat(failed, later, m.drainWarnings(id)), "\n")
+		m.drainEnded(id)
+		m.endDrain(id, result, why)
 	}
 }
 
-// unmanagedGuests warns of the guests that a drain cannot move, because cluster.conf does not list them.
-func (m *Manager) unmanagedGuests(id cluster.NodeID) (warnings []string) {
-	n := m.node(id)
-	for _, g := range n.Size.Unmanaged {
-		if n.Drained && n.takesPart() && g.Running {
-			warnings = append(warnings, g.Name+": this unmanaged guest keeps running on "+m.nodeName(id)+", and a reboot would stop it")
-		}
+func (m *Manager) endDrain(id cluster.NodeID, result cluster.Result, why string) {
+	d := m.node(id).Drain
+	m.node(id).Drain = nil
+	m.stopTimer(drainTimer, id)
+	for _, r := range d.requests() {
+		m.do(Reply{On: r.From, ID: r.ID, Result: result, Problem: why})
+		m.record(cluster.Entry{Began: d.Began, What: string(r.Verb), By: r.By, To: id, Result: result, Reason: why})
 	}
-	return warnings
+}
+
+// awaitsMembers reports whether the requests of a node wait for a cmand that restarts, because services have yet
+// to move. It starts the timer that limits the wait for a joining member.
+func (m *Manager) awaitsMembers(id cluster.NodeID) bool {
+	n := m.node(id)
+	absent := m.anyNode(func(n *node) bool { return n.State == lost })
+	silent := !n.Drain.Overdue && m.AwaitsProbe()
+	if m.protocol < featureDrainGoal || !absent && !silent {
+		return false
+	}
+	toMove := func(s *service) bool {
+		return !s.Frozen && (n.Drained && s.MayRun.Has(id) || !n.Drained && s.Home == id)
+	}
+	if !slices.ContainsFunc(m.order, toMove) {
+		return false
+	}
+	if !absent && !m.timerRuns(drainTimer, id) {
+		m.startTimer(joinTime, drainTimer, id)
+	}
+	return true
 }
 
 // remains describes the services that a finished drain or undrain has not moved, one line each.
@@ -200,23 +332,12 @@ func (m *Manager) unmanagedGuests(id cluster.NodeID) (warnings []string) {
 func (m *Manager) remains(id cluster.NodeID) (failed, later []string) {
 	n := m.node(id)
 	for _, s := range m.order {
-		cause, noted := n.Drain.Failed[s.name]
-		why := cause.String()
-		switch there := s.MayRun.Has(id); {
-		case !there && (!noted || n.Drained && s.State == cluster.Started), !n.Drained && (!noted || s.Owner == id):
+		_, noted := n.Drain.Failed[s.name]
+		hasLeft := !s.MayRun.Has(id) && (!noted || n.Drained && s.State == cluster.Started)
+		if isBack := !n.Drained && (!noted || s.Owner == id); hasLeft || isBack {
 			continue
-		case there && n.Drained && !n.takesPart():
-			why = "the service may be running there until " + m.nodeName(id) + " has been fenced"
-		case s.State == cluster.Failed:
-			why = reason.Combine(whyDetail, reason.Literal("the service has failed"), cause).String()
-		case s.State == cluster.Disabled && there:
-			why = "the service is disabled but may be running there"
-		case there && s.Frozen:
-			why = "the service is frozen"
-		case s.State != cluster.Started:
-			why = reason.Combine(whyDetail, reason.Literal("the service is "+s.State.String()), cause).String()
 		}
-		line := s.name + ": " + cmp.Or(why, "the service may be running there")
+		line := s.name + ": " + m.whyLeftOn(s, id).String()
 		if !n.Drained && s.Home == id {
 			later = append(later, line)
 		} else {
@@ -226,16 +347,56 @@ func (m *Manager) remains(id cluster.NodeID) (failed, later []string) {
 	return failed, later
 }
 
+var (
+	whyUntilFenced   = reason.Define("until-fenced", "the service may be running there until {0} has been fenced")
+	whyHasFailed     = reason.Define("has-failed", "the service has failed")
+	whyDisabledThere = reason.Define("disabled-there", "the service is disabled but may be running there")
+	whyInState       = reason.Define("in-state", "the service is {0}")
+	whyMayRunThere   = reason.Define("may-run-there", "the service may be running there")
+)
+
+// whyLeftOn explains why a service has not left a drained node, or has not returned to an undrained one.
+func (m *Manager) whyLeftOn(s *service, id cluster.NodeID) reason.Reason {
+	n := m.node(id)
+	var cause reason.Reason
+	if n.Drain != nil {
+		cause = n.Drain.Failed[s.name]
+	}
+	switch there := s.MayRun.Has(id); {
+	case there && n.Drained && !n.takesPart():
+		return reason.New(whyUntilFenced, m.nodeName(id))
+	case s.State == cluster.Failed:
+		return reason.Combine(whyDetail, reason.New(whyHasFailed), cause)
+	case s.State == cluster.Disabled && there:
+		return reason.New(whyDisabledThere)
+	case there && s.Frozen:
+		return reason.New(whyInState, "frozen")
+	case s.State != cluster.Started:
+		return reason.Combine(whyDetail, reason.New(whyInState, s.State), cause)
+	case cause.IsZero():
+		return reason.New(whyMayRunThere)
+	}
+	return cause
+}
+
 // moving reports whether a job is still moving a service from or to a node that has a pending drain or
 // undrain request.
 func (m *Manager) moving(id cluster.NodeID) bool {
-	drained := m.node(id).Drained
-	for name, s := range m.Services {
-		// A job may still move a service that noteUnmoved has recorded as not moved.
-		_, noted := m.node(id).Drain.Failed[name]
-		if j := s.Job; j != nil && (j.Drain == id || drained && (noted || s.Owner == id || s.MayRun.Has(id) || j.Node == id || j.Target == id || j.Origin == id)) {
+	n := m.node(id)
+	return slices.ContainsFunc(m.awake(), func(s *service) bool {
+		j := s.Job
+		switch {
+		case j == nil:
+			return false
+		case j.Drain == id:
 			return true
+		case n.Drained:
+			// A job may still move a service that noteUnmoved has recorded as not moved.
+			_, noted := n.Drain.Failed[s.name]
+			return noted || s.Owner == id || s.MayRun.Has(id) || j.Node == id || j.Target == id || j.Origin == id
 		}
-	}
-	return false
+		startsThere := j.Kind == start && j.Node == id
+		mayFailBack := j.Request == nil && j.Joined.Has(id) || s.Home == id
+		return m.protocol >= featureDrainGoal && (j.serves(id) || startsThere || mayFailBack)
+	})
 }

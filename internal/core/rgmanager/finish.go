@@ -31,8 +31,12 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	m.wake(s)
 	s.Job = nil
 	m.freeSlot()
+	awaitedBy := j.Drain
+	if failsBack := j.Drain == 0 && j.serves(j.Target); failsBack && m.protocol >= featureDrainGoal && !m.node(j.Target).Drained {
+		awaitedBy = j.Target
+	}
 	if r != cluster.Success {
-		m.noteUnmoved(j.Drain, s.name, reason.Combine(whyDetail, reason.Literal(r.String()), j.Fault))
+		m.noteUnmoved(awaitedBy, s.name, reason.Combine(whyDetail, reason.Literal(r.String()), j.Fault))
 	}
 }
 
@@ -54,7 +58,10 @@ func (m *Manager) finished(s *service, j *job) {
 	}
 	if s.Owner != 0 && !m.stays(s, j) {
 		m.evacuate(s)
+	} else if m.protocol >= featureDrainGoal && s.Job == nil && m.node(s.Owner).Drained {
+		s.StuckOn = s.Owner
 	}
+	m.drainsDue = m.drainsDue || j.Request != nil // the request may have made room
 	if !m.refusedAtHome(s, j) {
 		m.bringBack(s)
 	}
@@ -77,7 +84,8 @@ func (m *Manager) stays(s *service, j *job) bool {
 	if failed && lost {
 		s.Vacated = 0
 	}
-	return failed && j.Target != s.Owner && !lost || j.LastResort && s.moveKind() == relocate
+	wouldFail := failed && j.Target != s.Owner && !lost || j.LastResort && s.moveKind() == relocate
+	return wouldFail && !j.Interrupted
 }
 
 // nextRequests processes a service's queued requests until one of them begins a job. It reports whether

@@ -24,6 +24,8 @@ type Intent struct {
 	Unwatched map[string]unwatched `json:",omitempty" since:"12"`
 	// Watchdogs survives a cold start too, so that a node can be fenced by its watchdog after one.
 	Watchdogs map[cluster.NodeID]int64 `json:",omitempty" since:"12"`
+	// Rolling is the latest rolling reboot. A cold start stops it.
+	Rolling *rollingReboot `json:",omitempty" since:"12"`
 }
 
 // serviceIntent holds the administrator's settings for one service (see type wanted) that are stored on disk.
@@ -70,6 +72,7 @@ func (e IntentStored) String() string { return fmt.Sprintf("intent stored on %d"
 func (m *Manager) Intent() Intent {
 	i := Intent{Revision: m.Revision, Locked: m.Locked && !m.conf.Disabled, Maintenance: m.Maintenance, Services: map[string]serviceIntent{}}
 	i.Unwatched, i.Watchdogs = maps.Clone(m.Unwatched), maps.Clone(m.Watchdogs)
+	i.Rolling = m.Rolling.clone()
 	i.Drained = m.nodesWhere(func(n *node) bool { return n.Drained })
 	for _, s := range m.order {
 		if of := s.intent(); of != (serviceIntent{}) && !s.removed {
@@ -103,6 +106,7 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 	if m.protocol >= FeatureAbsence {
 		m.Watchdogs = maps.Clone(i.Watchdogs)
 	}
+	m.restoreRolling(i.Rolling, coldStart)
 	for id, n := range m.Nodes {
 		n.Drained = i.Drained.Has(id)
 	}

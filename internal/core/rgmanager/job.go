@@ -67,6 +67,8 @@ type job struct {
 	Joined cluster.NodeIDs
 	// Drain is the node whose drain, undrain, shutdown or return caused the job, or 0 if there is none.
 	Drain cluster.NodeID `json:",omitempty"`
+	// Interrupted is set if the source or the target of such a job has lost its cmand.
+	Interrupted bool `json:",omitempty" since:"12"`
 	// Retry is set if an earlier start has failed. This job is then reported only if it succeeds.
 	Retry bool `json:",omitempty"`
 	// Remedy is set if the job began because a fault of the running VM, such as lost storage, outlasted
@@ -138,7 +140,7 @@ func (m *Manager) begin(s *service, j *job) {
 		defer func() { placed[s.location()]++ }()
 	}
 	m.wake(s)
-	s.Job, s.SlotWait = j, nil
+	s.Job, s.SlotWait, s.StuckOn = j, nil, 0
 	defer m.book(s)
 	if j.Kind != look {
 		m.setUnmanagedOn(s, 0)

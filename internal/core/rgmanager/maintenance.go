@@ -136,6 +136,8 @@ func (m *Manager) switchRefusal(r Request) (cluster.Result, string) {
 		return cluster.TryAgain, m.names(offline) + " could gain quorum without learning of maintenance mode and must join first"
 	case len(unready) > 0:
 		return cluster.TryAgain, m.names(unready) + " must finish joining or leaving first"
+	case m.Rolling.active() != nil:
+		return cluster.TryAgain, "a rolling reboot is in progress"
 	case m.Update != nil:
 		return cluster.TryAgain, "a configuration update is in progress"
 	case busy >= 0:
@@ -276,10 +278,10 @@ func (m *Manager) maintenanceForbids(next *conf.Config) bool {
 	return err != nil || !sameNodes || !reflect.DeepEqual(active.Services, next.Services)
 }
 
-// AwaitedStore returns the next IntentStored event that a mode change is waiting for, or nil. Dry runs and
+// AwaitedStore returns the next IntentStored event that a mode change or a reboot is waiting for, or nil. Dry runs and
 // scenarios have no disks, so they apply the event immediately.
 func (m *Manager) AwaitedStore() Event {
-	if m.Switch == nil || len(m.unstored()) == 0 {
+	if m.Switch == nil && !m.awaitsDurability() || len(m.unstored()) == 0 {
 		return nil
 	}
 	id := m.unstored()[0]

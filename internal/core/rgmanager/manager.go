@@ -49,6 +49,12 @@ type Manager struct {
 	// slotFreed is set if a service that waits for a slot or for memory may be able to proceed (see
 	// Manager.freeSlot).
 	slotFreed bool
+	// drainsDue is set if a service that has stayed on a drained node may be able to move.
+	drainsDue bool
+
+	// forecasting is set in the copy on which Manager.MayGo simulates a drain, and forecastObstacles is the result.
+	forecasting       bool
+	forecastObstacles obstacles
 
 	// unlisted records the first invariant violation, such as a state transition that is missing from the
 	// tables lifecycleMoves or transitions. Manager.Lifecycle reports it to the tests.
@@ -158,6 +164,7 @@ func (m *Manager) Step(ev Event) []Action {
 		return nil
 	}
 	m.prepareAgenda(ev)
+	m.drainsDue = !keepsAgenda(ev)
 	m.apply(ev)
 	m.finishStep()
 	m.completeReboots()
@@ -180,6 +187,10 @@ func (m *Manager) apply(ev Event) {
 		m.recordWatchdogs()
 	case Request:
 		m.request(ev)
+	case RebootRequest:
+		m.rebootRequested(ev)
+	case RebootTaskDone:
+		m.rebootTaskDone(ev)
 	case Done:
 		m.done(ev)
 	case Found:

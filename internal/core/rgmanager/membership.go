@@ -35,6 +35,7 @@ func (m *Manager) membership(ev View) {
 	victims := m.nodesWhere((*node).victim)
 	left, joined := m.changes(ev)
 	m.reassignWork(left)
+	m.interruptMoves(left)
 
 	if ev.Lapsed && wasQuorate && m.Quorate {
 		m.forgetQuorum(false)
@@ -249,6 +250,7 @@ func (m *Manager) form(superseded, unclean bool) {
 		// A node that left cleanly stays in MayRun if it left a failed or frozen service behind.
 		s.suspectAtFormation(mayRun)
 	}
+	m.resumeRolling()
 	for _, id := range m.nodeIDs() {
 		if m.node(id).State == released { // the node's cmand has not exited and may have services to stop
 			m.move(id, leaving)
@@ -277,11 +279,14 @@ func (m *Manager) forgetQuorum(stop bool) {
 	}
 	m.record(cluster.Entry{What: "quorum", Result: cluster.NoQuorum, Reason: "dissolved"})
 	m.Queued = nil
+	m.resetStep()
+	m.RollingStep.QuorumLost = stop && m.Rolling.active() != nil
 	for _, id := range m.nodeIDs() {
-		if d := m.node(id).Drain; d != nil {
-			m.do(Reply{On: d.Request.From, ID: d.Request.ID, Result: cluster.NoQuorum})
-			m.node(id).Drain = nil
+		for _, r := range m.node(id).Drain.requests() {
+			m.do(Reply{On: r.From, ID: r.ID, Result: cluster.NoQuorum})
 		}
+		m.node(id).Drain = nil
+		m.stopTimer(drainTimer, id)
 		m.quorumLost(id)
 	}
 	for _, s := range m.order {

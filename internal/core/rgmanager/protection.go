@@ -181,11 +181,11 @@ func (m *Manager) whyLost(s *service) (cluster.RiskKind, string) {
 }
 
 // forecast returns a simulation on a copy of the manager. Unlike a dry run, it simulates no user request. A
-// rebalance in progress does not continue in the copy.
+// rebalance or rolling reboot in progress does not continue in the copy.
 func (m *Manager) forecast() (*trial, error) {
 	copied, err := m.clone()
 	if err == nil {
-		copied.Rebalance = nil
+		copied.Rebalance, copied.Rolling = nil, nil
 	}
 	return &trial{m: copied}, err
 }

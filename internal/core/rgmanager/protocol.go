@@ -29,6 +29,12 @@ func (m *Manager) speak(protocol int) {
 	if m.protocol < FeatureAbsence {
 		m.forgetAbsence()
 	}
+	if m.protocol < featureRollingReboot {
+		m.forgetRolling()
+	}
+	if m.protocol < featureDrainGoal {
+		m.forgetDrainGoals()
+	}
 	if m.protocol < FeatureNewestData {
 		m.Unwatched = nil
 		for _, n := range m.Nodes {

@@ -14,6 +14,8 @@ func RequestID(ev Event) string {
 	switch ev := ev.(type) {
 	case Request:
 		return ev.ID
+	case RebootRequest:
+		return ev.ID
 	case DLMFenceRequested:
 		return ev.ID
 	case RecordRestored:

@@ -100,6 +100,9 @@ type activity struct {
 	LastOp Op
 	// Home is the drained or shut-down node to which the service will return, or 0.
 	Home cluster.NodeID `json:",omitempty"`
+	// StuckOn is the drained node from which the latest job could not move the service. The move is repeated only
+	// after a request, a better health report or a change of the members.
+	StuckOn cluster.NodeID `json:",omitempty" since:"12"`
 	// Vacated is the node whose shutdown has already tried to migrate the service.
 	Vacated cluster.NodeID `json:",omitempty"`
 	// Backoff counts recent failures. FaultTimer is the timer for fault_timeout.

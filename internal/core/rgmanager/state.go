@@ -65,6 +65,9 @@ type state struct {
 	RecordKeys map[cluster.NodeID]recordKey `json:",omitempty"`
 	// Rebalance is the clusvcadm --rebalance in progress.
 	Rebalance *rebalance `json:",omitempty"`
+	// Rolling is the latest clusvcadm --reboot, and RollingStep the progress of its current step.
+	Rolling     *rollingReboot `json:",omitempty" since:"12"`
+	RollingStep stepProgress   `json:",omitzero" since:"12"`
 	// Update is the configuration update in progress, or nil.
 	Update *update `json:",omitempty"`
 
@@ -122,7 +125,7 @@ type node struct {
 	Drained bool `json:",omitempty"`
 	// Stored is the version of the persistent settings (Intent) that the node's current cmand has written to disk.
 	Stored Revision `json:",omitzero"`
-	// Drain is the drain or undrain request for the node that has not been answered yet.
+	// Drain holds the drain or undrain requests for the node that have not been answered yet.
 	Drain *drain `json:",omitempty"`
 
 	storage

@@ -20,6 +20,7 @@ func (m *Manager) Status(local cluster.NodeID) cluster.Status {
 		ConfigReadable: true,
 		Violations:     m.violations(),
 		KeptRecords:    m.keptRecords(),
+		Reboot:         m.rebootStatus(),
 		Manager:        cluster.Manager{Running: true, Locked: m.Locked, Maintenance: m.maintenancePhase(), Stopping: m.Stopping},
 	}
 	if !m.Quorate {
@@ -126,7 +127,7 @@ func (m *Manager) ReplyPending(id string) bool {
 		return true
 	}
 	for _, n := range m.Nodes {
-		if n.Drain != nil && n.Drain.Request.ID == id {
+		if slices.ContainsFunc(n.Drain.requests(), func(r Request) bool { return r.ID == id }) {
 			return true
 		}
 	}

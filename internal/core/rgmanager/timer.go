@@ -51,6 +51,8 @@ const (
 	settleTimer   purpose = "settle"   // pause between queries after a failed migration; owned by the job
 	failbackTimer purpose = "failback" // failback_delay
 	evictTimer    purpose = "evict"    // deadline to leave the membership after a fault_fencing eviction
+	drainTimer    purpose = "drain"    // joinTime; owned by node.Drain
+	rollingTimer  purpose = "rolling"  // deadline of the current step of a rolling reboot
 
 	retryTimer   purpose = "retry"   // the pause before a stopped service is started again
 	resumeTimer  purpose = "resume"  // the pause before a paused VM is resumed
@@ -123,6 +125,12 @@ func (m *Manager) elapsed(ev Elapsed) {
 	switch w.Purpose {
 	case switchTimer:
 		m.switchTimedOut()
+	case rollingTimer:
+		m.stepTimedOut()
+	case drainTimer:
+		if d := m.node(w.Node).Drain; d != nil {
+			d.Overdue = true
+		}
 	case graceTimer:
 		m.graceOver(w.Node)
 	case fenceTimer:

@@ -53,8 +53,10 @@ type trial struct {
 	m       *Manager // a copy of the real manager
 	request Request
 	refuse  func(Action) string // if nil, only reported problems cause failures
-	todo    []Action
-	reply   *Reply
+	// facts holds the nodes' answers in the dry run of a rolling reboot. Without them, such a reboot does not advance.
+	facts map[cluster.NodeID]cluster.RebootFacts
+	todo  []Action
+	reply *Reply
 }
 
 // failure returns why an operation is predicted to fail, or "" if it would succeed.
@@ -110,6 +112,10 @@ func (t *trial) take(actions []Action) {
 			t.Steps = append(t.Steps, t.m.Named(a.String()))
 		case Inquire:
 			t.Steps = append(t.Steps, t.m.Named(Fence{On: a.On, Victim: a.About}.String())+" (unless it is running the cluster)")
+		case RebootTask:
+			if t.facts != nil {
+				t.todo = append(t.todo, a)
+			}
 		case Find, Probe:
 			t.todo = append(t.todo, a)
 		}
@@ -164,6 +170,8 @@ func (t *trial) end(a Action) {
 		t.step(Done{Op: a.Op, Node: a.On, At: now, Error: failure, Running: failure != "", Unstarted: failure != ""})
 	case Convalesce:
 		t.step(Done{Op: a.Op, Node: a.On, At: now})
+	case RebootTask:
+		t.endRebootTask(a)
 	case Probe:
 		ev := Probed{Op: a.Op, Node: a.On, At: now}
 		for _, name := range t.m.Names() {

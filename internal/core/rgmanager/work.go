@@ -55,10 +55,15 @@ func (m *Manager) finishStep() {
 		m.useFreedRoom()
 		m.advanceRebalance()
 		m.advanceCondemnations()
+		m.pursueDrains()
 		if len(m.work) > 0 {
 			continue
 		}
 		m.answerDrains()
+		if m.advanceRolling() {
+			m.later(func() {}) // counts towards the limit
+			continue
+		}
 		if m.depart(); len(m.work) == 0 {
 			return
 		}

@@ -16,6 +16,7 @@ const (
 	IncidentFailed   IncidentKind = "failed"   // the service failed to stop
 	IncidentImpaired IncidentKind = "impaired" // a VM is paused, restarts in a loop, or has lost its storage or network
 	IncidentDegraded IncidentKind = "degraded" // a non-critical resource failed
+	IncidentStopped  IncidentKind = "stopped"  // a step of a rolling reboot has failed; see RebootPlan
 )
 
 // Describe returns the incident of a service as a sentence.

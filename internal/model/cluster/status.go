@@ -30,6 +30,8 @@ type Status struct {
 	Violations []Violation `json:"anti_affinity_violations,omitempty"`
 	// Device is the quorum device; nil if there is none.
 	Device *QuorumDevice `json:"quorum_device,omitempty"`
+	// Reboot is the latest rolling reboot, even if it has ended. It is nil if there was none, and without quorum.
+	Reboot *RebootPlan `json:"reboot,omitempty"`
 	// KeptRecords lists the VMs that have a record but are not in cluster.conf, by service name. The value is the
 	// absent node that the VM would wait for if it were added, or 0. Only cmand's own validator sees this field.
 	KeptRecords map[string]NodeID `json:"-"`
