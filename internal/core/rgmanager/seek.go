@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -193,13 +194,13 @@ func (m *Manager) find(id cluster.NodeID, q Sought, quiet bool) {
 // found handles a node's report of whether it runs each of the services that it was asked about.
 func (m *Manager) found(ev Found) {
 	m.measured(ev.Node, ev.Measurement)
-	asked := map[Op]Sighting{}
+	asked, first, last := map[Op]Sighting{}, uint64(math.MaxUint64), uint64(0)
 	for _, s := range ev.Services {
-		asked[s.Op] = s
+		asked[s.Op], first, last = s, min(first, s.Op.N), max(last, s.Op.N)
 	}
 	var services []*service
 	for _, s := range m.awake() {
-		if j := s.Job; j != nil && len(j.Awaiting) > 0 && asked[j.Op].Op == j.Op {
+		if j := s.Job; j != nil && first <= j.Op.N && j.Op.N <= last {
 			services = append(services, s)
 		}
 	}
