@@ -5,7 +5,7 @@ import "fangnetz/internal/sys/getopt"
 var help = getopt.Help{
 	Name:    "clusvcadm",
 	Summary: "start, stop and move cluster services and VMs",
-	Usage:   []string{"ACTION [-m NODE | -F] [--dry-run] [-q]", "--reboot NODE...|all [--if-needed] [--stop-vms] [--no-wait] [--dry-run]"},
+	Usage:   []string{"ACTION [-m NODE | -F] [--dry-run] [-q]", "--reboot NODE...|all [OPTION...]"},
 	Options: []getopt.Item{
 		{"-e SERVICE", "enable and start the service, by default on this node; name a VM as vm:NAME"},
 		{"-d SERVICE", "stop and disable the service; also clears the failed state"},

@@ -14,7 +14,7 @@ func TestDrainNamesUnmanagedGuests(t *testing.T) {
 	m.LoadState(cluster.Status{Quorate: true, Members: []cluster.Member{{ID: 1, Online: true, Manager: true}}})
 	m.Step(Measured{Node: 1, Measurement: Measurement{Host: &HostSize{Unmanaged: []cluster.Guest{{Name: "off"}, {Name: "test", Running: true}}}}})
 	for verb, want := range map[cluster.Verb]string{
-		cluster.Drain:   "test: this unmanaged guest keeps running on node1, and a reboot would stop it",
+		cluster.Drain:   "without node1 the cluster would have no quorum\ntest: this unmanaged guest keeps running on node1, and a reboot would stop it",
 		cluster.Undrain: "",
 	} {
 		if result, _, run := m.Try(Request{ID: "1", From: 1, Verb: verb, Target: 1}, nil); result != cluster.Success || run.Problem != want {

@@ -43,6 +43,12 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 // finished does the follow-up work of a job that has ended: queued requests, postponed moves, starts of
 // dependent services, and a start on another node.
 func (m *Manager) finished(s *service, j *job) {
+	// The requests of an undrain have waited for this job, so it is no reason for their result.
+	for _, n := range m.Nodes {
+		if m.protocol >= featureDrainGoal && n.Drain != nil && n.Drain.Failed[s.name].Code == whyReturnsAfterJob {
+			delete(n.Drain.Failed, s.name)
+		}
+	}
 	// Queued requests take precedence over automatic operations.
 	unwanted := m.nextRequests(s)
 	if s.Job != nil && s.Job != j {
