@@ -8,11 +8,12 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"fangnetz/internal/model/cluster"
+
+	"golang.org/x/sys/unix"
 )
 
 // crowd describes a cluster with memory placement, in which every VM belongs to an anti-affinity group.
@@ -160,13 +161,13 @@ func TestCachesChangeNoDecision(t *testing.T) {
 	}
 }
 
-// cpuTime returns the CPU time of the process, which depends less on the machine's load than the clock does.
+// cpuTime returns the CPU time of the calling thread. It is close to the elapsed time on an idle machine.
 func cpuTime(b *testing.B) time.Duration {
-	var used syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &used); err != nil {
+	var used unix.Timespec
+	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &used); err != nil {
 		b.Fatal(err)
 	}
-	return time.Duration(used.Utime.Nano() + used.Stime.Nano())
+	return time.Duration(used.Nano())
 }
 
 // BenchmarkGrowth measures the CPU time of all decisions of a failover and of a drain on 16 nodes, with memory placement and
@@ -176,6 +177,8 @@ func BenchmarkGrowth(b *testing.B) {
 	for _, c := range crowds {
 		for _, e := range evacuations {
 			b.Run(c.name+"/"+e.name, func(b *testing.B) {
+				runtime.LockOSThread()
+				defer runtime.UnlockOSThread()
 				times := map[int][]float64{}
 				for b.Loop() {
 					for _, vms := range []int{1000, 10000} {

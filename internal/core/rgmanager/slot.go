@@ -36,10 +36,12 @@ const (
 
 // add marks a number of half slots as used.
 func (t slotUse) add(k slot, id cluster.NodeID, halves int) {
-	if t[id] == nil {
-		t[id] = new([slots]int)
+	use := t[id]
+	if use == nil {
+		use = new([slots]int)
+		t[id] = use
 	}
-	t[id][k] += halves
+	use[k] += halves
 }
 
 // hasSlot reports whether a node has a free slot. A member that has not reported its services has none. A
@@ -49,7 +51,7 @@ func (m *Manager) hasSlot(k slot, id cluster.NodeID) bool {
 		return false // the node could miss the action, or be unable to report its result
 	}
 	if m.slotUse == nil {
-		m.slotUse = slotUse{}
+		m.slotUse = make(slotUse, len(m.Nodes))
 		for _, s := range m.awake() {
 			m.acquire(s)
 		}
