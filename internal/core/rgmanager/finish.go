@@ -31,14 +31,24 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	m.wake(s)
 	s.Job = nil
 	m.freeSlot()
+	awaitedBy := j.Drain
+	if failsBack := j.Drain == 0 && j.serves(j.Target); failsBack && m.protocol >= featureDrainGoal && !m.node(j.Target).Drained {
+		awaitedBy = j.Target
+	}
 	if r != cluster.Success {
-		m.noteUnmoved(j.Drain, s.name, reason.Combine(whyDetail, reason.Literal(r.String()), j.Fault))
+		m.noteUnmoved(awaitedBy, s.name, reason.Combine(whyDetail, reason.Literal(r.String()), j.Fault))
 	}
 }
 
 // finished does the follow-up work of a job that has ended: queued requests, postponed moves, starts of
 // dependent services, and a start on another node.
 func (m *Manager) finished(s *service, j *job) {
+	// The requests of an undrain have waited for this job, so it is no reason for their result.
+	for _, n := range m.Nodes {
+		if m.protocol >= featureDrainGoal && n.Drain != nil && n.Drain.Failed[s.name].Code == whyReturnsAfterJob {
+			delete(n.Drain.Failed, s.name)
+		}
+	}
 	// Queued requests take precedence over automatic operations.
 	unwanted := m.nextRequests(s)
 	if s.Job != nil && s.Job != j {
@@ -54,7 +64,10 @@ func (m *Manager) finished(s *service, j *job) {
 	}
 	if s.Owner != 0 && !m.stays(s, j) {
 		m.evacuate(s)
+	} else if m.protocol >= featureDrainGoal && s.Job == nil && m.node(s.Owner).Drained {
+		s.StuckOn = s.Owner
 	}
+	m.drainsDue = m.drainsDue || j.Request != nil // the request may have made room
 	if !m.refusedAtHome(s, j) {
 		m.bringBack(s)
 	}
@@ -77,7 +90,8 @@ func (m *Manager) stays(s *service, j *job) bool {
 	if failed && lost {
 		s.Vacated = 0
 	}
-	return failed && j.Target != s.Owner && !lost || j.LastResort && s.moveKind() == relocate
+	wouldFail := failed && j.Target != s.Owner && !lost || j.LastResort && s.moveKind() == relocate
+	return wouldFail && !j.Interrupted
 }
 
 // nextRequests processes a service's queued requests until one of them begins a job. It reports whether

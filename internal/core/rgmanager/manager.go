@@ -31,6 +31,12 @@ type Manager struct {
 	// agenda caches which services an event can affect. It is nil unless the latest event is one of the
 	// frequent types that accompany a VM start (see keepsAgenda).
 	agenda *agenda
+	// roomless includes every service that awaits room, in the order of `ranked`.
+	roomless []*service
+	// placing is the service that Manager.placeEach is visiting, or nil.
+	placing *service
+	// uncached turns off the agenda and the counts of anti-affinity groups, for tests that compare decisions.
+	uncached bool
 
 	// The following fields are valid for one Step only.
 
@@ -49,6 +55,12 @@ type Manager struct {
 	// slotFreed is set if a service that waits for a slot or for memory may be able to proceed (see
 	// Manager.freeSlot).
 	slotFreed bool
+	// drainsDue is set if a service that has stayed on a drained node may be able to move.
+	drainsDue bool
+
+	// forecasting is set in the copy on which Manager.MayGo simulates a drain, and forecastObstacles is the result.
+	forecasting       bool
+	forecastObstacles obstacles
 
 	// unlisted records the first invariant violation, such as a state transition that is missing from the
 	// tables lifecycleMoves or transitions. Manager.Lifecycle reports it to the tests.
@@ -158,6 +170,7 @@ func (m *Manager) Step(ev Event) []Action {
 		return nil
 	}
 	m.prepareAgenda(ev)
+	m.drainsDue = !keepsAgenda(ev)
 	m.apply(ev)
 	m.finishStep()
 	m.completeReboots()
@@ -180,6 +193,10 @@ func (m *Manager) apply(ev Event) {
 		m.recordWatchdogs()
 	case Request:
 		m.request(ev)
+	case RebootRequest:
+		m.rebootRequested(ev)
+	case RebootTaskDone:
+		m.rebootTaskDone(ev)
 	case Done:
 		m.done(ev)
 	case Found:
