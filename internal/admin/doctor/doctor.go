@@ -90,7 +90,7 @@ type check struct {
 // checks returns all checks, in the order in which their findings are shown.
 func checks() []check {
 	return []check{
-		{"quorum", quorum}, {"releases", releases}, {"cluster.conf", configuration}, {"modes", modes}, {"ring key", ringKey},
+		{"quorum", quorum}, {"releases", releases}, {"old code", oldCode}, {"cluster.conf", configuration}, {"modes", modes}, {"ring key", ringKey},
 		{"names", names}, {"links", redundancy}, {"mtu", packets}, {"firewall", firewall}, {"ssh", logins},
 		{"fence agents", agents}, {"fence methods", fenceMethods}, {"power button", powerButton}, {"watchdog", watchdog}, {"services", services}, {"resources", resources}, {"disk space", space},
 		{"libvirt", libvirt}, {"locks", locks}, {"autostart", autostart}, {"processors", processors}, {"disks", disks}, {"denials", denials},

@@ -1,0 +1,26 @@
+package doctor
+
+import (
+	"context"
+	"strings"
+
+	"fangnetz/internal/host/outdated"
+	"fangnetz/internal/model/cluster"
+)
+
+// oldCode reports whether the node needs a reboot, and names each process that an upgrade has left running.
+func oldCode(_ context.Context, h *host, say *notes) error {
+	report := outdated.Inspect(h.Root)
+	reboot := "clusvcadm --reboot " + cluster.ShellWord(h.Node.Name)
+	if reasons := report.Reasons(); len(reasons) > 0 {
+		say.warn(reboot, "this node needs a reboot: %s", strings.Join(reasons, "; "))
+	}
+	for _, p := range report.Processes {
+		remedy := reboot
+		if p.VM != "" {
+			remedy += " # or migrate the VM, which gives it a new QEMU"
+		}
+		say.warn(remedy, "%s", p)
+	}
+	return nil
+}
