@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/url"
 	"sync/atomic"
 	"time"
 
@@ -88,11 +87,18 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if err != nil {
 		return StillHere, err
 	}
-	t, err := h.openTunnel(ctx, after, to, m.Name, wantedStreams(flags, params))
+	streams := wantedStreams(flags, params)
+	if svc.VM.Memory.Direct {
+		streams = 1
+	}
+	t, err := h.openTunnel(ctx, after, to, m.Name, streams)
 	if err != nil {
 		return StillHere, err
 	}
 	defer t.close(after, h.limits.clean)
+	if flags, err = t.route(ctx, svc.VM.Memory, to.Host, flags, params); err != nil {
+		return StillHere, err
+	}
 	// `there` connects to the target's libvirtd through the same tunnel.
 	there := newConn("qemu+unix:///system?socket="+t.virt, h.limits)
 	defer there.Close()
@@ -118,12 +124,11 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 		return StillHere, err
 	}
 	t.guard.Store(g)
-	params.URISet, params.URI = true, (&url.URL{Scheme: "unix", Path: t.mig}).String()
 	j := &job{conn: here, name: m.Name, progress: progress, sent: &t.sent, policy: newConvergence(svc.VM.DowntimeLimit())}
 	t.reapTarget(there, m.Name)
 	watched, stop := g.watch(transfer)
 	defer stop()
-	ended, err := j.run(watched, after, there.uri, withStreams(len(t.streams), flags, params), params)
+	ended, err := j.run(watched, after, there.uri, flags, params)
 	stop()
 	if !ended {
 		return abandoned(j, g), cmp.Or(g.refusal(), err)

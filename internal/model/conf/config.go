@@ -204,7 +204,7 @@ type VM struct {
 	Snapshot       string        // directory to which a stop saves the VM, and from which a start restores it
 	Migrate        string        // live or pause
 	MigrateOptions string        // options of virsh migrate(1), see MigrateFlags
-	Tunnelled      bool          // has no effect: every migration goes through SSH
+	Tunnelled      bool          // the memory goes through SSH, whatever migration_transport says
 	Mapping        string        // migration_mapping, as written
 	UseVirsh       string        // as written; anything but 1 or empty makes a start fail
 	StatusProgram  string        // optional shell command that must succeed for a start and for a status check at depth 10
@@ -225,6 +225,7 @@ type VM struct {
 
 	MigrateTimeoutSet bool          `json:"-"` // cluster.conf sets the timeout; if false, MigrateTimeout limits only the preparation of a migration
 	MaxDowntime       time.Duration `json:"-"` // migrate_max_downtime; 0 means DefaultMaxDowntime
+	Memory            MemoryPath    `json:"-"` // migration_transport and migration_network
 	NoAutoConverge    bool          `json:"-"` // migrate_auto_converge="no"
 	FaultTimeout      time.Duration `json:"-"` // fault_timeout of the VM, or else of <rm>; 0 means off
 }

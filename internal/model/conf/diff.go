@@ -43,6 +43,7 @@ var effects = map[string]Effect{
 	"xmlfile": NextStart, "path": NextStart, "snapshot": NextStart, "use_virsh": NextStart, "hypervisor": NextStart, "hypervisor_uri": NextStart,
 	"resources": Parts,
 	"migrate":   NextMigration, "migrate_options": NextMigration, "tunnelled": NextMigration, "migration_mapping": NextMigration,
+	"migration_transport": NextMigration, "migration_network": NextMigration,
 	"migration_uri": NextMigration, "migrate_max_downtime": NextMigration, "migrate_auto_converge": NextMigration,
 }
 

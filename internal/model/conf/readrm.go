@@ -45,6 +45,7 @@ func (r *reader) manager(rm *etree.Element, c *Config) {
 	}
 	c.Limits.MigrationsSet = rm.SelectAttr("max_migrations") != nil
 	r.faultRecovery(rm, c)
+	r.defaultMemoryPath(rm)
 	r.centralProcessing(rm, c)
 	r.domains(r.one(rm, "failoverdomains"), c)
 	shared := map[string]*etree.Element{} // the children of <resources>, keyed by full name
@@ -255,6 +256,8 @@ func (r *reader) attributes(e *etree.Element, svc Service) Service {
 	r.yes(e, "no_kill", &vm.NoKill)
 	r.wholeSeconds(e, "fault_timeout", &vm.FaultTimeout)
 	r.convergence(e, &vm)
+	r.transport(e, &vm.Memory)
+	vm.Memory.Direct = vm.Memory.Direct && !vm.Tunnelled
 	svc.VM = &vm
 	return svc
 }

@@ -159,6 +159,9 @@ var rmRules = []Rule{
 			{"max_starts", Number, "VMs", "4", "Maximum concurrent starts per node.", Extension},
 			{"max_stops", Number, "VMs", "8", "Maximum concurrent stops per node.", Extension},
 			{"max_migrations", Number, "VMs", "", "Maximum concurrent migrations to or from a node. By default the limit is 2, and a VM with at most 1 GiB of memory counts as half.", Extension},
+			{"migration_transport", "ssh|tcp|tls", "", "ssh", "How a live migration sends the guest's memory. With tcp or tls, the two QEMUs connect directly on migration_network, in one stream, to a TCP port from 49152 to 49215. " +
+				"With tcp, anyone on that network can read and change the memory. tls needs libvirt's certificates in /etc/pki/qemu, valid for the node's name. libvirt is always controlled over SSH.", Extension},
+			{"migration_network", Text, "", "", "Private network for the transports tcp and tls, such as 10.0.5.0/24. Every node needs an address in it.", Extension},
 			{"placement", "count|memory", "", "count", "How a node is chosen within the failover domain. With count, it is the node with the fewest services. " +
 				"With memory, it is the node whose memory will be least full, and a VM that fits on no node waits until there is room.", Extension},
 			{"memory_reserve", Number, "MiB", "", "Memory of each node that is not available to VMs. The default is 10% of the node's memory, at most 4096.", Extension},
@@ -228,9 +231,10 @@ var vmAttributes = []Attribute{
 	{"migrate_max_downtime", Number, "ms", "2000", "Longest pause that a live migration may plan for its switchover. The allowed pause starts at 300 ms and rises only for a busy guest; see Migrations in cmand(8).", Extension},
 	{"migrate_auto_converge", YesNo, "", "yes", "Throttle the CPUs of a guest that changes its memory too quickly for a live migration.", Extension},
 	{"fault_timeout", Number, "s", "", "Overrides fault_timeout of the rm element for this VM. 0 means never.", Extension},
+	{"migration_transport", "ssh|tcp|tls", "", "", "Overrides migration_transport of the rm element for this VM.", Extension},
 	{"migration_mapping", Text, "", "", "Host names to use for migration, as a comma-separated list of member:name pairs.", RHCS},
 	{"migration_uri", Text, "", "auto", "Libvirt URI of the target node, with %s for its name. For qemu+ssh, the user, port, keyfile and no_verify are used; other settings come from the SSH configuration.", RHCS},
-	{"tunnelled", YesNo, "", "no", "Accepted for compatibility. Migration always goes through SSH.", RHCS},
+	{"tunnelled", YesNo, "", "no", "Send the guest's memory through SSH, whatever migration_transport says.", RHCS},
 	{"no_kill", YesNo, "", "no", "Do not destroy a VM that fails to shut down in time. The stop fails instead.", RHCS},
 	{"snapshot", Text, "", "", "Directory for saved VM state. If set, a stop saves the VM there instead of shutting it down, and a start restores it.", RHCS},
 	{"status_program", Text, "", "", "Shell command for an additional health check. The VM is considered running only if the command succeeds.", RHCS},

@@ -30,7 +30,7 @@ const whole = `<cluster name="a" config_version="1">
   <clusternode name="n2" nodeid="2"/>
 </clusternodes>
 <fencedevices><fencedevice name="d" agent="fence_x"/></fencedevices>
-<rm><failoverdomains><failoverdomain name="f"><failoverdomainnode name="n1"/></failoverdomain></failoverdomains>
+<rm migration_network="10.0.5.0/24"><failoverdomains><failoverdomain name="f"><failoverdomainnode name="n1"/></failoverdomain></failoverdomains>
   <resources/><resource-defaults/><service name="s"/><vm name="v"><action name="status" timeout="5"/></vm></rm>
 </cluster>`
 
@@ -81,7 +81,7 @@ func other(a Attribute) string {
 	if a.Name == "quorum_dev_poll" {
 		return "20000" // above the token
 	}
-	for suffix, value := range map[string]string{"_facility": "daemon", "_priority": "err", "logfile": "/zz"} {
+	for suffix, value := range map[string]string{"_facility": "daemon", "_priority": "err", "logfile": "/zz", "migration_network": "10.0.6.0/24"} {
 		if a.Kind == Text && strings.HasSuffix(a.Name, suffix) {
 			return value
 		}

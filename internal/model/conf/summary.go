@@ -171,6 +171,7 @@ func (s Service) properties() []property {
 			property{key: "start timeout", value: sec(vm.StartTimeout)}, property{key: "stop timeout", value: sec(vm.StopTimeout)},
 			property{key: "migrate timeout", value: vm.migrateTimeoutText()}, property{key: "migrate_auto_converge", value: yes(!vm.NoAutoConverge)},
 			property{key: "migrate_max_downtime", value: strconv.FormatInt(vm.DowntimeLimit().Milliseconds(), 10)},
+			property{key: "migration_transport", value: vm.Memory.Transport()}, property{key: "migration_network", value: vm.Memory.networkText()},
 			property{key: "status interval", value: sec(vm.StatusInterval)}, property{key: "status timeout", value: sec(vm.StatusTimeout)},
 			property{key: "deep status interval", value: sec(vm.DeepInterval)}, property{key: "deep status timeout", value: sec(vm.DeepTimeout)})
 	}

@@ -36,6 +36,7 @@ func newMigrationLab(t testing.TB, guests ...memGuest) migrationLab {
 		run(t, s.host1, "virsh", "start", g.name)
 	}
 	text := strings.Replace(c.conf(), `token="2000"`, `token="10000"`, 1)
+	text = strings.Replace(text, `interval="600">`, `interval="600" migration_network="`+s.host1.Address(Public)+`/24">`, 1)
 	for _, h := range s.Hosts {
 		must(t, h.WriteFile(confFile, text, 0o640))
 		must(t, h.Start(t.Context(), "cmand"))
