@@ -18,7 +18,9 @@ func BenchmarkMigration(b *testing.B) {
 	l := newMigrationLab(b,
 		memGuest{"idle", benchBallast, 0, 0, ""},
 		memGuest{"busy", benchBallast, 256, 50, ""},
-		memGuest{"parallel", benchBallast, 0, 0, `migrate_options="--parallel"`})
+		memGuest{"parallel", benchBallast, 0, 0, `migrate_options="--parallel"`},
+		memGuest{"direct", benchBallast, 0, 0, `migration_transport="tcp"`})
+	b.Run("idle/interleaved", l.compareInTurn)
 	for _, vm := range []string{"idle", "busy"} {
 		b.Run(vm+"/clusvcadm", func(b *testing.B) { l.measure(b, vm, migrateCommand) })
 	}
@@ -26,11 +28,10 @@ func BenchmarkMigration(b *testing.B) {
 	l.configureSSHD(b, "DisableForwarding yes\n")
 	b.Run("idle/clusvcadm-relay", func(b *testing.B) { l.measure(b, "idle", migrateCommand) })
 
-	const virsh = "virsh migrate --live --p2p --auto-converge --persistent --undefinesource VM qemu+ssh://TARGET/system "
 	run(b, l.host1, "clusvcadm", "--maintenance", "on")
 	for _, vm := range []string{"idle", "busy"} {
-		b.Run(vm+"/virsh-tcp", func(b *testing.B) { l.measure(b, vm, virsh+"tcp://TARGET") })
-		b.Run(vm+"/virsh-tunnelled", func(b *testing.B) { l.measure(b, vm, virsh+"--tunnelled") })
+		b.Run(vm+"/virsh-tcp", func(b *testing.B) { l.measure(b, vm, virshCommand+"tcp://TARGET") })
+		b.Run(vm+"/virsh-tunnelled", func(b *testing.B) { l.measure(b, vm, virshCommand+"--tunnelled") })
 	}
 }
 
@@ -51,32 +52,60 @@ func BenchmarkMigrationLatency(b *testing.B) {
 	}
 }
 
-const migrateCommand = "clusvcadm -M vm:VM -m TARGET"
+const (
+	migrateCommand = "clusvcadm -M vm:VM -m TARGET"
+	virshCommand   = "virsh migrate --live --p2p --auto-converge --persistent --undefinesource VM qemu+ssh://TARGET/system "
+)
+
+// compareInTurn alternates between SSH, the direct path and virsh, so that a changing load affects all alike.
+// virsh moves a guest that the cluster does not manage.
+func (l migrationLab) compareInTurn(b *testing.B) {
+	memGuest{"unmanaged", benchBallast, 0, 0, ""}.install(b, l.Hosts)
+	l.machines["unmanaged"] = l.Watch("unmanaged")
+	run(b, l.host1, "virsh", "start", "unmanaged")
+	results := samples{}
+	for b.Loop() {
+		ssh := l.migrateOnce(b, "idle", migrateCommand)["MiB/s"]
+		direct := l.migrateOnce(b, "direct", migrateCommand)["MiB/s"]
+		virsh := l.migrateOnce(b, "unmanaged", virshCommand+"tcp://TARGET")["MiB/s"]
+		results.add("ssh-MiB/s", ssh)
+		results.add("direct-MiB/s", direct)
+		results.add("virsh-MiB/s", virsh)
+		results.add("direct/virsh", direct/virsh)
+	}
+	results.report(b)
+	owner, _ := l.running(b, "unmanaged")
+	run(b, owner, "virsh", "destroy", "unmanaged")
+}
 
 // measure runs one migration per iteration. Bytes and pause are libvirt's figures.
 func (l migrationLab) measure(b *testing.B, vm, command string) {
 	results := samples{}
 	for b.Loop() {
-		from, to := l.running(b, vm)
-		argv := strings.Fields(strings.NewReplacer("VM", vm, "TARGET", to.ClusterName()).Replace(command))
-		began, cpu := time.Now(), busySeconds(b)
-		run(b, from, argv...)
-		took, cpu := time.Since(began).Seconds(), busySeconds(b)-cpu
-		stats := run(b, to, "virsh", "domjobinfo", vm, "--completed", "--rawstats")
-		field := func(name string) (value float64) {
-			_, rest, _ := strings.Cut(stats, "\n"+name+":")
-			if _, err := fmt.Sscan(rest, &value); err != nil {
-				b.Fatalf("no %s in %s", name, stats)
-			}
-			return value
+		for unit, value := range l.migrateOnce(b, vm, command) {
+			results.add(unit, value)
 		}
-		mib := field("data_processed") / (1 << 20)
-		results.add("s", took)
-		results.add("MiB/s", mib/took)
-		results.add("pause-ms", field("downtime"))
-		results.add("cpu-s/GiB", cpu/mib*1024)
 	}
 	results.report(b)
+}
+
+// migrateOnce moves a guest to the other node, and returns the measurements by unit.
+func (l migrationLab) migrateOnce(b *testing.B, vm, command string) map[string]float64 {
+	from, to := l.running(b, vm)
+	argv := strings.Fields(strings.NewReplacer("VM", vm, "TARGET", to.ClusterName()).Replace(command))
+	began, cpu := time.Now(), busySeconds(b)
+	run(b, from, argv...)
+	took, cpu := time.Since(began).Seconds(), busySeconds(b)-cpu
+	stats := run(b, to, "virsh", "domjobinfo", vm, "--completed", "--rawstats")
+	field := func(name string) (value float64) {
+		_, rest, _ := strings.Cut(stats, "\n"+name+":")
+		if _, err := fmt.Sscan(rest, &value); err != nil {
+			b.Fatalf("no %s in %s", name, stats)
+		}
+		return value
+	}
+	mib := field("data_processed") / (1 << 20)
+	return map[string]float64{"s": took, "MiB/s": mib / took, "pause-ms": field("downtime"), "cpu-s/GiB": cpu / mib * 1024}
 }
 
 // busySeconds returns the CPU time that the whole machine has used.
