@@ -1,13 +1,17 @@
 package hypervisor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/netip"
 	"net/url"
+	"strconv"
 	"strings"
+	"syscall"
+	"time"
 
 	"libvirt.org/go/libvirt"
 
@@ -18,6 +22,61 @@ import (
 // move during the migration.
 const listAddresses = "PATH=$PATH:/usr/sbin:/sbin; ip -o address show up primary -tentative -deprecated"
 
+const (
+	qemuConf  = "/etc/libvirt/qemu.conf"
+	listPorts = "grep -s '^[[:space:]]*migration_port_m' " + qemuConf + " || true"
+	knockTime = 5 * time.Second // allows for two lost packets
+	// sparePorts is the size of a port range whose last port is taken to be unused. libvirt takes the lowest free one.
+	sparePorts = 16
+)
+
+// endpoint is where the target's QEMU may listen for a direct connection.
+type endpoint struct {
+	address     netip.Addr
+	first, last uint16 // libvirt's migration ports
+}
+
+func (e endpoint) contains(a netip.AddrPort) bool {
+	return a.Addr() == e.address && e.first <= a.Port() && a.Port() <= e.last
+}
+
+// knock returns an error unless the target answers on a migration port, normally with a refusal. It skips a small
+// range, because a waiting QEMU would mistake the connection for its migration.
+func (e endpoint) knock(ctx context.Context) error {
+	if int(e.last)-int(e.first)+1 < sparePorts {
+		return nil
+	}
+	c, err := (&net.Dialer{Timeout: knockTime}).DialContext(ctx, "tcp", netip.AddrPortFrom(e.address, e.last).String())
+	if err == nil {
+		c.Close()
+	} else if !errors.Is(err, syscall.ECONNREFUSED) {
+		return fmt.Errorf("cannot reach %s; open TCP ports %d to %d in its firewall: %w", e.address, e.first, e.last, err)
+	}
+	return nil
+}
+
+// qemuSetting returns the value of a scalar in the text of qemu.conf, or "".
+func qemuSetting(text, key string) (value string) {
+	for line := range strings.Lines(text) {
+		if name, rest, _ := strings.Cut(line, "="); strings.TrimSpace(name) == key {
+			rest, _, _ = strings.Cut(rest, "#")
+			value = strings.Trim(strings.TrimSpace(rest), `"'`)
+		}
+	}
+	return value
+}
+
+// streamsFor returns the number of SSH streams for a VM whose options ask for `wanted`.
+func (h *Host) streamsFor(svc conf.Service, wanted int) int {
+	if !svc.VM.Memory.Direct {
+		return wanted
+	}
+	if wanted > 1 {
+		h.note(svc.Name, "migrating in one stream despite migrate_options, because QEMU can crash if it loses a parallel stream of the direct path")
+	}
+	return 1
+}
+
 // route sets the destination of the guest's memory in params, and returns the flags of the migration. `host` is
 // the name for which the target's TLS certificate must be valid.
 func (t *tunnel) route(ctx context.Context, path conf.MemoryPath, host string, flags libvirt.DomainMigrateFlags, params *libvirt.DomainMigrateParameters) (libvirt.DomainMigrateFlags, error) {
@@ -25,10 +84,17 @@ func (t *tunnel) route(ctx context.Context, path conf.MemoryPath, host string, f
 		params.URISet, params.URI = true, (&url.URL{Scheme: "unix", Path: t.mig}).String()
 		return withStreams(len(t.streams), flags, params), nil
 	}
-	address, err := directAddress(ctx, t.ssh, path.Network)
+	e, err := directEndpoint(ctx, t.ssh, path.Network)
 	if err != nil {
 		return 0, err
 	}
+	// libvirtd connects without a timeout, so dropped packets would block it for two minutes. Other errors do not.
+	err = e.knock(ctx)
+	if failure, ok := errors.AsType[net.Error](err); ok && failure.Timeout() {
+		return 0, err
+	}
+	t.direct = e
+	address := e.address
 	literal := address.String()
 	if address.Is6() {
 		literal = "[" + literal + "]"
@@ -43,25 +109,29 @@ func (t *tunnel) route(ctx context.Context, path conf.MemoryPath, host string, f
 	return withStreams(0, flags, params), nil
 }
 
-// directAddress returns the target's address in the migration network. It fails unless this node reaches that
+// directEndpoint returns the target's ports and its address in the migration network. It fails unless this node reaches that
 // address from the same network.
-func directAddress(ctx context.Context, r remote, network netip.Prefix) (netip.Addr, error) {
+func directEndpoint(ctx context.Context, r remote, network netip.Prefix) (endpoint, error) {
 	shell, ok := r.(interface {
 		Output(ctx context.Context, command, stdin string) (string, error)
 	})
 	if !ok {
-		return netip.Addr{}, errors.New("cannot list the target's addresses over this connection")
+		return endpoint{}, errors.New("cannot list the target's addresses over this connection")
 	}
-	list, err := shell.Output(ctx, bourne(listAddresses), "")
+	list, err := shell.Output(ctx, bourne(listAddresses+" && { "+listPorts+"; }"), "")
 	if err != nil {
-		return netip.Addr{}, fmt.Errorf("cannot list the target's addresses: %w", err)
+		return endpoint{}, fmt.Errorf("cannot list the target's addresses: %w", err)
+	}
+	port := func(key string, standard uint16) uint16 {
+		n, _ := strconv.ParseUint(qemuSetting(list, key), 10, 16)
+		return cmp.Or(uint16(n), standard)
 	}
 	for word := range strings.FieldsSeq(list) {
 		if p, err := netip.ParsePrefix(word); err == nil && network.Contains(p.Addr()) {
-			return p.Addr(), checkRoute(p.Addr(), network)
+			return endpoint{p.Addr(), port("migration_port_min", 49152), port("migration_port_max", 49215)}, checkRoute(p.Addr(), network)
 		}
 	}
-	return netip.Addr{}, fmt.Errorf("the target has no address in migration_network %s", network)
+	return endpoint{}, fmt.Errorf("the target has no address in migration_network %s", network)
 }
 
 func checkRoute(to netip.Addr, network netip.Prefix) error {

@@ -87,11 +87,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	if err != nil {
 		return StillHere, err
 	}
-	streams := wantedStreams(flags, params)
-	if svc.VM.Memory.Direct {
-		streams = 1
-	}
-	t, err := h.openTunnel(ctx, after, to, m.Name, streams)
+	t, err := h.openTunnel(ctx, after, to, m.Name, h.streamsFor(svc, wantedStreams(flags, params)))
 	if err != nil {
 		return StillHere, err
 	}
@@ -126,6 +122,7 @@ func (h *Host) migrate(ctx, after context.Context, svc conf.Service, node string
 	t.guard.Store(g)
 	j := &job{conn: here, name: m.Name, progress: progress, sent: &t.sent, policy: newConvergence(svc.VM.DowntimeLimit())}
 	t.reapTarget(there, m.Name)
+	h.limitSilence(t, here, m.Name)
 	watched, stop := g.watch(transfer)
 	defer stop()
 	ended, err := j.run(watched, after, there.uri, flags, params)
