@@ -15,6 +15,7 @@ var healthVerbs = []verb{
 	{name: "break", form: "NEED NODE [SERVICE]", run: (*World).setNeed,
 		help: "break a need of one VM or of all VMs on the node: " + strings.Join(simhost.NeedNames(), ", ")},
 	{name: "repair", form: "NEED NODE [SERVICE]", help: "repair that need", run: (*World).setNeed},
+	{name: "cpu", form: "MODEL NODE [SERVICE]", help: "set the node's CPU model; one VM, or all, use host-passthrough there", run: (*World).setCPU},
 	{name: "pause", form: "SERVICE CAUSE", help: "pause the VM; the cause is io, full, watchdog or dead", run: (*World).pause},
 	{name: "guest", form: "SERVICE LOAD", run: (*World).setLoad,
 		help: "set the disk load of a running VM: " + strings.Join(simhost.Loads, ", ")},
@@ -39,6 +40,15 @@ func (w *World) setNeed(v string, a *args) error {
 		services = slices.Sorted(maps.Keys(w.known))
 	}
 	w.hosts.Host(a.nodes[0]).SetNeed(need, v == "break", services...)
+	w.reportHealth(a.nodes[0])
+	return nil
+}
+
+func (w *World) setCPU(_ string, a *args) error {
+	h := w.hosts.Host(a.nodes[0])
+	if h.CPU, h.Passthrough = a.words["MODEL"], a.services; len(a.services) == 0 {
+		h.Passthrough = slices.Sorted(maps.Keys(w.known))
+	}
 	w.reportHealth(a.nodes[0])
 	return nil
 }

@@ -45,6 +45,9 @@ type Host struct {
 	MutedUntil int64 // libvirtd does not respond until this time
 	Boots      int   // boot counter; the caller that boots the host increments it
 
+	CPU         string   // the CPU model; empty if unknown
+	Passthrough []string // the VMs that use host-passthrough, sorted
+
 	broken map[string][]string // the affected VMs, by broken host resource (a key of `needs`)
 	w      *World
 	watch  func(cluster.VMEvent)

@@ -44,6 +44,7 @@ func (h *Host) Broken(service string, needs ...string) bool {
 
 // Health returns the problems that probes would find on this host.
 func (h *Host) Health() (report cluster.NodeHealth) {
+	report.CPU, report.Passthrough = h.CPU, h.Passthrough
 	if len(h.broken) == 0 {
 		return report
 	}

@@ -22,10 +22,11 @@ func (c *Core) syncHealth() {
 	if m == nil || m.Member(c.local).Incarnation == 0 {
 		return
 	}
-	inFlight := c.healthSent.Equal(c.health) && c.now.Sub(c.healthSentAt) < healthResend
-	if outdated := !m.Health(c.local).Equal(c.health) || !c.healthSent.Equal(c.health); outdated && !inFlight {
-		c.healthSent, c.healthSentAt = c.health, c.now
-		c.multicast(rgmanager.HealthChanged{Node: c.local, Health: c.health})
+	report := m.Shareable(c.health)
+	inFlight := c.healthSent.Equal(report) && c.now.Sub(c.healthSentAt) < healthResend
+	if outdated := !m.Health(c.local).Equal(report) || !c.healthSent.Equal(report); outdated && !inFlight {
+		c.healthSent, c.healthSentAt = report, c.now
+		c.multicast(rgmanager.HealthChanged{Node: c.local, Health: report})
 	}
 	c.followSuspects()
 }

@@ -75,6 +75,8 @@ func (m *Manager) why(s *service, chosen cluster.NodeID, online cluster.NodeIDs)
 		}
 		v := rate(id)
 		switch {
+		case v.Allowed() && m.changesCPU(s, id) && !m.changesCPU(s, chosen):
+			v.Rule = whyOtherCPU
 		case v.Rule != "":
 		case m.loadWith(s, id) > m.loadWith(s, chosen):
 			v.Rule = whyFuller

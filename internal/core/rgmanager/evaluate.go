@@ -175,6 +175,9 @@ func (m *Manager) moveTo(s *service, id cluster.NodeID) {
 	if v := m.fit(s, id, online); !v.Allowed() || v.Score <= m.fit(s, s.Owner, online).Score {
 		return
 	}
+	if m.staysOnCPU(s, id) {
+		return
+	}
 	word, kind := "Relocating", s.moveKind()
 	if kind == migrate {
 		word = "Migrating"

@@ -40,7 +40,7 @@ type health struct {
 	byService map[string][]*cluster.Problem
 }
 
-func (h health) IsZero() bool { return len(h.Problems) == 0 && !h.Hooks }
+func (h health) IsZero() bool { return h.Equal(cluster.NodeHealth{}) }
 
 // of returns the problems that affect a service.
 func (h *health) of(s *service) []*cluster.Problem {
@@ -164,7 +164,7 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 		return
 	}
 	before := n.Health
-	n.Health, n.Spared = health{NodeHealth: ev.Health}, ""
+	n.Health, n.Spared = health{NodeHealth: m.Shareable(ev.Health)}, ""
 	if !m.Quorate || !n.answers() {
 		return
 	}

@@ -30,6 +30,7 @@ func (m *Manager) migrateOn(s *service) {
 	m.acquire(s)
 	s.suspect(j.Target)
 	m.note(s.Owner, "notice", "Migrating %s to %s", s.name, m.nodeName(j.Target))
+	m.warnOfCPU(s, j.Target)
 	s.PendingMigration = &pendingMigration{Op: m.opOf(s), From: j.Node, To: j.Target}
 	m.do(Migrate{Op: j.Op, On: j.Node, Service: s.name, To: j.Target, Within: m.evacuationLimit(m.node(j.Node))})
 }

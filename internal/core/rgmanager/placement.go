@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"maps"
 
 	"fangnetz/internal/core/placement"
@@ -25,6 +26,9 @@ func (m *Manager) blockers(s *service, id cluster.NodeID) cluster.NodeIDs {
 // bestTarget chooses the target of a move among candidates. It reports false if none may run the service.
 func (m *Manager) bestTarget(s *service, candidates, online cluster.NodeIDs) (cluster.NodeID, bool) {
 	target := placement.Move(m.toPlace(s), facts{loads{m}, s}, candidates, online)
+	if m.changesCPU(s, target) {
+		target = cmp.Or(placement.Move(m.toPlace(s), facts{loads{m}, s}, m.keepingCPU(s, candidates, target), online), target)
+	}
 	return target, target != 0
 }
 

@@ -23,6 +23,9 @@ func (m *Manager) speak(protocol int) {
 	if protocol != 0 {
 		m.protocol = protocol
 	}
+	for _, n := range m.Nodes {
+		n.Health.NodeHealth = m.Shareable(n.Health.NodeHealth)
+	}
 	if m.protocol < featureGuestEvidence {
 		m.forgetOverdue()
 	}

@@ -156,7 +156,7 @@ func (m *Manager) bestImprovement(risky riskyMoves) (chosen improvement) {
 		for _, id := range online {
 			next, helps := m.benefit(s, id, online)
 			leads := helps && (chosen.service == nil || next.compare(chosen) > 0)
-			if !leads || risky.covers(s, id) || !m.Rebalance.mayTry(s.name, id) {
+			if !leads || m.changesCPU(s, id) || risky.covers(s, id) || !m.Rebalance.mayTry(s.name, id) {
 				continue
 			}
 			if m.mayTry(s, id) && !m.lacksMemory(s, id) && m.fit(s, id, online).Allowed() {

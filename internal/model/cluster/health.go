@@ -83,11 +83,24 @@ type NodeHealth struct {
 	// Hooks is set if libvirt has QEMU hook scripts. A hook may meet a need at start time, for example by
 	// creating a missing device.
 	Hooks bool `json:",omitempty"`
+	// CPU is the host's CPU model; empty if unknown.
+	CPU string `json:",omitempty" since:"12"`
+	// Passthrough lists the VMs whose guests see the host's CPU, sorted.
+	Passthrough []string `json:",omitempty" since:"12"`
+}
+
+// DifferentCPUs reports whether two values of NodeHealth.CPU are known to differ.
+func DifferentCPUs(a, b string) bool { return a != b && a != "" && b != "" }
+
+// CPUWarning describes the risk of a live migration with host-passthrough between two CPU models.
+func CPUWarning(from, to string) string {
+	return "the guest uses host-passthrough and may crash, because its CPU changes from (" + from + ") to (" + to + ")"
 }
 
 // Equal reports whether two reports are identical.
 func (h NodeHealth) Equal(other NodeHealth) bool {
-	return h.Hooks == other.Hooks && slices.EqualFunc(h.Problems, other.Problems, func(a, b Problem) bool {
+	sameCPU := h.CPU == other.CPU && slices.Equal(h.Passthrough, other.Passthrough)
+	return sameCPU && h.Hooks == other.Hooks && slices.EqualFunc(h.Problems, other.Problems, func(a, b Problem) bool {
 		return a.Need == b.Need && a.Severity == b.Severity && a.Text == b.Text && slices.Equal(a.Services, b.Services)
 	})
 }

@@ -60,6 +60,11 @@ func Parse(definition string) (Domain, error) {
 	return d, nil
 }
 
+// SeesHostCPU reports whether the guest gets the host's CPU, for which libvirt checks no migration.
+func (d *Domain) SeesHostCPU() bool {
+	return d.CPU.Mode == "host-passthrough" || d.CPU.Mode == "maximum" && d.Type == "kvm"
+}
+
 // Secret refers to a libvirt secret by UUID, or by type and usage.
 type Secret struct {
 	Type  string `xml:"type,attr"` // passphrase, ceph, iscsi
