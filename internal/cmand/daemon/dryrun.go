@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -36,6 +37,7 @@ func (h *healthChecks) dryRuns(ctx context.Context, actions []wire.Action) ([]wi
 		h.query(ctx, func() { addQuestions(questions, h.core.Manager(), h.core.View().Members, a) })
 	}
 	p := preview{answers: h.askChecks(ctx, checkTime, questions)}
+	p.fits = h.askGuestFit(ctx, p.answers)
 	var requests []rgmanager.Request
 	by := server.Caller(ctx)
 	m, err := h.managerCopy(ctx, func() {
@@ -124,6 +126,7 @@ func movedBy(m *rgmanager.Manager, a wire.Action) (vms []string) {
 type preview struct {
 	conf     *conf.Config
 	answers  map[cluster.NodeID]answer
+	fits     map[cluster.NodeID]answer // the reports about the hardware of running guests
 	warnings []string
 }
 
@@ -135,7 +138,11 @@ func (p *preview) refuse(a rgmanager.Action) string {
 		p.report(a.Service, a.On, "")
 	case rgmanager.Migrate:
 		source := p.report(a.Service, a.On, p.conf.NodeName(a.To))
-		return readiness.MigrationProblem(a.Service, source, p.report(a.Service, a.To, ""))
+		target, fit := p.report(a.Service, a.To, ""), cmp.Or(p.fits[a.To].Ready, &readiness.Report{})
+		for _, text := range readiness.GuestWarnings(a.Service, source, target, *fit) {
+			p.warn(a.Service, a.To, text)
+		}
+		return readiness.MigrationProblem(a.Service, source, target)
 	}
 	return ""
 }
@@ -151,13 +158,19 @@ func (p *preview) report(service string, node cluster.NodeID, peer string) (r re
 	if a.Ready != nil {
 		otherRoute := func(p readiness.Problem) bool { return p.Need.Kind == cluster.NeedLogin && p.Need.Name != peer }
 		problems := slices.DeleteFunc(slices.Clone(a.Ready.Problems[service]), otherRoute)
-		r = readiness.Report{HostUUID: a.Ready.HostUUID, Hooks: a.Ready.Hooks, Problems: map[string]readiness.Problems{service: problems}}
+		r = readiness.Report{HostUUID: a.Ready.HostUUID, Hooks: a.Ready.Hooks, Problems: map[string]readiness.Problems{service: problems},
+			CPU: a.Ready.CPU, Passthrough: a.Ready.Passthrough}
 		text = problems.Summary(cluster.Caution, cluster.Unknown, cluster.Unchecked)
 	}
+	p.warn(service, node, text)
+	return r
+}
+
+// warn collects a warning, unless its text is empty.
+func (p *preview) warn(service string, node cluster.NodeID, text string) {
 	if warning := fmt.Sprintf("%s on %s: %s", service, p.conf.NodeName(node), text); text != "" && !slices.Contains(p.warnings, warning) {
 		p.warnings = append(p.warnings, warning)
 	}
-	return r
 }
 
 // Objections returns the reasons why the cluster would refuse text as its new cluster.conf.

@@ -22,14 +22,15 @@ const (
 
 // vm is the latest result of the check of one VM.
 type vm struct {
-	svc        conf.Service
-	problems   readiness.Problems // only the problems whose severity is reported to other nodes
-	uses       []readiness.Target
-	retry      bool   // check again later: the VM has a problem, or one of its requirements was not checked
-	unfinished bool   // the check ended early
-	checked    bool   // some check has reached its end
-	suspected  bool   // a failure was seen once, and a second check must confirm it
-	check      uint64 // sequence number of the check that gave this result; 0 before the first
+	svc         conf.Service
+	problems    readiness.Problems // only the problems whose severity is reported to other nodes
+	uses        []readiness.Target
+	passthrough bool   // the guest sees the host's CPU
+	retry       bool   // check again later: the VM has a problem, or one of its requirements was not checked
+	unfinished  bool   // the check ended early
+	checked     bool   // some check has reached its end
+	suspected   bool   // a failure was seen once, and a second check must confirm it
+	check       uint64 // sequence number of the check that gave this result; 0 before the first
 }
 
 // Recheck schedules a check of a VM, such as vm:web. It does not block.
@@ -153,8 +154,8 @@ func (m *Monitor) selectVMs(wanted func(*vm) bool) (selected []conf.Service) {
 	return selected
 }
 
-// check runs one check and stores the results, unless the request contains the XML of a running VM
-// (Request.Live). If `damped` is set, a new failure of a VM is stored only after a second check confirms it.
+// check runs one check and stores the results, unless the request describes running VMs
+// (Request.Live or Guests). If `damped` is set, a new failure of a VM is stored only after a second check confirms it.
 func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool) (readiness.Report, error) {
 	if len(req.VMs) == 0 || m.o.Prober == nil {
 		return readiness.Report{}, nil
@@ -170,7 +171,7 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 	}
 	m.mu.Unlock()
 	report, err := m.o.Prober.Check(ctx, req)
-	if req.Live != "" {
+	if req.Live != "" || len(req.Guests) > 0 {
 		return report, err
 	}
 	m.update(ctx, func() {
@@ -187,10 +188,11 @@ func (m *Monitor) check(ctx context.Context, req readiness.Request, damped bool)
 			default:
 				v.check, v.suspected = number, false
 				v.take(found, report.Uses[svc.FullName()])
+				v.passthrough = report.Passthrough[svc.FullName()] || v.passthrough && v.unfinished
 			}
 		}
 		if err == nil {
-			m.hooks = report.Hooks
+			m.hooks, m.cpu = report.Hooks, report.CPU
 			m.assignNeeds()
 		}
 	})

@@ -88,6 +88,7 @@ type Question struct {
 	Services  []string            `json:",omitempty"` // empty means all VMs
 	MigrateTo map[string][]string `json:",omitempty"` // possible migration targets, by service
 	Live      string              `json:",omitempty"` // XML of a running VM, checked instead of its definition
+	Guests    []readiness.Guest   `json:",omitempty"` // hardware of running VMs; if set, nothing else is checked
 }
 
 // CheckNow probes what the VMs in q require of the host, checks their definitions, and reports this node's
@@ -102,6 +103,11 @@ func (m *Monitor) CheckNow(ctx context.Context, q Question, limit time.Duration)
 	asked := func(service string) bool {
 		_, found := slices.BinarySearch(services, service)
 		return found || len(services) == 0
+	}
+	if len(q.Guests) > 0 {
+		vms := m.selectVMs(func(v *vm) bool { return asked(v.svc.FullName()) })
+		report, err := m.check(ctx, readiness.Request{VMs: vms, Guests: q.Guests, Timeout: time.Until(deadline)}, false)
+		return m.reply(report, asked), err
 	}
 	var storage, others []*need
 	m.mu.Lock()
@@ -164,7 +170,8 @@ func (m *Monitor) neverChecked(vms []conf.Service, report readiness.Report, err 
 func (m *Monitor) reply(report readiness.Report, asked func(service string) bool) readiness.Report {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	reply := readiness.Report{HostUUID: report.HostUUID, Hooks: report.Hooks, Problems: map[string]readiness.Problems{}}
+	reply := readiness.Report{HostUUID: report.HostUUID, Hooks: report.Hooks, Problems: map[string]readiness.Problems{},
+		CPU: report.CPU, Passthrough: report.Passthrough, Guests: report.Guests}
 	for service := range m.vms {
 		if !asked(service) {
 			continue

@@ -25,7 +25,11 @@ type problemKey struct {
 // A need is something that VMs require of the node, such as a mount or a bridge.
 func (m *Monitor) merge() cluster.NodeHealth {
 	affected := map[problemKey][]string{}
+	report := cluster.NodeHealth{Hooks: m.hooks, CPU: m.cpu}
 	for _, service := range slices.Sorted(maps.Keys(m.vms)) {
+		if m.vms[service].passthrough {
+			report.Passthrough = append(report.Passthrough, service)
+		}
 		for _, p := range m.vms[service].problems {
 			if key := (problemKey{p.Need, p.Severity, p.Text}); !m.probeCovers(p) {
 				affected[key] = append(affected[key], service)
@@ -37,7 +41,6 @@ func (m *Monitor) merge() cluster.NodeHealth {
 			affected[problemKey{id, p.Severity, p.Text}] = slices.Clone(n.services)
 		}
 	}
-	report := cluster.NodeHealth{Hooks: m.hooks}
 	for key, services := range affected {
 		key.need.Name = m.conf.Secrets.Redact(key.need.Name)
 		report.Problems = append(report.Problems, cluster.Problem{Need: key.need, Severity: key.severity, Text: m.display(key.text), Services: slices.Compact(services)})

@@ -55,6 +55,7 @@ type Monitor struct {
 	vms      map[string]*vm // keyed by service name
 	needs    map[cluster.Need]*need
 	hooks    bool
+	cpu      string          // the host's CPU model
 	checks   uint64          // number of checks begun so far
 	checkAll bool            // all VMs are due for a check
 	due      map[string]bool // names of the services that are due for a check

@@ -33,7 +33,8 @@ func Check(ctx context.Context, n Node, req Request) Report {
 	defer cancel()
 	r := &round{Node: n, req: req, slots: make(chan struct{}, workers),
 		survey: &storage.Survey{Root: n.Root, Hung: req.Hung, Limit: min(accessLimit, req.Timeout/3)},
-		report: Report{Problems: map[string]Problems{}, Uses: map[string][]Target{}, Hooks: n.hasHooks()}}
+		report: Report{Problems: map[string]Problems{}, Uses: map[string][]Target{}, Hooks: n.hasHooks(),
+			CPU: HostCPU(n.Root), Passthrough: map[string]bool{}}}
 	if req.Live != "" {
 		r.Definition = func(conf.Service) (string, error) { return req.Live, nil }
 	}
@@ -63,8 +64,10 @@ type round struct {
 
 // result holds the problems and probe targets that the check of a VM has found so far.
 type result struct {
-	problems Problems
-	uses     []Target
+	problems    Problems
+	uses        []Target
+	passthrough bool
+	guest       *Guest // set for a running VM that may migrate
 }
 
 // vmCheck is the examination of one VM.
@@ -122,6 +125,12 @@ func (c *vmCheck) runInTime(ctx context.Context) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	if c.passthrough {
+		c.report.Passthrough[c.svc.FullName()] = true
+	}
+	if c.guest != nil {
+		c.report.addGuest(*c.guest, c.svc.FullName())
+	}
 	// If the VM both writes to and reads from a mount, the read-write probe suffices, so drop the read-only
 	// need.
 	covered := func(n cluster.Need) bool {
@@ -136,7 +145,14 @@ func (c *vmCheck) runInTime(ctx context.Context) {
 }
 
 func (c *vmCheck) run(ctx context.Context) {
-	if !c.connect(ctx) || !c.readDefinition(ctx) {
+	if !c.connect(ctx) {
+		return
+	}
+	if len(c.req.Guests) > 0 {
+		c.guestFits(ctx)
+		return
+	}
+	if !c.readDefinition(ctx) {
 		return
 	}
 	for _, step := range []struct {

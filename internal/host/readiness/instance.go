@@ -71,6 +71,7 @@ func (c *vmCheck) running(ctx context.Context) {
 	if document == nil {
 		return // the VM has just stopped
 	}
+	c.notePassthrough(&document.Domain)
 	live := *c
 	live.document, live.domain, live.targetsOnly = document, &document.Domain, true
 	live.networks(ctx)
@@ -79,6 +80,7 @@ func (c *vmCheck) running(ctx context.Context) {
 	if len(c.req.MigrateTo[c.svc.FullName()]) == 0 {
 		return
 	}
+	c.noteGuest(document)
 	job, err := c.libvirt.Job(ctx, c.svc.Name)
 	if n := need("jobs of", c.svc.Name); c.require(err, n, "") && job != "" {
 		c.add(n, cluster.MigrationBlocker, "virsh domjobinfo "+quote(c.svc.Name), "%s", job)

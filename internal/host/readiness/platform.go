@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/domxml"
 )
 
 // capabilities is the part of libvirt's domain capabilities that the check uses.
@@ -25,6 +26,7 @@ type capabilities struct {
 // platform checks KVM, the emulator, the machine type, firmware selection and the CPU.
 func (c *vmCheck) platform(ctx context.Context) {
 	d := c.domain
+	c.notePassthrough(d)
 	if d.Type == "kvm" && !c.require(c.stat(ctx, "/dev/kvm"), need("KVM device", "/dev/kvm"), "modprobe kvm_intel || modprobe kvm_amd # or enable virtualization in the firmware") {
 		return
 	}
@@ -32,13 +34,7 @@ func (c *vmCheck) platform(ctx context.Context) {
 		return
 	}
 	p := Platform{d.Emulator, d.OS.Type.Arch, d.OS.Type.Machine, d.Type}
-	caps, err := cached(c, "capabilities", p, func() (caps capabilities, err error) {
-		text, err := c.libvirt.Capabilities(ctx, p)
-		if err == nil {
-			err = xml.Unmarshal([]byte(text), &caps)
-		}
-		return caps, err
-	})
+	caps, err := c.capabilities(ctx, p)
 	if !c.require(err, need("machine type", cmp.Or(p.Machine, "default")), "virsh capabilities | grep machine") {
 		return
 	}
@@ -54,9 +50,19 @@ func (c *vmCheck) platform(ctx context.Context) {
 	for _, v := range d.Videos {
 		c.supported("video model", v.Type, caps.Videos)
 	}
-	if d.CPU.Model != "" && cmp.Or(d.CPU.Mode, "custom") == "custom" {
+	if namesCPU(d) {
 		c.require(c.customCPU(ctx, p, caps.Models), need("CPU model", d.CPU.Model), "virsh domcapabilities | grep usable")
 	}
+}
+
+func (c *vmCheck) capabilities(ctx context.Context, p Platform) (capabilities, error) {
+	return cached(c, "capabilities", p, func() (caps capabilities, err error) {
+		text, err := c.libvirt.Capabilities(ctx, p)
+		if err == nil {
+			err = xml.Unmarshal([]byte(text), &caps)
+		}
+		return caps, err
+	})
 }
 
 // supported checks that QEMU offers a type of device. Distributions omit some types or package them
@@ -67,16 +73,25 @@ func (c *vmCheck) supported(kind, name string, offered []string) {
 	}
 }
 
-// customCPU asks libvirt whether it would start a VM with the named CPU model and its features.
+func namesCPU(d *domxml.Domain) bool {
+	return d.CPU.Model != "" && cmp.Or(d.CPU.Mode, "custom") == "custom"
+}
+
+// comparableCPU returns a VM's <cpu> for Libvirt.CompareCPU.
 //
 // With check="full", libvirt learns the answer only from the running QEMU. The comparison for check="partial"
 // stands in for that. It accepts every feature of the host or the hypervisor, so it refuses no VM that can start.
-func (c *vmCheck) customCPU(ctx context.Context, p Platform, models []string) error {
-	check := c.domain.CPU.Check
+func comparableCPU(d *domxml.Document) string {
+	check := d.Domain.CPU.Check
 	if check == "full" {
 		check = "partial"
 	}
-	cpu := c.document.BareCPU(check)
+	return d.BareCPU(check)
+}
+
+// customCPU asks libvirt whether it would start a VM with the named CPU model and its features.
+func (c *vmCheck) customCPU(ctx context.Context, p Platform, models []string) error {
+	cpu := comparableCPU(c.document)
 	err := cachedError(c, cpu, p, func() error { return c.libvirt.CompareCPU(ctx, p, cpu) })
 	if _, refused := errors.AsType[Unmet](err); refused && len(models) > 0 && !slices.Contains(models, c.domain.CPU.Model) {
 		return Unmet("is unknown to the installed QEMU or libvirt")

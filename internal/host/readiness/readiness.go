@@ -52,6 +52,8 @@ type Request struct {
 	// Live is the XML of a running VM, which must be the only entry in the field VMs. If set, it is checked
 	// instead of the definition for the next start.
 	Live string
+	// Guests describes the VMs as they run on other nodes. If set, nothing else is checked.
+	Guests []Guest `json:",omitempty"`
 	// Pinned names the services that only one node may run. Their disks need not be shared.
 	Pinned []string `json:",omitempty"`
 	// Hung lists the objects, such as NFS mounts, whose probes hang. The check reports them as hung without
@@ -78,6 +80,10 @@ type Report struct {
 	// They are to be probed continuously.
 	Uses  map[string][]Target `json:",omitempty"`
 	Hooks bool                `json:",omitempty"` // libvirt has QEMU hook scripts
+	CPU   string              `json:",omitempty"` // see HostCPU
+	// Passthrough holds the VMs that see the host's CPU. For a VM that runs on the node, its live XML counts.
+	Passthrough map[string]bool `json:",omitempty"`
+	Guests      []Guest         `json:",omitempty"` // the running VMs among those of Request.MigrateTo
 }
 
 // Node gives the check access to the local node.

@@ -1,0 +1,54 @@
+package daemon_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/cmand/daemon"
+	"fangnetz/internal/host/health"
+	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/daemontest"
+)
+
+// Node 3 has another CPU, and lacks the machine type of the running guest.
+func TestUnequalHosts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := daemontest.New(t, 3)
+		defer c.Close()
+		c.Adjust = func(id cluster.NodeID, o *daemon.Options) {
+			check := func(_ context.Context, req readiness.Request) readiness.Report {
+				r := readiness.Report{CPU: fmt.Sprint("model ", id/3), Passthrough: map[string]bool{"vm:a": true}}
+				if len(req.MigrateTo["vm:a"]) > 0 {
+					r.Guests = []readiness.Guest{{Platform: readiness.Platform{Machine: "q35-9"}, Services: []string{"vm:a"}}}
+				}
+				if len(req.Guests) > 0 && id == 3 {
+					r.Problems = map[string]readiness.Problems{"vm:a": {{Need: cluster.Need{Kind: "running guest"}, Severity: cluster.Caution, Text: "no " + req.Guests[0].Platform.Machine}}}
+				}
+				return r
+			}
+			o.Prober = &health.Local{CheckVMs: check, ProbeTarget: func(context.Context, readiness.Target) *readiness.Problem { return nil }}
+		}
+		c.World.Define("a", 1)
+		c.Write(config(3, 1, `<vm name="a" autostart="0"/>`), 1, 2, 3)
+		c.Start(1, 2, 3)
+		c.Pass(15 * time.Second)
+		act(t, c, 1, wire.Action{Verb: cluster.Enable, Service: "vm:a", Target: 1}, cluster.Success)
+		warnings := func(to cluster.NodeID) string {
+			return strings.Join(act(t, c, 2, wire.Action{Verb: cluster.Migrate, Service: "vm:a", Target: to, DryRun: true}, cluster.Success).DryRun.Warnings, "\n")
+		}
+		if got := warnings(3); !strings.Contains(got, "vm:a on node3: no q35-9") || !strings.Contains(got, "from (model 0) to (model 1)") {
+			t.Errorf("warnings for node3 = %q; want the machine type and the CPU", got)
+		}
+		if got := warnings(2); got != "" {
+			t.Errorf("warnings for node2 = %q; want none", got)
+		}
+		act(t, c, 1, wire.Action{Verb: cluster.Drain, Target: 1}, cluster.Success)
+		runs(t, c, "a", 2)
+	})
+}
