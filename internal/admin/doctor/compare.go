@@ -45,7 +45,7 @@ var comparisons = []comparison{
 		differs: "the corosync authentication key differs between the nodes (%[2]s); a restarted node cannot rejoin"},
 	{subject: "mtu", severity: cluster.FoundWarning, command: "ip link set INTERFACE mtu NUMBER",
 		differs: "the cluster network interfaces have different MTUs (%[1]s: %[2]s)"},
-	{subject: "processor", severity: cluster.FoundWarning, command: "virsh hypervisor-cpu-baseline FILE # FILE lists the CPUs of all nodes; use the result in the VM definition",
+	{subject: "processor", severity: cluster.FoundWarning, command: "virsh edit VM # use a CPU model that all nodes support; the processors check prints one",
 		differs: "%[1]s uses CPU mode host-passthrough, but the nodes have different CPUs (%[2]s); live migration may crash the guest"},
 	{subject: "disk", severity: cluster.FoundError, command: "ls -l %[1]s", hidden: true,
 		differs: "%[1]s is not the same disk on all nodes (%[2]s); a VM would use the wrong disk after a failover or migration"},

@@ -59,6 +59,9 @@ type Host struct {
 	Status func(ctx context.Context) (cluster.Status, error)
 	// Login logs in to another node as a migration does.
 	Login func(ctx context.Context, node string) error
+	// DirectPath tests the direct path for a VM's memory to another node, and Certificates this node's files for TLS.
+	DirectPath   func(ctx context.Context, vm *conf.VM, node string) error
+	Certificates func(vm *conf.VM) error
 	// Definition returns the libvirt XML from which a VM would be started. An empty result means that
 	// libvirt's own definition is used.
 	Definition func(svc conf.Service) (string, error)
@@ -90,8 +93,8 @@ type check struct {
 // checks returns all checks, in the order in which their findings are shown.
 func checks() []check {
 	return []check{
-		{"quorum", quorum}, {"releases", releases}, {"old code", oldCode}, {"cluster.conf", configuration}, {"modes", modes}, {"ring key", ringKey},
-		{"names", names}, {"links", redundancy}, {"mtu", packets}, {"firewall", firewall}, {"ssh", logins},
+		{"quorum", quorum}, {"releases", releases}, {OldCode, oldCode}, {"cluster.conf", configuration}, {"modes", modes}, {"ring key", ringKey},
+		{"names", names}, {"links", redundancy}, {"mtu", packets}, {"firewall", firewall}, {"ssh", logins}, {"direct path", directPath},
 		{"fence agents", agents}, {"fence methods", fenceMethods}, {"power button", powerButton}, {"watchdog", watchdog}, {"services", services}, {"resources", resources}, {"disk space", space},
 		{"libvirt", libvirt}, {"locks", locks}, {"autostart", autostart}, {"processors", processors}, {"disks", disks}, {"denials", denials},
 		{"iscsi", iscsi}, {"multipath", multipath}, {"lvm", volumeGroups}, {"dlm", lockManager}, {"gfs2", gfs2}, {"ceph", ceph}, {"drbd", replicas}, {"uplinks", uplinks},

@@ -8,6 +8,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
+// OldCode is the name of the check for old code and needed reboots.
+const OldCode = "old code"
+
 // oldCode reports whether the node needs a reboot, and names each process that an upgrade has left running.
 func oldCode(_ context.Context, h *host, say *notes) error {
 	report := outdated.Inspect(h.Root)

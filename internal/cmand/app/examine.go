@@ -30,6 +30,10 @@ func examineHost(ctx context.Context, p paths, samplePeers bool) (cluster.Examin
 	return doctor.Examine(ctx, h), nil
 }
 
+func baseline(ctx context.Context, all []cluster.Examination) []cluster.Finding {
+	return doctor.Baseline(ctx, doctor.Command, all)
+}
+
 // whoIsHere reads the configuration, and finds this host in it.
 func whoIsHere(ctx context.Context, p paths) (*conf.Config, *conf.Node, error) {
 	text, err := conf.ReadFile(p.config)
@@ -80,9 +84,13 @@ func view(ctx context.Context, p paths, c *conf.Config, me *conf.Node) doctor.Ho
 			}
 			return found, err
 		},
-		Reverse:     net.DefaultResolver.LookupAddr,
-		Login:       func(ctx context.Context, node string) error { return hypervisor.CheckPeer(ctx, dialer, c, node) },
-		LockManager: hypervisor.LockManager, LibvirtGuests: hypervisor.LibvirtGuests,
+		Reverse: net.DefaultResolver.LookupAddr,
+		Login:   func(ctx context.Context, node string) error { return hypervisor.CheckPeer(ctx, dialer, c, node) },
+		DirectPath: func(ctx context.Context, vm *conf.VM, node string) error {
+			return hypervisor.CheckDirectPath(ctx, dialer, vm, node)
+		},
+		Certificates: func(vm *conf.VM) error { return hypervisor.CheckCertificates("/", vm, me.Name) },
+		LockManager:  hypervisor.LockManager, LibvirtGuests: hypervisor.LibvirtGuests,
 		Definition: func(svc conf.Service) (string, error) { return startDefinition(p, svc) },
 		Readiness:  func(ctx context.Context, req readiness.Request) readiness.Report { return checkReadiness(ctx, p, req) },
 		XMLFile: func(svc conf.Service) (path, text string) {

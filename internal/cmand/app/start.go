@@ -201,7 +201,7 @@ func (b *beginning) options(n *node, services *resource.Host) daemon.Options {
 				deviceObjections(active.Load(), c))
 		},
 		Hypervisor: host{n.host}, Sizer: n.host, Observer: n.host, Services: services, Override: daemon.OpenPipe,
-		Examine: probeChild(p, "cmand-doctor", b.log).Examine, Prober: probeChild(p, "cmand-probe", b.log), HostTargets: hostTargets(p),
+		Examine: probeChild(p, "cmand-doctor", b.log).Examine, Prober: probeChild(p, "cmand-probe", b.log), HostTargets: hostTargets(p), Baseline: baseline,
 		EpochStore: n.qdisk, SetOutdated: n.setOutdated, Device: n.deviceStatus,
 		Reconfigure: func(ctx context.Context, c *conf.Config, expected int) error {
 			b.secrets.set(c.Secrets)

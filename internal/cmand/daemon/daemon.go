@@ -158,6 +158,8 @@ type Options struct {
 	// Examine runs the checks of cmand doctor on this host, in a separate process. If it is nil, the request
 	// is refused.
 	Examine func(ctx context.Context) (cluster.Examination, error)
+	// Baseline returns the findings of cmand doctor for which libvirt compares the nodes. It may be nil.
+	Baseline func(context.Context, []cluster.Examination) []cluster.Finding
 	// Prober checks whether this node can run its VMs. If it is nil, no problems are reported.
 	Prober health.Prober
 	// HostTargets are the objects that Prober checks for all VMs, such as libvirtd and the system disk.
@@ -241,7 +243,7 @@ func New(o Options, config string) *Daemon {
 	d.configHistory = configHistory{link: l, o: &o}
 	d.recordSyncer = recordSyncer{link: l, executor: &d.executor, redefined: d.RecheckVM, definitions: &definitions{filepath.Join(o.StateDir, "definitions"), o.Log.Warn}}
 	d.observer = observer{link: l, host: o.Observer}
-	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine}
+	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine, baseline: o.Baseline}
 	d.healthChecks = healthChecks{link: l, monitor: health.New(health.Options{
 		Node: self, Cluster: &d.healthChecks, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}
 	d.executor = Executor{vmLead: vmLead, Health: &d.healthChecks, Fencer: o.Fencer, Inquirer: o.Inquirer, Network: o.Ring, EpochStore: o.EpochStore, Hypervisor: o.Hypervisor, Services: o.Services, Kept: d.definitions.of, Log: o.Log.Info, Warn: o.Log.Warn}

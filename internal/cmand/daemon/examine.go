@@ -23,7 +23,8 @@ var errExamining = errors.New("cmand doctor is already running on that node")
 // examiner serves cmand doctor.
 type examiner struct {
 	*healthChecks
-	examineHost func(context.Context) (cluster.Examination, error) // if nil, requests are refused
+	examineHost func(context.Context) (cluster.Examination, error)             // if nil, requests are refused
+	baseline    func(context.Context, []cluster.Examination) []cluster.Finding // may be nil
 	examining   atomic.Bool
 }
 
@@ -69,6 +70,10 @@ func (e *examiner) Examine(ctx context.Context) (wire.ExamineAnswer, error) {
 		} else {
 			all.Silent = append(all.Silent, wire.NodeProblem{Node: n.Name, Problem: answers[i].Problem})
 		}
+	}
+	if e.baseline != nil && len(all.Nodes) > 1 {
+		// The answer has no list for findings about the whole cluster. They name no node.
+		all.Nodes[0].Findings = append(all.Nodes[0].Findings, e.baseline(ctx, all.Nodes)...)
 	}
 	return all, nil
 }

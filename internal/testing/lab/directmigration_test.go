@@ -48,3 +48,26 @@ func TestDirectMigration(t *testing.T) {
 		})
 	}
 }
+
+// TestDirectMigrationFaults drops the packets of the direct path, before a migration and while the guest is paused.
+func TestDirectMigrationFaults(t *testing.T) {
+	prereq.Long(t)
+	l := newMigrationLab(t, memGuest{"web", 32, 0, 0, `migration_transport="tcp" migrate="pause" migrate_options="--bandwidth 1"`})
+	from, to := l.settled(t, "web")
+	drop := func() {
+		run(t, to, "nft", "add table inet wall; add chain inet wall in { type filter hook input priority 0; }; add rule inet wall in tcp dport 49152-49215 drop")
+	}
+	drop()
+	wantOutput(t, from, "cmand doctor; true", "on the direct path", "open TCP ports 49152 to 49215")
+	_, _, wait := l.begin(t, "web")
+	wait("Failed; service running on original owner", "open TCP ports")
+	run(t, to, "nft", "delete table inet wall")
+
+	_, _, wait = l.begin(t, "web")
+	awaitTransfer(t, from, "web")
+	drop()
+	wait("Failed; service running on original owner")
+	wantOutput(t, from, "virsh domstate web", "running")
+	wantOutput(t, from, "clustat --history vm:web | grep -c 'no progress for'; true", "0") // the socket's timeout came first
+	l.wantOn(t, "web", from)
+}
