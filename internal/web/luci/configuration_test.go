@@ -47,7 +47,8 @@ func (f *fake) Update(_ context.Context, _ string, text []byte) (wire.UpdateAnsw
 }
 
 func (f *fake) Examine(context.Context) (wire.ExamineAnswer, error) {
-	return wire.ExamineAnswer{Nodes: []cluster.Examination{{Node: "node1", Findings: []cluster.Finding{
+	return wire.ExamineAnswer{Nodes: []cluster.Examination{{Node: sample().Members[0].Name, Findings: []cluster.Finding{
+		{Severity: cluster.FoundWarning, Node: "node1", Check: "old code", Text: "corosync runs old code"},
 		{Severity: cluster.FoundAdvice, Node: "node1", Text: "could be better"},
 		{Severity: cluster.FoundError, Node: "node1", Text: "is broken", Command: "mend it"}}}}}, nil
 }

@@ -2,6 +2,8 @@ package luci
 
 import (
 	"context"
+	"net/url"
+	"slices"
 	"time"
 
 	"fangnetz/internal/admin/doctor"
@@ -13,6 +15,23 @@ import (
 type examination struct {
 	At    time.Time // time of the checks; zero if they have not run
 	Found []cluster.Finding
+	// OldCode holds the findings about old code and needed reboots. It has an entry for each node that answered.
+	OldCode map[string][]cluster.Finding
+}
+
+// oldCode is what the last examination has found out about the old code on one node.
+type oldCode struct {
+	At    time.Time // zero if the node has not been checked
+	Found []cluster.Finding
+}
+
+func (q *request) oldCodeOn(node string) oldCode {
+	q.session.mu.Lock()
+	defer q.session.mu.Unlock()
+	if found, checked := q.session.examined.OldCode[node]; checked {
+		return oldCode{q.session.examined.At, found}
+	}
+	return oldCode{}
 }
 
 // doctor shows the findings from the last time that this session ran the diagnostic checks.
@@ -28,13 +47,19 @@ func (q *request) doctor() error {
 func (q *request) examine() error {
 	p, _ := q.site.feed.now(q.Context())
 	one := q.session
-	return q.begin("check all nodes", "/doctor", func(ctx context.Context, c *wire.Client) (outcome, error) {
+	next := "/doctor"
+	if node := q.FormValue("node"); node != "" {
+		next = "/node?" + url.Values{"name": {node}}.Encode()
+	}
+	return q.begin("check all nodes", next, func(ctx context.Context, c *wire.Client) (outcome, error) {
 		answer, err := c.Examine(ctx)
 		if err != nil {
 			return outcome{}, err
 		}
 		var found []cluster.Finding
+		old := map[string][]cluster.Finding{}
 		for _, n := range answer.Nodes {
+			old[n.Node] = slices.DeleteFunc(slices.Clone(n.Findings), func(f cluster.Finding) bool { return f.Check != doctor.OldCode })
 			found = append(found, n.Findings...)
 		}
 		found = append(found, doctor.Compare(answer.Nodes, p.Status)...)
@@ -44,7 +69,7 @@ func (q *request) examine() error {
 		found = doctor.Merge(append(found, doctor.Protection(ctx, p.Status, c.Protection)...))
 		one.mu.Lock()
 		defer one.mu.Unlock()
-		one.examined = examination{time.Now(), found}
+		one.examined = examination{time.Now(), found, old}
 		return outcome{failed: len(found) > 0 && found[0].Severity != cluster.FoundAdvice, words: count(len(found), "finding")}, nil
 	})
 }

@@ -162,9 +162,11 @@ func (q *request) node() error {
 		Past     []cluster.Entry
 		IfGone   string // URL that simulates this node going down, or coming up if it is offline
 		Place    string // path of the node's element in cluster.conf
+		OldCode  oldCode
 	}{columns[slices.IndexFunc(columns, func(c column) bool { return c.ID == m.ID })], voter, err != nil, p.rows(func(s cluster.Service) bool { return s.Owner == m.ID }),
 		p.rows(func(s cluster.Service) bool { return s.LastOwner == m.ID && p.waitsFor(s) != "" }),
-		latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.From != m.ID && e.To != m.ID }), 10), "/whatif?" + gone.Encode(), "clusternodes/clusternode=" + url.PathEscape(m.Name)})
+		latest(slices.DeleteFunc(past, func(e cluster.Entry) bool { return e.From != m.ID && e.To != m.ID }), 10), "/whatif?" + gone.Encode(), "clusternodes/clusternode=" + url.PathEscape(m.Name),
+		q.oldCodeOn(m.Name)})
 }
 
 // past returns the history of a service, oldest first. An empty service means the whole history.
