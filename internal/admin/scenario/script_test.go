@@ -195,7 +195,7 @@ func command(choose func(n int) int) Command {
 		list := map[string][]string{"NODE": {"n1", "n2", "n3"}, "SERVICE": {"a", "b", "c"}, "SUBJECT": {"a", "b", "n1", "n2", "configuration"},
 			"OPERATION": {"find", "start", "stop", "migrate", "fence"}, "SECONDS": {"1", "100"}, "NUMBER": {"1", "2"},
 			"STATE": {"stopped", "started", "failed", "disabled", "recovering"}, "FILE": {"none"}, "SIZE": {"1G", "4G"},
-			"NEED": simhost.NeedNames(), "LOAD": simhost.Loads, "CAUSE": {"io", "full", "watchdog"}}[kind]
+			"NEED": simhost.NeedNames(), "LOAD": simhost.Loads, "MODEL": {"xeon", "epyc"}, "CAUSE": {"io", "full", "watchdog"}}[kind]
 		return list[choose(len(list))]
 	}
 	for _, field := range formField.FindAllString(v.form, -1) {
