@@ -1,0 +1,29 @@
+package doctor
+
+import (
+	"context"
+	"strings"
+
+	"fangnetz/internal/host/outdated"
+	"fangnetz/internal/model/cluster"
+)
+
+// OldCode is the name of the check for old code and needed reboots.
+const OldCode = "old code"
+
+// oldCode reports whether the node needs a reboot, and names each process that an upgrade has left running.
+func oldCode(_ context.Context, h *host, say *notes) error {
+	report := outdated.Inspect(h.Root)
+	reboot := "clusvcadm --reboot " + cluster.ShellWord(h.Node.Name)
+	if reasons := report.Reasons(); len(reasons) > 0 {
+		say.warn(reboot, "this node needs a reboot: %s", strings.Join(reasons, "; "))
+	}
+	for _, p := range report.Processes {
+		remedy := reboot
+		if p.VM != "" {
+			remedy += " # or migrate the VM, which gives it a new QEMU"
+		}
+		say.warn(remedy, "%s", p)
+	}
+	return nil
+}
