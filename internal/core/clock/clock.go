@@ -8,6 +8,8 @@
 // Administrators see the median of the members' clocks, which is cluster time plus Shared.Shift.
 package clock
 
+import "slices"
+
 // Time is a time or a duration in milliseconds.
 type Time = int64
 
@@ -85,6 +87,12 @@ func (s *Shared) Observe(sender *Node, at Time, all, members []*Node) {
 		sender.Base = commonBase(offset, all)
 	}
 	s.setShift(s.median(members))
+}
+
+// Stalled reports whether the clocks of all members are so far behind their calibration that none advances cluster
+// time. That happens when they were calibrated while old messages were held back, and the sender of those has left.
+func (s *Shared) Stalled(members []*Node) bool {
+	return !slices.ContainsFunc(members, func(n *Node) bool { return n.Stamp == 0 || s.Now+n.Base-n.Stamp <= maxAdvance })
 }
 
 // commonBase returns the Node.Base for a clock with the given offset. Clocks that agree share one base, so
