@@ -12,7 +12,10 @@ import (
 func (r *Replica) Audit() Output {
 	r.out = Output{}
 	if r.status == Normal && len(r.view.Members) > 0 && r.view.Members[0] == r.local {
-		r.send(Message{Audit: &r.audited})
+		// The hash is sent once. If corosync holds this audit back, the next one would repeat a hash that the others
+		// have replaced by then.
+		r.send(Message{Audit: new(r.audited)})
+		r.audited = audit{}
 	}
 	return r.output()
 }
@@ -52,11 +55,12 @@ func (r *Replica) recover(d cluster.Delivery) {
 // compare checks this node's hash from the previous audit against the sender's, and requests a snapshot if
 // they differ. It then starts a background Job that computes the hash for the next audit.
 func (r *Replica) compare(from cluster.NodeID, a audit) {
-	if r.audited.Hash != "" && a.Applied == r.audited.Applied && a.Hash != r.audited.Hash {
+	if sameMoment := r.audited.Hash != "" && a.Hash != "" && a.Applied == r.audited.Applied; sameMoment && a.Hash != r.audited.Hash {
 		r.warn("this node's state differs from node %d's; loading a snapshot", from)
 		r.send(Message{Resync: &resync{Key: fmt.Sprintf("resync %s %d", r.self.Boot, r.applied)}})
 	}
 	of, applied := r.manager, r.applied
+	r.audited = audit{} // until the new hash is ready
 	data, err := of.Snapshot()
 	if err != nil {
 		r.warn("cannot hash the state: %v", err)
