@@ -181,8 +181,11 @@ func (m *Manager) faultTimedOut(s *service) {
 	case noRemedy:
 		return
 	case fenceOwner:
-		m.condemn(s.MayRun[0], s)
-		return
+		if !m.worthStoppingAgain(s) {
+			m.condemn(s.MayRun[0], s)
+			return
+		}
+		j.Kind, j.Origin, j.Target, j.Why = stop, s.MayRun[0], 0, reason.New(whyStopRepeated)
 	case restartGuest:
 		j.Kind, j.Target, j.Why = recovery, 0, reason.New(whyStatusCheck, m.nodeName(s.Owner), s.Impairment.Detail)
 	case moveAway:

@@ -17,6 +17,7 @@ import (
 var (
 	whyCondemned     = reason.Define("condemned", "about to be fenced by fault_fencing")
 	whyNodeCondemned = reason.Define("node-condemned", "{0} is about to be fenced by fault_fencing; {1}")
+	whyStopRepeated  = reason.Define("stop-repeated", "fault_fencing repeats the failed stop before it fences the node")
 )
 
 // condemnation is the state of a member that fault_fencing is about to fence.
@@ -32,6 +33,20 @@ func (n *node) evicted() bool { return n.Condemned != nil && n.Condemned.Evicted
 // fencesFor reports whether cluster.conf allows fault_fencing to fence a node because of this service.
 func (m *Manager) fencesFor(s *service) bool {
 	return m.conf.FaultFencing && s.conf.VM != nil && !s.removed && s.conf.VM.FaultTimeout > 0
+}
+
+// worthStoppingAgain reports whether a node would be fenced for a failed stop whose cause may have ended.
+func (m *Manager) worthStoppingAgain(s *service) bool {
+	id := s.MayRun[0]
+	mayHaveRecovered := s.State == cluster.Failed && !m.suffers(s, id, isStorageFault) && m.hostProblem(id) == ""
+	return m.protocol >= featureGuestEvidence && mayHaveRecovered && m.node(id).Condemned == nil && m.fencingObstacle(id) == ""
+}
+
+// repeatedStopEnded condemns the node on which the stop of a VM has failed again.
+func (m *Manager) repeatedStopEnded(s *service) {
+	if r, _ := m.remedy(s); r == fenceOwner {
+		m.condemn(s.MayRun[0], s)
+	}
 }
 
 // condemn marks a node for fault_fencing, which first migrates its VMs away. If Manager.fencingObstacle

@@ -71,6 +71,9 @@ func (m *Manager) finished(s *service, j *job) {
 	if !m.refusedAtHome(s, j) {
 		m.bringBack(s)
 	}
+	if j.Kind == stop && j.Remedy {
+		m.repeatedStopEnded(s)
+	}
 	m.dependants(s.name)
 	// Consider a start in four cases: the service was stopped because its node is leaving, its dependency
 	// may be back, it was added to cluster.conf again, or a node that was not tried has joined.

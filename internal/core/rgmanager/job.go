@@ -17,7 +17,7 @@ const (
 	relocate       kind = "relocate"         // clusvcadm -r, failback, drain
 	restart        kind = "restart"          // clusvcadm -R
 	migrate        kind = "migrate"          // clusvcadm -M, failback, drain
-	stop           kind = "stop"             // clusvcadm -s, or the service's dependency has stopped
+	stop           kind = "stop"             // clusvcadm -s, the service's dependency has stopped, or fault_fencing repeats a stop
 	disable        kind = "disable"          // clusvcadm -d
 	recovery       kind = "recover"          // the service's status check failed
 	convalesce     kind = "convalesce"       // clusvcadm -c
