@@ -24,7 +24,7 @@ type verb struct {
 var verbs = slices.Concat(
 	[]verb{
 		{name: "cluster", text: "cluster.conf", help: "load the cluster.conf that follows, with all nodes down, in manual mode", run: (*World).reset},
-	}, nodeVerbs, quorumVerbs, serviceVerbs, operationVerbs, requestVerbs, capacityVerbs, healthVerbs, questionVerbs)
+	}, nodeVerbs, quorumVerbs, serviceVerbs, operationVerbs, requestVerbs, rebootVerbs, capacityVerbs, healthVerbs, questionVerbs)
 
 // Do executes one command and returns its output: one action per line, or the answer to a query. Log lines,
 // history entries and probes are omitted unless the command is prefixed with `verbose`. `text` is the inline
@@ -159,11 +159,11 @@ var otherVerbs = []verb{
 
 // typed translates a clusvcadm command line into a scenario command.
 func typed(words []string) (Command, error) {
-	const form = "-e|-d|-s|-r|-M|-R|-Z|-U|-c SERVICE [-m NODE], -e SERVICE -F, -l, -u, -S, --maintenance on|off, --rebalance, --drain NODE or --undrain NODE"
+	const form = "-e|-d|-s|-r|-M|-R|-Z|-U|-c SERVICE [-m NODE], -e SERVICE -F, -l, -u, -S, --maintenance on|off, --rebalance, --drain NODE, --undrain NODE, --reboot NODE|all or --cancel-reboot"
 	var c Command
 	var more []string
 	var overriding string // the first cluster-wide option, which overrides all other valid options
-	for opt, err := range getopt.Parse(words, "lSue:M:d:r:n:c:m:FR:s:Z:U:q", "drain:", "undrain:", "maintenance:", "rebalance") {
+	for opt, err := range getopt.Parse(words, "lSue:M:d:r:n:c:m:FR:s:Z:U:q", "drain:", "undrain:", "maintenance:", "rebalance", "reboot:", "stop-vms", "cancel-reboot") {
 		if err != nil {
 			return c, fmt.Errorf("%v; expected %s", err, form)
 		}
@@ -179,6 +179,12 @@ func typed(words []string) (Command, error) {
 			more = append(more, "by", "domain")
 		case name == "-m" || name == "-n":
 			more = append(more, "-m", opt.Arg)
+		case name == "--stop-vms":
+			more = append(more, opt.Long)
+		case name == "--reboot":
+			c.Verb, c.Args = opt.Long, []string{opt.Arg}
+		case name == "--cancel-reboot":
+			overriding = cmp.Or(overriding, opt.Long)
 		case name == "-S":
 			overriding = cmp.Or(overriding, "locked")
 		case verb.Info().Scope == cluster.ClusterScope:

@@ -17,7 +17,6 @@ func (w *World) carryOut(a rgmanager.Action) {
 	if !w.up.Has(a.Node()) {
 		return
 	}
-	word, _, _ := strings.Cut(a.String(), " ")
 	// A new operation on a service cancels any hanging operation on that service on the same node.
 	if name := service(a); name != "" {
 		w.stuckActions = slices.DeleteFunc(w.stuckActions, func(b rgmanager.Action) bool { return b.Node() == a.Node() && service(b) == name })
@@ -42,13 +41,27 @@ func (w *World) carryOut(a rgmanager.Action) {
 			w.evict(a.Victim)
 			w.view()
 		}
-	case rgmanager.Probe, rgmanager.Unfence, rgmanager.Find, rgmanager.Start, rgmanager.Stop, rgmanager.Migrate, rgmanager.Convalesce, rgmanager.Stage, rgmanager.Activate:
-		if w.stuck[word] {
+	case rgmanager.Depart:
+		if w.rebooting.Has(a.On) {
+			w.rebootHost(a.On)
+		}
+	case rgmanager.Probe, rgmanager.Unfence, rgmanager.Find, rgmanager.Start, rgmanager.Stop, rgmanager.Migrate, rgmanager.Convalesce, rgmanager.Stage, rgmanager.Activate,
+		rgmanager.RebootTask:
+		if w.holds(a) {
 			w.stuckActions = append(w.stuckActions, a)
 			return
 		}
 		w.end(a)
 	}
+}
+
+// holds reports whether an action hangs.
+func (w *World) holds(a rgmanager.Action) bool {
+	word, _, _ := strings.Cut(a.String(), " ")
+	if task, ok := a.(rgmanager.RebootTask); ok && task.Step == cluster.RebootUpgrading {
+		word = "hooks"
+	}
+	return w.stuck[word]
 }
 
 // service returns the service that an action starts, stops, migrates or convalesces, or "" for other actions.
@@ -83,6 +96,7 @@ func (w *World) end(a rgmanager.Action) {
 		if ev := w.probed(a); ev.VMsUnknown && !a.VMsOptional {
 			w.stuckActions = append(w.stuckActions, a)
 		} else {
+			w.dropStartsBefore(a, ev)
 			w.step(ev)
 		}
 	case rgmanager.Unfence:
@@ -111,6 +125,8 @@ func (w *World) end(a rgmanager.Action) {
 		w.step(w.migrated(a))
 	case rgmanager.Convalesce:
 		w.done(a.Op, a.On, h.How("convalesce", a.Service).Do(nil))
+	case rgmanager.RebootTask:
+		w.endRebootTask(a)
 	case rgmanager.Stage:
 		if a.Text != "" {
 			w.done(a.Op, a.On, h.How("stage", "").Do(nil))
@@ -119,6 +135,15 @@ func (w *World) end(a rgmanager.Action) {
 		w.config = a.Text
 		w.done(a.Op, a.On, h.How("activate", "").Do(nil))
 	}
+}
+
+// dropStartsBefore discards the hanging starts that a probe has overtaken. cmand answers a probe only when its
+// operations have ended, so the manager takes those starts for lost and repeats them.
+func (w *World) dropStartsBefore(probe rgmanager.Probe, answer rgmanager.Probed) {
+	w.stuckActions = slices.DeleteFunc(w.stuckActions, func(a rgmanager.Action) bool {
+		start, ok := a.(rgmanager.Start)
+		return ok && start.On == probe.On && start.Op.N < probe.Op.N && !answer.VMsUnknown
+	})
 }
 
 // migrated carries out a migration, unless the source's check of the target refuses it.

@@ -186,8 +186,8 @@ func (w *World) sight(_ string, a *args) error {
 	return nil
 }
 
-// setOutcome sets the outcome of an operation. The subject is normally a service. It is a node for fence and
-// unfence, and the word "configuration" for stage and activate. For probe, it may also be "libvirtd".
+// setOutcome sets the outcome of an operation. The subject is normally a service. It is a node for fence,
+// unfence, hooks and boot, and the word "configuration" for stage and activate. For probe, it may also be "libvirtd".
 func (w *World) setOutcome(v string, a *args) error {
 	op, subject, how := a.words["OPERATION"], a.words["SUBJECT"], simhost.Works
 	var err error
@@ -201,7 +201,7 @@ func (w *World) setOutcome(v string, a *args) error {
 		if subject != "libvirtd" {
 			subject, err = w.service(subject)
 		}
-	case "fence", "unfence":
+	case "fence", "unfence", "hooks", "boot":
 		if n := w.m.Conf().NodeByName(subject); n == nil {
 			err = fmt.Errorf("unknown node %q", subject)
 		} else {

@@ -193,7 +193,7 @@ func command(choose func(n int) int) Command {
 	c := Command{Verb: v.name}
 	word := func(kind string) string {
 		list := map[string][]string{"NODE": {"n1", "n2", "n3"}, "SERVICE": {"a", "b", "c"}, "SUBJECT": {"a", "b", "n1", "n2", "configuration"},
-			"OPERATION": {"find", "start", "stop", "migrate", "fence"}, "SECONDS": {"1", "100"}, "NUMBER": {"1", "2"},
+			"OPERATION": {"find", "start", "stop", "migrate", "fence", "hooks", "boot"}, "SECONDS": {"1", "100"}, "NUMBER": {"1", "2"},
 			"STATE": {"stopped", "started", "failed", "disabled", "recovering"}, "FILE": {"none"}, "SIZE": {"1G", "4G"},
 			"NEED": simhost.NeedNames(), "LOAD": simhost.Loads, "MODEL": {"xeon", "epyc"}, "CAUSE": {"io", "full", "watchdog"}}[kind]
 		return list[choose(len(list))]
@@ -257,6 +257,8 @@ func calm(w *World) error {
 			do("repair " + need + " " + n.Name)
 		}
 	}
+	do("cancel-reboot")
+	do("cancel-reboot")
 	do("release")
 	for _, n := range w.m.Status(0).Members {
 		if !n.Manager { // or leaving
@@ -338,6 +340,15 @@ func TestWalks(t *testing.T) {
 		}
 		tryWalk(t, conf, walk(r.IntN, func() bool { length--; return length > 0 }), seed%2 == 0)
 	}
+}
+
+func TestProbeOvertakesHeldStart(t *testing.T) {
+	var list []Command
+	for _, line := range strings.Split("up n1 n2 n3;hold start;inquorate;quorate;drain n3;maintenance-off", ";") {
+		words := strings.Fields(line)
+		list = append(list, Command{Verb: words[0], Args: words[1:]})
+	}
+	tryWalk(t, narrow, list, false)
 }
 
 // FuzzWalk lets the fuzzer choose.

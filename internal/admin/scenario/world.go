@@ -36,6 +36,8 @@ type World struct {
 	unclean bool
 	left    []cluster.Departure
 
+	rebooting cluster.NodeIDs // nodes that reboot when their cmand may leave
+
 	backoff bool // set by the scenario command `backoff`, which enables retry timers; see World.wait
 
 	deviceDown bool
@@ -278,6 +280,7 @@ func (w *World) memberLeft(id cluster.NodeID, why cluster.Reason) {
 
 // forget discards the pending fence attempts, timers and hanging operations of a node's cmand.
 func (w *World) forget(id cluster.NodeID) {
+	w.rebooting = w.rebooting.Without(id)
 	w.fences = slices.DeleteFunc(w.fences, func(f rgmanager.Fence) bool { return f.On == id })
 	w.timers = slices.DeleteFunc(w.timers, func(a rgmanager.Wait) bool { return a.On == id })
 	w.stuckActions = slices.DeleteFunc(w.stuckActions, func(a rgmanager.Action) bool { return a.Node() == id })

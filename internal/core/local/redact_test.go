@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"fangnetz/internal/core/reason"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/conf"
 )
@@ -32,6 +33,9 @@ func fill(v reflect.Value, text string) (n int) {
 		v.Set(reflect.New(v.Type().Elem()))
 		n += fill(v.Elem(), text)
 	case reflect.Struct:
+		if v.Type() == reflect.TypeFor[reason.Reason]() { // the manager builds it from masked texts
+			return 0
+		}
 		for i := range v.NumField() {
 			f, name := v.Field(i), v.Type().Field(i).Name
 			if f.Kind() == reflect.String && slices.Contains([]string{"Error", "Reason", "Problem", "Output"}, name) {
@@ -56,6 +60,7 @@ func TestEventsHideSecrets(t *testing.T) {
 	for _, ev := range []rgmanager.Event{
 		rgmanager.View{}, rgmanager.Request{}, rgmanager.Done{}, rgmanager.Found{}, rgmanager.Fenced{}, rgmanager.Expected{}, rgmanager.Unfenced{},
 		rgmanager.Probed{}, rgmanager.Broken{}, rgmanager.Sighted{}, rgmanager.Acknowledged{}, rgmanager.Leaving{}, rgmanager.Elapsed{},
+		rgmanager.PoweredOn{}, rgmanager.RebootTaskDone{},
 	} {
 		v := reflect.New(reflect.TypeOf(ev)).Elem()
 		said += fill(v, "exit 1: tried hunter2 and of-the-program")

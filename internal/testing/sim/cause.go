@@ -52,8 +52,13 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	if a.Hard {
 		s.checkHardStop(h, a)
 	}
-	if svc := p.core.Manager().Services[a.Service]; m != nil && svc != nil && svc.Job != nil && svc.Job.Remedy && m.Health.Fault != cluster.FaultWatchdog {
-		s.checkRemedy(h, a.Service)
+	if svc := p.core.Manager().Services[a.Service]; m != nil && svc != nil && svc.Job != nil && svc.Job.Remedy {
+		if svc.Job.Kind == "stop" { // fault_fencing repeats a stop that had its own cause
+			return
+		}
+		if m.Health.Fault != cluster.FaultWatchdog {
+			s.checkRemedy(h, a.Service)
+		}
 	}
 	if m != nil && (h.suffered(a.Service) || m.Health.Fault == cluster.FaultWatchdog) && strings.Contains(s.set.limits, "fault_timeout") {
 		return

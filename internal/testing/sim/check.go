@@ -12,7 +12,7 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// checks hold a cluster to the invariants of docs/dev/architecture.md, I1 to I18, and
+// checks hold a cluster to the invariants of docs/dev/architecture.md, I1 to I21, and
 // remember what they need for that.
 type checks struct {
 	broken error // the first invariant that was broken
@@ -40,6 +40,7 @@ type checks struct {
 	maintenance maintenance
 	planned     plannedStops
 	reboots     reboots
+	rolling     rolling
 
 	rules
 	causes

@@ -24,7 +24,7 @@ const overtaking = 45_000
 
 var (
 	afterSplit = []check{i6FailureShown, i9Stopped, i10Idle, i11Kept, i11Operation, i12Limits, i13Start, i13Kept, i15Paused, i15Stopped, i16Eviction,
-		i5UpdateKept, ruleNotCutOff, rulePlacement, ruleDrain, ruleOutlives, ruleCause}
+		i5UpdateKept, ruleNotCutOff, rulePlacement, ruleDrain, ruleOutlives, ruleCause, i21OneNode, i21Guest}
 	afterLostState = []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i13Kept, ruleMaintenance}
 )
 
@@ -149,7 +149,7 @@ var exemptions = []exemption{
 	}, {
 		name: "tampered",
 		from: []check{i1Unfence, i3Stopped, i6FailureShown, i9Stopped, i10Stray, i10Location, i10Failed, i10Idle, i13Kept, i13Leftover,
-			i15Paused, i15Stopped, i16EvictedVM, rulePlacement, ruleExclusive, ruleDrainedHost, ruleOutlives, ruleCause},
+			i15Paused, i15Stopped, i16EvictedVM, i21Guest, rulePlacement, ruleExclusive, ruleDrainedHost, ruleOutlives, ruleCause},
 		reason:  "An administrator started or moved the service with virsh, or it ran twice after an undetectable lie.",
 		ends:    whenWhole,
 		applies: until(tampering),
@@ -458,20 +458,6 @@ var exemptions = []exemption{
 		reason:  "A restored backup overwrote the last copy of the record.",
 		ends:    "when the next record is acknowledged",
 		applies: func(s *Sim, c subject) bool { return s.newestStoredTPM(c.service) < c.tpm },
-	},
-
-	// I20: hard power-offs.
-	{
-		name: "uncleared-failed-stop", from: []check{i20Harm},
-		reason: "fault_fencing does not repeat a failed stop. It fences the node for it, even if the cause has ended.",
-		ends:   "when an administrator disables the service, or its node is fenced",
-		applies: func(_ *Sim, c subject) bool {
-			if c.other == nil || c.other.proc == nil || c.other.proc.core.Manager() == nil {
-				return false
-			}
-			svc := c.other.proc.core.Manager().Services[c.service]
-			return svc != nil && svc.State == cluster.Failed
-		},
 	},
 
 	// Faults of protocol 11, whose decisions a newer node must repeat.

@@ -27,7 +27,9 @@ func (s *Sim) do(c scenario.Command) {
 		o.happen(s, h)
 		o.change(s, h)
 		o.absent(s, h)
+		o.patch(h)
 	}
+	s.roll(o)
 	switch o.verb {
 	case "cut":
 		s.topology()

@@ -19,7 +19,7 @@ type scheduleGenerator struct {
 // generators feeds the regular tests, the long run and the trace hash. Bug reports cite a name and
 // a seed, so add a generator rather than change the schedules of an existing one.
 var generators = []scheduleGenerator{
-	{name: "random", schedule: New, share: 26},
+	{name: "random", schedule: New, share: 20},
 	{name: "absences", schedule: NewAbsences, share: 2},
 	{name: "services", schedule: NewServices, share: 10},
 	{name: "faults", schedule: NewFaults, share: 7},
@@ -35,6 +35,10 @@ var generators = []scheduleGenerator{
 	{name: "planned", schedule: NewPlanned, share: 5},
 	{name: "predictions", schedule: NewPredictions, share: 5},
 	{name: "reboots", schedule: NewReboots, share: 5},
+	{name: "rolling", schedule: NewRolling, share: 6, reaches: []*regexp.Regexp{
+		regexp.MustCompile(`rolling reboot: node.: done`),
+		regexp.MustCompile(`the rolling reboot is stopped`),
+	}},
 	{name: "upgrades", schedule: newUpgrade, share: 4, reaches: []*regexp.Regexp{
 		regexp.MustCompile(`^event .*: enable`), // a request of the new release is accepted
 		regexp.MustCompile(`not available until all nodes are upgraded`),

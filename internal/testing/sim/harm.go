@@ -124,11 +124,11 @@ func (s *Sim) noteFaults(h *host) {
 func (s *Sim) checkHardStop(h *host, a rgmanager.Stop) {
 	r := h.Runs[a.Service]
 	if !a.Guarded || r == nil {
-		s.checkHarm(h, a.Service, nil, "its node is told to")
+		s.checkHarm(h, a.Service, "its node is told to")
 		return
 	}
 	s.noteFaults(h)
-	if s.violated(i20Harm, subject{host: h, service: a.Service}, !s.recent(s.guestFaultAt[r])) {
+	if !s.recent(s.guestFaultAt[r]) {
 		s.fail("I20", "%s is destroyed on node %d after fault_timeout, although it works", a.Service, h.ID)
 	}
 }
@@ -136,17 +136,17 @@ func (s *Sim) checkHardStop(h *host, a rgmanager.Stop) {
 // checkFenced is I20 for the guests of a host that the cluster fences or evicts.
 func (s *Sim) checkFenced(victim, by *host) {
 	for _, name := range victim.Names() {
-		s.checkHarm(victim, name, by, fmt.Sprintf("node %d fences its node", by.ID))
+		s.checkHarm(victim, name, fmt.Sprintf("node %d fences its node", by.ID))
 	}
 }
 
-// checkHarm fails if a guest runs on a host that has had no fault in the last minute. `by` is the fencing host, or nil.
-func (s *Sim) checkHarm(h *host, name string, by *host, how string) {
+// checkHarm fails if a guest runs on a host that has had no fault in the last minute.
+func (s *Sim) checkHarm(h *host, name string, how string) {
 	if h.Runs[name] == nil || !isVM(name) {
 		return
 	}
 	s.noteFaults(h)
-	if s.violated(i20Harm, subject{host: h, other: by, service: name}, !s.recent(s.nodeFaultAt[h.ID])) {
+	if !s.recent(s.nodeFaultAt[h.ID]) {
 		s.fail("I20", "%s is switched off on node %d, which has no fault: %s", name, h.ID, how)
 	}
 }

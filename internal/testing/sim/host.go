@@ -65,6 +65,7 @@ type host struct {
 	hangs      int64 // until then its corosync and its cmand get no processor
 
 	absence
+	patching
 }
 
 // disk is what outlives a power cut.
@@ -115,7 +116,7 @@ func (h *host) guard(boot int) {
 			if isVM(name) { // a service cannot be killed
 				s.trace(h.ID, "kills %s: the watchdog is not fed", vmOf(name))
 				s.checkDestroyed(h, name, "the watchdog is not fed")
-				s.checkHarm(h, name, nil, "its watchdog is not fed")
+				s.checkHarm(h, name, "its watchdog is not fed")
 				h.vanish(name, "crashed")
 			}
 		}
@@ -155,6 +156,7 @@ func (h *host) off() {
 	h.disarmed = false
 	h.registered, h.unfenced, h.deceived, h.cut, h.cutBy, h.lied, h.apart = false, false, false, false, nil, nil, false
 	h.PowerOff()
+	h.bootAfterReboot()
 	if h.ring != nil {
 		h.ring.torn = true
 	}
@@ -179,6 +181,9 @@ func (h *host) kill() {
 	if h.proc != nil {
 		h.s.trace(h.ID, "cmand is killed")
 		h.proc.die(cluster.ProcessDied)
+	}
+	if h.rebooting { // systemd continues with the shutdown
+		h.off()
 	}
 }
 

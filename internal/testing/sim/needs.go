@@ -142,10 +142,22 @@ func (p *process) monitor() {
 
 // AwaitFirst implements daemon.Health. It publishes what the probes find now.
 func (p *process) AwaitFirst(context.Context) {
-	if now := p.h.Health(); !p.dead && !now.Equal(p.health) {
+	if now := p.h.probed(); !p.dead && !now.Equal(p.health) {
 		p.health = now
 		p.input(func() []local.Effect { return p.core.SetHealth(p.h.s.time(), now) })
 	}
+}
+
+// probed returns what the probes of a host find. Only the record of an earlier run shows that a copy is old.
+func (h *host) probed() cluster.NodeHealth {
+	report := h.Health()
+	if i := slices.IndexFunc(report.Problems, func(p cluster.Problem) bool { return p.Need.Kind == cluster.NeedCurrentDisk }); i >= 0 {
+		old := &report.Problems[i]
+		if old.Services = slices.DeleteFunc(old.Services, func(name string) bool { return h.s.lastRan[name] == nil }); len(old.Services) == 0 {
+			report.Problems = slices.Delete(report.Problems, i, i+1)
+		}
+	}
+	return report
 }
 
 // Gate implements daemon.Health.

@@ -50,6 +50,7 @@ func (p *process) begin(t *local.Task) {
 		d = between(h.rng, 100, 3000)
 	case rgmanager.Stop:
 		s.stopBegun(p, a)
+		s.checkUndisturbed(h, a.Service)
 		o.mayBlock = p.mustStop(a.Service)
 		d = between(h.rng, 10, 200)
 		if !a.Hard {
@@ -80,6 +81,8 @@ func (p *process) begin(t *local.Task) {
 	case rgmanager.Evict:
 		s.checkEviction(p, a)
 		d = between(h.rng, 1, 50)
+	case rgmanager.RebootTask:
+		d = p.rebootTaskBegun(a)
 	case local.Listen:
 		d = timing.KnetTick.Milliseconds()
 	case rgmanager.Unfence, rgmanager.PowerOn:
@@ -166,6 +169,8 @@ func (o *op) perform(ctx context.Context) rgmanager.Event {
 		return h.write("stage", a.Text != "", func() { h.disk.staged = a.Text })
 	case rgmanager.Activate: // what was staged is there, and is only given its name
 		return h.write("stage", a.Text != h.disk.staged, func() { h.disk.conf, h.disk.staged, h.disk.record.Version = a.Text, "", a.Version })
+	case rgmanager.RebootTask:
+		return o.p.performRebootTask(a)
 	case local.StoreIntent:
 		return h.write("store", true, func() { h.disk.intent = a.SavedIntent })
 	case local.Persist:

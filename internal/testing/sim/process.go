@@ -269,6 +269,7 @@ func (p *process) carryOut(effects []local.Effect) {
 			}
 			s.checkFenceVerified(p, e.Event)
 			s.carriedOut(p, e.Event)
+			s.followPlan(p, e.Event)
 			s.noteAcknowledgedRecords(p, e.Event)
 		case *local.Task:
 			p.begin(e)

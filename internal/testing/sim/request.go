@@ -44,7 +44,7 @@ func (s *Sim) ask(h *host, w *request, event func(id string) rgmanager.Event) {
 		if ok {
 			w.at = s.now
 			p.asked[id] = w
-			if !s.faultsOff && h.rng.IntN(2) == 0 {
+			if patient := s.faultsOff || s.rolling.homes != nil; !patient && h.rng.IntN(2) == 0 {
 				s.after(between(h.rng, 0, pick[int64](h.rng, 20, 5000, 20_000)), func() { s.giveUp(p, id) })
 			}
 		}

@@ -120,6 +120,7 @@ func build(set settings, seed uint64) *Sim {
 	s.world = s.newWorld()
 	for _, id := range set.nodes {
 		h := &host{Host: s.world.Host(id), s: s, rng: rand.New(rand.NewPCG(seed, uint64(id))), agent: map[string]simhost.Outcome{}, outages: map[string]outage{}}
+		h.hooksEnd = map[int64]int64{}
 		h.dog = h.rng.IntN(2) == 0
 		if h.rng.IntN(4) == 0 {
 			h.skew = pick(h.rng, skews...)
@@ -171,6 +172,7 @@ func (p *Schedule) play(trace func(at int64, node cluster.NodeID, what string)) 
 	}
 	s.run(end)
 	s.heal()
+	s.endPlan()
 	quietSince := s.convalesce()
 	for range 100 { // what is on its way arrives
 		if s.even() {
@@ -224,6 +226,7 @@ func (s *Sim) heal() {
 	for _, h := range s.hosts {
 		h.MutedUntil, h.stuckUntil, h.hangs, h.group, h.parted = min(h.MutedUntil, s.now), 0, min(h.hangs, s.now), 0, nil
 		clear(h.agent)
+		h.hook, h.bootTakes = "", 0
 		h.endSlowness()
 		for _, need := range simhost.NeedNames() {
 			h.setNeed(need, false, nil)
