@@ -160,6 +160,8 @@ install: build ## install on this host or under DESTDIR
 	install -D -m 644 -t $(DOC)/pictures docs/pictures/*
 	install -m 644 contrib/prometheus/fangnetz.rules.yml contrib/grafana/fangnetz.json $(DOC)
 	install -D -m 755 -t $(DOC)/alert contrib/alert/*
+	install -D -m 755 -t $(DOC)/upgrade contrib/upgrade/apt contrib/upgrade/dnf
+	install -m 644 contrib/upgrade/reboot.conf $(DOC)/upgrade
 	install -D -m 644 -t $(DESTDIR)/usr/share/snmp/mibs contrib/snmp/REDHAT-CLUSTER-MIB.txt
 	install -m 644 LICENSE $(DOC)/copyright
 	[ -d $(DESTDIR)/etc/cluster ] || install -d -m 750 $(DESTDIR)/etc/cluster

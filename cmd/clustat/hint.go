@@ -8,16 +8,12 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// historyName returns the full service name for --history. NAME without a type becomes vm:NAME if that VM
-// exists and service:NAME does not.
-func historyName(st cluster.Status, name string) *string {
-	exists := func(full string) bool {
-		return slices.ContainsFunc(st.Services, func(s cluster.Service) bool { return s.Name == full })
+// rebootHint returns a line about a rolling reboot that has not ended, or "".
+func rebootHint(st cluster.Status) string {
+	if notice := st.Reboot.Notice(); notice != "" {
+		return notice + ".\n"
 	}
-	if vm := "vm:" + name; exists(vm) && !exists(*fullName(name)) {
-		return &vm
-	}
-	return fullName(name)
+	return ""
 }
 
 // fencingHint explains why the services of a quorate cluster wait for fencing, or returns "".

@@ -19,12 +19,18 @@ func TestFencingHint(t *testing.T) {
 	}
 }
 
-func TestHistoryName(t *testing.T) {
-	st := cluster.Status{Services: []cluster.Service{{Name: "vm:a"}, {Name: "vm:b"}, {Name: "service:b"}}}
-	for typed, want := range map[string]string{"a": "vm:a", "b": "service:b", "c": "service:c", "service:a": "service:a"} {
-		if got := *historyName(st, typed); got != want {
-			t.Errorf("%s: got %s, want %s", typed, got, want)
-		}
+func TestRollingRebootIsShown(t *testing.T) {
+	st := cluster.Status{Quorate: true, Reboot: &cluster.RebootPlan{State: cluster.PlanRunning, Waiting: "the node has not returned",
+		Nodes: []cluster.RebootNode{{Name: "a", Step: cluster.RebootDone}, {Name: "b", Step: cluster.RebootRebooting}}}}
+	if got, want := rebootHint(st), "Rolling reboot, node 2 of 2: b: rebooting (the node has not returned).\n"; got != want {
+		t.Errorf("hint = %q; want %q", got, want)
+	}
+	var b strings.Builder
+	if renderJSON(&b, st, options{}); !strings.Contains(b.String(), `"step": "rebooting"`) {
+		t.Errorf("the JSON lacks the step:\n%s", &b)
+	}
+	if st.Reboot.Nodes[1].Step = cluster.RebootDone; rebootHint(st) != "" {
+		t.Errorf("hint after the end = %q", rebootHint(st))
 	}
 }
 

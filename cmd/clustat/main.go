@@ -99,9 +99,9 @@ func (c *command) run(ctx context.Context, args []string) int {
 	switch {
 	case in.past:
 		if in.service != nil {
-			in.service = historyName(st, in.typed)
+			in.service = new(st.FindService(in.typed))
 		} else if in.operand != "" {
-			in.service = historyName(st, in.operand)
+			in.service = new(st.FindService(in.operand))
 		}
 		return c.history(st, in.options)
 	case in.watch:

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -59,7 +58,7 @@ func (o *rebootOptions) take(opt getopt.Option) {
 	o.given = opt.Long
 }
 
-// rebootRequest builds the request for a command line. Unlike other actions, it accepts no abbreviated node name.
+// rebootRequest builds the request for a command line.
 func rebootRequest(q options, st cluster.Status) (r wire.RebootRequest, err error) {
 	o := q.reboot
 	r = wire.RebootRequest{Cancel: q.verb == cancelRebootVerb, DryRun: q.dryRun, RebootOptions: o.RebootOptions}
@@ -72,10 +71,10 @@ func rebootRequest(q options, st cluster.Status) (r wire.RebootRequest, err erro
 		return r, errors.New("'--reboot' needs node names, all or localhost")
 	}
 	for _, name := range o.nodes {
-		i := slices.IndexFunc(st.Members, func(m cluster.Member) bool { return m.ID != 0 && m.Configured && strings.EqualFold(m.Name, name) })
+		m, unknown := st.FindNode(name)
 		switch {
-		case i >= 0:
-			r.Nodes = append(r.Nodes, st.Members[i].ID)
+		case unknown == nil && (m.Name == name || name != "all" && name != "localhost"):
+			r.Nodes = append(r.Nodes, m.ID)
 		case name == "localhost":
 			r.Nodes = append(r.Nodes, st.Local)
 		case name == "all" && len(o.nodes) == 1:
@@ -83,7 +82,7 @@ func rebootRequest(q options, st cluster.Status) (r wire.RebootRequest, err erro
 		case name == "all":
 			return r, errors.New("'all' cannot be combined with node names")
 		default:
-			return r, fmt.Errorf("no node %q in cluster.conf", name)
+			return r, unknown
 		}
 	}
 	return r, o.err

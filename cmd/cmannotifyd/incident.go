@@ -37,7 +37,11 @@ func (in *incidents) observe(st cluster.Status, now time.Time) {
 		return
 	}
 	current := map[string]cluster.Incident{}
-	for _, s := range st.Services {
+	subjects := st.Services
+	if p := st.Reboot; p != nil && p.Incident != nil {
+		subjects = append(slices.Clip(subjects), cluster.Service{Name: cluster.RebootSubject, Incident: p.Incident})
+	}
+	for _, s := range subjects {
 		known := in.open[s.Name]
 		if s.Incident != nil {
 			current[s.Name] = *s.Incident

@@ -39,6 +39,23 @@ func TestIncidentsAreReportedOnce(t *testing.T) {
 	}
 }
 
+func TestStoppedRebootIsReported(t *testing.T) {
+	in, now := incidents{open: map[string]*incident{}}, time.Now()
+	for _, step := range []struct {
+		incident *cluster.Incident
+		want     string
+	}{
+		{&cluster.Incident{Kind: cluster.IncidentStopped, Cause: "a hook failed"}, "the rolling reboot is stopped: a hook failed"},
+		{nil, "the incident of the rolling reboot is resolved"},
+	} {
+		in.observe(cluster.Status{Quorate: true, Reboot: &cluster.RebootPlan{Incident: step.incident}}, now)
+		now = now.Add(incidentDelay)
+		if got := in.due(now); len(got) != 1 || got[0].text != step.want {
+			t.Errorf("events = %+v; want %q", got, step.want)
+		}
+	}
+}
+
 func TestMailSubjectsAndRepeats(t *testing.T) {
 	dir := t.TempDir()
 	script, err := os.ReadFile("../../contrib/alert/mail")

@@ -24,13 +24,15 @@ _clusvcadm() {
 		fi
 	done < <(
 		case ${words[-1]} in
-		--dry-run) printf '%s\n' -c -d -e -M -R -r -s -U -Z --drain --maintenance --rebalance --undrain ;;
+		--dry-run) printf '%s\n' -c -d -e -M -R -r -s -U -Z --drain --maintenance --rebalance --reboot --undrain ;;
 		--maintenance) printf '%s\n' on off ;;
+		--reboot) printf '%s\n' all localhost && _clusvcadm_members ;;
+		--*-timeout) ;;
 		--drain | --undrain) _clusvcadm_members ;;
 		-*M | --abort | --console | --sync) _clusvcadm_services | grep ^vm: ;;
 		-*[mn]) _clusvcadm_members ;;
 		-*[cdeRrsUZ]) _clusvcadm_services ;;
-		*) printf '%s\n' -c -d -e -F -h -l -M -m -n -q -R -r -S -s -U -u -v -Z --abort --console --drain --dry-run --force --maintenance --rebalance --sync --undrain ;;
+		*) printf '%s\n' -c -d -e -F -h -l -M -m -n -q -R -r -S -s -U -u -v -Z --abort --boot-timeout --cancel-reboot --console --drain --dry-run --force --hook-timeout --if-needed --maintenance --no-wait --rebalance --reboot --stop-vms --sync --undrain ;;
 		esac
 	)
 }

@@ -14,7 +14,9 @@ groups:
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} has lost the votes of the quorum {{ $labels.kind }}"}
       - alert: ClusterNodeOffline
-        expr: ha_cluster_pacemaker_nodes{status="online"} == 0
+        expr: >-
+          ha_cluster_pacemaker_nodes{status="online"} == 0 unless on (instance, node)
+          (fangnetz_node_reboot_step{step="rebooting"} and on (instance) fangnetz_rolling_reboot{state="stopped"} == 0)
         for: 2m
         labels: {severity: critical}
         annotations: {summary: "{{ $labels.node }} is offline"}
@@ -104,3 +106,7 @@ groups:
         for: 60m
         labels: {severity: warning}
         annotations: {summary: "maintenance mode has been on for an hour; services do not fail over"}
+      - alert: ClusterRebootStopped
+        expr: fangnetz_rolling_reboot{state="stopped"} == 1
+        labels: {severity: warning}
+        annotations: {summary: "the rolling reboot is stopped; run clustat for the cause"}

@@ -158,3 +158,21 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, instance: n1, kind: disk}
             exp_annotations: {summary: n1 has lost the votes of the quorum disk}
+  - interval: 1m
+    input_series:
+      - {series: 'ha_cluster_pacemaker_nodes{instance="n1",node="n2",status="online"}', values: '0x20'}
+      - {series: 'fangnetz_node_reboot_step{instance="n1",node="n2",step="rebooting"}', values: '1x20'}
+      - {series: 'fangnetz_rolling_reboot{instance="n1",state="stopped"}', values: '0x9 1x10'}
+    alert_rule_test:
+      - {eval_time: 8m, alertname: ClusterNodeOffline, exp_alerts: []}
+      - {eval_time: 8m, alertname: ClusterRebootStopped, exp_alerts: []}
+      - eval_time: 15m
+        alertname: ClusterNodeOffline
+        exp_alerts:
+          - exp_labels: {severity: critical, instance: n1, node: n2, status: online}
+            exp_annotations: {summary: n2 is offline}
+      - eval_time: 15m
+        alertname: ClusterRebootStopped
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: n1, state: stopped}
+            exp_annotations: {summary: "the rolling reboot is stopped; run clustat for the cause"}

@@ -90,6 +90,8 @@ func banners(p picture, now time.Time) []banner {
 		switch {
 		case m.QuorumDevice:
 		case st.AwaitsFencing(m.ID): // the fencing banner above already covers this node
+		case p.rebootsByPlan(m.ID): // the banner of the plan covers it
+			continue
 		case !m.Online && m.Configured:
 			add(to, "%s is offline.", m.Name)
 		case m.Problem != "":
@@ -102,6 +104,11 @@ func banners(p picture, now time.Time) []banner {
 		}
 	}
 	bad, notices = append(bad, failoverBanners(st)...), append(notices, redundancyBanners(p)...)
+	if plan := st.Reboot; plan.Open() && plan.Incident != nil {
+		add("", "%s.", plan.Notice())
+	} else if plan.Open() {
+		note("", "%s.", plan.Notice())
+	}
 	if notice := st.Manager.Maintenance.Notice(); notice != "" {
 		note("", "Cluster %s.", notice)
 	}

@@ -127,6 +127,8 @@ func (p picture) columns() []column {
 		switch {
 		case p.Status.AwaitsFencing(m.ID):
 			c.Class, c.Word, c.Fenced = "bad", "fencing", true
+		case p.rebootsByPlan(m.ID):
+			c.Class, c.Word = "busy", "rebooting"
 		case !m.Online:
 			c.Class, c.Word = "bad", "offline"
 		case m.Problem != "" || !m.Manager:

@@ -78,6 +78,8 @@ func (s *site) handler() http.Handler {
 		"POST /try":       (*request).try, // a selection of VMs is too long for a URL
 		"POST /protect":   (*request).protect,
 		"POST /shutdown":  (*request).shutdown,
+		"GET /reboot":     (*request).previewReboot,
+		"POST /reboot":    (*request).reboot,
 
 		"GET /configuration":          (*request).configuration,
 		"GET /configuration/element":  (*request).element,

@@ -224,6 +224,7 @@ func (e *exporter) services(ctx context.Context, tell teller) error {
 	tell(stonith, 1)
 	capacity(p.Status, tell)
 	quorumDevice(p.Status, tell)
+	rollingReboot(p.Status.Reboot, tell)
 	tell(maintenance, truth(p.Status.Manager.Locked || p.Status.Manager.Maintenance != ""))
 	tell(inMaintenance, truth(p.Status.Manager.Maintenance != ""))
 	tell(configVersion, float64(p.Status.Cluster.ConfigVersion))
