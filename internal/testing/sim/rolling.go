@@ -51,13 +51,12 @@ func undisturbedRolling(p *Schedule, r *rand.Rand) *Schedule {
 			p.add(20_000, "vote lost")
 		}
 	case 1:
-		p.add(20_000, "leave "+g.node())
-		p.Commands[2].At = 55_000
+		p.add(10_000, "leave "+g.node())
 	default:
 		set.weighted, set.expected, set.domains, set.agents = false, 0, nil, ""
 		set.twoNode = len(set.nodes) == 2 && set.device == ""
 		set.services = []service{{name: "a", autostart: true}, {name: "b", autostart: true}, {name: "c", autostart: true}}
-		p.add(500_000, "rebooted")
+		p.add(100_000+90_000*int64(len(set.nodes)), "rebooted")
 	}
 	all := r.IntN(2) == 0
 	for _, id := range set.nodes {
@@ -68,7 +67,7 @@ func undisturbedRolling(p *Schedule, r *rand.Rand) *Schedule {
 		p.add(0, "hook "+nodeName(id)+" "+pick(r, "works", "restarts"))
 		p.add(between(r, 60_000, 62_000), request+" at "+nodeName(id))
 	}
-	p.add(400_000, "vote works")
+	p.add(300_000, "vote works")
 	return p
 }
 
