@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"fangnetz/internal/sys/proc"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -130,7 +131,7 @@ func (s starter) start(ctx context.Context) <-chan string {
 	if _, err := os.Stat(s.systemd); err == nil {
 		out, err := exec.CommandContext(ctx, s.systemctl, "start", "cmand").CombinedOutput()
 		if err != nil {
-			failed <- reason(string(out), err)
+			failed <- reason(proc.Plain(string(out)), err)
 		}
 		return failed
 	}

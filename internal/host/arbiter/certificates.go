@@ -12,6 +12,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"fangnetz/internal/sys/proc"
 )
 
 // These paths are hard-coded in the certificate tools of corosync-qdevice and corosync-qnetd.
@@ -133,9 +135,9 @@ func remote(ctx context.Context, host string, input []byte, script string) ([]by
 func run(ctx context.Context, input []byte, argv ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
-	var stderr strings.Builder
+	stderr := proc.Tail(4 << 10)
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &stderr
+	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), stderr
 	output, err := cmd.Output()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %v: %s", argv[0], err, strings.TrimSpace(stderr.String()))

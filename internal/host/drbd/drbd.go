@@ -55,7 +55,7 @@ func Read(ctx context.Context) ([]Device, error) {
 	if err := proc.Run(ctx, cmd); err != nil {
 		return nil, fmt.Errorf("drbdsetup events2 failed: %w %s", err, strings.TrimSpace(stderr.String()))
 	}
-	return Parse(stdout.String())
+	return Parse(stdout.Raw())
 }
 
 // Parse reads the output of `drbdsetup events2 --now`.

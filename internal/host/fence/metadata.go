@@ -225,7 +225,7 @@ func (f *Fencer) ask(ctx context.Context, path string) (*Metadata, error) {
 	if err := f.execute(ctx, path, []string{"-o", "metadata"}, "action=metadata\n", nil, out); err != nil {
 		return nil, err
 	}
-	return parseMetadata([]byte(out.String()))
+	return parseMetadata([]byte(out.Raw()))
 }
 
 // describesItself reports whether a program appears to support -o metadata, judging by its content.

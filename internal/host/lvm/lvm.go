@@ -34,7 +34,7 @@ func runLocally(ctx context.Context, script string) (string, error) {
 	if err := proc.Run(ctx, cmd); err != nil {
 		return "", fmt.Errorf("%w: %s", err, stderr)
 	}
-	return stdout.String(), nil
+	return stdout.Raw(), nil
 }
 
 // Enabled reports whether this node has lvmlockd and a lock manager. It runs no program, so it is cheap

@@ -218,7 +218,7 @@ func ask(ctx context.Context, path string, env ...string) answer {
 	cmd, out := exec.Command(path, "meta-data"), proc.Head(maxMetadata)
 	cmd.Stdout, cmd.Env = untilFull{out}, env
 	timedOut := proc.ExitCode(proc.Run(ctx, cmd)) < 0 && ctx.Err() != nil
-	a := answer{[]byte(out.String()), timedOut || out.Truncated()}
+	a := answer{[]byte(out.Raw()), timedOut || out.Truncated()}
 	if !a.hung {
 		lastMetadata.Store(path, a.text)
 	} else if last, ok := lastMetadata.Load(path); ok && timedOut {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -93,14 +92,11 @@ func (o *output) drain() {
 	}
 }
 
-// drawing matches terminal escape sequences and control characters. The RHCS agents log in color.
-var drawing = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]|[\x00-\x08\x0b-\x1f\x7f]`)
-
 // lastLines returns the last five lines of an agent's output as plain text, without trailing blank lines.
 // If the output contains an ocf-exit-reason line, it returns only that reason.
 func lastLines(text string) string {
 	text = text[max(0, len(text)-4096):]
-	lines := strings.Split(strings.TrimSpace(drawing.ReplaceAllString(text, "")), "\n")
+	lines := strings.Split(strings.TrimSpace(proc.Plain(text)), "\n")
 	for _, line := range slices.Backward(lines) {
 		if reason, ok := strings.CutPrefix(line, "ocf-exit-reason:"); ok {
 			return reason

@@ -85,12 +85,12 @@ func (l *localSystem) Run(ctx context.Context, argv ...string) (string, error) {
 	cmd.Env = append(os.Environ(), "LC_ALL=C", "LVM_SUPPRESS_FD_WARNINGS=1")
 	err := proc.Run(ctx, cmd)
 	if err == nil {
-		return stdout.String(), nil
+		return stdout.Raw(), nil
 	}
 	if errors.Is(err, proc.ErrUnkillable) {
 		l.hung = cmd
 	}
-	if detail := strings.Fields(strings.ToValidUTF8(stderr.String(), "")); proc.ExitCode(err) > 0 && len(detail) > 0 {
+	if detail := strings.Fields(stderr.String()); proc.ExitCode(err) > 0 && len(detail) > 0 {
 		err = errors.New(strings.Join(detail, " "))
 	}
 	return "", fmt.Errorf("%s failed: %w", strings.Join(argv, " "), err)

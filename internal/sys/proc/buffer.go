@@ -32,8 +32,11 @@ func (b *Buffer) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// String returns the kept output.
-func (b *Buffer) String() string {
+// String returns the kept output as plain text; see Plain.
+func (b *Buffer) String() string { return Plain(b.Raw()) }
+
+// Raw returns the kept output unchanged, for a parser.
+func (b *Buffer) Raw() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return string(b.data)

@@ -230,7 +230,7 @@ func (c *Child) LastLogLine(skip string) string {
 	tail := make([]byte, 4096)
 	// Ignore the error: ReadAt returns io.EOF if the log is shorter than the buffer.
 	n, _ := f.ReadAt(tail, max(c.LogOffset, info.Size()-int64(len(tail))))
-	for line := range strings.Lines(string(tail[:n])) {
+	for line := range strings.Lines(Plain(string(tail[:n]))) {
 		if skip == "" || !strings.Contains(line, skip) {
 			last = strings.TrimSpace(line)
 		}

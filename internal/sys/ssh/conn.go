@@ -12,6 +12,7 @@ import (
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/sys/unix"
 
+	"fangnetz/internal/sys/proc"
 	"fangnetz/internal/sys/wait"
 )
 
@@ -108,7 +109,7 @@ func (c *Conn) Output(ctx context.Context, command, stdin string) (string, error
 		var stdout, stderr bytes.Buffer
 		s.Stdin, s.Stdout, s.Stderr = strings.NewReader(stdin), &stdout, &stderr
 		if err = s.Run(command); err != nil && stderr.Len() > 0 {
-			err = fmt.Errorf("%w: %s", err, strings.TrimSpace(stderr.String()))
+			err = fmt.Errorf("%w: %s", err, strings.TrimSpace(proc.Plain(stderr.String())))
 		}
 		return stdout.String(), err
 	})

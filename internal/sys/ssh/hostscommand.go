@@ -84,7 +84,7 @@ func (s sshOptions) commandKeys(ctx context.Context, offered ssh.PublicKey) ([]k
 	if stdout.Truncated() {
 		return nil, errors.New("its output exceeds 16 MiB")
 	}
-	keys, _ := parseKnown("KnownHostsCommand", []byte(stdout.String()), s.name)
+	keys, _ := parseKnown("KnownHostsCommand", []byte(stdout.Raw()), s.name)
 	return keys, nil
 }
 

@@ -74,7 +74,7 @@ func (d *Dialer) options(ctx context.Context, to Destination) (options, error) {
 		return nil, fmt.Errorf("ssh -G %s: output exceeds 1 MiB", to.Host)
 	}
 	o := options{}
-	for line := range strings.Lines(stdout.String()) {
+	for line := range strings.Lines(stdout.Raw()) {
 		key, value, _ := strings.Cut(strings.TrimRight(line, "\n"), " ")
 		o[strings.ToLower(key)] = append(o[strings.ToLower(key)], value)
 	}
