@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"fangnetz/internal/model/vmrecord"
+	"os/exec"
 )
 
 func configWith(vms string) string {
@@ -103,7 +104,7 @@ func TestHostileBackups(t *testing.T) {
 	}
 	record := string(recordOf(t, "<domain/>"))
 	for want, entries := range map[string][]entry{
-		"does not begin with":                 {config},
+		"it has no backup.json":               {config},
 		"format 2 is not supported":           {{name: manifestFile, content: `{"format":2}`}},
 		"it has 0 of 1 files":                 {listing(`"cluster.conf"`)},
 		"cluster.conf is missing or invalid":  {listing("")},
@@ -115,11 +116,43 @@ func TestHostileBackups(t *testing.T) {
 		"exceeds 16 MiB":                      with(entry{name: IntentFile, content: strings.Repeat(" ", maxEntry+1)}),
 		"checksum mismatch":                   with(entry{name: RecordFile("vm:web"), content: record + " "}),
 		"intent.json is invalid":              with(entry{name: IntentFile, content: "null"}),
-		`belongs to cluster "b"`:              with(entry{name: IntentFile, content: `{"Cluster":"b"}`}),
+		"cannot unmarshal":                    with(entry{name: IntentFile, content: `{"Format":1,"Cluster":"a","Services":7}`}),
+		"format 9 is not":                     with(entry{name: IntentFile, content: `{"Format":9,"Cluster":"a"}`}),
+		`belongs to cluster "b"`:              with(entry{name: IntentFile, content: `{"Format":1,"Cluster":"b"}`}),
 	} {
 		if _, err := ReadBackup(bytes.NewReader(pack(t, entries...))); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("ReadBackup = %v; want %q", err, want)
 		}
+	}
+}
+
+func TestBackupPackedAgainWithTar(t *testing.T) {
+	want := Backup{Created: time.Unix(5, 0).UTC(), Config: []byte(configWith(`<vm name="a b"/>`)), Intent: []byte(`{"Format":1,"Cluster":"a"}`),
+		Records: map[string][]byte{"vm:a b": recordOf(t, "<domain/>")}}
+	archive, err := want.Encode()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, entries := range []string{".", "records intent.json cluster.conf backup.json"} {
+		repack := exec.Command("sh", "-c", "tar -xzf - && tar -czf - "+entries)
+		repack.Dir, repack.Stdin = t.TempDir(), bytes.NewReader(archive)
+		repacked, err := repack.Output()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := ReadBackup(bytes.NewBuffer(repacked)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("tar -c %s: %+v, %v", entries, got, err)
+		}
+	}
+}
+
+// A bad entry is refused before the rest of the archive is read.
+func TestBadEntryEndsTheReading(t *testing.T) {
+	noise := make([]byte, 1<<20)
+	rand.NewChaCha8([32]byte{}).Read(noise)
+	archive := bytes.NewReader(pack(t, entry{name: RecordFile("vm:a"), content: "no record"}, entry{name: RecordFile("vm:b"), content: string(noise)}))
+	if _, err := ReadBackup(archive); err == nil || archive.Len() < len(noise)/2 {
+		t.Errorf("ReadBackup = %v, and leaves %d bytes unread", err, archive.Len())
 	}
 }
 

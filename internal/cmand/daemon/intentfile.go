@@ -26,12 +26,10 @@ func readIntent(o Options, c *conf.Config) (saved local.SavedIntent) {
 		return local.SavedIntent{}
 	}
 	if err == nil {
-		err = json.Unmarshal(text, &saved)
+		saved, err = local.ParseIntent(text)
 	}
 	switch {
 	case err != nil:
-	case saved.Format != local.IntentFormat:
-		err = fmt.Errorf("format %d is not supported", saved.Format)
 	case saved.Cluster != c.Name:
 		err = fmt.Errorf("the file belongs to cluster %q", saved.Cluster)
 	case saved.Restored:

@@ -4,8 +4,10 @@ import (
 	"slices"
 	"time"
 
+	"encoding/json"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
+	"fmt"
 )
 
 // IntentFormat is the version of the format of SavedIntent.
@@ -23,6 +25,14 @@ type SavedIntent struct {
 	rgmanager.Intent
 	// Attendance is the state of the nodes when the file was written.
 	Attendance rgmanager.Attendance `json:",omitzero"`
+}
+
+// ParseIntent parses the content of intent.json.
+func ParseIntent(text []byte) (saved SavedIntent, err error) {
+	if err = json.Unmarshal(text, &saved); err == nil && saved.Format != IntentFormat {
+		err = fmt.Errorf("format %d is not supported", saved.Format)
+	}
+	return saved, err
 }
 
 // intentTimeout is how long a reply waits for a quorum to write the request's effect to disk.
