@@ -69,6 +69,9 @@ func (c *command) rewrite(ctx context.Context, edit func(root *etree.Element) (s
 	if err == nil && said != "" {
 		c.say("%s", said)
 	}
+	if err == nil {
+		c.noteEdit(before, asRead.write(root))
+	}
 	return err
 }
 

@@ -1,22 +1,28 @@
 package main
 
-import (
-	"os"
+import "fangnetz/internal/sys/getopt"
 
-	"golang.org/x/term"
-)
-
-// help returns the RHCS usage message. On a terminal, it appends a note on the differences from RHCS.
+// help returns the RHCS usage message. The additions follow it on a terminal, and otherwise go to standard error
+// if that is one.
 func (c *command) help() string {
-	if f, ok := c.stdout.(*os.File); !ok || !term.IsTerminal(int(f.Fd())) {
-		return usage
+	if getopt.IsTerminal(c.stdout) {
+		return usage + additions
 	}
-	return usage + additions
+	c.hint("%s", additions)
+	return usage
 }
 
 const additions = `
 The text above is the RHCS usage message. Fangnetz does not use ricci. It adds:
 
+      --setup <cluster> <node>=<bmc>...
+                               Check the hosts, and create and start a cluster
+      --joinnode <node>=<bmc>  Check a host, and add it to the running cluster
+      --change <object> <name>=<value>...
+                               Change attributes of a VM, node, fence device or
+                               rm, and keep the others
+      --bmc-user <user>, --password-file <file>, --dry-run
+                               Options of these three actions
       --releasevm <name>       Take a VM out of the cluster and leave it running
       --retirenode <node>      Drain, stop, remove and erase a node
       --savecluster <file>     Back up cluster.conf, the intent and the VM records
@@ -24,6 +30,8 @@ The text above is the RHCS usage message. Fangnetz does not use ricci. It adds:
 
 See ccs(8) for all options, including --status.
 
-Example:
-      ccs -f next.conf --addvm web recovery=relocate
+Examples:
+      ccs --setup alpha node1=10.0.0.1 node2=10.0.0.2 --bmc-user fence
+      ccs --addvm web --activate
+      ccs --change vm:web recovery=relocate
 `

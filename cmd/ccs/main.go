@@ -30,7 +30,7 @@ func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
 func run(args []string, stdout, stderr io.Writer) int {
 	home, _ := os.UserHomeDir() // only -b needs the home directory
-	c := &command{stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.Folder, runDir: filepath.Dir(wire.Socket)}
+	c := &command{stdin: os.Stdin, terminal: getopt.IsTerminal(stderr), stdout: stdout, stderr: stderr, home: home, fence: &fence.Fencer{}, agents: resource.Folder, runDir: filepath.Dir(wire.Socket)}
 	c.host = c.connect
 	if filepath.Base(args[0]) == syncHelp.Name {
 		return getopt.Run(&syncHelp, args, stdout, stderr, func(ctx context.Context, args []string) int { return c.runSync(ctx, args[1:]) })
@@ -40,7 +40,9 @@ func run(args []string, stdout, stderr io.Writer) int {
 
 // command is one run of ccs.
 type command struct {
+	stdin          io.Reader
 	stdout, stderr io.Writer
+	terminal       bool // stderr is a terminal
 	home           string
 	host           func(ctx context.Context, name string) (host, error)
 	q              request
@@ -73,7 +75,16 @@ var misused = &refusal{2, usage}
 // run performs the requested actions in the order of the actions table. Each action reads and writes the
 // configuration separately.
 func (c *command) run(ctx context.Context, args []string) int {
+	if len(args) == 1 && args[0] == examineOption {
+		return c.exit(examineThisHost(ctx, c.stdin, c.stdout))
+	}
 	err := c.read(args)
+	if err == nil {
+		err = c.q.checkNewer()
+	}
+	if err == nil {
+		c.noteIgnored()
+	}
 	for _, a := range actions {
 		switch {
 		case err != nil || !c.q.has(a.name):
@@ -86,8 +97,16 @@ func (c *command) run(ctx context.Context, args []string) int {
 			err = a.do(c, ctx, c.q.asked[a.name])
 		}
 	}
+	return c.exit(err)
+}
+
+// exit prints an error, and returns the exit status for it.
+func (c *command) exit(err error) int {
 	if r, ok := errors.AsType[*refusal](err); ok {
 		io.WriteString(c.stdout, r.words)
+		if r.words == usage && r.status != 0 {
+			c.hint("The command line is invalid. ccs --help also lists the options that RHCS lacks.")
+		}
 		return r.status
 	}
 	if err != nil {

@@ -24,9 +24,9 @@ func TestOptionsAreTheSameEverywhere(t *testing.T) {
 	bash := wiretest.File(t, "../../contrib/completion/ccs.bash")
 	_, offered, _ := strings.Cut(bash, "offers='-h")
 	for where, got := range map[string][]string{
-		"page": wiretest.Found(items, `(?:Fl | )-(\w+)`),
-		"bash": wiretest.Found(offered, `--(\w+)`),
-		"zsh":  wiretest.Found(wiretest.File(t, "../../contrib/completion/_ccs"), `(?m)^\t(?:'|\{-\w,)--(\w+)[\[}]`),
+		"page": wiretest.Found(items, `(?:Fl | )-([\w-]+)`),
+		"bash": wiretest.Found(offered, `--([\w-]+)`),
+		"zsh":  wiretest.Found(wiretest.File(t, "../../contrib/completion/_ccs"), `(?m)^\t(?:'|\{-\w,)--([\w-]+)[\[}]`),
 	} {
 		if !slices.Equal(got, want) {
 			t.Errorf("%s has %q; the options are %q", where, got, want)

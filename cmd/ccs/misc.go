@@ -1,8 +1,34 @@
 package main
 
 import (
+	"context"
+
 	"github.com/beevik/etree"
 )
+
+// replaces returns the handler for an action such as --setrm.
+func replaces(name string) func(c *command, ctx context.Context, arg string) error {
+	keys := func(root *etree.Element) (list []string) {
+		if e := child(root, name); e != nil {
+			for _, a := range e.Attr {
+				list = append(list, a.Key)
+			}
+		}
+		return list
+	}
+	return func(c *command, ctx context.Context, arg string) error {
+		var before, after []string
+		err := c.change(ctx, func(q request, root *etree.Element, arg string) (string, error) {
+			before = keys(root)
+			defer func() { after = keys(root) }()
+			return replace(name)(q, root, arg)
+		}, arg)
+		if err == nil {
+			c.noteDropped(name, before, after)
+		}
+		return err
+	}
+}
 
 // replace returns an edit that replaces all attributes of the named child of <cluster> with the operands. The
 // element keeps its children (docs/dev/rhcs/ccs.md, "Quorum, misc").

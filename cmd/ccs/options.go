@@ -5,6 +5,8 @@ import (
 	"strings"
 
 	"fangnetz/internal/sys/getopt"
+	"fmt"
+	"slices"
 )
 
 // request is the parsed command line. All actions share the operands.
@@ -76,18 +78,18 @@ var actions = []action{
 	{"lsresourceopts", false, (*command).listServiceOptions},
 	{"lsfenceopts", false, (*command).listFenceOptions},
 	{"lsquorum", false, shows(listQuorum)},
-	{"setquorumd", false, changes(replace("quorumd"))},
+	{"setquorumd", false, replaces("quorumd")},
 	{"addheuristic", false, changes(addHeuristic)},
 	{"rmheuristic", false, changes(removeHeuristic)},
 	{"lsmisc", false, shows(listMisc)},
-	{"settotem", false, changes(replace("totem"))},
+	{"settotem", false, replaces("totem")},
 	{"setuidgid", false, changes(addUser)},
 	{"rmuidgid", false, changes(removeUser)},
-	{"setrm", false, changes(replace("rm"))},
-	{"setcman", false, changes(replace("cman"))},
-	{"setdlm", false, changes(replace("dlm"))},
-	{"setfencedaemon", false, changes(replace("fence_daemon"))},
-	{"setlogging", false, changes(replace("logging"))},
+	{"setrm", false, replaces("rm")},
+	{"setcman", false, replaces("cman")},
+	{"setdlm", false, replaces("dlm")},
+	{"setfencedaemon", false, replaces("fence_daemon")},
+	{"setlogging", false, replaces("logging")},
 	{"addlogging", false, changes(addLogging)},
 	{"rmlogging", false, changes(removeLogging)},
 	{"setmulticast", false, changes(replaceAddress("multicast"))},
@@ -102,6 +104,27 @@ var actions = []action{
 	{"retirenode", true, (*command).retireNode},
 	{"savecluster", true, (*command).saveCluster},
 	{"restorecluster", true, (*command).restoreCluster},
+	{"setup", true, (*command).setup},
+	{"joinnode", true, (*command).joinNode},
+	{"change", true, (*command).changeObject},
+}
+
+// newerActions and newerModifiers came after release 0.4. They make no earlier abbreviation ambiguous.
+var (
+	newerActions   = []string{"setup", "joinnode", "change"}
+	newerModifiers = []string{"bmc-user", "password-file", "dry-run"}
+)
+
+// checkNewer refuses a newer option beside an action that would ignore it. Ignoring --dry-run would do harm.
+func (q request) checkNewer() error {
+	asked := slices.DeleteFunc(slices.Clone(actions), func(a action) bool { return !q.has(a.name) })
+	alone := len(asked) == 1 && slices.Contains(newerActions, asked[0].name)
+	for _, name := range slices.Concat(newerActions, newerModifiers) {
+		if q.has(name) && !alone {
+			return fmt.Errorf("--%s needs exactly one action: --setup, --joinnode or --change", name)
+		}
+	}
+	return nil
 }
 
 // operands gives the minimum and maximum number of operands for the actions that check it. Any other
@@ -128,6 +151,7 @@ var modifiers = []getopt.Long{
 	{Name: "help"}, {Name: "host", Arg: true}, {Name: "usealt"}, {Name: "file", Arg: true}, {Name: "ignore"}, {Name: "password", Arg: true},
 	{Name: "activate"}, {Name: "backup"}, {Name: "debug"}, {Name: "nodeid", Arg: true}, {Name: "votes", Arg: true},
 	{Name: "noenable"}, {Name: "nodisable"}, {Name: "nounfence"},
+	{Name: "bmc-user", Arg: true, Newer: true}, {Name: "password-file", Arg: true, Newer: true}, {Name: "dry-run", Newer: true},
 }
 
 // letters maps each short option to its long name.
@@ -137,7 +161,7 @@ var letters = map[byte]string{'h': "host", 'f': "file", 'p': "password", 'i': "i
 func (c *command) read(args []string) error {
 	longs := modifiers
 	for _, a := range actions {
-		longs = append(longs, getopt.Long{Name: a.name, Arg: a.arg})
+		longs = append(longs, getopt.Long{Name: a.name, Arg: a.arg, Newer: slices.Contains(newerActions, a.name)})
 	}
 	c.q = request{asked: map[string]string{}}
 	for opt, err := range getopt.ParseLong(args, "h:f:p:idbs", longs) {

@@ -5,14 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/beevik/etree"
-	"golang.org/x/term"
 
 	"fangnetz/internal/model/cluster"
 )
@@ -47,7 +45,7 @@ func (c *command) stop(ctx context.Context, _ string) error {
 
 // announceStop prints which services will stop with a node, if stderr is a terminal.
 func (c *command) announceStop(ctx context.Context, h host) {
-	if !c.onTerminal() {
+	if !c.terminal {
 		return
 	}
 	if st, _, err := h.status(ctx); err == nil && st.LeaveNotice(st.Local) != "" {
@@ -55,14 +53,9 @@ func (c *command) announceStop(ctx context.Context, h host) {
 	}
 }
 
-func (c *command) onTerminal() bool {
-	f, ok := c.stderr.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
-
 // announceStopAll prints which services will stop with the cluster, if stderr is a terminal.
 func (c *command) announceStopAll(ctx context.Context, h host) {
-	if !c.onTerminal() {
+	if !c.terminal {
 		return
 	}
 	// If cmand is not running, the status is empty and nothing is printed.

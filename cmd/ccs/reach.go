@@ -41,7 +41,7 @@ func here(conf string) *shellHost {
 			if err != nil && stderr.String() != "" {
 				err = fmt.Errorf("%w: %s", err, strings.TrimSpace(stderr.String()))
 			}
-			return out.String(), err
+			return out.Raw(), err
 		},
 	}
 }

@@ -7,11 +7,15 @@ import (
 	"path/filepath"
 	"time"
 
+	"cmp"
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/ssh"
+	"os/signal"
+	"strings"
+	"syscall"
 )
 
 // departureTime is how long the members may take to notice that a stopped node has left.
@@ -20,7 +24,17 @@ const departureTime = 30 * time.Second
 // retireNode removes a node from the running cluster. Each step is skipped if it has been done,
 // so the command can be repeated after an interruption.
 func (c *command) retireNode(ctx context.Context, name string) error {
+	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
 	l, err := c.openLive(ctx)
+	if err == nil {
+		var m cluster.Member
+		if m, err = l.state.FindNode(name); err == nil {
+			name = m.Name
+		} else if errors.As(err, new(cluster.UnknownNode)) { // it may be a former node
+			err = nil
+		}
+	}
 	if err == nil && l.config.NodeByName(name) != nil {
 		err = c.removeNode(ctx, l, *l.config.NodeByName(name))
 		if err == nil {
@@ -43,7 +57,7 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 	return nil
 }
 
-func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) error {
+func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) (err error) {
 	if node.ID == l.state.Local {
 		return errors.New("run the command on another node, or name one with -h")
 	}
@@ -55,20 +69,53 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) error
 	if err != nil {
 		return err
 	}
-	if m := l.state.Member(node.ID); m.Online {
-		if err := c.evacuate(ctx, l, m); err != nil {
+	m := l.state.Member(node.ID)
+	if len(m.LeftRunning) > 0 {
+		return fmt.Errorf("%s may still run there, after a removal in the frozen state; add it again and disable it, or stop it and restart cmand there", strings.Join(m.LeftRunning, ", "))
+	}
+	var done retirement
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, c.putBack(context.WithoutCancel(ctx), l, m, done))
+		}
+	}()
+	if m.Online {
+		if err := c.evacuate(ctx, l, m, &done); err != nil {
 			return err
 		}
 	}
 	if l.state.AwaitsFencing(node.ID) {
 		return fmt.Errorf("it has not been fenced and may still run services; if you have verified that it is powered off, run fence_ack_manual %s", node.Name)
 	}
-	if _, err := l.push(ctx, string(next)); err != nil {
+	if _, err := l.push(context.WithoutCancel(ctx), string(next)); err != nil {
+		if !errors.As(err, new(*refused)) { // the update may have been made
+			done = retirement{}
+		}
 		return err
 	}
 	c.say("Removed %s from cluster.conf.", node.Name)
 	for _, text := range warnings {
 		c.warn("%s", text)
+	}
+	return nil
+}
+
+// retirement records what the removal of a node has changed before the update.
+type retirement struct{ drained, stopped bool }
+
+// putBack returns a node to service whose removal has failed or was interrupted.
+func (c *command) putBack(ctx context.Context, l *live, m cluster.Member, done retirement) (err error) {
+	if done.stopped {
+		if err = c.hosts[m.Name].host.start(ctx, true); err != nil {
+			return fmt.Errorf("%s stays stopped and drained: %w", m.Name, err)
+		}
+		c.say("Started %s again.", m.Name)
+	}
+	if done.drained {
+		if err = l.act(ctx, wire.Action{Verb: cluster.Undrain, Target: m.ID}); err != nil {
+			return fmt.Errorf("the undrain of %s has failed: %w", m.Name, err)
+		}
+		c.say("Undrained %s.", m.Name)
 	}
 	return nil
 }
@@ -88,7 +135,7 @@ func spareVotes(votes cluster.VoteTable, id cluster.NodeID) error {
 }
 
 // evacuate drains and stops a member, and waits until the others have seen it leave.
-func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member) error {
+func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member, done *retirement) error {
 	if err := spareVotes(l.votes, m.ID); err != nil {
 		return err
 	}
@@ -99,8 +146,9 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member) error
 	if err := l.act(ctx, wire.Action{Verb: cluster.Drain, Target: m.ID, DryRun: true}); err != nil {
 		return fmt.Errorf("cannot drain it: %w", err)
 	}
+	done.drained = !m.Drained
 	if err := l.act(ctx, wire.Action{Verb: cluster.Drain, Target: m.ID}); err != nil {
-		return fmt.Errorf("cannot drain it: %w; repeat this command, or run clusvcadm --undrain %s", err, m.Name)
+		return fmt.Errorf("cannot drain it: %w", cmp.Or(context.Cause(ctx), err))
 	}
 	c.say("Drained %s.", m.Name)
 	// Check the votes again, because the membership may have changed during a long drain.
@@ -117,7 +165,8 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member) error
 			}
 		}
 	}
-	if err := h.stop(ctx, true); err != nil {
+	done.stopped = true
+	if err := h.stop(context.WithoutCancel(ctx), true); err != nil {
 		return fmt.Errorf("cannot stop cmand: %w", err)
 	}
 	for deadline := time.Now().Add(departureTime); l.state.Member(m.ID).Online; time.Sleep(200 * time.Millisecond) {
@@ -149,10 +198,11 @@ func (c *command) eraseNode(ctx context.Context, l *live, name string) error {
 		return fmt.Errorf("cannot read its cluster.conf: %w", err)
 	}
 	theirs, err := backup.Load([]byte(text))
+	listed, _ := cluster.ResolveNode(nodesOf(text), name) // empty if its own file does not list it
 	switch {
 	case err != nil:
 		return err
-	case theirs.Name != l.config.Name || theirs.NodeByName(name) == nil || theirs.Version > l.config.Version:
+	case theirs.Name != l.config.Name || listed == "" || theirs.Version > l.config.Version:
 		return fmt.Errorf("its cluster.conf does not show it as a former node of cluster %q", l.config.Name)
 	case mayRun(ctx, h):
 		return errors.New("cmand is running there; stop it with ccs -h " + name + " --stop")

@@ -100,6 +100,8 @@ func newSetupCluster(t *testing.T) (*setupCluster, func(line string) (int, strin
 			h.shell = func(ctx context.Context, script, stdin string) (string, error) {
 				switch {
 				case strings.Contains(script, "virsh") && s.step("define on "+name):
+				case strings.Contains(script, "systemctl start") && s.step("start "+name):
+					s.members[name[1]-'1'].Online = true
 				case strings.Contains(script, "systemctl") && s.step("stop "+name):
 					s.members[name[1]-'1'].Online = false
 				case strings.Contains(script, "virsh") || strings.Contains(script, "systemctl"):
@@ -122,13 +124,15 @@ func TestRetireNode(t *testing.T) {
 		steps, says string
 		status      int
 	}{
-		"member":           {nil, "n3", "drain,stop n3,update,stop n3", "Erased", 0},
-		"own node":         {nil, "n1", "", "on another node", 1},
-		"typing error":     {nil, "n4", "", "not in cluster.conf", 1},
-		"quorum needs it":  {func(s *setupCluster) { s.members[1].Online = false }, "n3", "", "1 of the 2 votes", 1},
-		"drain fails":      {func(s *setupCluster) { s.fails = "drain" }, "n3", "drain", "cannot drain", 1},
-		"member lacks SSH": {func(*setupCluster) { os.Remove("n3/up") }, "n3", "", "cannot reach n3", 1},
-		"dead":             {func(s *setupCluster) { s.members[2].Online = false; os.Remove("n3/up") }, "n3", "update", "still has the cluster's key", 0},
+		"member":              {nil, "n3", "drain,stop n3,update,stop n3", "Erased", 0},
+		"own node":            {nil, "n1", "", "on another node", 1},
+		"typing error":        {nil, "n4", "", "not in cluster.conf", 1},
+		"quorum needs it":     {func(s *setupCluster) { s.members[1].Online = false }, "n3", "", "1 of the 2 votes", 1},
+		"drain fails":         {func(s *setupCluster) { s.fails = "drain" }, "n3", "drain,undrain", "cannot drain", 1},
+		"update is refused":   {func(s *setupCluster) { s.fails = "update" }, "N3", "drain,stop n3,update,start n3,undrain", "disk full", 1},
+		"frozen service left": {func(s *setupCluster) { s.members[2].LeftRunning = []string{"service:db"} }, "n3", "", "service:db may still run", 1},
+		"member lacks SSH":    {func(*setupCluster) { os.Remove("n3/up") }, "n3", "", "cannot reach n3", 1},
+		"dead":                {func(s *setupCluster) { s.members[2].Online = false; os.Remove("n3/up") }, "n3", "update", "still has the cluster's key", 0},
 		"not fenced": {func(s *setupCluster) { s.members[2].Online, s.fencing = false, []cluster.Fencing{{Node: 3}} },
 			"n3", "", "fence_ack_manual n3", 1},
 		"node of another cluster": {func(s *setupCluster) { s.text = strings.NewReplacer(`"a"`, `"b"`, "n3", "n9").Replace(s.text) },
@@ -206,7 +210,7 @@ func TestSaveCluster(t *testing.T) {
 }
 
 func TestRestoreCluster(t *testing.T) {
-	archive, err := backup.Backup{Config: []byte(threeNodes), Intent: []byte(`{"Cluster":"a"}`)}.Encode()
+	archive, err := backup.Backup{Config: []byte(threeNodes), Intent: []byte(`{"Format":1,"Cluster":"a"}`)}.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -75,6 +75,7 @@ func (c *command) sync(ctx context.Context, _ string) error {
 			return err
 		}
 	}
+	c.hint("The configuration is on all nodes, but is not active yet. Run ccs --sync --activate.")
 	return c.shareKey(ctx, nodes, text)
 }
 
@@ -121,6 +122,7 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 			continue
 		}
 		faults = h.validate(ctx, text)
+		effects := c.effectsOn(ctx, h, text)
 		members, err := h.push(ctx, text)
 		if errors.Is(err, errDown) {
 			// cmand may be running on another node, so connect to the remaining ones in parallel.
@@ -130,6 +132,7 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 		// Print only the warnings, because a refusal from cmand already lists the errors.
 		c.report(faults, false)
 		if err == nil {
+			c.hint("%s", strings.Join(append(effects, "The configuration is active."), "\n"))
 			c.deliver(ctx, name, nodes, members, text)
 		}
 		return err
@@ -141,6 +144,7 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 	// Print the errors but continue, because scripts build a new cluster step by step, and the intermediate
 	// files are incomplete.
 	c.report(faults, true)
+	c.hint("cmand runs on no node, so the configuration takes effect when the cluster starts.")
 	return c.install(ctx, nodes, text, true)
 }
 

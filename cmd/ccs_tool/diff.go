@@ -42,16 +42,11 @@ func (c *command) compare(q options, doc *conf.Document) int {
 	// If this host's agents cannot be read, continue without them; ccs_tool check reports that error.
 	agents, _, _ := resource.Known(q.ctx, c.host.Resources)
 	changes := resource.Diff(agents, running, doc)
-	consequence := conf.Consequences(config, st)
-	for _, change := range changes {
-		if words := consequence(change); words != "" {
-			fmt.Fprintf(c.stdout, "%s (%s)\n", change, words)
-		} else {
-			fmt.Fprintln(c.stdout, change)
-		}
-	}
 	if len(changes) == 0 {
 		return 0
+	}
+	for _, line := range conf.Describe(changes, config, st) {
+		fmt.Fprintln(c.stdout, line)
 	}
 	if now, _ := running.Config(); config.Version <= now.Version {
 		fmt.Fprintf(c.stderr, "ccs_tool: %s has config_version %d and the active version is %d; increase it before updating\n", doc.File(), config.Version, now.Version)

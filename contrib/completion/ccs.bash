@@ -4,6 +4,10 @@ _ccs_names() { # the first words of one of its lists, of the same file or host
 	timeout 5 ccs "${where[@]}" "--$1" 2>/dev/null | sed -n 's/^\([^ :][^:]*\).*/\1/p'
 }
 
+_ccs_services() {
+	timeout 5 ccs "${where[@]}" --lsservices 2>/dev/null | sed -n 's/^\(service\|    vm\): name=\([^,]*\).*/\2/p'
+}
+
 _ccs() {
 	local current=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD-1]} word offers where=() i
 	for ((i = 1; i < COMP_CWORD - 1; i++)); do
@@ -12,12 +16,12 @@ _ccs() {
 		esac
 	done
 	case $previous in
-	-f | --file | --savecluster | --restorecluster) offers= ;;
+	-f | --file | --savecluster | --restorecluster | --password-file | --setup | --joinnode | --bmc-user) offers= ;;
+	--change) offers="rm $(_ccs_names lsnodes) $(_ccs_names lsfencedev) $(_ccs_services)" ;;
 	-h | --host | --rmnode | --retirenode | --addalt | --rmalt | --lsfenceinst) offers=$(_ccs_names lsnodes) ;;
 	--rmfencedev | --addfenceinst | --rmfenceinst | --addunfenceinst | --rmunfenceinst) offers=$(_ccs_names lsfencedev) ;;
 	--rmfailoverdomain | --addfailoverdomainnode | --rmfailoverdomainnode) offers=$(_ccs_names listdomains) ;;
-	--rmservice | --addsubservice | --rmsubservice | --rmvm | --releasevm)
-		offers=$(timeout 5 ccs "${where[@]}" --lsservices 2>/dev/null | sed -n 's/^\(service\|    vm\): name=\([^,]*\).*/\2/p') ;;
+	--rmservice | --addsubservice | --rmsubservice | --rmvm | --releasevm) offers=$(_ccs_services) ;;
 	*)
 		offers='-h -f -i -b -d -p --getconf --setconf --checkconf --status --stop --start --startall --stopall --lsnodes --lsservices --listdomains
 			--addnode --rmnode --getversion --setversion --incversion --createcluster --addmethod --rmmethod --addfencedev
@@ -28,7 +32,8 @@ _ccs() {
 			--addheuristic --rmheuristic --lsmisc --settotem --setuidgid --rmuidgid --setrm --setcman --setdlm --setfencedaemon
 			--setlogging --addlogging --rmlogging --setmulticast --setaltmulticast --exp --exprm --getschema --sync --help
 			--host --usealt --file --ignore --password --activate --backup --debug --nodeid --votes --noenable --nodisable
-			--nounfence --releasevm --retirenode --savecluster --restorecluster'
+			--nounfence --releasevm --retirenode --savecluster --restorecluster --setup --joinnode --change
+			--bmc-user --password-file --dry-run'
 		[[ $current == -* ]] || offers=$(_ccs_names lsnodes) ;;
 	esac
 	COMPREPLY=()

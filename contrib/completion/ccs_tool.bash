@@ -26,7 +26,7 @@ _ccs_tool() {
 		-d:* | --domain:*) offers=$(_ccs_tool_names fdomains) ;;
 		*:delfdomain) offers=$(_ccs_tool_names fdomains) ;;
 		*:del*) offers=$(_ccs_tool_names "${command#del}") ;;
-		*:rollback) offers=$(timeout 2 ccs_tool history 2>/dev/null | awk 'NR > 1 { print $1 }') ;;
+		*:rollback) offers=$(timeout 2 ccs_tool history 2>/dev/null | awk 'substr($0, 1, 7) ~ /^ *[0-9]+$/ { print $1 }') ;;
 		*) offers= ;;
 		esac
 	fi

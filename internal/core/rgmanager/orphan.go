@@ -12,10 +12,25 @@ import (
 // If the service is added again, it inherits MayRun, the nodes that may be running it.
 type orphan struct {
 	MayRun cluster.NodeIDs
-	// A frozen orphan keeps its Resources reserved, and the nodes in MayRun cannot be removed from
-	// cluster.conf.
+	// A frozen orphan keeps its Resources reserved, and may keep the nodes in MayRun in cluster.conf
+	// (see Manager.holdingOrphans).
 	Frozen    bool     `json:",omitempty"`
 	Resources []string `json:",omitempty"`
+}
+
+// featureReleasedVM treats a released VM like any unmanaged guest when its node is removed.
+const featureReleasedVM = 12
+
+// holdingOrphans returns the sorted orphans that prevent the removal of a node from cluster.conf.
+func (m *Manager) holdingOrphans(id cluster.NodeID) (names []string) {
+	for name, o := range m.Orphans {
+		released := strings.HasPrefix(name, "vm:") && m.protocol >= featureReleasedVM
+		if o.Frozen && o.MayRun.Has(id) && !released {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // setOrphan stores an orphan, or deletes it if no node may be running it.

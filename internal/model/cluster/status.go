@@ -106,6 +106,8 @@ type Member struct {
 	Problem string `json:"problem,omitempty"`
 	// NeededForQuorum is set if the other members would stop their services when this one left.
 	NeededForQuorum bool `json:"needed_for_quorum,omitempty"`
+	// LeftRunning lists the services that were removed from cluster.conf while frozen, and prevent the removal of this node.
+	LeftRunning []string `json:"left_running,omitempty"`
 	// Storage is nil if the node uses no shared storage or its cmand is down.
 	Storage *Storage `json:"storage,omitempty"`
 	// Capacity is nil until the node has reported its size, and while its cmand is down.

@@ -47,7 +47,7 @@ type VerbInfo struct {
 var Verbs = []VerbInfo{
 	{Enable, ServiceScope, "-e", true, "Starts the service and keeps it running."},
 	{Disable, ServiceScope, "-d", false, "Stops the service until it is enabled again."},
-	{Stop, ServiceScope, "-s", false, "Stops the service until a node joins or leaves."},
+	{Stop, ServiceScope, "-s", false, "Stops the service until a node joins or leaves, or cluster.conf changes."},
 	{Restart, ServiceScope, "-R", false, "Stops the service and starts it on the same node."},
 	{Relocate, ServiceScope, "-r", true, "Stops the service and starts it on another node."},
 	{Migrate, ServiceScope, "-M", true, "Live-migrates the VM to another node."},

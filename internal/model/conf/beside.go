@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"fangnetz/internal/model/cluster"
+	"slices"
 )
 
 // Beside checks d as an update of the active configuration (`running`). It returns the errors that block the
@@ -31,18 +32,46 @@ func (d *Document) Beside(running *Document, changes []Change, st *cluster.Statu
 		return faults
 	}
 	consequence := Consequences(config, *st)
-	for _, change := range changes {
+	for _, change := range slices.Concat(changes, Starts(config, *st)) {
 		if change.Service == "" {
 			continue
 		}
 		severity := Advice
-		if change.Effect == Removed || change.Effect == Whole {
+		if change.Effect == Removed || change.Effect == Whole || change.Effect == Resumed {
 			severity = Warning
 		}
 		element, name, _ := strings.Cut(change.Service, ":")
 		say(severity, element, "name", name, "%s (%s)", change, consequence(change))
 	}
 	return faults
+}
+
+// Starts lists the stopped services that an update to `after` starts, whatever it changes.
+func Starts(after *Config, st cluster.Status) (starts []Change) {
+	if st.Manager.Locked || st.Manager.Maintenance != "" || after.Disabled {
+		return nil
+	}
+	configured := after.ServicesByName()
+	for _, s := range st.Services {
+		tried := s.Retrying || s.AwaitsRoom // the cluster starts it as soon as it can, also without an update
+		if s.State == cluster.Stopped && s.Flags&cluster.Frozen == 0 && !tried && configured[s.Name] != nil {
+			starts = append(starts, Change{Subject: s.Name, Text: "is stopped", Service: s.Name, Effect: Resumed})
+		}
+	}
+	return starts
+}
+
+// Describe returns a line for each change of an update, with its consequence, and for each service that it starts.
+func Describe(changes []Change, after *Config, st cluster.Status) (lines []string) {
+	consequence := Consequences(after, st)
+	for _, c := range slices.Concat(changes, Starts(after, st)) {
+		if words := consequence(c); words != "" {
+			lines = append(lines, fmt.Sprintf("%s (%s)", c, words))
+		} else {
+			lines = append(lines, c.String())
+		}
+	}
+	return lines
 }
 
 // Consequences returns a function that describes the effect of a change on its service, given the service's
@@ -92,6 +121,11 @@ func (c Change) consequence(s *Service, now cluster.Service, st cluster.Status) 
 			return "WILL BE STOPPED on " + owner + "; to keep it running, use ccs --releasevm " + name
 		}
 		return "WILL BE STOPPED on " + owner
+	case Resumed:
+		if s != nil && s.Depend != "" {
+			return "WILL BE STARTED if " + s.Depend + " runs; to keep it off, disable it"
+		}
+		return "WILL BE STARTED; to keep it off, disable it"
 	case Immediate:
 		return "applies immediately" + goesOn
 	case NextStart:

@@ -4,11 +4,25 @@ import (
 	"testing"
 
 	"fangnetz/internal/model/cluster"
+	"slices"
 )
 
 func TestServiceOfAnUnfencedNodeMayStillBeRunning(t *testing.T) {
 	st := cluster.Status{Members: []cluster.Member{{Name: "node2", ID: 2}}, Services: []cluster.Service{{Name: "vm:a", State: cluster.Recoverable, LastOwner: 2}}}
 	if got := Consequences(&Config{}, st)(Change{Service: "vm:a", Effect: Removed}); got != "may still be running on node2" {
 		t.Errorf("the preview says %q", got)
+	}
+}
+
+func TestUpdateNamesEveryStart(t *testing.T) {
+	after := &Config{Services: []Service{{Name: "off", VM: &VM{}}, {Name: "frozen", VM: &VM{}}, {Name: "disabled", VM: &VM{}}}}
+	st := cluster.Status{Services: []cluster.Service{{Name: "vm:off", State: cluster.Stopped}, {Name: "vm:removed", State: cluster.Stopped},
+		{Name: "vm:frozen", State: cluster.Stopped, Flags: cluster.Frozen}, {Name: "vm:disabled", State: cluster.Disabled}}}
+	got := Describe([]Change{{Subject: "node n3", Text: "added"}}, after, st)
+	if want := []string{"node n3 added", "vm:off is stopped (WILL BE STARTED; to keep it off, disable it)"}; !slices.Equal(got, want) {
+		t.Errorf("Describe = %q; want %q", got, want)
+	}
+	if st.Manager.Locked = true; len(Starts(after, st)) > 0 {
+		t.Errorf("a locked cluster starts %v", Starts(after, st))
 	}
 }

@@ -18,7 +18,7 @@ type Change struct {
 
 // String returns a text such as `node node4 added` or `vm:web: domain first -> second`.
 func (c Change) String() string {
-	if c.Text == "added" || c.Text == "removed" {
+	if c.Text == "added" || c.Text == "removed" || c.Effect == Resumed {
 		return c.Subject + " " + c.Text
 	}
 	return c.Subject + ": " + c.Text
@@ -35,6 +35,7 @@ const (
 	NextMigration                   // the service keeps running; the change applies at its next migration
 	Parts                           // some resources of the service are restarted
 	Whole                           // the whole service is restarted
+	Resumed                         // the service is stopped, and every update starts it
 )
 
 // effects maps service properties to the effect of changing them. Properties that are not listed, such as

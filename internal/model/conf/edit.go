@@ -95,6 +95,9 @@ func (d *Editor) Tree() *etree.Element {
 	return root
 }
 
+// Indent replaces the white space between the elements with one element per line.
+func (d *Editor) Indent() { d.tree.Indent(2) }
+
 // Bump increments config_version, as every edit must, and reports whether the attribute exists. A
 // non-numeric value counts as 0.
 func (d *Editor) Bump() bool {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"iter"
 	"strings"
+
+	"slices"
 )
 
 // Long is one long option of getopt_long(3). It is an alias for the short option Letter, or a long-only
@@ -12,6 +14,8 @@ type Long struct {
 	Name   string
 	Letter byte
 	Arg    bool // takes an argument
+	// Newer is set for an option that must not make an abbreviation of the other options ambiguous.
+	Newer bool
 }
 
 // LongError reports an invalid long option. Programs print it after their own name and a colon.
@@ -43,6 +47,9 @@ func longOption(word string, rest *[]string, longs []Long) (Option, error) {
 	}
 	if len(found) == 0 {
 		return Option{}, &LongError{fmt.Sprintf("unrecognized option '--%s'", word)}
+	}
+	if older := slices.DeleteFunc(slices.Clone(found), func(l Long) bool { return l.Newer }); len(older) > 0 {
+		found = older
 	}
 	l := found[0]
 	for _, other := range found[1:] {

@@ -7,8 +7,9 @@ import (
 
 // The words are those that glibc 2.36 prints.
 func TestParseLong(t *testing.T) {
-	longs := []Long{{"nodeid", 'n', true}, {"votes", 'v', true}, {"verbose", 'w', false}, {"no_ccs", 'C', false},
-		{"lsnodes", 0, false}, {"lsnode", 0, false}, {"addnode", 0, true}, {"addnodes", 0, true}}
+	longs := []Long{{"nodeid", 'n', true, false}, {"votes", 'v', true, false}, {"verbose", 'w', false, false}, {"no_ccs", 'C', false, false},
+		{"lsnodes", 0, false, false}, {"lsnode", 0, false, false}, {"addnode", 0, true, false}, {"addnodes", 0, true, false},
+		{Name: "nodes", Newer: true}, {Name: "setup", Newer: true}}
 	for _, c := range []struct {
 		name string
 		args []string
@@ -25,6 +26,8 @@ func TestParseLong(t *testing.T) {
 		{"argument missing", []string{"--vo"}, []Option{{}}, "option '--votes' requires an argument"},
 		{"without a letter", []string{"--lsnodes", "--addnode", "a"}, []Option{{Long: "lsnodes"}, {Long: "addnode", Arg: "a"}}, ""},
 		{"without a letter, ambiguous", []string{"--addn=a"}, []Option{{}}, "option '--addn=a' is ambiguous; possibilities: '--addnode' '--addnodes'"},
+		{"a newer option leaves an abbreviation alone", []string{"--node", "3"}, []Option{{Letter: 'n', Arg: "3"}}, ""},
+		{"a newer option", []string{"--nodes", "--se"}, []Option{{Long: "nodes"}, {Long: "setup"}}, ""},
 		{"letters beside", []string{"-wn3", "a", "--", "--votes"}, []Option{{Letter: 'w'}, {Letter: 'n', Arg: "3"}, {Arg: "a"}, {Arg: "--votes"}}, ""},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -1,0 +1,86 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/model/conf"
+)
+
+// The RHCS actions are silent about much of what they do. On a terminal, ccs says it on standard error.
+
+func (c *command) hint(format string, args ...any) {
+	if c.terminal {
+		fmt.Fprintf(c.stderr, format+"\n", args...)
+	}
+}
+
+// withoutOperands lists the actions that ignore operands.
+var withoutOperands = []string{"getconf", "setconf", "checkconf", "status", "stop", "start", "startall", "stopall", "lsnodes", "lsservices", "listdomains",
+	"addnode", "rmnode", "getversion", "setversion", "incversion", "createcluster", "rmfencedev", "lsfencedev", "lsfailoverdomain", "rmfailoverdomain",
+	"rmservice", "rmvm", "lsquorum", "lsmisc", "getschema", "sync", "releasevm", "retirenode", "savecluster", "restorecluster", "joinnode"}
+
+// noteIgnored names the parts of the command line that have no effect.
+func (c *command) noteIgnored() {
+	asked := slices.DeleteFunc(slices.Clone(actions), func(a action) bool { return !c.q.has(a.name) })
+	usesOperands := slices.ContainsFunc(asked, func(a action) bool { return !slices.Contains(withoutOperands, a.name) })
+	switch {
+	case len(asked) == 0 && c.q.has("activate"):
+		c.hint("Nothing was done. To activate the edits of this node, run ccs --sync --activate.")
+	case len(asked) == 0:
+		c.hint("Nothing was done, because no action was given. See ccs --help.")
+	case len(c.q.operands) > 0 && !usesOperands:
+		c.hint("Ignored %s: --%s takes no further operand.", strings.Join(c.q.operands, " "), asked[0].name)
+	}
+	if c.q.has("password") {
+		c.hint("Ignored -p: ccs logs in with SSH keys.")
+	}
+	if len(asked) > 0 && c.q.has("activate") && c.q.has("file") && !c.q.has("host") {
+		c.hint("Ignored --activate: with -f and without -h, ccs changes only the file.")
+	}
+}
+
+// noteEdit says what an edit has changed, unless it is being activated.
+func (c *command) noteEdit(before, after string) {
+	old, err1 := conf.Parse("old", []byte(before))
+	next, err2 := conf.Parse("new", []byte(after))
+	if !c.terminal || err1 != nil || err2 != nil || c.q.has("activate") && !c.q.has("file") {
+		return
+	}
+	changes := conf.Diff(old, next)
+	for _, change := range changes {
+		c.hint("%s", change)
+	}
+	if len(changes) == 0 {
+		c.hint("No setting has changed.")
+	}
+	if !c.q.has("file") {
+		c.hint("The edit is not active yet. Run ccs --sync --activate.")
+	}
+}
+
+// noteDropped names the attributes that an action such as --setrm has removed, because they were not repeated.
+func (c *command) noteDropped(element string, before, after []string) {
+	if dropped := slices.DeleteFunc(before, func(key string) bool { return slices.Contains(after, key) }); len(dropped) > 0 {
+		c.hint("This action replaces all attributes of <%s>, and has removed %s. ccs --change keeps the others.", element, strings.Join(dropped, ", "))
+	}
+}
+
+// effectsOn returns what activating a text would do in the cluster of a host. It returns nil unless they are shown.
+func (c *command) effectsOn(ctx context.Context, h host, text string) []string {
+	m, ok := h.(*shellHost)
+	if !ok || !c.terminal {
+		return nil
+	}
+	active, err1 := m.client.Config(ctx, 0)
+	st, err2 := m.client.Status(ctx)
+	if err1 != nil || err2 != nil {
+		return nil
+	}
+	if lines := c.effects(ctx, active.Text, []byte(text), st); len(lines) > 0 {
+		return lines
+	}
+	return []string{"No setting has changed."}
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"fangnetz/internal/admin/backup"
+	"fangnetz/internal/admin/setup"
+)
+
+// joinNode adds a host to the running cluster and starts it. It skips what an interrupted attempt has done.
+func (c *command) joinNode(ctx context.Context, operand string) error {
+	nodes, err := c.newNodes([]string{operand})
+	if err == nil {
+		err = c.join(ctx, nodes[0])
+	}
+	if err != nil {
+		return fmt.Errorf("cannot add the node: %w", err)
+	}
+	return nil
+}
+
+func (c *command) join(ctx context.Context, n *setup.Node) error {
+	l, err := c.openLive(ctx)
+	if err != nil {
+		return err
+	}
+	if len(l.config.Nodes) == 1 {
+		return errors.New("a single node runs without corosync, so it must be stopped to get a second one; see ccs(8)")
+	}
+	if m, err := l.state.FindNode(n.Name); err == nil {
+		if n.Name = m.Name; m.Online {
+			c.say("No change: %s is already a member.", m.Name)
+			return nil
+		}
+	}
+	p, err := c.checkNewNode(ctx, l, n)
+	if err != nil {
+		return err
+	}
+	l, err = c.update(ctx, l, func(l *live) ([]byte, error) { return withNode(l, n) })
+	if err != nil || c.q.has("dry-run") {
+		return err
+	}
+	source := l.state.NodeName(l.state.Local, "")
+	err = p.hosts[n.Name].place(ctx, string(l.text))
+	if err == nil {
+		err = c.shareKey(ctx, []string{source, n.Name}, string(l.text))
+	}
+	if err == nil {
+		err = c.startNodes(ctx, p, []string{n.Name}, l.shellHost)
+	}
+	if err != nil {
+		return fmt.Errorf("%w\n%s is in cluster.conf, and its vote is missing; repeat this command, or run ccs --retirenode %[2]s", err, n.Name)
+	}
+	c.say("%s has joined the cluster.", n.Name)
+	if len(l.config.Domains) > 0 {
+		c.say("It is in no failover domain; add it with ccs --addfailoverdomainnode.")
+	}
+	return nil
+}
+
+// withNode returns the configuration with a node, or nil if the active one lists it.
+func withNode(l *live, n *setup.Node) ([]byte, error) {
+	if l.config.NodeByName(n.Name) != nil {
+		return nil, nil
+	}
+	return setup.WithNode(l.text, l.config, *n)
+}
+
+// checkNewNode runs all checks for a host that is about to join.
+func (c *command) checkNewNode(ctx context.Context, l *live, n *setup.Node) (*preflight, error) {
+	var members, offline []string
+	for _, node := range l.config.Nodes {
+		if l.state.Member(node.ID).Online {
+			members = append(members, node.Name)
+		} else if node.Name != n.Name {
+			offline = append(offline, node.Name)
+		}
+	}
+	p := c.beginPreflight(ctx, append(members, n.Name))
+	next, err := withNode(l, n)
+	if err == nil && next != nil {
+		_, err = l.precheck(ctx, next)
+	}
+	if err != nil {
+		p.problems = append(p.problems, err.Error())
+	}
+	for _, name := range offline {
+		p.warnings = append(p.warnings, name+" is offline, so its names and logins are not checked")
+	}
+	var listeners []string
+	if p.hosts[n.Name] != nil {
+		found := p.inspect(ctx, n.Name, l.config.KeyFile)
+		theirs, _ := backup.Load([]byte(found.text))
+		returns := l.config.NodeByName(n.Name) != nil && (found.text == "" || theirs != nil && theirs.Name == l.config.Name)
+		if used := found.text != "" || found.hasRun || found.running || found.exists(); used && !returns {
+			p.add(n.Name, "it already has a cluster.conf, a corosync key or state; run ccs --retirenode in its cluster, or move %s and %s away", "/etc/cluster", defaultStateDir)
+		}
+		if !found.running {
+			listeners = []string{n.Name}
+		}
+	}
+	p.checkBMCs(ctx, []*setup.Node{n})
+	p.examine(ctx, l.config.Port, listeners)
+	for _, text := range slices.Compact(p.warnings) {
+		c.warn("%s", text)
+	}
+	return p, p.verdict()
+}

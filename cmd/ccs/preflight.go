@@ -1,0 +1,224 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"fangnetz/internal/admin/setup"
+	"fangnetz/internal/sys/proc"
+	"fangnetz/internal/sys/wait"
+)
+
+// examineOption makes ccs answer a setup.Question on its standard input. ccs runs itself that way on each host.
+const examineOption = "--examine-this-host"
+
+// adminPath precedes the scripts that run administrators' programs.
+const adminPath = "PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin; "
+
+// maxSkew is the largest accepted difference between two clocks.
+const maxSkew = 2 * time.Second
+
+func examineThisHost(ctx context.Context, stdin io.Reader, stdout io.Writer) error {
+	var q setup.Question
+	if err := json.NewDecoder(stdin).Decode(&q); err != nil {
+		return err
+	}
+	return json.NewEncoder(stdout).Encode(setup.Examine(ctx, q))
+}
+
+// preflight collects the problems that keep hosts from forming a cluster.
+type preflight struct {
+	names    []string              // of all nodes
+	hosts    map[string]*shellHost // the reachable ones
+	problems []string
+	warnings []string
+}
+
+func (p *preflight) add(node, format string, args ...any) {
+	p.problems = append(p.problems, node+": "+fmt.Sprintf(format, args...))
+}
+
+// reached returns the names of the reachable nodes.
+func (p *preflight) reached() []string {
+	return slices.DeleteFunc(slices.Clone(p.names), func(name string) bool { return p.hosts[name] == nil })
+}
+
+// verdict returns an error that lists all problems, or nil.
+func (p *preflight) verdict() error {
+	if len(p.problems) == 0 {
+		return nil
+	}
+	return errors.New("nothing was changed:\n  " + strings.Join(p.problems, "\n  "))
+}
+
+// beginPreflight connects to the nodes.
+func (c *command) beginPreflight(ctx context.Context, names []string) *preflight {
+	p := &preflight{names: once(names), hosts: map[string]*shellHost{}}
+	if c.hosts == nil {
+		c.hosts = map[string]reached{}
+	}
+	found := wait.Map(p.names, len(p.names), func(name string) reached {
+		h, err := c.host(ctx, name)
+		return reached{h, err}
+	})
+	for i, name := range p.names {
+		if h, ok := found[i].host.(*shellHost); ok && found[i].err == nil {
+			c.hosts[name], p.hosts[name] = found[i], h
+		} else {
+			p.add(name, "cannot log in over SSH: %s", strings.TrimSpace(fmt.Sprint(found[i].err)))
+		}
+	}
+	return p
+}
+
+// present describes what a host has of a cluster.
+type present struct {
+	text string // its cluster.conf; empty if it has none
+	keyState
+}
+
+func (p *preflight) inspect(ctx context.Context, name, keyFile string) (found present) {
+	text, err := p.hosts[name].read(ctx)
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		found.text = text
+		found.keyState, err = p.hosts[name].readKeys(ctx, keyFile)
+	}
+	if err != nil {
+		p.add(name, "%v", err)
+	}
+	return found
+}
+
+// examine has the hosts check their programs, names and logins. The hosts in `listeners` also check that corosync's
+// packets reach them.
+func (p *preflight) examine(ctx context.Context, port int, listeners []string) {
+	names := p.reached()
+	answers := wait.Map(names, len(names), func(name string) setup.Answer {
+		others := func(list []string) []string {
+			return slices.DeleteFunc(slices.Clone(list), func(o string) bool { return o == name || p.hosts[o] == nil })
+		}
+		q := setup.Question{Self: name, Nodes: p.names, Login: others(names), Port: port, SendTo: others(listeners)}
+		if slices.Contains(listeners, name) {
+			q.Expect = others(names)
+		}
+		return ask(ctx, p.hosts[name], q)
+	})
+	for i, a := range answers {
+		for _, text := range a.Problems {
+			p.add(names[i], "%s", text)
+		}
+		for _, other := range a.Unheard {
+			if sender := answers[slices.Index(names, other)]; len(sender.Addresses[other]) > 0 && len(sender.Addresses[names[i]]) > 0 {
+				p.add(names[i], "no packet from %s arrives on UDP port %d; open that port", other, port)
+			}
+		}
+		for _, name := range slices.Sorted(maps.Keys(a.Addresses)) {
+			if j := slices.Index(names, name); j >= 0 && len(answers[j].Addresses[name]) > 0 && a.Addresses[name][0] != answers[j].Addresses[name][0] {
+				p.add(names[i], "%s resolves to %s here, but to %s on that node; correct /etc/hosts", name, a.Addresses[name][0], answers[j].Addresses[name][0])
+			}
+		}
+		if !a.Watchdog && len(p.names) > 2 {
+			p.warnings = append(p.warnings, names[i]+" has no watchdog device, so its second fence method cannot work; run modprobe softdog there, "+
+				"list softdog in /etc/modules-load.d/softdog.conf, and restart cmand")
+		}
+	}
+	p.compareClocks(ctx)
+}
+
+func ask(ctx context.Context, h *shellHost, q setup.Question) (a setup.Answer) {
+	ctx, cancel := context.WithTimeout(ctx, setup.AnswerTime)
+	defer cancel()
+	question, err := json.Marshal(q)
+	out := ""
+	if err == nil {
+		out, err = h.shell(ctx, adminPath+"ccs "+examineOption, string(question))
+	}
+	if err == nil {
+		err = json.Unmarshal([]byte(out), &a)
+	}
+	if err != nil {
+		return setup.Answer{Watchdog: true, Problems: []string{fmt.Sprintf("cannot run its checks: %v; install this release of Fangnetz there", err)}}
+	}
+	return a
+}
+
+// compareClocks compares each clock with that of the first node, allowing for the time that a reading takes.
+func (p *preflight) compareClocks(ctx context.Context) {
+	var first string
+	var base, baseError time.Duration
+	for _, name := range p.reached() {
+		began := time.Now()
+		out, err := p.hosts[name].script(ctx, "date +%s%3N", "")
+		ms, parseErr := strconv.ParseInt(strings.TrimSpace(out), 10, 64)
+		if err := errors.Join(err, parseErr); err != nil {
+			p.add(name, "cannot read its clock: %v", err)
+			continue
+		}
+		margin := time.Since(began) / 2
+		offset := time.UnixMilli(ms).Sub(began.Add(margin))
+		if first == "" {
+			first, base, baseError = name, offset, margin
+		}
+		if skew := (offset - base).Abs(); skew-margin-baseError > maxSkew {
+			p.add(name, "its clock differs by %v from that of %s; enable NTP on all nodes", skew.Round(time.Second), first)
+		}
+	}
+}
+
+// checkBMCs queries each BMC from up to two other nodes, and sets the cipher suite that it accepts.
+func (p *preflight) checkBMCs(ctx context.Context, nodes []*setup.Node) {
+	for i, texts := range wait.Map(nodes, 8, func(n *setup.Node) (texts []string) {
+		at := slices.Index(p.names, n.Name)
+		others := slices.DeleteFunc(slices.Concat(p.names[at+1:], p.names[:at]), func(name string) bool { return p.hosts[name] == nil })
+		if len(others) == 0 && p.hosts[n.Name] != nil {
+			others = []string{n.Name}
+		}
+		for _, from := range others[:min(2, len(others))] {
+			if err := queryBMC(ctx, p.hosts[from], n); err != nil {
+				texts = append(texts, fmt.Sprintf("its BMC %s, asked from %s, %v", n.BMC(), from, err))
+			}
+		}
+		return texts
+	}) {
+		for _, text := range texts {
+			p.add(nodes[i].Name, "%s", text)
+		}
+	}
+}
+
+// statusScript runs the fence agent, whose parameters come on standard input, and prints its exit status last.
+const statusScript = adminPath + setup.Agent + " 2>&1; printf '\\n%s' $?"
+
+func queryBMC(ctx context.Context, h *shellHost, n *setup.Node) error {
+	var cause string
+	for _, cipher := range once(append([]string{n.Cipher}, setup.Ciphers...)) {
+		tried, input := *n, "action=status\n"
+		tried.Cipher = cipher
+		for _, a := range tried.Device() {
+			input += a.Key + "=" + a.Value + "\n"
+		}
+		out, err := h.script(ctx, statusScript, input)
+		lines := strings.FieldsFunc(proc.Plain(out), func(r rune) bool { return r == '\n' })
+		switch {
+		case err != nil || len(lines) == 0:
+			cause = fmt.Sprint(err)
+		case lines[len(lines)-1] == "0":
+			n.Cipher = cipher
+			return nil
+		case lines[len(lines)-1] == "2":
+			return errors.New("reports that the power is off, so it belongs to another host")
+		default:
+			cause = strings.ReplaceAll(lines[max(0, len(lines)-2)], n.Password, "***")
+		}
+	}
+	return fmt.Errorf("does not accept the login: %s; check its address, user and password, and that IPMI over LAN is on", strings.TrimSpace(cause))
+}

@@ -1,0 +1,155 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"fangnetz/internal/admin/backup"
+	"fangnetz/internal/admin/setup"
+	"fangnetz/internal/host/resource"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/sys/wait"
+)
+
+// changeObject implements --change.
+func (c *command) changeObject(ctx context.Context, object string) error {
+	values, err := c.newValues(object)
+	if file, given := c.q.asked["file"]; err == nil && given {
+		err = c.changeFile(ctx, file, object, values)
+	} else if err == nil {
+		var l *live
+		if l, err = c.openLive(ctx); err == nil {
+			_, err = c.update(ctx, l, func(l *live) ([]byte, error) { return setup.Change(l.text, object, values) })
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("cannot change %s: %w", object, err)
+	}
+	return nil
+}
+
+func (c *command) newValues(object string) (values []conf.Attr, err error) {
+	for i, word := range c.q.operands {
+		key, value, ok := strings.Cut(word, "=")
+		if !ok { // the word may be a password
+			return nil, fmt.Errorf("operand %d is not of the form NAME=VALUE", i+1)
+		}
+		values = append(values, conf.Attr{Key: key, Value: value})
+	}
+	if c.q.has("password-file") {
+		passwords, err := c.passwords([]string{object})
+		if err != nil {
+			return nil, err
+		}
+		values = append(values, conf.Attr{Key: "password", Value: passwords[0]})
+	}
+	if len(values) == 0 {
+		return nil, errors.New("name at least one NAME=VALUE")
+	}
+	return values, nil
+}
+
+func (c *command) changeFile(ctx context.Context, file, object string, values []conf.Attr) error {
+	unlock, err := atomicfile.Lock(ctx, file)
+	if err != nil {
+		return err
+	}
+	defer unlock()
+	text, err := conf.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	next, err := setup.Change(text, object, values)
+	if err != nil || next == nil {
+		c.sayIf(err == nil, "No change.")
+		return err
+	}
+	before, err1 := conf.Parse(file, text)
+	after, err2 := conf.Parse(file, next)
+	if err := errors.Join(err1, err2); err != nil {
+		return err
+	}
+	if faults := after.Check().Since(before.Check()).Blocking(); len(faults) > 0 {
+		return faults
+	}
+	for _, change := range conf.Diff(before, after) {
+		c.say("%s", change)
+	}
+	if c.q.has("dry-run") {
+		c.say("Nothing was changed.")
+		return nil
+	}
+	return save(file, string(next))
+}
+
+func (c *command) sayIf(condition bool, text string) {
+	if condition {
+		c.say("%s", text)
+	}
+}
+
+// maxAttempts limits the attempts of an update that other updates overtake.
+const maxAttempts = 20
+
+// update activates an edit of the active configuration, prints its effects, and returns the cluster with the new
+// configuration. `edit` returns nil if there is nothing to change. It runs again if another update comes first.
+func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte, error)) (*live, error) {
+	for attempt := 1; ; attempt++ {
+		next, err := edit(l)
+		if err != nil || next == nil {
+			c.sayIf(err == nil, "No change of cluster.conf.")
+			return l, err
+		}
+		warnings, err := l.precheck(ctx, next)
+		if err == nil && !c.q.has("dry-run") {
+			_, err = l.push(ctx, string(next))
+		}
+		if err == nil {
+			return c.updated(ctx, l, next, warnings)
+		}
+		// The other update may still be in progress.
+		wait.Sleep(ctx, 500*time.Millisecond+rand.N(time.Second))
+		newer, again := c.openLive(ctx)
+		if again != nil || newer.config.Version == l.config.Version || attempt == maxAttempts {
+			return l, err
+		}
+		l = newer
+	}
+}
+
+func (c *command) updated(ctx context.Context, l *live, next []byte, warnings []string) (*live, error) {
+	for _, line := range c.effects(ctx, l.text, next, l.state) {
+		c.say("%s", line)
+	}
+	for _, text := range warnings {
+		c.warn("%s", text)
+	}
+	config, err := backup.Load(next)
+	switch {
+	case err != nil:
+		return l, err
+	case c.q.has("dry-run"):
+		c.say("All checks have passed. Nothing was changed.")
+	default:
+		c.say("Activated version %d.", config.Version)
+	}
+	return &live{l.shellHost, next, config, l.state, l.votes}, nil
+}
+
+// effects describes an update as ccs_tool diff does.
+func (c *command) effects(ctx context.Context, active, next []byte, st cluster.Status) []string {
+	before, err1 := conf.Parse("active", active)
+	after, err2 := conf.Parse(defaultFile, next)
+	if err1 != nil || err2 != nil {
+		return nil
+	}
+	agents, _, _ := resource.Known(ctx, c.agents) // without them, a changed service is described in less detail
+	config, _ := after.Config()
+	return conf.Describe(resource.Diff(agents, before, after), config, st)
+}
