@@ -18,6 +18,7 @@ var help = getopt.Help{
 		{"--json", "print JSON"},
 		{"-Q", "print nothing; exit 0 if the cluster has quorum, otherwise 1"},
 		{"-I", "print the local node ID"},
+		{"--check", "print one line for Nagios or Icinga; exit 0 to 3"},
 		{"--snmp", "run as a pass_persist handler for snmpd"},
 		{"-v", "print the version"},
 		{"-h", "print the RHCS usage message"},

@@ -6,7 +6,31 @@ import (
 	"strings"
 
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 )
+
+// resolveNames lets a user on a terminal name a VM without its type, and a node by its short form. It says what
+// does not exist, and what is ignored. Scripts get the behaviour of RHCS.
+func (c *command) resolveNames(st cluster.Status, in *invocation) {
+	if !getopt.IsTerminal(c.stdout) || c.form.release != cluster.Release318 {
+		return
+	}
+	if in.operand != "" {
+		getopt.Hint(c.stderr, "Ignored %s; select a service with -s, or a node with -m.", in.operand)
+	}
+	if in.service != nil {
+		if in.service = new(st.FindService(in.typed)); st.Quorate && st.Service(*in.service).Name == "" {
+			getopt.Hint(c.stderr, "There is no service or VM %q.", in.typed)
+		}
+	}
+	if in.member != nil && !slices.ContainsFunc(st.Members, func(m cluster.Member) bool { return m.Name == *in.member }) {
+		if m, err := st.FindNode(*in.member); err == nil {
+			in.member = &m.Name
+		} else {
+			getopt.Hint(c.stderr, "clustat: %v", err)
+		}
+	}
+}
 
 // rebootHint returns a line about a rolling reboot that has not ended, or "".
 func rebootHint(st cluster.Status) string {

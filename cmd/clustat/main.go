@@ -23,6 +23,7 @@ import (
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/getopt"
+	"slices"
 )
 
 var version = "unknown" // set by the linker
@@ -30,7 +31,7 @@ var version = "unknown" // set by the linker
 const letters = "fIls:m:i:xvQh?" // short options in getopt(3) syntax
 
 // long lists the long options, which RHCS did not have.
-var long = []string{"json", "watch", "history::", "snmp"}
+var long = []string{"json", "watch", "history::", "snmp", "check"}
 
 func main() { os.Exit(run(os.Args, os.Stdout, os.Stderr)) }
 
@@ -67,6 +68,12 @@ type invocation struct {
 
 // run parses the options and executes the command. args[0] is the program's name.
 func (c *command) run(ctx context.Context, args []string) int {
+	if slices.Contains(args[1:], "--check") {
+		if len(args) > 2 {
+			return c.checkResult(checkUnknown, "--check takes no other argument", "")
+		}
+		return c.check(ctx)
+	}
 	in := c.parse(args)
 	if in.ended {
 		return in.exit
@@ -96,6 +103,9 @@ func (c *command) run(ctx context.Context, args []string) int {
 		fmt.Fprintf(c.stdout, "0x%08x\n", localID(st))
 		return 0
 	}
+	if !in.past {
+		c.resolveNames(st, &in)
+	}
 	switch {
 	case in.past:
 		if in.service != nil {
@@ -121,6 +131,7 @@ func (c *command) parse(args []string) invocation {
 		if err != nil {
 			fmt.Fprintf(c.stderr, "%s: %v\n", args[0], err)
 			fmt.Fprintf(c.stdout, c.form.usage, filepath.Base(args[0]))
+			getopt.Hint(c.stderr, "%s --help lists all options.", filepath.Base(args[0]))
 			return end(0)
 		}
 		switch opt.Long {

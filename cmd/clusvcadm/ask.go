@@ -4,14 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"syscall"
 
-	"golang.org/x/term"
-
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/sys/getopt"
 )
 
 // ask resolves the target node, sends the action, waits for it with no timeout, and prints the result
@@ -23,12 +21,12 @@ func (c *command) ask(ctx context.Context, q options) int {
 		return 1
 	}
 	if q.bare {
-		q.service = known(st.Services, q.service)
+		q.service = known(st, q.service)
 	}
 	a := wire.Action{Verb: q.verb, Service: q.service, ByDomain: q.byDomain, DryRun: q.dryRun}
 	name := ""
 	if q.target != nil {
-		m, ok := c.target(st.Members, *q.target)
+		m, ok := c.target(st, *q.target, q.whole())
 		if !ok {
 			return 1
 		}
@@ -68,33 +66,49 @@ func (c *command) ask(ctx context.Context, q options) int {
 		fmt.Fprintf(c.stdout, "%s%s is now running on %s\n", warning, q.service, memberName(st, answer.Owner))
 	}
 	c.explain(answer)
+	if was := idle(a, st); was != "" && answer.Result == cluster.Success {
+		c.hint("Nothing has changed: %s was already %s.", q.service, was)
+	}
 	return answer.Result.ExitStatus()
 }
 
-// known resolves a service name that the user typed without a type prefix. Given "service:NAME", it returns
-// "vm:NAME" if only that VM exists, and "service:NAME" otherwise.
-func known(services []cluster.Service, name string) string {
-	vm := "vm:" + strings.TrimPrefix(name, "service:")
-	found := false
-	for _, s := range services {
-		if s.Name == name {
-			return name
-		}
-		found = found || s.Name == vm
-	}
-	if found {
-		return vm
-	}
-	return name
+// known resolves a service name that fullName has given the type service, because the user typed none.
+func known(st cluster.Status, name string) string {
+	return st.FindService(strings.TrimPrefix(name, "service:"))
 }
 
-// explain prints the reason for a failure if stderr is a terminal and no older release is emulated.
-// Scripts see only the RHCS output.
+// explain prints the reason for a failure.
 func (c *command) explain(answer wire.Answer) {
-	f, ok := c.stderr.(*os.File)
-	if ok && term.IsTerminal(int(f.Fd())) && answer.Problem != "" && answer.Result != cluster.Success && c.form.release == cluster.Release318 {
-		fmt.Fprintln(f, answer.Problem)
+	if answer.Problem != "" && answer.Result != cluster.Success {
+		c.hint("%s", answer.Problem)
 	}
+}
+
+// hint prints a line if stderr is a terminal and no older release is emulated.
+func (c *command) hint(format string, args ...any) {
+	if c.form.release == cluster.Release318 {
+		getopt.Hint(c.stderr, format, args...)
+	}
+}
+
+// idle returns the state that leaves an action nothing to do, or "".
+func idle(a wire.Action, st cluster.Status) string {
+	s := st.Service(a.Service)
+	frozen := s.Flags&cluster.Frozen != 0
+	switch {
+	case s.Name == "":
+	case a.Verb == cluster.Freeze && frozen:
+		return "frozen"
+	case a.Verb == cluster.Unfreeze && !frozen:
+		return "unfrozen"
+	case (a.Verb == cluster.Disable || a.Verb == cluster.Stop) && s.State == cluster.Disabled:
+		return "disabled"
+	case a.Verb == cluster.Stop && s.State == cluster.Stopped && s.Incident == nil:
+		return "stopped"
+	case s.State == cluster.Started && (a.Verb == cluster.Enable || a.Verb == cluster.Migrate && a.Target == s.Owner):
+		return "running on " + memberName(st, s.Owner)
+	}
+	return ""
 }
 
 // status requests the cluster status, with c.patience as the timeout.
@@ -114,9 +128,7 @@ func (c *command) noAnswer(err error) int {
 		fmt.Fprintf(c.stderr, "msg_send: %s\nError sending message to resource group manager.\n", wire.SystemError(err))
 	default:
 		fmt.Fprintf(c.stderr, "msg_receive: %s\nError receiving reply!\n", wire.SystemError(err))
-		if f, ok := c.stderr.(*os.File); ok && term.IsTerminal(int(f.Fd())) {
-			fmt.Fprintln(f, "The request may still take effect; check clustat before retrying")
-		}
+		getopt.Hint(c.stderr, "The request may still take effect; check clustat before retrying")
 	}
 	return 1
 }

@@ -11,6 +11,7 @@ import (
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/testing/wiretest"
+	"strings"
 )
 
 // (docs/dev/rhcs/clusvcadm.md, "Member names"), with the members that each name is held against.
@@ -38,7 +39,7 @@ func TestTarget(t *testing.T) {
 				members = append(members, cluster.Member{ID: cluster.NodeID(word[0] - '0'), Name: string(word[2:])})
 			}
 			var out bytes.Buffer
-			m, ok := (&command{stdout: &out}).target(members, c.typed)
+			m, ok := (&command{stdout: &out}).target(cluster.Status{Members: members}, c.typed, false)
 			if ok != (c.found != "") || ok && m.Name != c.found || out.String() != c.said {
 				t.Errorf("target(%q) = %q, %v, saying %q; want %q, saying %q", c.typed, m.Name, ok, out.String(), c.found, c.said)
 			}
@@ -144,5 +145,27 @@ func TestFailureOfTheDaemonIsNoSuccess(t *testing.T) {
 	want := result{"Local machine stopping vm:web...", "msg_receive: context canceled\nError receiving reply!\n", 1}
 	if got := clusvcadm("-s", "vm:web"); got != want {
 		t.Errorf("clusvcadm -s = %+v; want %+v", got, want)
+	}
+}
+
+// The options that RHCS lacks never guess a node.
+func TestDrainDoesNotGuess(t *testing.T) {
+	st := cluster.Status{Members: []cluster.Member{{ID: 1, Name: "host1-cluster.example.com"}, {ID: 10, Name: "host10-cluster.example.com"}, {ID: 3, Name: "spare"}}}
+	for typed, want := range map[string]cluster.NodeID{"host1": 1, "host10.example.com": 10, "sp": 3, "host": 0, "host102": 0, "spore": 0} {
+		if m, ok := (&command{stdout: &strings.Builder{}}).target(st, typed, true); ok != (want != 0) || ok && m.ID != want {
+			t.Errorf("%s is node %d, %v; want %d", typed, m.ID, ok, want)
+		}
+	}
+}
+
+func TestRequestsThatChangeNothing(t *testing.T) {
+	st := cluster.Status{Members: []cluster.Member{{ID: 1, Name: "n1"}}, Services: []cluster.Service{{Name: "vm:a", State: cluster.Started, Owner: 1}}}
+	for a, want := range map[wire.Action]string{
+		{Verb: cluster.Migrate, Target: 1}: "running on n1", {Verb: cluster.Migrate, Target: 2}: "",
+		{Verb: cluster.Unfreeze}: "unfrozen", {Verb: cluster.Freeze}: "", {Verb: cluster.Disable}: "",
+	} {
+		if a.Service = "vm:a"; idle(a, st) != want {
+			t.Errorf("idle(%+v) = %q; want %q", a, idle(a, st), want)
+		}
 	}
 }

@@ -9,7 +9,7 @@ var help = getopt.Help{
 	Options: []getopt.Item{
 		{"-e SERVICE", "enable and start the service, by default on this node; name a VM as vm:NAME"},
 		{"-d SERVICE", "stop and disable the service; also clears the failed state"},
-		{"-s SERVICE", "stop the service until it is enabled or a node joins or leaves"},
+		{"-s SERVICE", "stop the service until it is enabled, a node joins or leaves, or cluster.conf changes"},
 		{"-R SERVICE", "restart the service on its current node"},
 		{"-r SERVICE", "relocate: stop the service and start it on another node"},
 		{"-M SERVICE", "live-migrate a VM to the node given with -m"},

@@ -120,6 +120,9 @@ func (c *command) run(ctx context.Context, args []string) int {
 			return c.usage(program)
 		}
 		if verb := cluster.VerbOfOption("-" + string(opt.Letter)); verb != "" {
+			if q.service != "" {
+				c.hint("Ignored the earlier action on %s: only the last action applies.", q.service)
+			}
 			q.verb, q.service, q.bare = verb, fullName(opt.Arg), !strings.Contains(opt.Arg, ":")
 		}
 		if q.byDomain && q.target != nil {
@@ -130,7 +133,21 @@ func (c *command) run(ctx context.Context, args []string) int {
 	if q.verb == "" {
 		return c.usage(program)
 	}
+	c.noteIgnored(q)
 	return c.dispatch(ctx, q, node)
+}
+
+// noteIgnored names the arguments that have no effect, as in RHCS.
+func (c *command) noteIgnored(q options) {
+	if words := q.reboot.nodes; len(words) > 0 && q.verb != rebootVerb && q.verb != cancelRebootVerb {
+		c.hint("Ignored %s: an action takes one name.", strings.Join(words, " "))
+	}
+	if info := q.verb.Info(); q.target != nil && info.Scope == cluster.ServiceScope && info.Verb != "" && !info.Target {
+		c.hint("Ignored the node %s: %s takes no target.", *q.target, info.Option)
+	}
+	if info := q.verb.Info(); q.byDomain && info.Scope == cluster.ServiceScope && q.verb != cluster.Enable {
+		c.hint("Ignored -F, which applies only to -e.")
+	}
 }
 
 // dispatch carries out the verb. node is the argument of --drain and --undrain.
@@ -179,6 +196,7 @@ func dryRun(args []string, letters string) bool {
 
 func (c *command) usage(program string) int {
 	fmt.Fprintf(c.stdout, c.form.usage, program)
+	c.hint("\nThis is the usage message of RHCS. In Fangnetz, -d outlasts a loss of quorum. %s --help lists all options.", program)
 	return 1
 }
 

@@ -11,7 +11,10 @@ import (
 // with the name as the user typed it. Otherwise the member with the longest common prefix is chosen, and that
 // choice is printed. The second result is false for a tie, no match or the quorum device
 // (docs/dev/rhcs/clusvcadm.md, "Member names").
-func (c *command) target(members []cluster.Member, name string) (cluster.Member, bool) {
+//
+// `strict` is for the options that RHCS lacks. They accept only a short form or a prefix of the name.
+func (c *command) target(st cluster.Status, name string, strict bool) (cluster.Member, bool) {
+	members := st.Members
 	for _, m := range members {
 		if m.ID != 0 && strings.EqualFold(m.Name, name) {
 			m.Name = name
@@ -26,8 +29,11 @@ func (c *command) target(members []cluster.Member, name string) (cluster.Member,
 			best, longest, second = m, n, longest
 		}
 	}
+	if m, err := st.FindNode(name); strict && err == nil {
+		best, longest, second = m, len(name), 0
+	}
 	switch {
-	case longest == 0:
+	case longest == 0 || strict && longest < len(name) && longest != second:
 		fmt.Fprintf(c.stdout, "No matches for '%s' found\n", name)
 		return best, false
 	case longest == second:

@@ -1,0 +1,62 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"strings"
+	"testing"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/wiretest"
+)
+
+type checked struct {
+	wire.Backend
+	st     cluster.Status
+	report cluster.Protection
+	err    error
+}
+
+func (c *checked) Status(context.Context) (cluster.Status, error)         { return c.st, nil }
+func (c *checked) Protection(context.Context) (cluster.Protection, error) { return c.report, c.err }
+
+func TestCheck(t *testing.T) {
+	incident := func(kind cluster.IncidentKind) func(*checked) {
+		return func(c *checked) { c.st.Services[0].Incident = &cluster.Incident{Kind: kind, Cause: "a|b\nc"} }
+	}
+	line := regexp.MustCompile(`^CLUSTER [A-Z]+ - [^|\n]+ \|( \w+=(\d+|U);;;0;\d+){4}\n$`)
+	for _, tc := range []struct {
+		change func(*checked)
+		status int
+		want   string
+	}{
+		{func(*checked) {}, 0, "OK - 2 of 2 nodes online, 1 of 2 services started | nodes_online=2;;;0;2 services_started=1;;;0;2 incidents=0;;;0;2 unprotected=0;;;0;2"},
+		{incident(cluster.IncidentDegraded), 1, "WARNING - vm:a is degraded: a/b c"},
+		{func(c *checked) {
+			c.report.Risks = []cluster.Risk{{Node: "n1", Services: []string{"vm:a"}, Cause: "no room"}}
+		}, 1, "unprotected=1"},
+		{func(c *checked) { c.st.Members[1].Online = false }, 1, "WARNING - n2 is offline"},
+		{incident(cluster.IncidentImpaired), 2, "CRITICAL - vm:a is impaired"},
+		{func(c *checked) { c.st.Quorate, c.err = false, errors.New("no quorum") }, 2, "CRITICAL - this node has no quorum"},
+		{func(c *checked) { c.err = errors.New("busy") }, 3, "UNKNOWN - no protection report"},
+	} {
+		c := &checked{st: cluster.Status{Quorate: true,
+			Members:  []cluster.Member{{ID: 1, Name: "n1", Configured: true, Online: true, Manager: true}, {ID: 2, Name: "n2", Configured: true, Online: true, Manager: true}},
+			Services: []cluster.Service{{Name: "vm:a", State: cluster.Started}, {Name: "vm:b", State: cluster.Disabled}}}}
+		tc.change(c)
+		wiretest.Serve(t, c, false)
+		var out strings.Builder
+		if status := run([]string{"clustat", "--check"}, &out, &out); status != tc.status || !strings.Contains(out.String(), tc.want) || !line.MatchString(out.String()) {
+			t.Errorf("exit status %d, %q; want %d, %q", status, &out, tc.status, tc.want)
+		}
+	}
+	t.Setenv("CMAND_SOCKET", t.TempDir()+"/none")
+	for _, args := range []string{"--check", "--check -z", "-Q --check", "--check -s web"} {
+		var out strings.Builder
+		if status := run(strings.Fields("clustat "+args), &out, &out); status != 3 || !regexp.MustCompile(`^CLUSTER UNKNOWN - .*\n$`).MatchString(out.String()) {
+			t.Errorf("%s without cmand: exit status %d, %q", args, status, &out)
+		}
+	}
+}
