@@ -9,7 +9,7 @@ import (
 )
 
 // TestManual plays the examples of docs/simulate.md, and looks for every
-// command there.
+// command in cmand(8).
 func TestManual(t *testing.T) {
 	data, err := os.ReadFile("../../../docs/simulate.md")
 	if err != nil {
@@ -25,8 +25,14 @@ func TestManual(t *testing.T) {
 			t.Errorf("%s\n%v", e[1], err)
 		}
 	}
+	data, err = os.ReadFile("../../../man/cmand.8")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, reference, _ := strings.Cut(string(data), "\n.Sh WHAT-IF\n")
+	reference, _, _ = strings.Cut(reference, "\n.Sh ")
 	for _, v := range slices.Concat(verbs, otherVerbs) {
-		if !strings.Contains(page, "`"+v.usage()+"`") {
+		if !regexp.MustCompile(`(?m)\b(Li|Ql) ` + regexp.QuoteMeta(v.usage()) + `( [,.]|$)`).MatchString(reference) {
 			t.Errorf("the manual does not tell of %q", v.usage())
 		}
 	}
