@@ -22,7 +22,11 @@ func pages(t *testing.T) []string {
 	if err != nil || len(found) == 0 {
 		t.Fatalf("no pages in docs: %v", err)
 	}
-	return append(found, "docs/dev/architecture.md", "docs/dev/testing.md", "README.md", "SECURITY.md", "CONTRIBUTING.md", "CHANGELOG.md")
+	dev, err := filepath.Glob("docs/dev/*.md")
+	if err != nil || len(dev) == 0 {
+		t.Fatalf("no pages in docs/dev: %v", err)
+	}
+	return append(append(found, dev...), "README.md", "SECURITY.md", "CONTRIBUTING.md", "CHANGELOG.md")
 }
 
 // insides are the pages of packages.
