@@ -21,7 +21,7 @@ import (
 	"fangnetz/internal/testing/prereq"
 )
 
-// TestServers runs the database and the web server of docs/services.md, as they are
+// TestServers runs the database of docs/services.md and the web server of cluster-resources(5), as they are
 // written there, and cuts the power of their node again and again.
 func TestServers(t *testing.T) {
 	prereq.Long(t)
@@ -36,12 +36,17 @@ func TestServers(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.follow(t, "A database", prepared)
-	s.follow(t, "A web server", prepared)
+	prepare, www := webServerExample(t)
+	shell(t, s.host1, prepare)
 	shell(t, s.host1, "mkfs.ext4 -q /dev/mapper/nfs && mount /dev/mapper/nfs /mnt && echo for any node >/mnt/file && umount /mnt")
-	conf := serviceConf(s.Hosts, example(t, "A database")+example(t, "A web server")+exportService)
+	conf := serviceConf(s.Hosts, example(t, "A database")+www+exportService)
 	s.manage(t, conf)
 	s.follow(t, "A database", configured)
-	s.follow(t, "A web server", configured)
+	run(t, s.host2, "clusvcadm", "-e", "service:www")
+	page(t)
+	run(t, s.host1, "clusvcadm", "-r", "service:www")
+	awaitService(t, time.Minute, "service:www", "started "+s.host1.ClusterName(), s.host1)
+	page(t)
 	rows := writeRows(t)
 
 	t.Run("the other node cannot mount the disk", func(t *testing.T) {
@@ -93,6 +98,19 @@ func TestServers(t *testing.T) {
 			t.Errorf("after clusvcadm -d there are processes %s", out.Stdout)
 		}
 	})
+}
+
+// webServerExample returns the commands that prepare the disk of the example in cluster-resources(5), and its <service>.
+func webServerExample(t *testing.T) (prepare, service string) {
+	t.Helper()
+	text, err := os.ReadFile("../../../man/cluster-resources.5")
+	must(t, err)
+	_, examples, _ := strings.Cut(string(text), "\n.Sh EXAMPLES\n")
+	blocks := regexp.MustCompile(`(?s)\.Bd [^\n]*\n(.*?)\n\.Ed`).FindAllStringSubmatch(examples, -1)
+	if len(blocks) != 2 {
+		t.Fatalf("cluster-resources(5) has %d example blocks; want 2", len(blocks))
+	}
+	return strings.ReplaceAll(strings.TrimPrefix(blocks[0][1], "# "), "\n# ", " && "), blocks[1][1] + "\n"
 }
 
 // serviceConf is a cluster.conf with these services.
