@@ -2,6 +2,7 @@ package lab
 
 import (
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"strings"
@@ -10,6 +11,8 @@ import (
 
 	"fangnetz/internal/testing/prereq"
 )
+
+var keepLogs = flag.Bool("keep-logs", false, "keep the logs of the hosts after a test has passed")
 
 func TestMain(m *testing.M) {
 	Enter()
@@ -44,7 +47,7 @@ func closeAfter(t testing.TB, l *Lab) {
 		if err := l.Close(); err != nil {
 			t.Error(err)
 		}
-		if t.Failed() {
+		if t.Failed() || *keepLogs {
 			t.Logf("logs of the hosts: %s", l.Logs)
 		} else if err := l.RemoveLogs(); err != nil {
 			t.Error(err)
