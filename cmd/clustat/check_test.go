@@ -14,6 +14,7 @@ import (
 
 type checked struct {
 	wire.Backend
+	wire.Inspector
 	st     cluster.Status
 	report cluster.Protection
 	err    error

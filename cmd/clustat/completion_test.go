@@ -48,7 +48,7 @@ func TestCompletion(t *testing.T) {
 		{"clustat -m ", "/dev/sdb1|node1|node2|other3"},
 		{"clustat -i ", "1|10|2|5"},
 		{"clustat -s vm:web -m o", "other3"},
-		{"clustat --", "--history|--json|--snmp|--watch"},
+		{"clustat --", "--check|--history|--json|--snmp|--watch"},
 		{"clustat --history vm:m", "mail"},
 		{"clustat -s vm:nothing", ""},
 		{"clusvcadm -e ", "service:web-front|vm:mail|vm:web|web-front"},
@@ -59,10 +59,10 @@ func TestCompletion(t *testing.T) {
 		{"clusvcadm -r web-front -n node2", "node2"},
 		{"sudo clusvcadm -Z vm:m", "mail"},
 		{"clusvcadm -F", "-F"},
-		{"clusvcadm --", "--abort|--console|--drain|--dry-run|--force|--maintenance|--rebalance|--sync|--undrain"},
+		{"clusvcadm --", "--abort|--boot-timeout|--cancel-reboot|--console|--drain|--dry-run|--force|--hook-timeout|--if-needed|--maintenance|--no-wait|--rebalance|--reboot|--stop-vms|--sync|--undrain"},
 		{"clusvcadm --drain no", "node1|node2"},
 		{"clusvcadm --undrain ", "node1|node2"},
-		{"clusvcadm --dry-run --", "--drain|--maintenance|--rebalance|--undrain"},
+		{"clusvcadm --dry-run --", "--drain|--maintenance|--rebalance|--reboot|--undrain"},
 		{"clusvcadm --dry-run -r w", "web-front"},
 	} {
 		if got := offers(t, c.line); got != c.want {

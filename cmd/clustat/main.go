@@ -17,13 +17,13 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/sys/getopt"
-	"slices"
 )
 
 var version = "unknown" // set by the linker

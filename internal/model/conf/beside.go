@@ -3,11 +3,11 @@ package conf
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"fangnetz/internal/model/cluster"
-	"slices"
 )
 
 // Beside checks d as an update of the active configuration (`running`). It returns the errors that block the

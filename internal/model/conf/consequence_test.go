@@ -1,10 +1,10 @@
 package conf
 
 import (
+	"slices"
 	"testing"
 
 	"fangnetz/internal/model/cluster"
-	"slices"
 )
 
 func TestServiceOfAnUnfencedNodeMayStillBeRunning(t *testing.T) {
@@ -15,7 +15,7 @@ func TestServiceOfAnUnfencedNodeMayStillBeRunning(t *testing.T) {
 }
 
 func TestUpdateNamesEveryStart(t *testing.T) {
-	after := &Config{Services: []Service{{Name: "off", VM: &VM{}}, {Name: "frozen", VM: &VM{}}, {Name: "disabled", VM: &VM{}}}}
+	after := &Config{Services: []Service{{Type: "vm", Name: "off", VM: &VM{}}, {Type: "vm", Name: "frozen", VM: &VM{}}, {Type: "vm", Name: "disabled", VM: &VM{}}}}
 	st := cluster.Status{Services: []cluster.Service{{Name: "vm:off", State: cluster.Stopped}, {Name: "vm:removed", State: cluster.Stopped},
 		{Name: "vm:frozen", State: cluster.Stopped, Flags: cluster.Frozen}, {Name: "vm:disabled", State: cluster.Disabled}}}
 	got := Describe([]Change{{Subject: "node n3", Text: "added"}}, after, st)

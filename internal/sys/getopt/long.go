@@ -3,9 +3,8 @@ package getopt
 import (
 	"fmt"
 	"iter"
-	"strings"
-
 	"slices"
+	"strings"
 )
 
 // Long is one long option of getopt_long(3). It is an alias for the short option Letter, or a long-only

@@ -105,7 +105,7 @@ func TestSlowReaderLosesNothing(t *testing.T) {
 	cmd := exec.Command("head", "-c", "60000", "/dev/zero") // more than one read, and less than a pipe holds
 	out := &slowWriter{Head(1 << 20), sync.OnceFunc(func() { time.Sleep(200 * time.Millisecond) })}
 	cmd.Stdout, cmd.WaitDelay = out, time.Millisecond
-	if err := Run(t.Context(), cmd); err != nil || len(out.String()) != 60000 {
-		t.Errorf("Run = %v with %d bytes; want all 60000", err, len(out.String()))
+	if err := Run(t.Context(), cmd); err != nil || len(out.Raw()) != 60000 {
+		t.Errorf("Run = %v with %d bytes; want all 60000", err, len(out.Raw()))
 	}
 }
