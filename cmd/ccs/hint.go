@@ -20,7 +20,7 @@ func (c *command) hint(format string, args ...any) {
 // withoutOperands lists the actions that ignore operands.
 var withoutOperands = []string{"getconf", "setconf", "checkconf", "status", "stop", "start", "startall", "stopall", "lsnodes", "lsservices", "listdomains",
 	"addnode", "rmnode", "getversion", "setversion", "incversion", "createcluster", "rmfencedev", "lsfencedev", "lsfailoverdomain", "rmfailoverdomain",
-	"rmservice", "rmvm", "lsquorum", "lsmisc", "getschema", "sync", "releasevm", "retirenode", "savecluster", "restorecluster", "joinnode"}
+	"rmservice", "rmvm", "lsquorum", "lsmisc", "getschema", "sync", "releasevm", "retirenode", "savecluster", "restorecluster"}
 
 // noteIgnored names the parts of the command line that have no effect.
 func (c *command) noteIgnored() {
@@ -37,16 +37,69 @@ func (c *command) noteIgnored() {
 	if c.q.has("password") {
 		c.hint("Ignored -p: ccs logs in with SSH keys.")
 	}
-	if len(asked) > 0 && c.q.has("activate") && c.q.has("file") && !c.q.has("host") {
-		c.hint("Ignored --activate: with -f and without -h, ccs changes only the file.")
+	if len(asked) > 0 {
+		c.noteIgnoredOptions(asked)
 	}
 }
 
-// noteEdit says what an edit has changed, unless it is being activated.
+// servedActions lists the options that apply only to some actions.
+var servedActions = []struct {
+	option  string
+	actions []string
+}{
+	{"nodeid", []string{"addnode"}}, {"votes", []string{"addnode"}}, {"nounfence", []string{"addfenceinst"}}, {"bmc-user", []string{"setup", "joinnode"}},
+	{"noenable", powerActions}, {"nodisable", powerActions},
+}
+
+var powerActions = []string{"start", "stop", "startall", "stopall", "setup", "joinnode"}
+
+// edits reports whether an action writes a configuration that --activate would activate.
+func (a action) edits() bool {
+	verbs := []string{"add", "rm", "set", "exp", "sync", "incversion", "createcluster"}
+	return slices.ContainsFunc(verbs, func(verb string) bool { return strings.HasPrefix(a.name, verb) })
+}
+
+func (c *command) noteIgnoredOptions(asked []action) {
+	for _, s := range servedActions {
+		if c.q.has(s.option) && !slices.ContainsFunc(s.actions, c.q.has) {
+			c.hint("Ignored --%s, which does not apply to --%s.", s.option, asked[0].name)
+		}
+	}
+	edits := slices.ContainsFunc(asked, action.edits)
+	sends := c.q.has("host") && (c.q.has("sync") || c.q.has("setconf"))
+	onlyFile := edits && c.q.has("file") && !sends
+	if onlyFile && c.q.has("host") {
+		c.hint("Ignored -h: with -f, ccs changes only the file.")
+	}
+	activatesAnyway := slices.ContainsFunc([]string{"releasevm", "retirenode", "setup", "joinnode", "change"}, c.q.has)
+	switch {
+	case !c.q.has("activate"):
+	case onlyFile || c.q.has("change") && c.q.has("file"):
+		c.hint("Ignored --activate: with -f, ccs changes only the file.")
+	case !edits && !activatesAnyway:
+		c.hint("Ignored --activate, which does not apply to --%s.", asked[0].name)
+	}
+}
+
+// notePower returns a function that says what --start or --stop has done to a host, once it has succeeded.
+func (c *command) notePower(ctx context.Context, h host, start bool) func() {
+	words := map[bool]string{true: "running", false: "stopped"}
+	if c.terminal && mayRun(ctx, h) == start {
+		return func() { c.hint("cmand was already %s on %s.", words[start], c.hostName()) }
+	}
+	return func() { c.hint("cmand is now %s on %s.", words[start], c.hostName()) }
+}
+
+// noteEdit says what an edit has changed, unless the effects of its activation say that.
 func (c *command) noteEdit(before, after string) {
+	if !c.terminal {
+		return
+	}
 	old, err1 := conf.Parse("old", []byte(before))
 	next, err2 := conf.Parse("new", []byte(after))
-	if !c.terminal || err1 != nil || err2 != nil || c.q.has("activate") && !c.q.has("file") {
+	activates := c.q.has("activate") && !c.q.has("file")
+	described := c.activated || activates && c.q.has("sync")
+	if err1 != nil || err2 != nil || described {
 		return
 	}
 	changes := conf.Diff(old, next)
@@ -54,9 +107,9 @@ func (c *command) noteEdit(before, after string) {
 		c.hint("%s", change)
 	}
 	if len(changes) == 0 {
-		c.hint("No setting has changed.")
+		c.hint("No setting has changed, apart from config_version.")
 	}
-	if !c.q.has("file") {
+	if !c.q.has("file") && !activates && !c.q.has("sync") {
 		c.hint("The edit is not active yet. Run ccs --sync --activate.")
 	}
 }
@@ -82,5 +135,5 @@ func (c *command) effectsOn(ctx context.Context, h host, text string) []string {
 	if lines := c.effects(ctx, active.Text, []byte(text), st); len(lines) > 0 {
 		return lines
 	}
-	return []string{"No setting has changed."}
+	return []string{"No setting has changed, apart from config_version."}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/admin/setup"
@@ -12,6 +11,9 @@ import (
 
 // joinNode adds a host to the running cluster and starts it. It skips what an interrupted attempt has done.
 func (c *command) joinNode(ctx context.Context, operand string) error {
+	if len(c.q.operands) > 0 {
+		return errors.New("--joinnode adds one node at a time, and takes no further operand")
+	}
 	nodes, err := c.newNodes([]string{operand})
 	if err == nil {
 		err = c.join(ctx, nodes[0])
@@ -40,7 +42,13 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	if err != nil {
 		return err
 	}
-	l, err = c.update(ctx, l, func(l *live) ([]byte, error) { return withNode(l, n) })
+	// A node that is in cluster.conf but does not run lowers the cluster's tolerance of failures, so a signal does not
+	// end the remaining steps.
+	_, release := holdSignals(ctx)
+	defer release()
+	ctx = context.WithoutCancel(ctx)
+	l, changed, err := c.update(ctx, l, func(l *live) ([]byte, error) { return withNode(l, n) })
+	c.sayIf(err == nil && !changed, n.Name+" is already in cluster.conf, and keeps its fence devices.")
 	if err != nil || c.q.has("dry-run") {
 		return err
 	}
@@ -50,7 +58,10 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 		err = c.shareKey(ctx, []string{source, n.Name}, string(l.text))
 	}
 	if err == nil {
-		err = c.startNodes(ctx, p, []string{n.Name}, l.shellHost)
+		if err = c.startNodes(ctx, p, []string{n.Name}, l.shellHost); err != nil {
+			// With two_node, a node that cannot join has quorum by itself.
+			err = errors.Join(err, c.stopNodes(ctx, p, []string{n.Name}))
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("%w\n%s is in cluster.conf, and its vote is missing; repeat this command, or run ccs --retirenode %[2]s", err, n.Name)
@@ -83,7 +94,7 @@ func (c *command) checkNewNode(ctx context.Context, l *live, n *setup.Node) (*pr
 	p := c.beginPreflight(ctx, append(members, n.Name))
 	next, err := withNode(l, n)
 	if err == nil && next != nil {
-		_, err = l.precheck(ctx, next)
+		_, err = l.rehearse(ctx, next)
 	}
 	if err != nil {
 		p.problems = append(p.problems, err.Error())
@@ -99,14 +110,15 @@ func (c *command) checkNewNode(ctx context.Context, l *live, n *setup.Node) (*pr
 		if used := found.text != "" || found.hasRun || found.running || found.exists(); used && !returns {
 			p.add(n.Name, "it already has a cluster.conf, a corosync key or state; run ccs --retirenode in its cluster, or move %s and %s away", "/etc/cluster", defaultStateDir)
 		}
+		if ours, err := l.readKeys(ctx, l.config.KeyFile); err != nil {
+			p.add(c.hostName(), "%v", err)
+		} else if returns && found.exists() && found.active != ours.active {
+			p.add(n.Name, "its corosync key %s differs from that of the cluster; remove it", found.file)
+		}
 		if !found.running {
 			listeners = []string{n.Name}
 		}
 	}
 	p.checkBMCs(ctx, []*setup.Node{n})
-	p.examine(ctx, l.config.Port, listeners)
-	for _, text := range slices.Compact(p.warnings) {
-		c.warn("%s", text)
-	}
-	return p, p.verdict()
+	return p, c.finishPreflight(ctx, p, l.config.Port, listeners)
 }

@@ -50,6 +50,7 @@ type command struct {
 	hosts          map[string]reached // connection results by host name
 	lastRead       string             // SHA-256 of the cluster.conf that was read last
 	warned         bool
+	activated      bool // a running cluster has activated a configuration
 	fence          *fence.Fencer
 	agents         string // directory of the resource agents
 	runDir         string // cmand's runtime directory, the same on every node

@@ -2,11 +2,11 @@ package main
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"strings"
 
 	"fangnetz/internal/sys/getopt"
-	"fmt"
-	"slices"
 )
 
 // request is the parsed command line. All actions share the operands.

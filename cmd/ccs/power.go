@@ -20,8 +20,12 @@ func (c *command) lasting() bool { return !c.q.has("noenable") && !c.q.has("nodi
 
 func (c *command) start(ctx context.Context, _ string) error {
 	h, err := c.reach(ctx, c.hostName())
-	if err == nil {
-		err = c.notStarted(c.hostName(), h.start(ctx, c.lasting()))
+	if err != nil {
+		return err
+	}
+	done := c.notePower(ctx, h, true)
+	if err = c.notStarted(c.hostName(), h.start(ctx, c.lasting())); err == nil {
+		done()
 	}
 	return err
 }
@@ -36,9 +40,13 @@ func (c *command) notStarted(name string, err error) error {
 
 func (c *command) stop(ctx context.Context, _ string) error {
 	h, err := c.reach(ctx, c.hostName())
-	if err == nil {
-		c.announceStop(ctx, h)
-		err = c.notStopped(c.hostName(), h.stop(ctx, c.lasting()))
+	if err != nil {
+		return err
+	}
+	c.announceStop(ctx, h)
+	done := c.notePower(ctx, h, false)
+	if err = c.notStopped(c.hostName(), h.stop(ctx, c.lasting())); err == nil {
+		done()
 	}
 	return err
 }

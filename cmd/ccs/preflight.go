@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"maps"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -91,6 +92,7 @@ func (p *preflight) inspect(ctx context.Context, name, keyFile string) (found pr
 	if err == nil || errors.Is(err, fs.ErrNotExist) {
 		found.text = text
 		found.keyState, err = p.hosts[name].readKeys(ctx, keyFile)
+		found.node = name
 	}
 	if err != nil {
 		p.add(name, "%v", err)
@@ -98,40 +100,78 @@ func (p *preflight) inspect(ctx context.Context, name, keyFile string) (found pr
 	return found
 }
 
-// examine has the hosts check their programs, names and logins. The hosts in `listeners` also check that corosync's
-// packets reach them.
-func (p *preflight) examine(ctx context.Context, port int, listeners []string) {
-	names := p.reached()
+// examine has the hosts check their programs, names and logins. It returns the address that each host has found for
+// itself.
+func (p *preflight) examine(ctx context.Context) map[string]netip.Addr {
+	names, own := p.reached(), map[string]netip.Addr{}
 	answers := wait.Map(names, len(names), func(name string) setup.Answer {
-		others := func(list []string) []string {
-			return slices.DeleteFunc(slices.Clone(list), func(o string) bool { return o == name || p.hosts[o] == nil })
+		return ask(ctx, p.hosts[name], setup.Question{Nodes: p.names, Login: without(names, name)})
+	})
+	for i, a := range answers {
+		if address, found := a.Addresses[names[i]]; found {
+			own[names[i]] = address
 		}
-		q := setup.Question{Self: name, Nodes: p.names, Login: others(names), Port: port, SendTo: others(listeners)}
-		if slices.Contains(listeners, name) {
-			q.Expect = others(names)
+	}
+	for i, a := range answers {
+		for _, text := range a.Problems {
+			p.add(names[i], "%s", text)
 		}
-		return ask(ctx, p.hosts[name], q)
+		for _, name := range names {
+			if seen := a.Addresses[name]; seen.IsValid() && own[name].IsValid() && seen != own[name] {
+				p.add(names[i], "%s resolves to %s here, but to %s on that node; correct /etc/hosts", name, seen, own[name])
+			}
+		}
+		if !a.Watchdog && len(p.names) > 2 {
+			p.warnings = append(p.warnings, names[i]+" has no watchdog device, so fence_watchdog cannot fence it; run modprobe softdog there, "+
+				"list softdog in /etc/modules-load.d/softdog.conf, and restart cmand")
+		}
+	}
+	return own
+}
+
+func without(names []string, name string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(other string) bool { return other == name })
+}
+
+// checkPort checks that corosync's packets reach the hosts in `listeners` from all others that have an address.
+func (p *preflight) checkPort(ctx context.Context, addresses map[string]netip.Addr, port int, listeners []string) {
+	names, targets := slices.Sorted(maps.Keys(addresses)), map[string]netip.AddrPort{}
+	for _, name := range listeners {
+		if address, found := addresses[name]; found {
+			targets[name] = netip.AddrPortFrom(address, uint16(port))
+		}
+	}
+	if len(targets) == 0 || len(p.names) == 1 {
+		return
+	}
+	answers := wait.Map(names, len(names), func(name string) setup.Answer {
+		e := setup.Exchange{Self: name, Own: netip.AddrPortFrom(addresses[name], 0), SendTo: maps.Clone(targets)}
+		if own, listens := targets[name]; listens {
+			e.Own, e.Expect = own, without(names, name)
+			delete(e.SendTo, name)
+		}
+		return ask(ctx, p.hosts[name], setup.Question{Exchange: &e})
 	})
 	for i, a := range answers {
 		for _, text := range a.Problems {
 			p.add(names[i], "%s", text)
 		}
 		for _, other := range a.Unheard {
-			if sender := answers[slices.Index(names, other)]; len(sender.Addresses[other]) > 0 && len(sender.Addresses[names[i]]) > 0 {
+			if sender := slices.Index(names, other); sender >= 0 && len(answers[sender].Problems) == 0 {
 				p.add(names[i], "no packet from %s arrives on UDP port %d; open that port", other, port)
 			}
 		}
-		for _, name := range slices.Sorted(maps.Keys(a.Addresses)) {
-			if j := slices.Index(names, name); j >= 0 && len(answers[j].Addresses[name]) > 0 && a.Addresses[name][0] != answers[j].Addresses[name][0] {
-				p.add(names[i], "%s resolves to %s here, but to %s on that node; correct /etc/hosts", name, a.Addresses[name][0], answers[j].Addresses[name][0])
-			}
-		}
-		if !a.Watchdog && len(p.names) > 2 {
-			p.warnings = append(p.warnings, names[i]+" has no watchdog device, so its second fence method cannot work; run modprobe softdog there, "+
-				"list softdog in /etc/modules-load.d/softdog.conf, and restart cmand")
-		}
 	}
+}
+
+// finishPreflight checks the hosts and their network, prints the warnings, and returns all problems.
+func (c *command) finishPreflight(ctx context.Context, p *preflight, port int, listeners []string) error {
+	p.checkPort(ctx, p.examine(ctx), port, listeners)
 	p.compareClocks(ctx)
+	for _, text := range p.warnings {
+		c.warn("%s", text)
+	}
+	return p.verdict()
 }
 
 func ask(ctx context.Context, h *shellHost, q setup.Question) (a setup.Answer) {
@@ -182,9 +222,11 @@ func (p *preflight) checkBMCs(ctx context.Context, nodes []*setup.Node) {
 		if len(others) == 0 && p.hosts[n.Name] != nil {
 			others = []string{n.Name}
 		}
-		for _, from := range others[:min(2, len(others))] {
-			if err := queryBMC(ctx, p.hosts[from], n); err != nil {
-				texts = append(texts, fmt.Sprintf("its BMC %s, asked from %s, %v", n.BMC(), from, err))
+		for j, a := range wait.Map(others[:min(2, len(others))], 2, func(from string) bmcAnswer { return queryBMC(ctx, p.hosts[from], *n) }) {
+			if a.problem != "" {
+				texts = append(texts, fmt.Sprintf("its BMC %s, asked from %s, %s", n.BMC(), others[j], a.problem))
+			} else {
+				n.Cipher = a.cipher
 			}
 		}
 		return texts
@@ -198,12 +240,14 @@ func (p *preflight) checkBMCs(ctx context.Context, nodes []*setup.Node) {
 // statusScript runs the fence agent, whose parameters come on standard input, and prints its exit status last.
 const statusScript = adminPath + setup.Agent + " 2>&1; printf '\\n%s' $?"
 
-func queryBMC(ctx context.Context, h *shellHost, n *setup.Node) error {
+// bmcAnswer is the cipher suite that a BMC accepts, or else a problem.
+type bmcAnswer struct{ cipher, problem string }
+
+func queryBMC(ctx context.Context, h *shellHost, n setup.Node) bmcAnswer {
 	var cause string
-	for _, cipher := range once(append([]string{n.Cipher}, setup.Ciphers...)) {
-		tried, input := *n, "action=status\n"
-		tried.Cipher = cipher
-		for _, a := range tried.Device() {
+	for _, n.Cipher = range setup.Ciphers {
+		input := "action=status\n"
+		for _, a := range n.Device() {
 			input += a.Key + "=" + a.Value + "\n"
 		}
 		out, err := h.script(ctx, statusScript, input)
@@ -212,13 +256,12 @@ func queryBMC(ctx context.Context, h *shellHost, n *setup.Node) error {
 		case err != nil || len(lines) == 0:
 			cause = fmt.Sprint(err)
 		case lines[len(lines)-1] == "0":
-			n.Cipher = cipher
-			return nil
+			return bmcAnswer{cipher: n.Cipher}
 		case lines[len(lines)-1] == "2":
-			return errors.New("reports that the power is off, so it belongs to another host")
+			return bmcAnswer{problem: "reports that the power is off; check that it belongs to this host"}
 		default:
 			cause = strings.ReplaceAll(lines[max(0, len(lines)-2)], n.Password, "***")
 		}
 	}
-	return fmt.Errorf("does not accept the login: %s; check its address, user and password, and that IPMI over LAN is on", strings.TrimSpace(cause))
+	return bmcAnswer{problem: fmt.Sprintf("does not accept the login: %s; check its address, user and password, and that IPMI over LAN is on", strings.TrimSpace(cause))}
 }

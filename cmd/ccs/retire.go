@@ -1,21 +1,20 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
-	"cmp"
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/ssh"
-	"os/signal"
-	"strings"
-	"syscall"
 )
 
 // departureTime is how long the members may take to notice that a stopped node has left.
@@ -24,19 +23,15 @@ const departureTime = 30 * time.Second
 // retireNode removes a node from the running cluster. Each step is skipped if it has been done,
 // so the command can be repeated after an interruption.
 func (c *command) retireNode(ctx context.Context, name string) error {
-	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
-	defer stop()
 	l, err := c.openLive(ctx)
 	if err == nil {
-		var m cluster.Member
-		if m, err = l.state.FindNode(name); err == nil {
-			name = m.Name
-		} else if errors.As(err, new(cluster.UnknownNode)) { // it may be a former node
-			err = nil
-		}
+		name, err = l.presentOrFormerNode(ctx, name)
 	}
+	interruptible, release := holdSignals(ctx)
+	defer release()
+	ctx = context.WithoutCancel(ctx)
 	if err == nil && l.config.NodeByName(name) != nil {
-		err = c.removeNode(ctx, l, *l.config.NodeByName(name))
+		err = c.removeNode(interruptible, l, *l.config.NodeByName(name))
 		if err == nil {
 			if err := c.eraseNode(ctx, l, name); err != nil {
 				c.warn("%s still has the cluster's key and secrets: %v; repeat this command when the node is up, or erase its disk", name, err)
@@ -57,9 +52,35 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 	return nil
 }
 
+// presentOrFormerNode returns the full name of a node, or `typed` if no node fits. It also considers the earlier
+// configurations, so that a repeated command does not mistake a removed node's name for the short form of another.
+func (l *live) presentOrFormerNode(ctx context.Context, typed string) (string, error) {
+	names := nodesOf(string(l.text))
+	if slices.Contains(names, typed) {
+		return typed, nil
+	}
+	history, err := l.client.ConfigHistory(ctx)
+	if err != nil {
+		return typed, l.unanswered(err)
+	}
+	for _, entry := range history {
+		earlier, _ := l.client.Config(ctx, entry.Version) // a version that is no longer stored adds no name
+		names = append(names, nodesOf(string(earlier.Text))...)
+	}
+	name, err := cluster.ResolveNode(once(names), typed)
+	if errors.As(err, new(cluster.UnknownNode)) {
+		return typed, nil
+	}
+	return cmp.Or(name, typed), err
+}
+
+// removeNode takes a node out of cluster.conf, or else puts it back into service.
 func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) (err error) {
 	if node.ID == l.state.Local {
 		return errors.New("run the command on another node, or name one with -h")
+	}
+	if l.state.Manager.Maintenance != "" {
+		return errors.New("the cluster is in maintenance mode; run clusvcadm --maintenance off first")
 	}
 	next, err := backup.WithoutNode(l.text, node.Name)
 	if err != nil {
@@ -86,6 +107,14 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) (err 
 	}
 	if l.state.AwaitsFencing(node.ID) {
 		return fmt.Errorf("it has not been fenced and may still run services; if you have verified that it is powered off, run fence_ack_manual %s", node.Name)
+	}
+	// The configuration may have changed during a long drain.
+	active, err := l.client.Config(context.WithoutCancel(ctx), 0)
+	if err != nil {
+		return l.unanswered(err)
+	}
+	if next, err = backup.WithoutNode(active.Text, node.Name); err != nil {
+		return err
 	}
 	if _, err := l.push(context.WithoutCancel(ctx), string(next)); err != nil {
 		if !errors.As(err, new(*refused)) { // the update may have been made
@@ -165,8 +194,9 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member, done 
 			}
 		}
 	}
-	done.stopped = true
-	if err := h.stop(context.WithoutCancel(ctx), true); err != nil {
+	// From here on, finishing is faster than starting the node again.
+	ctx, done.stopped = context.WithoutCancel(ctx), true
+	if err := h.stop(ctx, true); err != nil {
 		return fmt.Errorf("cannot stop cmand: %w", err)
 	}
 	for deadline := time.Now().Add(departureTime); l.state.Member(m.ID).Online; time.Sleep(200 * time.Millisecond) {

@@ -45,6 +45,8 @@ func (c *command) createCluster(ctx context.Context, name string) error {
 		c.say("%sAll checks have passed. Nothing was changed.", setup.Recommended(name, values(nodes)))
 		return nil
 	}
+	ctx, release := holdSignals(ctx)
+	defer release()
 	// Another setup may have been faster. The lock orders the two, and the second finds the first one's file.
 	unlock, err := p.hosts[slices.Min(p.names)].lock(ctx)
 	if err != nil {
@@ -56,15 +58,14 @@ func (c *command) createCluster(ctx context.Context, name string) error {
 		return err
 	}
 	if len(running) == 0 {
-		if err := c.install(ctx, p.names, text, true); err != nil {
+		if err := c.install(context.WithoutCancel(ctx), p.names, text, true); err != nil {
 			return fmt.Errorf("%w; repeat this command", err)
 		}
-		c.say("Installed %s and a new corosync key on %s.", defaultFile, cluster.Plural(len(nodes), "node"))
+		c.say("Installed %s and a corosync key on %s.", defaultFile, cluster.Plural(len(nodes), "node"))
 	}
 	if err := c.startNodes(ctx, p, p.names, p.hosts[p.names[0]]); err != nil {
 		// The nodes that have started would fence the others. They run no service yet.
-		wait.Map(p.names, len(p.names), func(name string) error { return p.hosts[name].stop(context.WithoutCancel(ctx), true) })
-		return fmt.Errorf("%w\ncmand is stopped on all nodes; correct that, and repeat this command", err)
+		return errors.Join(err, c.stopNodes(ctx, p, p.names), errors.New("repeat this command when the cause is fixed"))
 	}
 	if len(running) == len(nodes) {
 		c.say("No change: cluster %s is already running.", name)
@@ -100,25 +101,27 @@ func (c *command) checkNewCluster(ctx context.Context, name string, nodes []*set
 		listeners = nil // corosync has the port
 		config = &conf.Config{}
 	}
-	p.examine(ctx, config.Port, listeners)
-	for _, text := range p.warnings {
-		c.warn("%s", text)
-	}
-	return p, text, p.verdict()
+	return p, text, c.finishPreflight(ctx, p, config.Port, listeners)
 }
 
 // checkUnused refuses a host that has anything but the cluster.conf `text`. It returns the hosts that run cmand.
 func (p *preflight) checkUnused(ctx context.Context, text string) (running []string) {
 	var blank []string
+	var firstKey keyState
 	for _, name := range p.reached() {
 		found := p.inspect(ctx, name, "")
 		switch {
 		case found.text != text && (found.text != "" || found.running):
-			p.add(name, "it already has another %s; to add a node to its cluster, use ccs --joinnode", defaultFile)
+			p.add(name, "it already has another %s; add nodes to its cluster with ccs --joinnode, or move an unused file away", defaultFile)
 		case found.text == "" && found.hasRun:
 			p.add(name, "it has the state of an earlier cluster in %s; move that away", defaultStateDir)
+		case found.exists() && firstKey.exists() && found.keyPair != firstKey.keyPair:
+			p.add(name, "its corosync key %s differs from that of %s; remove both", found.file, firstKey.node)
 		case found.text == "":
 			blank = append(blank, name)
+		}
+		if !firstKey.exists() {
+			firstKey = found.keyState
 		}
 		if found.running {
 			running = append(running, name)
@@ -130,29 +133,47 @@ func (p *preflight) checkUnused(ctx context.Context, text string) (running []str
 	return running
 }
 
-// startNodes starts and enables cmand on nodes, and waits until `observer` sees them as members of a quorum.
+// startNodes starts and enables cmand on nodes, and waits until `observer` sees them as members of a quorum. ctx
+// cancels only that wait.
 func (c *command) startNodes(ctx context.Context, p *preflight, names []string, observer *shellHost) error {
-	ctx, cancel := context.WithTimeout(ctx, joinTime)
+	limit, cancel := context.WithTimeout(context.WithoutCancel(ctx), joinTime)
 	defer cancel()
 	if err := errors.Join(wait.Map(names, len(names), func(name string) error {
-		if err := p.hosts[name].start(ctx, c.lasting()); err != nil {
+		if err := p.hosts[name].start(limit, c.lasting()); err != nil {
 			return fmt.Errorf("cannot start cmand on %s: %w; see journalctl -u cmand there", name, err)
 		}
 		return nil
 	})...); err != nil {
 		return err
 	}
-	for {
-		st, _ := observer.client.Status(ctx) // without an answer, all nodes are missing
-		missing := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-			m, err := st.FindNode(name)
-			return err == nil && m.Manager && st.Quorate
-		})
-		if len(missing) == 0 {
-			return nil
+	for missing := names; ; wait.Sleep(ctx, 200*time.Millisecond) {
+		if st, err := observer.client.Status(limit); err == nil {
+			missing = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+				m, err := st.FindNode(name)
+				return err == nil && m.Manager && st.Quorate
+			})
 		}
-		if wait.Sleep(ctx, 200*time.Millisecond) != nil {
+		switch {
+		case len(missing) == 0:
+			return nil
+		case ctx.Err() != nil:
+			return errors.New("the command was interrupted")
+		case limit.Err() != nil:
 			return fmt.Errorf("%s did not join within %v; see journalctl -u cmand there", strings.Join(missing, ", "), joinTime)
 		}
 	}
+}
+
+// stopNodes stops and disables cmand on nodes that did not all join.
+func (c *command) stopNodes(ctx context.Context, p *preflight, names []string) error {
+	err := errors.Join(wait.Map(names, len(names), func(name string) error {
+		if err := p.hosts[name].stop(context.WithoutCancel(ctx), true); err != nil {
+			return fmt.Errorf("cannot stop cmand on %s, which may fence the other nodes: %w", name, err)
+		}
+		return nil
+	})...)
+	if err == nil {
+		c.say("Stopped cmand on %s.", strings.Join(names, ", "))
+	}
+	return err
 }

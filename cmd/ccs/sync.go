@@ -132,6 +132,7 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 		// Print only the warnings, because a refusal from cmand already lists the errors.
 		c.report(faults, false)
 		if err == nil {
+			c.activated = true
 			c.hint("%s", strings.Join(append(effects, "The configuration is active."), "\n"))
 			c.deliver(ctx, name, nodes, members, text)
 		}

@@ -25,7 +25,9 @@ func (c *command) changeObject(ctx context.Context, object string) error {
 	} else if err == nil {
 		var l *live
 		if l, err = c.openLive(ctx); err == nil {
-			_, err = c.update(ctx, l, func(l *live) ([]byte, error) { return setup.Change(l.text, object, values) })
+			var changed bool
+			_, changed, err = c.update(ctx, l, func(l *live) ([]byte, error) { return setup.Change(l.text, object, values) })
+			c.sayIf(err == nil && !changed, "No change.")
 		}
 	}
 	if err != nil {
@@ -99,28 +101,58 @@ const maxAttempts = 20
 
 // update activates an edit of the active configuration, prints its effects, and returns the cluster with the new
 // configuration. `edit` returns nil if there is nothing to change. It runs again if another update comes first.
-func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte, error)) (*live, error) {
+func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte, error)) (_ *live, changed bool, err error) {
 	for attempt := 1; ; attempt++ {
 		next, err := edit(l)
 		if err != nil || next == nil {
-			c.sayIf(err == nil, "No change of cluster.conf.")
-			return l, err
+			return l, false, err
 		}
-		warnings, err := l.precheck(ctx, next)
+		warnings, err := l.rehearse(ctx, next)
+		warnings = append(warnings, l.replacedEdit(ctx)...)
 		if err == nil && !c.q.has("dry-run") {
-			_, err = l.push(ctx, string(next))
+			if _, err = l.push(ctx, string(next)); err != nil { // another update may still be in progress
+				wait.Sleep(ctx, 500*time.Millisecond+rand.N(time.Second))
+			}
 		}
 		if err == nil {
-			return c.updated(ctx, l, next, warnings)
+			l, err = c.updated(ctx, l, next, warnings)
+			return l, true, err
 		}
-		// The other update may still be in progress.
-		wait.Sleep(ctx, 500*time.Millisecond+rand.N(time.Second))
 		newer, again := c.openLive(ctx)
 		if again != nil || newer.config.Version == l.config.Version || attempt == maxAttempts {
-			return l, err
+			return l, false, err
 		}
 		l = newer
 	}
+}
+
+// rehearse is precheck for an update that is made at once. It also fails if the cluster's state forbids the update.
+func (l *live) rehearse(ctx context.Context, next []byte) (warnings []string, err error) {
+	if warnings, err = l.precheck(ctx, next); err != nil {
+		return nil, err
+	}
+	against, err := l.client.Objections(ctx, next)
+	if err != nil {
+		return nil, l.unanswered(err)
+	}
+	if len(against) > 0 {
+		return nil, fmt.Errorf("the cluster would refuse the update: %s", strings.Join(against, "; "))
+	}
+	return warnings, nil
+}
+
+// replacedEdit returns a warning for each change in the host's cluster.conf that is not active.
+func (l *live) replacedEdit(ctx context.Context) (warnings []string) {
+	text, err := l.read(ctx)
+	edited, err1 := conf.Parse(l.conf, []byte(text))
+	active, err2 := conf.Parse("active", l.text)
+	if errors.Join(err, err1, err2) != nil {
+		return nil
+	}
+	for _, change := range conf.Diff(active, edited) {
+		warnings = append(warnings, fmt.Sprintf("the update replaces an edit of %s that was never activated: %s", l.conf, change))
+	}
+	return warnings
 }
 
 func (c *command) updated(ctx context.Context, l *live, next []byte, warnings []string) (*live, error) {

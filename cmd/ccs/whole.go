@@ -83,7 +83,10 @@ func (c *command) createcluster(ctx context.Context, name string) error {
 		// Reformat the old text, so that its backup has the same format as the backups of other edits.
 		before = asRead.write(root)
 	}
-	return c.store(ctx, before, empty(name))
+	if err = c.store(ctx, before, empty(name)); err == nil {
+		c.hint("Wrote an empty configuration for cluster %s. ccs --setup creates a complete one.", name)
+	}
+	return err
 }
 
 // setconf sends a file to a host without changing its version.
@@ -103,5 +106,8 @@ func (c *command) setconf(ctx context.Context, _ string) error {
 	}
 	text := asRead.write(root)
 	c.debug(text)
-	return c.send(ctx, c.hostName(), text, c.q.has("activate"))
+	if err = c.send(ctx, c.hostName(), text, c.q.has("activate")); err == nil && !c.q.has("activate") {
+		c.hint("The configuration is on %s, but is not active yet. Run ccs --sync --activate there.", c.hostName())
+	}
+	return err
 }

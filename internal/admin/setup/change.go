@@ -33,14 +33,15 @@ func Change(text []byte, object string, values []conf.Attr) ([]byte, error) {
 	for _, a := range values {
 		key := spelling(e, a.Key)
 		old, present := e.Attr(key)
+		known := conf.ValidName(key) && (e.Name() == "fencedevice" || conf.KnownAttr(e.Name(), key))
 		switch {
+		case !known && !present:
+			return nil, fmt.Errorf("<%s> has no attribute %q; see cluster.conf(5)", e.Name(), key)
 		case old == a.Value && present == (a.Value != ""):
 		case key == "name" || key == "nodeid":
 			return nil, fmt.Errorf("%s identifies the object, and cannot be changed", key)
 		case a.Value == "":
 			e.Unset(key)
-		case !conf.ValidName(key) || e.Name() != "fencedevice" && !conf.KnownAttr(e.Name(), key):
-			return nil, fmt.Errorf("<%s> has no attribute %q; see cluster.conf(5)", e.Name(), key)
 		case !conf.ValidValue(a.Value):
 			return nil, fmt.Errorf("the value of %s has a character that XML does not allow", key)
 		default:

@@ -3,6 +3,7 @@
 package setup
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -70,6 +71,11 @@ func (n Node) BMC() string {
 	return net.JoinHostPort(n.Address, n.Port)
 }
 
+func (n Node) sharesBMC(other Node) bool {
+	const ipmiPort = "623"
+	return strings.EqualFold(n.Address, other.Address) && cmp.Or(n.Port, ipmiPort) == cmp.Or(other.Port, ipmiPort)
+}
+
 // Device returns the attributes of the node's fence device, apart from its name and agent.
 func (n Node) Device() []conf.Attr {
 	list := attrs("ip", n.Address, "ipport", n.Port, "username", n.User, "password", n.Password, "lanplus", "1", "cipher", n.Cipher)
@@ -94,7 +100,7 @@ func CheckNames(name string, nodes []Node) (problems []string) {
 		for _, earlier := range nodes[:i] {
 			if strings.EqualFold(n.Name, earlier.Name) {
 				problems = append(problems, n.Name+" is named twice")
-			} else if strings.EqualFold(n.BMC(), earlier.BMC()) {
+			} else if n.sharesBMC(earlier) {
 				problems = append(problems, fmt.Sprintf("%s and %s have the same BMC, %s", earlier.Name, n.Name, n.BMC()))
 			}
 		}
@@ -120,7 +126,7 @@ func Recommended(name string, nodes []Node) []byte {
 		}
 	}
 	if len(nodes) > 2 { // with two_node, an isolated node keeps quorum and does not reset itself
-		addWatchdogs(root, root.Elements()[2].Elements())
+		addWatchdogs(root, child(root, "clusternodes").Elements())
 	}
 	root.Add("rm", attrs("shutdown_policy", "migrate", "remember_state", "1", "fault_timeout", "60", "fault_fencing", "1", "failback_delay", "600")...)
 	return indented(editor)
@@ -195,8 +201,10 @@ func WithNode(text []byte, c *conf.Config, n Node) ([]byte, error) {
 		id = max(id, int(old.ID)+1)
 	}
 	for _, devices := range root.All("fencedevices") {
-		if d, taken := devices.Find("fencedevice", "ip", n.Address); taken {
-			if port, _ := d.Attr("ipport"); port == n.Port {
+		for _, d := range devices.All("fencedevice") {
+			var old Node
+			old.Address, _ = d.Attr(spelling(d, "ip"))
+			if old.Port, _ = d.Attr("ipport"); old.sharesBMC(n) {
 				return nil, fmt.Errorf("%s is already the address of a fence device", n.BMC())
 			}
 		}

@@ -47,8 +47,11 @@ func TestJoinGivesTheRecommendedConfiguration(t *testing.T) {
 		}
 	}
 	_, c := parse(t, text)
-	if _, err := WithNode(text, c, Node{Name: "other", Address: "10.0.0.1"}); err == nil {
-		t.Error("a second node gets the BMC of node1")
+	for _, key := range []string{"ip", "ipaddr"} {
+		spelled := strings.ReplaceAll(string(text), " ip=", " "+key+"=")
+		if _, err := WithNode([]byte(spelled), c, Node{Name: "other", Address: "10.0.0.1", Port: "623"}); err == nil {
+			t.Errorf("a second node gets the BMC that node1 has as %s", key)
+		}
 	}
 }
 
@@ -61,7 +64,7 @@ func TestDocumentsShowTheRecommendedConfiguration(t *testing.T) {
 		}
 		shown, c := parse(t, regexp.MustCompile(`(?s)<cluster name=.*?</cluster>`).Find(page))
 		var list []Node
-		devices := regexp.MustCompile(`ip="(.*?)" username="(.*?)" password="(.*?)"`).FindAllSubmatch(page, -1)
+		devices := regexp.MustCompile(`ip="(.*?)"\s+username="(.*?)" password="(.*?)"`).FindAllSubmatch(page, -1)
 		for i, n := range c.Nodes {
 			list = append(list, Node{Name: n.Name, Address: string(devices[i][1]), User: string(devices[i][2]), Password: string(devices[i][3]), Cipher: "3"})
 		}
@@ -127,6 +130,7 @@ func TestChange(t *testing.T) {
 		"vm:web name=web":              "unchanged",
 		"vm:web name=www":              "cannot be changed",
 		"vm:web autostrat=1":           `no attribute "autostrat"`,
+		"vm:web autostrat=":            `no attribute "autostrat"`,
 		"web votes=2":                  "name vm:web or node:web",
 		"node:h2 votes=2":              `no node "h2"`,
 		"vm:h1.example.com priority=1": "cluster.conf has no",

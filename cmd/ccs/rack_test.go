@@ -1,0 +1,245 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"fangnetz/internal/admin/backup"
+	"fangnetz/internal/admin/setup"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/testing/wiretest"
+)
+
+const bmcPassword = "pa$$ w0rd"
+
+// rack has the hosts n1 to n3 as directories (see directoryNodes), with their BMCs and one cmand for all of them.
+type rack struct {
+	wire.Backend
+	t        *testing.T
+	terminal bool
+	// before is called before each step that changes a host, and may fail it.
+	before func(step string) error
+	// faults has entries such as "clock n2". The other kinds are bmc, off, cipher, name, port and join.
+	faults     []string
+	objections []string
+	services   []cluster.Service
+
+	mu      sync.Mutex
+	running map[string]bool
+	history []string // the active configuration comes last
+	steps   []string
+}
+
+func newRack(t *testing.T, files map[string]string) *rack {
+	directoryNodes(t, files)
+	r := &rack{t: t, running: map[string]bool{}, before: func(string) error { return nil }}
+	wiretest.Serve(t, r, true)
+	return r
+}
+
+// newPair returns a rack in which n1 and n2 run the recommended configuration with one VM.
+func newPair(t *testing.T) *rack {
+	text := strings.Replace(recommended(2), `"600"/>`, `"600"><vm name="web" max_restarts="2" restart_expire_time="60"/></rm>`, 1)
+	r := newRack(t, map[string]string{"n1/cluster.conf": text, "n1/authkey": "key", "n2/cluster.conf": text, "n2/authkey": "key"})
+	r.history, r.running = []string{text}, map[string]bool{"n1": true, "n2": true}
+	r.services = []cluster.Service{{Name: "vm:web", State: cluster.Started, Owner: 2}}
+	return r
+}
+
+func recommended(n int) string {
+	var nodes []setup.Node
+	for i := 1; i <= n; i++ {
+		nodes = append(nodes, setup.Node{Name: fmt.Sprint("n", i), Address: fmt.Sprint("b", i), User: "fence", Password: bmcPassword, Cipher: "3"})
+	}
+	return string(setup.Recommended("a", nodes))
+}
+
+// ccs runs a command line on n1, with the password on standard input. It fails the test if the password is printed.
+func (r *rack) ccs(ctx context.Context, line string) (status int, stdout, stderr string) {
+	var out, errs strings.Builder
+	c := &command{stdin: strings.NewReader(bmcPassword + "\n"), stdout: &out, stderr: &errs, terminal: r.terminal, agents: "none"}
+	c.host = func(_ context.Context, name string) (host, error) {
+		return r.host(strings.Replace(name, "localhost", "n1", 1), &c.lastRead)
+	}
+	status = c.run(ctx, strings.Fields(line))
+	if strings.Contains(out.String()+errs.String(), bmcPassword) {
+		r.t.Errorf("ccs %s prints the password:\n%s%s", line, &out, &errs)
+	}
+	return status, out.String(), errs.String()
+}
+
+// want runs a command line, and checks its exit status and parts of its output.
+func (r *rack) want(status int, line string, parts ...string) {
+	r.t.Helper()
+	got, stdout, stderr := r.ccs(r.t.Context(), line)
+	if missing := slices.DeleteFunc(parts, func(part string) bool { return strings.Contains(stdout+stderr, part) }); got != status || len(missing) > 0 {
+		r.t.Errorf("ccs %s: exit status %d; want %d and %q:\n%s%s", line, got, status, missing, stdout, stderr)
+	}
+}
+
+// wantSteps checks the changes since its last call, in any order.
+func (r *rack) wantSteps(want ...string) {
+	r.t.Helper()
+	if slices.Sort(r.steps); !slices.Equal(r.steps, want) {
+		r.t.Errorf("the steps are %q; want %q", r.steps, want)
+	}
+	r.steps = nil
+}
+
+func (r *rack) has(kind, name string) bool { return slices.Contains(r.faults, kind+" "+name) }
+
+func (r *rack) step(name string, do func()) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if err := r.before(name); err != nil {
+		return err
+	}
+	r.steps = append(r.steps, name)
+	do()
+	return nil
+}
+
+func (r *rack) host(name string, lastRead *string) (host, error) {
+	if content(name+"/up") == "" {
+		return nil, &unreachable{errors.New("no answer")}
+	}
+	h := here(name + "/cluster.conf")
+	h.name, h.stateDir, h.lastRead = name, name, lastRead
+	h.client = wire.Over(func(context.Context) (net.Conn, error) {
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if !r.running[name] {
+			return nil, syscall.ENOENT
+		}
+		return net.Dial("unix", os.Getenv("CMAND_SOCKET"))
+	})
+	local := h.shell
+	h.shell = func(ctx context.Context, script, stdin string) (out string, err error) {
+		if strings.Contains(script, bmcPassword) {
+			r.t.Errorf("a command line has the password: %s", script)
+		}
+		run := func() { out, err = local(ctx, script, stdin) }
+		switch has := func(text string) bool { return strings.Contains(script, text) }; {
+		case ctx.Err() != nil:
+			return "", ctx.Err()
+		case has(examineOption):
+			return r.examine(name, stdin)
+		case has(setup.Agent):
+			return r.bmc(stdin), nil
+		case has("date +") && r.has("clock", name):
+			return fmt.Sprint(time.Now().Add(time.Hour).UnixMilli()), nil
+		case has("date +"):
+			return fmt.Sprint(time.Now().UnixMilli()), nil
+		case has("systemctl start"):
+			return "", r.step("start "+name, func() {
+				if r.running[name] = true; r.history == nil {
+					r.history = []string{content(h.conf)}
+				}
+			})
+		case has("systemctl stop"):
+			return "", r.step("stop "+name, func() { r.running[name] = false })
+		case has(writeKeyScript):
+			failed := r.step("key "+name, run)
+			return out, errors.Join(failed, err)
+		case has(written):
+			failed := r.step("write "+name, run)
+			return out, errors.Join(failed, err)
+		}
+		return local(ctx, script, stdin)
+	}
+	return h, nil
+}
+
+func (r *rack) examine(name, question string) (string, error) {
+	var q setup.Question
+	if err := json.Unmarshal([]byte(question), &q); err != nil {
+		return "", err
+	}
+	a := setup.Answer{Watchdog: name != "n3", Addresses: map[string]netip.Addr{}}
+	for i, node := range q.Nodes {
+		if a.Addresses[node] = netip.AddrFrom4([4]byte{192, 0, 2, byte(i)}); r.has("name", name) && node != name {
+			a.Addresses[node] = netip.AddrFrom4([4]byte{192, 0, 2, 99})
+		}
+	}
+	if q.Exchange != nil && r.has("port", name) {
+		a.Unheard = q.Exchange.Expect
+	}
+	answer, err := json.Marshal(a)
+	return string(answer), err
+}
+
+// bmc returns the output of statusScript.
+func (r *rack) bmc(input string) string {
+	given := map[string]string{}
+	for line := range strings.Lines(input) {
+		key, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
+		given[key] = value
+	}
+	wrongCipher := r.has("cipher", given["ip"]) != (given["cipher"] == "17")
+	switch {
+	case given["action"] != "status":
+		r.t.Errorf("a BMC gets the action %q", given["action"])
+	case r.has("bmc", given["ip"]) || wrongCipher || given["password"] != bmcPassword:
+		return "\x1b[31mFailed: ipmitool -P " + given["password"] + "\x1b[0m\n\n1"
+	case r.has("off", given["ip"]):
+		return "Status: OFF\n\n2"
+	}
+	return "Status: ON\n\n0"
+}
+
+func (r *rack) active() string { return r.history[len(r.history)-1] }
+
+func (r *rack) Status(context.Context) (cluster.Status, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	st := cluster.Status{Local: 1, Quorate: true, Services: r.services}
+	for i, name := range nodesOf(r.active()) {
+		online := r.running[name] && !r.has("join", name)
+		st.Members = append(st.Members, cluster.Member{ID: cluster.NodeID(i + 1), Name: name, Configured: true, Online: online, Manager: online})
+	}
+	return st, nil
+}
+
+func (r *rack) Membership(context.Context) (cluster.VoteTable, error) {
+	return cluster.VoteTable{}, nil
+}
+
+func (r *rack) Config(context.Context, int) (wire.ConfigText, error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return wire.ConfigText{Text: []byte(r.active())}, nil
+}
+
+func (r *rack) Check(_ context.Context, text []byte) (wire.CheckAnswer, error) {
+	if _, err := backup.Load(text); err != nil {
+		return wire.CheckAnswer{Findings: []wire.Finding{{Severity: "error", Message: err.Error()}}}, nil
+	}
+	return wire.CheckAnswer{}, nil
+}
+
+func (r *rack) Objections(context.Context, []byte) ([]string, error) { return r.objections, nil }
+
+func (r *rack) Update(_ context.Context, _ string, text []byte) (wire.UpdateAnswer, error) {
+	err := r.step("update", func() {
+		r.history = append(r.history, string(text))
+		for name := range r.running {
+			os.WriteFile(name+"/cluster.conf", text, 0o600)
+		}
+	})
+	if err != nil {
+		return wire.UpdateAnswer{Problem: err.Error()}, nil
+	}
+	return wire.UpdateAnswer{}, nil
+}

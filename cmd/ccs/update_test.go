@@ -1,0 +1,67 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"strings"
+	"testing"
+
+	"fangnetz/internal/model/cluster"
+)
+
+func TestChange(t *testing.T) {
+	r := newPair(t)
+	before := r.active()
+	r.want(0, "--change web recovery=relocate --dry-run", "vm:web: recovery restart -> relocate", "Nothing was changed")
+	r.want(0, "--change vm:web max_restarts=2 domain=", "No change.")
+	r.want(0, "--change bmc1 --password-file -", "No change.")
+	r.want(1, "--change vm:web recovry=", `no attribute "recovry"`)
+	r.want(1, "--change vm:web recovery", "NAME=VALUE")
+	r.want(1, "--change n2 votes=many", "would be refused")
+	r.wantSteps()
+
+	r.services[0].State = cluster.Stopped
+	r.want(0, "--change web recovery=relocate", "vm:web is stopped (WILL BE STARTED", "Activated version 2.")
+	r.want(0, "--change web recovery=relocate", "No change.")
+	r.wantSteps("update")
+	if want := strings.NewReplacer(`config_version="1"`, `config_version="2"`, `time="60"`, `time="60" recovery="relocate"`).Replace(before); r.active() != want {
+		t.Errorf("the configuration is:\n%swant:\n%s", r.active(), want)
+	}
+
+	r.objections = []string{"maintenance mode"}
+	r.want(1, "--change rm fault_timeout=90 --dry-run", "maintenance mode")
+}
+
+func TestChangeNamesTheEditThatItReplaces(t *testing.T) {
+	r := newPair(t)
+	os.WriteFile("n1/cluster.conf", []byte(strings.Replace(r.active(), "</rm>", `<vm name="db"/></rm>`, 1)), 0o600)
+	r.want(0, "--change rm fault_timeout=90", "never activated: vm:db added")
+	if strings.Contains(r.active(), `"db"`) {
+		t.Errorf("the edit is active:\n%s", r.active())
+	}
+}
+
+func TestChangeKeepsAConcurrentUpdate(t *testing.T) {
+	r := newPair(t)
+	r.before = func(string) error {
+		if len(r.history) > 1 {
+			return nil
+		}
+		r.history = append(r.history, strings.NewReplacer(`config_version="1"`, `config_version="2"`, `token="3000"`, `token="5000"`).Replace(r.active()))
+		return errors.New("another update is in progress")
+	}
+	r.want(0, "--change rm fault_timeout=90", "Activated version 3.")
+	if text := r.active(); !strings.Contains(text, `token="5000"`) || !strings.Contains(text, `fault_timeout="90"`) {
+		t.Errorf("the configuration is:\n%s", text)
+	}
+}
+
+func TestChangeFile(t *testing.T) {
+	r := newRack(t, map[string]string{"file": strings.Replace(recommended(2), "pa$$", "old", 1)})
+	r.want(0, "-f file --change fencedevice:bmc1 --password-file -", "bmc1", "changed")
+	r.want(0, "-f file --change fencedevice:bmc1 --password-file -", "No change.")
+	r.want(1, "-f file --change node:n1 votes=many", "votes")
+	if want := strings.Replace(recommended(2), `config_version="1"`, `config_version="2"`, 1); content("file") != want {
+		t.Errorf("the file is:\n%s", content("file"))
+	}
+}
