@@ -31,13 +31,13 @@ func main() {
 	flag.BoolVar(&r.keep, "keep", false, "after a failure, keep the hosts and repeat the command when the document changes")
 	flag.StringVar(&r.debian, "debian", "bookworm", "Debian `release` of the hosts")
 	flag.IntVar(&r.hosts, "hosts", 2, "`number` of hosts, at most 3")
-	containers := flag.Bool("containers", false, "hosts are containers: much faster where virtual machines are emulated, and without AppArmor")
+	flag.BoolVar(&r.containers, "containers", false, "hosts are containers: much faster where virtual machines are emulated, and without AppArmor")
 	dist := flag.String("dist", "dist", "`folder` of the package")
 	lab.Main(func(ctx context.Context) error {
-		if !*containers && !lab.KVM() {
+		if !r.containers && !lab.KVM() {
 			r.limit = 30 * time.Minute
 		}
-		return r.follow(ctx, *dist, *containers, flag.Args())
+		return r.follow(ctx, *dist, flag.Args())
 	})
 }
 
@@ -51,10 +51,12 @@ type reader struct {
 	keep   bool
 	update bool          // the documents follow what is printed
 	limit  time.Duration // for a boot or a command
+
+	containers bool
 }
 
-func (r *reader) follow(ctx context.Context, dist string, containers bool, documents []string) (err error) {
-	if r.lab, err = lab.NewDebian(ctx, r.debian, r.hosts, containers); err != nil {
+func (r *reader) follow(ctx context.Context, dist string, documents []string) (err error) {
+	if r.lab, err = lab.NewDebian(ctx, r.debian, r.hosts, r.containers); err != nil {
 		return err
 	}
 	defer func() { err = r.lab.End(err) }()
@@ -232,16 +234,46 @@ func (r *reader) typed(ctx context.Context, s transcript.Step) (string, error) {
 		shown := max(0, slices.IndexFunc(errs, func(err error) bool { return err != nil }))
 		return outs[shown], errs[shown]
 	}
+	if strings.HasPrefix(s.Command, "ccs --setup ") {
+		return r.setUp(ctx, r.lab.Host(s.Where), s.Command)
+	}
 	return on(ctx, r.lab.Host(s.Where), s.Command)
 }
+
+// setUp runs ccs --setup on a terminal, and types the BMCs' password at the first prompt and Enter at the others.
+func (r *reader) setUp(ctx context.Context, h *lab.Host, command string) (string, error) {
+	if !r.containers && !lab.KVM() {
+		if err := r.alignClocks(ctx); err != nil {
+			return "", err
+		}
+	}
+	keys := lab.PowerPassword + strings.Repeat(`\n`, strings.Count(command, "="))
+	command = fmt.Sprintf("printf '%s' | script --quiet --return --echo never --command '%s' /dev/null", keys, command)
+	if !lab.KVM() {
+		command += " && ccs --change totem " + idleToken + " >/dev/null"
+	}
+	return on(ctx, h, command)
+}
+
+// alignClocks stands in for NTP. The slow clocks of emulated hosts differ by the time that their boots took.
+// Containers share this machine's clock, which must not be set.
+func (r *reader) alignClocks(ctx context.Context) error {
+	now, err := on(ctx, r.lab.Hosts[0], "date +%s.%N")
+	if err == nil {
+		_, err = r.typed(ctx, transcript.Step{Where: "all", Command: "date -s @" + strings.TrimSpace(now)})
+	}
+	return err
+}
+
+// idleToken is a <totem> attribute for emulated hosts, where an idle token would cost a third of the CPU.
+const idleToken = `seqno_unchanged_const="1"`
 
 // on runs a command line in a shell on the host. Where hosts are emulated, so
 // are their machines.
 func on(ctx context.Context, h *lab.Host, command string) (string, error) {
 	if !lab.KVM() {
 		command = strings.ReplaceAll(command, "<domain type='kvm'>", "<domain type='qemu'>")
-		// An idle token costs an emulated host a third of its CPU.
-		command = strings.ReplaceAll(command, "<totem ", `<totem seqno_unchanged_const="1" `)
+		command = strings.ReplaceAll(command, "<totem ", "<totem "+idleToken+" ")
 	}
 	out, err := h.Run(ctx, "bash", "-c", "exec 2>&1\n"+command)
 	if err == nil && out.Exit != 0 {
