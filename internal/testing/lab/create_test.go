@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"fangnetz/internal/testing/prereq"
 )
 
 // startCmand replaces systemctl on the lab's hosts, which have no systemd.
@@ -11,8 +13,9 @@ const startCmand = `#!/bin/sh
 [ "$*" != "start cmand.service" ] || exec /etc/rc.boot cmand
 `
 
-// TestCreateCluster creates a cluster and adds a node, each with the two documented commands.
+// TestCreateCluster creates a cluster and adds a node, each from a cluster.conf that was written manually.
 func TestCreateCluster(t *testing.T) {
+	prereq.Long(t)
 	s := &story{Lab: start(t, 3, programs(t)...)}
 	host1, two, began := s.Hosts[0], s.Hosts[:2], time.Now()
 	for _, h := range s.Hosts {
