@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"fangnetz/internal/model/vmrecord"
+	"fangnetz/internal/testing/prereq"
 	"os/exec"
 )
 
@@ -123,6 +124,19 @@ func TestHostileBackups(t *testing.T) {
 		if _, err := ReadBackup(bytes.NewReader(pack(t, entries...))); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("ReadBackup = %v; want %q", err, want)
 		}
+	}
+}
+
+// Parsing a gigabyte takes many seconds, so the size of an archive is checked first.
+func TestOversizedBackupIsRefusedBeforeItIsParsed(t *testing.T) {
+	prereq.Long(t)
+	var zeros bytes.Buffer
+	w := gzip.NewWriter(&zeros)
+	w.Write(make([]byte, 1<<20))
+	w.Close()
+	archive := append(pack(t, entry{name: RecordFile("vm:web"), content: "invalid"}), bytes.Repeat(zeros.Bytes(), maxBackup>>20)...)
+	if _, err := ReadBackup(bytes.NewReader(archive)); err == nil || !strings.Contains(err.Error(), "exceeds 1024 MiB") {
+		t.Errorf("ReadBackup = %v; want the size limit", err)
 	}
 }
 

@@ -18,21 +18,32 @@ import (
 // maxEntries limits the files and directories of an archive.
 const maxEntries = 100_000
 
-// ReadBackup reads and verifies an archive. If r can seek, a first pass keeps nothing, so that refusing an archive
-// takes little memory. Entry names are not trusted: a VM record is accepted only under the name that RecordFile
-// gives for a VM in the archive's cluster.conf, and no entry name is returned as a path.
+// pass says how much unpack does with an entry.
+type pass int
+
+const (
+	measure pass = iota // checks names and sizes
+	verify              // also parses the contents, and keeps no VM record
+	load
+)
+
+// ReadBackup reads and verifies an archive. If r can seek, earlier passes refuse an oversized archive quickly, and an
+// invalid one with little memory. Entry names are not trusted: a VM record is accepted only under the name that
+// RecordFile gives for a VM in the archive's cluster.conf, and no entry name is returned as a path.
 func ReadBackup(r io.Reader) (Backup, error) {
 	if file, ok := r.(io.Seeker); ok {
 		if start, err := file.Seek(0, io.SeekCurrent); err == nil {
-			if _, err := unpack(r, false); err != nil {
-				return Backup{}, err
-			}
-			if _, err := file.Seek(start, io.SeekStart); err != nil {
-				return Backup{}, err
+			for _, p := range []pass{measure, verify} {
+				if _, err := unpack(r, p); err != nil {
+					return Backup{}, err
+				}
+				if _, err := file.Seek(start, io.SeekStart); err != nil {
+					return Backup{}, err
+				}
 			}
 		}
 	}
-	return unpack(r, true)
+	return unpack(r, load)
 }
 
 // contents holds the entries of an archive that have passed their own checks.
@@ -41,9 +52,8 @@ type contents struct {
 	files    map[string][]byte // all other entries
 }
 
-// unpack reads an archive to its end, so that gzip verifies the checksum. Unless keep is set, the VM records of the
-// result are empty.
-func unpack(r io.Reader, keep bool) (Backup, error) {
+// unpack reads an archive to its end, so that gzip verifies the checksum. Only the pass load gives a complete result.
+func unpack(r io.Reader, p pass) (Backup, error) {
 	packed, err := gzip.NewReader(r)
 	if err != nil {
 		return Backup{}, fmt.Errorf("not a cluster backup: %w", err)
@@ -63,11 +73,14 @@ func unpack(r io.Reader, keep bool) (Backup, error) {
 		if err := c.admit(name, h); err != nil {
 			return Backup{}, err
 		}
+		if p == measure {
+			continue
+		}
 		data = make([]byte, h.Size)
 		if _, err = io.ReadFull(archive, data); err != nil {
 			break
 		}
-		if err := c.add(name, data, keep); err != nil {
+		if err := c.add(name, data, p == load); err != nil {
 			return Backup{}, err
 		}
 	}
@@ -79,6 +92,8 @@ func unpack(r io.Reader, keep bool) (Backup, error) {
 		return Backup{}, fmt.Errorf("the backup exceeds %d MiB", maxBackup>>20)
 	case err != nil:
 		return Backup{}, fmt.Errorf("damaged, or not a cluster backup: %w", err)
+	case p == measure:
+		return Backup{}, nil
 	}
 	return c.backup()
 }
