@@ -115,7 +115,5 @@ func (s *story) surviveChangesAndPowerCut(t *testing.T) {
 		return ""
 	})
 	s.checkNeverTwice(t, "vm1")
-	if out := try(t, host1, "clustat", "--check"); out.Exit != 1 || !strings.Contains(out.Stdout, "nodes_online=2;;;0;3") {
-		t.Errorf("clustat --check without host3: %+v", out)
-	}
+	awaitScript(t, host1, `line=$(clustat --check) || status=$?; echo "$status $line" | grep '^1 CLUSTER WARNING .* nodes_online=2;;;0;3'`)
 }
