@@ -56,10 +56,11 @@ func (r Recollection) describes(ring cluster.RingID) bool {
 }
 
 // leftRunning reports whether a peer may have continued the cluster without the node that recalls. That is
-// not the case at the first start, if the node ran last and left in order, or if only its cmand has restarted.
+// not the case if the node ran last and left in order, or if only its cmand has restarted. A node that recalls
+// nothing may have been reinstalled.
 func (r Recollection) leftRunning(peer cluster.NodeID) bool {
 	switch r.Attendance.Nodes[peer] {
-	case PresenceAwaited:
+	case PresenceAwaited, "":
 		return true
 	case PresenceMember, PresenceRestarting, PresenceUnfenced:
 		return r.Crashed || r.Left || r.Rebooted

@@ -235,6 +235,9 @@ func (a absences) deafReturn() {
 	a.add(30_000, "spared", set.nodes.Without(id)[0])
 	if a.r.IntN(3) == 0 {
 		a.add(60_000, "down", id)
+		if a.r.IntN(2) == 0 {
+			a.add(60_001, "wipe", id)
+		}
 	} else {
 		a.add(40_000, pick(a.r, "shutdown", "leave"), id)
 	}
