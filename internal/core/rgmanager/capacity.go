@@ -68,11 +68,13 @@ func (m *Manager) capacity(id cluster.NodeID) *cluster.Capacity {
 		return m.ledger[id]
 	}
 	m.ledger = make(ledger, len(m.Nodes))
-	for id, n := range m.Nodes {
+	all := make([]cluster.Capacity, 0, len(m.Nodes)) // one allocation, because most starts rebuild the ledger
+	for id, n := range m.allNodes {
 		if n.Size.Memory == 0 || !n.takesPart() {
 			continue
 		}
-		c := &cluster.Capacity{Host: n.Size.Size, Usable: m.conf.Placement.Usable(n.Size.Memory), Unmanaged: n.Size.Unmanaged}
+		all = append(all, cluster.Capacity{Host: n.Size.Size, Usable: m.conf.Placement.Usable(n.Size.Memory), Unmanaged: n.Size.Unmanaged})
+		c := &all[len(all)-1]
 		if m.agenda != nil {
 			c.Allocated = m.agenda.allocated[id]
 		}

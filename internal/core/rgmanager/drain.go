@@ -276,8 +276,8 @@ func (m *Manager) bringBack(s *service) {
 
 // answerDrains replies to the drain and undrain requests whose moves have all ended.
 func (m *Manager) answerDrains() {
-	for _, id := range m.nodeIDs() {
-		if m.node(id).Drain == nil || m.moving(id) || m.awaitsMembers(id) {
+	for id, n := range m.allNodes {
+		if n.Drain == nil || m.moving(id) || m.awaitsMembers(id) {
 			continue
 		}
 		result := cluster.Success

@@ -137,8 +137,8 @@ func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 // advanceCondemnations moves the VMs off each node that fault_fencing is about to fence, and evicts the node
 // when no movable VM is left.
 func (m *Manager) advanceCondemnations() {
-	for _, id := range m.nodeIDs() {
-		c := m.node(id).Condemned
+	for id, n := range m.allNodes {
+		c := n.Condemned
 		if c == nil || c.Evicted {
 			continue
 		}

@@ -68,9 +68,8 @@ func (m *Manager) forgetVacated(id cluster.NodeID) {
 // do without it, or if there is no quorum.
 func (m *Manager) depart() {
 	m.followStop()
-	for _, id := range m.nodeIDs() {
-		n := m.node(id)
-		stranded := n.State == ready && m.Empties(id)
+	for id, n := range m.allNodes {
+		stranded := n.State == ready && m.Stopping && m.Empties(id)
 		if n.State != leaving && !stranded {
 			continue
 		}

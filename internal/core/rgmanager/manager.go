@@ -26,8 +26,9 @@ type Manager struct {
 	// `exclusive` list the services with depend= and exclusive=.
 	order, ranked, dependent, exclusive []*service
 	groups                              []*group
-	// ids caches the sorted keys of state.Nodes. nil means that it must be rebuilt.
-	ids []cluster.NodeID
+	// ids caches the sorted keys of state.Nodes, and `sorted` their values. If ids is nil, both must be rebuilt.
+	ids    []cluster.NodeID
+	sorted []*node
 	// agenda caches which services an event can affect. It is nil unless the latest event is one of the
 	// frequent types that accompany a VM start (see keepsAgenda).
 	agenda *agenda
@@ -299,8 +300,22 @@ func (m *Manager) lists(id cluster.NodeID) bool { return m.Nodes[id] != nil }
 func (m *Manager) nodeIDs() []cluster.NodeID {
 	if m.ids == nil {
 		m.ids = slices.Sorted(maps.Keys(m.Nodes))
+		m.sorted = make([]*node, len(m.ids))
+		for i, id := range m.ids {
+			m.sorted[i] = m.Nodes[id]
+		}
 	}
 	return m.ids
+}
+
+// allNodes yields the nodes in the order of their IDs. The loops that run after every event use it.
+func (m *Manager) allNodes(yield func(cluster.NodeID, *node) bool) {
+	ids := m.nodeIDs()
+	for i, n := range m.sorted {
+		if !yield(ids[i], n) {
+			return
+		}
+	}
 }
 
 // ready returns the nodes that may be given work, sorted.
@@ -316,7 +331,13 @@ func (m *Manager) answering() cluster.NodeIDs {
 
 // nodesWhere returns the sorted nodes that satisfy a predicate.
 func (m *Manager) nodesWhere(is func(*node) bool) cluster.NodeIDs {
-	return m.nodesAmong(m.nodeIDs(), is)
+	var ids cluster.NodeIDs
+	for id, n := range m.allNodes {
+		if is(n) {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }
 
 // nodesAmong returns the nodes in list that satisfy a predicate.
@@ -355,7 +376,12 @@ func (m *Manager) names(ids cluster.NodeIDs) string {
 
 // anyNode reports whether any node satisfies a predicate.
 func (m *Manager) anyNode(is func(*node) bool) bool {
-	return slices.ContainsFunc(m.nodeIDs(), func(id cluster.NodeID) bool { return is(m.node(id)) })
+	for _, n := range m.allNodes {
+		if is(n) {
+			return true
+		}
+	}
+	return false
 }
 
 func mapValues[K comparable, From, To any](from map[K]From, convert func(From) To) map[K]To {

@@ -111,27 +111,24 @@ func (m *Manager) dispatchQueue() {
 // takeWaiter finds the first waiter that can leave the queue, and removes it from its sub-queue. The search
 // begins at the given queue position. `willing` lists the nodes that accept services.
 func (m *Manager) takeWaiter(lines []*line, from int, willing cluster.NodeIDs) (waiter, bool) {
-	type head struct {
-		waiter
-		line *line
-		at   int
-	}
-	heads := make([]head, 0, len(lines))
+	var first *line
+	var firstAt int
 	for _, l := range lines {
 		at, _ := slices.BinarySearchFunc(l.waiters, from, func(w waiter, place int) int { return w.place - place })
-		if at < len(l.waiters) {
-			heads = append(heads, head{l.waiters[at], l, at})
+		if at == len(l.waiters) || first != nil && l.waiters[at].place > first.waiters[firstAt].place {
+			continue
+		}
+		if s := m.Services[l.waiters[at].name]; s == nil || s.SlotWait == nil || m.mayResume(s, willing) {
+			first, firstAt = l, at
 		}
 	}
-	slices.SortFunc(heads, func(a, b head) int { return a.place - b.place })
-	for _, h := range heads {
-		if s := m.Services[h.name]; s == nil || s.SlotWait == nil || m.mayResume(s, willing) {
-			copy(h.line.waiters[1:], h.line.waiters[:h.at]) // the waiter is usually first, so little is copied
-			h.line.waiters = h.line.waiters[1:]
-			return h.waiter, true
-		}
+	if first == nil {
+		return waiter{}, false
 	}
-	return waiter{}, false
+	w := first.waiters[firstAt]
+	copy(first.waiters[1:], first.waiters[:firstAt]) // the waiter is usually first, so little is copied
+	first.waiters = first.waiters[1:]
+	return w, true
 }
 
 // mayResume reports whether the slot that a service waits for is free.

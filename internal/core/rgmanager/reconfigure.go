@@ -96,6 +96,7 @@ func (m *Manager) dropNode(id cluster.NodeID) {
 		m.RemovedCutOff[id] = gone.storage
 	}
 	delete(m.Nodes, id)
+	m.ids = nil
 }
 
 // lose handles a service that was removed from cluster.conf by marking it for Manager.stopRemoved. A frozen
