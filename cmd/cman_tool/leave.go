@@ -25,7 +25,9 @@ func (c *command) leave(ctx context.Context, q options) int {
 	if q.dryRun {
 		return c.previewLeave(ctx)
 	}
-	if f, ok := c.stderr.(*os.File); ok && term.IsTerminal(int(f.Fd())) && !q.all {
+	f, isFile := c.stderr.(*os.File)
+	onTerminal := isFile && term.IsTerminal(int(f.Fd()))
+	if onTerminal && !q.all {
 		c.warnOfLeave(ctx, q)
 	}
 	if q.has('w') {
@@ -41,6 +43,9 @@ func (c *command) leave(ctx context.Context, q options) int {
 		case ctx.Err() != nil:
 			return c.late()
 		case errors.Is(err, &wire.Refusal{Code: wire.Busy}) && q.has('w') && !c.form.groups:
+			if onTerminal && !asked {
+				fmt.Fprintln(c.stderr, "Waiting until no service runs here. Move or stop the services, or use cman_tool leave force.")
+			}
 			wait.Sleep(ctx, pause)
 			continue
 		}

@@ -32,7 +32,8 @@ func (d *Daemon) LeaveCluster(ctx context.Context, l wire.Leaving) error {
 		return errStopping
 	}
 	if len(running) > 0 && !l.Force {
-		d.log.Info("refusing to leave the cluster: services are running on this node", "services", fmt.Sprint(running))
+		// cman_tool leave -w repeats its request five times a second.
+		d.log.Debug("refusing to leave the cluster: services are running on this node", "services", fmt.Sprint(running))
 		return &wire.Refusal{Code: wire.Busy, Message: wire.SystemError(syscall.EBUSY)}
 	}
 	d.log.Info("leaving the cluster on request", "remove", l.Remove, "all", l.All, "by", server.Caller(ctx))
