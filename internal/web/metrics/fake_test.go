@@ -75,6 +75,7 @@ func sample() cluster.Status {
 			{Name: name("node2"), ID: 2, Configured: true, Known: true, Problem: name("unfencing"), Drained: true},
 			{Name: name("node3"), ID: 3, Configured: true, Known: true, Online: true, Manager: true, Problem: name("unfencing")},
 			{Name: name("/dev/sdb"), Online: true, QuorumDevice: true}},
+		Reboot: &cluster.RebootPlan{State: cluster.PlanRunning, Nodes: []cluster.RebootNode{{ID: 2, Name: name("node2"), Step: cluster.RebootRebooting}}},
 		Device: &cluster.QuorumDevice{Kind: cluster.DeviceDisk, Voting: true},
 		Services: []cluster.Service{
 			{Name: name("vm:web"), NoFailoverTarget: true, NotReady: []cluster.NotReady{{Node: 2}},
