@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"fangnetz/internal/host/readiness"
-	"fangnetz/internal/model/conf"
 )
 
 // foreign lists the system services that conflict with cmand.
@@ -60,22 +59,9 @@ func watchdog(_ context.Context, h *host, say *notes) error {
 // powerKey matches logind's setting for the power button (logind.conf(5)).
 var powerKey = regexp.MustCompile(`(?m)^\s*HandlePowerKey\s*=\s*(\S+)`)
 
-// controllers lists the name prefixes of the fence agents that use the node's own BMC. Some of them simulate
-// a press of the power button.
-var controllers = []string{"fence_ipmilan", "fence_idrac", "fence_drac", "fence_ilo", "fence_imm", "fence_rsa", "fence_rsb", "fence_redfish", "fence_amt"}
-
-// usesController reports whether a fence method depends on the node's BMC.
-func (h *host) usesController(m conf.FenceMethod) bool {
-	return slices.ContainsFunc(h.Conf.FenceDevices, func(fd conf.FenceDevice) bool {
-		used := slices.ContainsFunc(m.Devices, func(d conf.Device) bool { return d.Name == fd.Name })
-		return used && slices.ContainsFunc(controllers, func(name string) bool { return strings.HasPrefix(filepath.Base(fd.Agent), name) })
-	})
-}
-
 // fenceMethods checks that the node has a fence method that works after it has lost power.
 func fenceMethods(_ context.Context, h *host, say *notes) error {
-	independent := slices.ContainsFunc(h.Node.Fence, func(m conf.FenceMethod) bool { return len(m.Devices) > 0 && !h.usesController(m) })
-	if len(h.Conf.Nodes) > 1 && !independent && slices.ContainsFunc(h.Node.Fence, h.usesController) {
+	if h.Conf.FencedOnlyByBMC(*h.Node) {
 		second := "a PDU, or fence_watchdog, which needs no device"
 		if h.Conf.TwoNode { // an isolated node keeps quorum, and does not reset itself
 			second = "a PDU"
@@ -92,7 +78,7 @@ func powerButton(_ context.Context, h *host, say *notes) error {
 	if !h.exists("/run/systemd/system") {
 		return nil
 	}
-	pressed := slices.ContainsFunc(h.Node.Fence, h.usesController)
+	pressed := slices.ContainsFunc(h.Node.Fence, h.Conf.UsesBMC)
 	does := "poweroff"
 	for _, file := range append([]string{"/etc/systemd/logind.conf"}, h.glob("/etc/systemd/logind.conf.d/*.conf")...) {
 		if all := powerKey.FindAllStringSubmatch(h.read(file), -1); len(all) > 0 {

@@ -1,0 +1,25 @@
+package conf
+
+import (
+	"path"
+	"slices"
+	"strings"
+)
+
+// bmcAgents lists the name prefixes of the fence agents that use the node's own BMC.
+var bmcAgents = []string{"fence_ipmilan", "fence_idrac", "fence_drac", "fence_ilo", "fence_imm", "fence_rsa", "fence_rsb", "fence_redfish", "fence_amt"}
+
+// UsesBMC reports whether a fence method depends on the node's BMC.
+func (c *Config) UsesBMC(m FenceMethod) bool {
+	return slices.ContainsFunc(c.FenceDevices, func(fd FenceDevice) bool {
+		used := slices.ContainsFunc(m.Devices, func(d Device) bool { return d.Name == fd.Name })
+		return used && slices.ContainsFunc(bmcAgents, func(name string) bool { return strings.HasPrefix(path.Base(fd.Agent), name) })
+	})
+}
+
+// FencedOnlyByBMC reports whether every fence method of a node needs its BMC, which loses power with the node.
+// It is false in a cluster of one node, which is never fenced.
+func (c *Config) FencedOnlyByBMC(n Node) bool {
+	independent := slices.ContainsFunc(n.Fence, func(m FenceMethod) bool { return len(m.Devices) > 0 && !c.UsesBMC(m) })
+	return len(c.Nodes) > 1 && !independent && slices.ContainsFunc(n.Fence, c.UsesBMC)
+}
