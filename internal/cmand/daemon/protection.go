@@ -49,5 +49,17 @@ func (d *Daemon) forecast(ctx context.Context) (cluster.Protection, error) {
 	if err != nil || m == nil || !m.Quorate {
 		return cluster.Protection{}, cmp.Or[error](err, &wire.Refusal{Code: wire.NoQuorum, Message: cluster.NoQuorum.String()})
 	}
-	return m.Protection(deviceProblem)
+	report, err := m.Protection(deviceProblem)
+	c := m.Conf()
+	for _, n := range c.Nodes {
+		if c.FencedOnlyByBMC(n) {
+			report.FencedOnlyByBMC = append(report.FencedOnlyByBMC, n.Name)
+		}
+	}
+	for _, name := range m.Names() {
+		if s := m.Services[name]; s.State == cluster.Disabled && s.MayRun.Has(s.UnmanagedOn) {
+			report.RunningDisabled = append(report.RunningDisabled, name)
+		}
+	}
+	return report, err
 }

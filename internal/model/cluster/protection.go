@@ -15,6 +15,11 @@ type Protection struct {
 	Pinned []string `json:"pinned,omitempty"`
 	// FenceUnchecked are the nodes whose fence devices have not been queried yet.
 	FenceUnchecked []string `json:"fence_unchecked,omitempty"`
+	// FencedOnlyByBMC are the nodes that cannot be fenced after a power failure. Risks assumes that they can.
+	FencedOnlyByBMC []string `json:"fenced_only_by_bmc,omitempty"`
+	// RunningDisabled are the disabled services that were started outside the cluster. They are not examined.
+	// A service stays listed until it is enabled or disabled again, because the cluster does not monitor it.
+	RunningDisabled []string `json:"running_disabled,omitempty"`
 }
 
 // Risk names services that would not survive the failure of a node.
