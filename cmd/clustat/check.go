@@ -90,6 +90,9 @@ func checkProblems(st cluster.Status, report cluster.Protection) map[severity][]
 	for _, r := range report.Risks {
 		add(checkWarning, true, r.String())
 	}
+	unmanaged := st.RunningUnmanaged()
+	add(checkWarning, len(unmanaged) > 0, "running, but not in cluster.conf: "+cluster.Abbreviate(unmanaged))
+	add(checkWarning, len(report.RunningDisabled) > 0, "disabled, but last seen running; enable or disable: "+cluster.Abbreviate(report.RunningDisabled))
 	return found
 }
 
@@ -111,11 +114,15 @@ func checkCounts(st cluster.Status, report cluster.Protection, reported bool) (s
 			incidents++
 		}
 	}
+	all, unmanaged := len(st.Services), len(st.RunningUnmanaged())
 	unprotected := "U" // unknown
 	if reported {
-		unprotected = fmt.Sprint(len(report.Unprotected()))
+		unprotected = fmt.Sprint(len(report.Unprotected()) + len(report.RunningDisabled) + unmanaged)
 	}
-	all := len(st.Services)
-	return fmt.Sprintf("%d of %d nodes online, %d of %d services started", online, nodes, started, all),
-		fmt.Sprintf("nodes_online=%d;;;0;%d services_started=%d;;;0;%d incidents=%d;;;0;%[4]d unprotected=%[6]s;;;0;%[4]d", online, nodes, started, all, incidents, unprotected)
+	summary = fmt.Sprintf("%d of %d nodes online, %d of %d services started", online, nodes, started, all)
+	if len(report.Pinned) > 0 {
+		summary += "; allowed on one node only: " + cluster.Abbreviate(report.Pinned)
+	}
+	return summary, fmt.Sprintf("nodes_online=%d;;;0;%d services_started=%d;;;0;%d incidents=%d;;;0;%[4]d unprotected=%[6]s;;;0;%[7]d",
+		online, nodes, started, all, incidents, unprotected, all+unmanaged)
 }

@@ -14,6 +14,7 @@ import (
 
 type checked struct {
 	wire.Backend
+	wire.Inspector
 	st     cluster.Status
 	report cluster.Protection
 	err    error
@@ -26,6 +27,11 @@ func TestCheck(t *testing.T) {
 	incident := func(kind cluster.IncidentKind) func(*checked) {
 		return func(c *checked) { c.st.Services[0].Incident = &cluster.Incident{Kind: kind, Cause: "a|b\nc"} }
 	}
+	guest := func(name string, running bool) func(*checked) {
+		return func(c *checked) {
+			c.st.Members[1].Capacity = &cluster.Capacity{Unmanaged: []cluster.Guest{{Name: name, Running: running}}}
+		}
+	}
 	line := regexp.MustCompile(`^CLUSTER [A-Z]+ - [^|\n]+ \|( \w+=(\d+|U);;;0;\d+){4}\n$`)
 	for _, tc := range []struct {
 		change func(*checked)
@@ -37,6 +43,11 @@ func TestCheck(t *testing.T) {
 		{func(c *checked) {
 			c.report.Risks = []cluster.Risk{{Node: "n1", Services: []string{"vm:a"}, Cause: "no room"}}
 		}, 1, "unprotected=1"},
+		{guest("x", true), 1, "WARNING - running, but not in cluster.conf: x | nodes_online=2;;;0;2 services_started=1;;;0;2 incidents=0;;;0;2 unprotected=1;;;0;3"},
+		{guest("x", false), 0, "unprotected=0;;;0;2"},
+		{guest("a", true), 0, "unprotected=0;;;0;2"}, // it has just been added to cluster.conf
+		{func(c *checked) { c.report.RunningDisabled = []string{"vm:b"} }, 1, "WARNING - disabled, but last seen running; enable or disable: vm:b"},
+		{func(c *checked) { c.report.Pinned = []string{"vm:a"} }, 0, "started; allowed on one node only: vm:a |"},
 		{func(c *checked) { c.st.Members[1].Online = false }, 1, "WARNING - n2 is offline"},
 		{incident(cluster.IncidentImpaired), 2, "CRITICAL - vm:a is impaired"},
 		{func(c *checked) { c.st.Quorate, c.err = false, errors.New("no quorum") }, 2, "CRITICAL - this node has no quorum"},
