@@ -13,6 +13,8 @@ import (
 type Event struct {
 	Status     cluster.Status      `json:"status"`
 	Migrations []cluster.Migration `json:"migrations,omitempty"` // migrations in progress, sorted by service
+	// Left marks the last event of a cmand that has left the cluster on request and is exiting.
+	Left bool `json:"left,omitempty"`
 
 	line func() ([]byte, error) // caches the encoding for all copies; nil unless Shared was called
 }

@@ -196,6 +196,7 @@ type Daemon struct {
 	since, ended time.Time // of the event loop
 	leave        chan bool // receives the request to leave; true if the host is shutting down
 	leaveOnce    sync.Once
+	farewell     *wire.Event // the watchers' last event after a graceful leave; set before link.stopped is closed
 
 	// The loop owns these fields. Other goroutines reach them through runOnLoop and query.
 
@@ -318,6 +319,9 @@ func (d *Daemon) Run(ctx context.Context) error {
 	d.keepConfig(&d.files)
 	err := d.loop(inner)
 	d.ended = time.Now()
+	if errors.Is(err, local.ErrLeft) {
+		d.farewell = &wire.Event{Status: d.status(), Left: true}
+	}
 	close(d.stopped)
 	cancel()
 	// Wait for the tasks first, so that none of them starts a VM after the VMs have been destroyed below.

@@ -23,6 +23,12 @@ func (d *Daemon) Watch(ctx context.Context, emit func(wire.Event) error) error {
 		return errStopping
 	}
 	defer d.query(context.WithoutCancel(ctx), func() { delete(d.watchers, notify) })
+	refused := false // emit has failed, and must not be called again
+	defer func() {
+		if !refused {
+			d.emitFarewell(emit)
+		}
+	}()
 	var last *wire.Event
 	for {
 		var ev *wire.Event
@@ -31,6 +37,7 @@ func (d *Daemon) Watch(ctx context.Context, emit func(wire.Event) error) error {
 		}
 		if ev != last {
 			if err := emit(*ev); err != nil {
+				refused = true
 				return err
 			}
 			last = ev
@@ -43,6 +50,18 @@ func (d *Daemon) Watch(ctx context.Context, emit func(wire.Event) error) error {
 		case <-notify:
 		}
 		time.Sleep(watchTime)
+	}
+}
+
+// emitFarewell tells a watcher that the daemon has left on request, if it has. The watcher could otherwise not
+// distinguish a planned stop from a crash.
+func (d *Daemon) emitFarewell(emit func(wire.Event) error) {
+	select {
+	case <-d.stopped:
+		if d.farewell != nil {
+			emit(*d.farewell) // the stream ends in any case
+		}
+	default:
 	}
 }
 
