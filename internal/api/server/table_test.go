@@ -114,6 +114,7 @@ func TestEachRequestTakesItsRight(t *testing.T) {
 	takes := map[string]wire.Right{
 		"GET /v1/status": wire.Look, "GET /v1/right": wire.Look, "GET /v1/events": wire.Look, "GET /v1/membership": wire.Look, "GET /v1/history": wire.Look, "GET /v1/counters": wire.Look, "GET /v1/candidates": wire.Look, "GET /v1/config/history": wire.Look,
 		"GET /v1/protection": wire.Look, "GET /v1/disks": wire.Look, "GET /v1/config/outline": wire.Look,
+		"GET /v1/details": wire.Look, "GET /v1/addresses": wire.Operate, "POST /v1/services/release": wire.Configure,
 		"GET /v1/usage": wire.Look, "GET /v1/screenshot": wire.Operate, "POST /v1/services/preview": wire.Operate,
 		"POST /v1/services/act": wire.Operate, "POST /v1/migrations/abort": wire.Operate, "POST /v1/fence/rehearse": wire.Operate,
 		"GET /v1/config": wire.Configure, "PUT /v1/config": wire.Configure, "POST /v1/config": wire.Configure, "POST /v1/config/check": wire.Configure,

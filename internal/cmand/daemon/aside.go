@@ -17,20 +17,22 @@ import (
 // aside is a message between daemons that bypasses the replicated state machine. A daemon that joins later
 // does not receive it.
 type aside struct {
-	Removal  *removal          `json:",omitempty"`
-	Rehearse *rehearseQuestion `json:",omitempty"`          // asks for the status of fence devices
-	Examine  *question         `json:",omitempty"`          // asks to run the checks of cmand doctor
-	Check    *checkQuestion    `json:",omitempty"`          // asks for a readiness check of VMs
-	Abort    *abort            `json:",omitempty"`          // asks to abort a migration
-	Sync     *recordSync       `json:",omitempty"`          // asks to multicast a VM's changes in libvirt (clusvcadm --sync); local.Core answers
-	Observe  *observation      `json:",omitempty"`          // asks for the node's resource usage or for a VM screenshot
-	Reboot   *question         `json:",omitempty"`          // asks what the node knows about its own reboot
-	Answer   *answer           `json:"Rehearsed,omitempty"` // answers any of the questions above
-	KeyStep  *keyStep          `json:",omitempty"`
-	KeyDone  *keyDone          `json:",omitempty"`
-	KeyLeft  *keyLeft          `json:",omitempty"`
-	KeyFound *keyFound         `json:",omitempty"`
-	PowerOff *powerOff         `json:",omitempty"`
+	Removal   *removal          `json:",omitempty"`
+	Rehearse  *rehearseQuestion `json:",omitempty"`          // asks for the status of fence devices
+	Examine   *question         `json:",omitempty"`          // asks to run the checks of cmand doctor
+	Check     *checkQuestion    `json:",omitempty"`          // asks for a readiness check of VMs
+	Abort     *abort            `json:",omitempty"`          // asks to abort a migration
+	Sync      *recordSync       `json:",omitempty"`          // asks to multicast a VM's changes in libvirt (clusvcadm --sync); local.Core answers
+	Observe   *observation      `json:",omitempty"`          // asks for the node's resource usage or for a VM screenshot
+	Reboot    *question         `json:",omitempty"`          // asks what the node knows about its own reboot
+	Addresses *vmQuestion       `json:",omitempty"`          // asks for the IP addresses of a VM
+	Persist   *vmQuestion       `json:",omitempty"`          // asks to define a transient VM in libvirt, before it is released
+	Answer    *answer           `json:"Rehearsed,omitempty"` // answers any of the questions above
+	KeyStep   *keyStep          `json:",omitempty"`
+	KeyDone   *keyDone          `json:",omitempty"`
+	KeyLeft   *keyLeft          `json:",omitempty"`
+	KeyFound  *keyFound         `json:",omitempty"`
+	PowerOff  *powerOff         `json:",omitempty"`
 }
 
 // removal announces that the sender is leaving permanently, so that its votes should no longer be expected.
@@ -46,14 +48,16 @@ type question struct {
 
 // answer is a member's reply to a question.
 type answer struct {
-	ID      string
-	Runs    []wire.FenceRun      `json:",omitempty"` // answers aside.Rehearse
-	Found   *cluster.Examination `json:",omitempty"` // answers aside.Examine
-	Ready   *readiness.Report    `json:",omitempty"` // answers aside.Check
-	Usage   *cluster.Usage       `json:",omitempty"` // answers aside.Observe
-	Image   []byte               `json:",omitempty"` // answers aside.Observe
-	Reboot  *cluster.RebootFacts `json:",omitempty"` // answers aside.Reboot
-	Problem string               `json:",omitempty"` // why the request failed
+	ID        string
+	Runs      []wire.FenceRun      `json:",omitempty"` // answers aside.Rehearse
+	Found     *cluster.Examination `json:",omitempty"` // answers aside.Examine
+	Ready     *readiness.Report    `json:",omitempty"` // answers aside.Check
+	Usage     *cluster.Usage       `json:",omitempty"` // answers aside.Observe
+	Image     []byte               `json:",omitempty"` // answers aside.Observe
+	Reboot    *cluster.RebootFacts `json:",omitempty"` // answers aside.Reboot
+	Addresses cluster.VMAddresses  `json:",omitempty"` // answers aside.Addresses
+	Running   bool                 `json:",omitempty"` // answers aside.Persist
+	Problem   string               `json:",omitempty"` // why the request failed
 }
 
 // awaited is a question that this node has sent and that is still unanswered.
@@ -111,6 +115,12 @@ func (d *Daemon) heard(ctx context.Context, a local.Aside) {
 	}
 	if q := what.Observe; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerObservation(ctx, *q) })
+	}
+	if q := what.Addresses; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerAddresses(ctx, *q) })
+	}
+	if q := what.Persist; q != nil && q.On == d.self {
+		d.wg.Go(func() { d.answerPersist(ctx, *q) })
 	}
 	if q := what.Reboot; q != nil && q.On == d.self {
 		d.wg.Go(func() { d.answerRebootFacts(ctx, *q) })

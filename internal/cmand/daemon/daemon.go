@@ -169,8 +169,10 @@ type Options struct {
 	HostTargets []readiness.Target
 	// Sizer measures this node and its VMs. If it is nil, their sizes stay unknown.
 	Sizer Sizer
-	// Observer measures the load and takes screenshots. If it is nil, both are refused.
+	// Observer measures the load, takes screenshots and reads addresses. If it is nil, they are refused.
 	Observer Observer
+	// Persister defines a VM in libvirt before it is released. If it is nil, a running VM cannot be released.
+	Persister Persister
 	// Rebooter runs the upgrade hooks and reboots this host. If it is nil, a rolling reboot stops at this node.
 	Rebooter Rebooter
 	// Override opens the pipe of fence_ack_manual; see OpenPipe. If it is nil, there is no pipe.
@@ -190,6 +192,7 @@ type Daemon struct {
 	healthChecks
 	examiner
 	observer
+	releaser
 
 	o            Options
 	executor     Executor
@@ -249,6 +252,7 @@ func New(o Options, config string) *Daemon {
 	d.configHistory = configHistory{link: l, o: &o}
 	d.recordSyncer = recordSyncer{link: l, executor: &d.executor, redefined: d.RecheckVM, definitions: &definitions{filepath.Join(o.StateDir, "definitions"), o.Log.Warn}}
 	d.observer = observer{link: l, host: o.Observer}
+	d.releaser = releaser{link: l, persister: o.Persister, daemon: d, turn: make(chan struct{}, 1)}
 	d.examiner = examiner{healthChecks: &d.healthChecks, examineHost: o.Examine, baseline: o.Baseline}
 	d.healthChecks = healthChecks{link: l, monitor: health.New(health.Options{
 		Node: self, Cluster: &d.healthChecks, Fencing: &d.fenceCommands, Prober: o.Prober, HostTargets: o.HostTargets, Log: o.Log})}

@@ -2,7 +2,6 @@ package daemon
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"strings"
 	"sync"
@@ -14,11 +13,12 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
-// Observer reads usage figures and screenshots of this node's VMs, for display (package hypervisor). No
+// Observer reads usage figures, screenshots and addresses of this node's VMs, for display (package hypervisor). No
 // decision depends on it.
 type Observer interface {
 	Usage(ctx context.Context) (cluster.Usage, error)
 	Screenshot(ctx context.Context, name string) ([]byte, error)
+	Addresses(ctx context.Context, name string) (cluster.VMAddresses, error)
 }
 
 const (
@@ -67,19 +67,14 @@ func (o *observer) Usage(ctx context.Context) ([]cluster.Usage, error) {
 
 // Screenshot asks the owner of a VM for a screenshot.
 func (o *observer) Screenshot(ctx context.Context, service string) ([]byte, error) {
-	var owner cluster.NodeID
-	if !o.query(ctx, func() {
-		if m := o.core.Manager(); m != nil {
-			r, _ := m.Record(service)
-			owner = r.Owner
-		}
-	}) {
-		return nil, errStopping
+	owner, err := o.vmOwner(ctx, service)
+	if err != nil {
+		return nil, err
 	}
-	a := answer{Problem: "it is not a running VM of the cluster"}
-	if name, isVM := strings.CutPrefix(service, "vm:"); isVM && owner != 0 {
+	a := answer{Problem: notRunningVM}
+	if owner != 0 {
 		o.log.Info("taking a screenshot", "service", service, "by", server.Caller(ctx))
-		a = o.askToObserve(ctx, owner, name)
+		a = o.askToObserve(ctx, owner, strings.TrimPrefix(service, "vm:"))
 	}
 	if a.Problem != "" {
 		return nil, &wire.Refusal{Code: wire.Invalid, Message: fmt.Sprintf("cannot take a screenshot of %s: %s", service, a.Problem)}
@@ -104,16 +99,10 @@ func (o *observer) answerObservation(ctx context.Context, q observation) {
 
 // observe asks the local libvirtd.
 func (o *observer) observe(ctx context.Context, screenshot string) answer {
-	c, err := o.ActiveConfig(ctx)
-	if err != nil {
-		return answer{Problem: err.Error()}
-	}
-	ctx, cancel := context.WithTimeoutCause(ctx, observeTime, errors.New("libvirtd did not answer in time"))
-	defer cancel()
-	a, err := wait.Call(ctx, func(ctx context.Context) (a answer, err error) {
+	return o.askLibvirt(ctx, observeTime, func(ctx context.Context) (a answer, err error) {
 		switch {
 		case o.host == nil:
-			err = errors.New("the node has no hypervisor")
+			err = errNoHypervisor
 		case screenshot != "":
 			a.Image, err = o.host.Screenshot(ctx, screenshot)
 		default:
@@ -122,8 +111,4 @@ func (o *observer) observe(ctx context.Context, screenshot string) answer {
 		}
 		return a, err
 	})
-	if err != nil {
-		return answer{Problem: c.Secrets.Redact(err.Error())}
-	}
-	return a
 }

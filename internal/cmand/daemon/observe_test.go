@@ -45,6 +45,10 @@ func (o observed) Screenshot(_ context.Context, name string) ([]byte, error) {
 	return fmt.Appendf(nil, "%s on %d", name, o.id), nil
 }
 
+func (o observed) Addresses(_ context.Context, name string) (cluster.VMAddresses, error) {
+	return cluster.VMAddresses{name: {fmt.Sprint("192.0.2.", o.id)}}, nil
+}
+
 func observedCluster(t *testing.T) (*daemontest.Cluster, observed) {
 	c, host := daemontest.New(t, 2), observed{asked: new(atomic.Int32), hangs: new(atomic.Int32)}
 	c.Adjust = func(id cluster.NodeID, o *daemon.Options) {

@@ -18,6 +18,12 @@ import (
 
 // Update checks a new cluster.conf and distributes it.
 func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.UpdateAnswer, error) {
+	return d.updateIf(ctx, file, text, func() string { return "" })
+}
+
+// updateIf is Update with a last condition. It calls `obstacle` after the checks, which can take long, and refuses the
+// update unless the result is empty.
+func (d *Daemon) updateIf(ctx context.Context, file string, text []byte, obstacle func() string) (wire.UpdateAnswer, error) {
 	text = conf.Portable(text)
 	doc, err := conf.Parse(file, text)
 	if err != nil {
@@ -52,6 +58,9 @@ func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.Upd
 	}
 	if len(errs) > 0 {
 		return wire.UpdateAnswer{To: c.Version, Faults: errs, Warnings: warnings}, nil
+	}
+	if problem := obstacle(); problem != "" {
+		return wire.UpdateAnswer{From: v.active.Version, To: c.Version, Problem: problem}, nil
 	}
 	by := server.Caller(ctx)
 	r, err := d.request(ctx, func(id string) rgmanager.Event {

@@ -125,6 +125,10 @@ type Interface struct {
 		Dev     string  `xml:"dev,attr"`
 		Address Address `xml:"address"`
 	} `xml:"source"`
+	MAC struct {
+		Address string `xml:"address,attr"`
+	} `xml:"mac"`
+	Model   typed       `xml:"model"`
 	Teaming typed       `xml:"teaming"`
 	Filters []FilterRef `xml:"filterref"`
 }

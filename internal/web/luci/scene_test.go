@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"image"
 	"image/png"
 	"log/slog"
@@ -144,6 +145,11 @@ func (o sceneObserver) Screenshot(context.Context, string) ([]byte, error) {
 	var screen bytes.Buffer
 	err := png.Encode(&screen, image.NewGray(image.Rect(0, 0, 640+int(o.id), 400)))
 	return screen.Bytes(), err
+}
+
+// Addresses reports an address that ends with 100 plus the node's ID.
+func (o sceneObserver) Addresses(context.Context, string) (cluster.VMAddresses, error) {
+	return cluster.VMAddresses{sceneMAC: {fmt.Sprint("192.0.2.", 100+int(o.id))}}, nil
 }
 
 // playConfig is playScene for a variant of the scene.
