@@ -4,65 +4,94 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/signal"
 	"strings"
+	"syscall"
 
 	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/ssh"
 )
 
-// releaseVM removes a VM from the cluster without stopping it. It freezes the VM first, because the
-// cluster does not stop a frozen service when it is removed.
+// releaseVM has cmand remove a VM from the cluster without stopping it.
 func (c *command) releaseVM(ctx context.Context, name string) error {
 	name = strings.TrimPrefix(name, "vm:")
+	service := "vm:" + name
 	l, err := c.openLive(ctx)
-	if err == nil {
-		err = c.release(ctx, l, name)
-	}
 	if err != nil {
-		return fmt.Errorf("cannot release vm:%s: %w", name, err)
+		return fmt.Errorf("cannot release %s: %w", service, err)
+	}
+	released, err := l.client.Release(ctx, service)
+	refusal, isRefusal := errors.AsType[*wire.Refusal](err)
+	switch {
+	case err == nil:
+	case !isRefusal:
+		return fmt.Errorf("cmand did not answer, so %s may or may not have been released; check with clustat: %s", service, wire.SystemError(err))
+	case refusal.Code == wire.Unsupported || refusal.Code == wire.BadRequest:
+		if released.Node, err = c.releaseInSteps(ctx, l, name); err != nil {
+			return fmt.Errorf("cannot release %s: %w", service, err)
+		}
+	default:
+		return refusal
+	}
+	if released.Node == "" {
+		c.say("Released %s. The cluster was not running it.", service)
+	} else {
+		c.say("Released %s. It keeps running on %s, without failover.", service, released.Node)
+	}
+	for _, start := range conf.Starts(l.config, l.state) {
+		if start.Service != service {
+			c.hint("%s (%s)", start, conf.Consequences(l.config, l.state)(start))
+		}
 	}
 	return nil
 }
 
-func (c *command) release(ctx context.Context, l *live, name string) error {
+// releaseInSteps releases a VM while a member runs release 0.4, which lacks the request. It freezes the VM first,
+// because the cluster does not stop a frozen service when it is removed. It returns the node that runs the VM.
+func (c *command) releaseInSteps(ctx context.Context, l *live, name string) (owner string, err error) {
 	service := "vm:" + name
 	next, err := backup.WithoutVM(l.text, name)
 	if err != nil {
-		return err
+		return "", err
 	}
 	if _, err := l.precheck(ctx, next); err != nil {
-		return err
+		return "", err
 	}
+	// A signal cancels only the step between the freeze and the update, because the outcome of a canceled request is
+	// unknown. A second signal ends the command at once.
+	interruptible, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM, syscall.SIGHUP)
+	defer stop()
+	context.AfterFunc(interruptible, stop)
+	ctx = context.WithoutCancel(ctx)
 	thaw := func(cause error) error { return cause }
 	if l.state.Service(service).Flags&cluster.Frozen == 0 {
 		if err := l.act(ctx, wire.Action{Verb: cluster.Freeze, Service: service}); err != nil {
-			return fmt.Errorf("cannot freeze it: %w", err)
+			return "", fmt.Errorf("cannot freeze it: %w", err)
 		}
 		thaw = func(cause error) error {
-			if err := l.act(context.WithoutCancel(ctx), wire.Action{Verb: cluster.Unfreeze, Service: service}); err != nil {
+			if err := l.act(ctx, wire.Action{Verb: cluster.Unfreeze, Service: service}); err != nil {
 				return fmt.Errorf("%w; the VM is still frozen: %v", cause, err)
 			}
 			return cause
 		}
 	}
-	owner, err := c.makePersistent(ctx, l, name)
+	owner, err = c.makePersistent(interruptible, l, name)
+	if interruptible.Err() != nil {
+		err = errors.New("the command was interrupted")
+	}
 	if err != nil {
-		return thaw(err)
+		return "", thaw(err)
 	}
 	if _, err := l.push(ctx, string(next)); errors.As(err, new(*refused)) {
-		return thaw(err)
+		return "", thaw(err)
 	} else if err != nil {
 		// Leave the VM frozen: the update may still take effect, and it would stop an unfrozen VM.
-		return fmt.Errorf("%w; the VM stays frozen", err)
+		return "", fmt.Errorf("%w; the VM stays frozen", err)
 	}
-	if owner == "" {
-		c.say("Released %s. The cluster was not running it.", service)
-	} else {
-		c.say("Released %s. It keeps running on %s, without failover.", service, owner)
-	}
-	return nil
+	return owner, nil
 }
 
 // persistScript makes the running libvirt domain $d persistent if it is transient. The domain's XML can

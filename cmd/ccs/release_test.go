@@ -1,0 +1,42 @@
+package main
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/testing/wiretest"
+)
+
+// releasingCluster is a cmand that has the release request. TestReleaseVM covers one that lacks it.
+type releasingCluster struct {
+	*setupCluster
+	err error
+}
+
+func (r releasingCluster) Release(_ context.Context, service string) (wire.Released, error) {
+	r.step("release " + service)
+	return wire.Released{Node: "n2"}, r.err
+}
+
+func TestReleaseVMAsksCmand(t *testing.T) {
+	const released = "Released vm:web. It keeps running on n2, without failover.\n"
+	for _, tc := range []struct {
+		err         error
+		steps, says string
+		status      int
+	}{
+		{nil, "release vm:web", released, 0},
+		{&wire.Refusal{Code: wire.Invalid, Message: "cannot release vm:web: disk full"}, "release vm:web", "cannot release vm:web: disk full", 1},
+		{&wire.Refusal{Code: wire.Unsupported}, "release vm:web,freeze,define on n2,update", released, 0},
+		{&wire.Refusal{Code: wire.BadRequest}, "release vm:web,freeze,define on n2,update", released, 0},
+	} {
+		s, ccs := newSetupCluster(t)
+		wiretest.Serve(t, releasingCluster{s, tc.err}, true)
+		status, out := ccs("--releasevm web")
+		if steps := strings.Join(s.steps, ","); steps != tc.steps || status != tc.status || !strings.Contains(out, tc.says) {
+			t.Errorf("cmand answers %v: steps %q, exit status %d, %q; want %q, %d, %q", tc.err, steps, status, out, tc.steps, tc.status, tc.says)
+		}
+	}
+}
