@@ -41,3 +41,39 @@ func TestReleasedVM(t *testing.T) {
 	enable(t, c.host2, "web")
 	wantOutput(t, c.host2, "virsh domblklist web", "web.overlay")
 }
+
+// TestVMDetailsAndRelease reads the interfaces, addresses and snapshots of a real guest from the other node, and
+// then releases the guest from there while it is transient.
+func TestVMDetailsAndRelease(t *testing.T) {
+	prereq.Long(t)
+	const get, mac = "curl -sS --unix-socket /run/cluster/cmand.sock http://cmand", "52:54:00:12:34:56"
+	c := newVMCluster(t)
+	for _, h := range c.Hosts {
+		shell(t, h, "ip link add guests type bridge; ip link set guests up")
+	}
+	c.addVM(t, "web", "", "<interface type='bridge'><mac address='"+mac+"'/><source bridge='guests'/><model type='virtio'/><rom enabled='no'/></interface>")
+	inShared(t, c.host1, "virsh define web.xml; virsh snapshot-create-as web clean")
+	c.form(t)
+	enable(t, c.host1, "web")
+	run(t, c.host1, "clusvcadm", "--sync", "vm:web")
+	wantOutput(t, c.host2, get+"/v1/details?service=vm:web",
+		`{"mac":"`+mac+`","type":"bridge","source":"guests","model":"virtio"}`, `{"name":"clean","created":`, `"state":"shutoff","current":true}`)
+	wantOutput(t, c.host2, get+"/v1/addresses?service=vm:web", "{}")
+	shell(t, c.host1, "ip neigh add 192.0.2.10 lladdr "+mac+" dev guests nud stale")
+	for _, h := range c.Hosts {
+		wantOutput(t, h, get+"/v1/addresses?service=vm:web", `{"`+mac+`":["192.0.2.10"]}`)
+	}
+
+	id := run(t, c.host1, "virsh", "domid", "web")
+	run(t, c.host1, "virsh", "undefine", "web")
+	wantOutput(t, c.host2, "ccs --releasevm web", "keeps running on "+c.host1.ClusterName())
+	wantOutput(t, c.host1, "virsh list --persistent --name; virsh snapshot-list web --name", "web\n", "clean\n")
+	awaitScript(t, c.host2, "clustat --check | grep 'WARNING - running, but not in cluster.conf: web'")
+
+	// The event stream ends with a mark, and the guest outlives the cluster.
+	wantOutput(t, c.host1, get+`/v1/events -N >/root/events & until [ -s /root/events ]; do sleep 0.1; done
+		cman_tool leave; wait; tail -n 1 /root/events`, `"left":true`)
+	if now := run(t, c.host1, "virsh", "domid", "web"); now != id {
+		t.Errorf("the domain ID has changed from %q to %q", id, now)
+	}
+}
