@@ -94,7 +94,8 @@ func (q *request) keep(d draft) {
 type review struct {
 	Base, Next int
 	Changes    []consequence
-	Errors     conf.Faults // faults that block the push
+	Starts     []consequence // stopped services that any push starts
+	Errors     conf.Faults   // faults that block the push
 	Warnings   conf.Faults
 	Said       []string
 	Seen       string // identifies the reviewed draft, so that request.push can detect a later change
@@ -105,7 +106,7 @@ type review struct {
 type consequence struct {
 	conf.Change
 	Does string
-	Harm bool // the change stops or restarts a service
+	Harm bool // the change stops or restarts a service, or starts one that was stopped
 }
 
 // Changed reports whether there is something to push.
@@ -146,9 +147,22 @@ func (p picture) review(d draft, types resource.Agents) (review, error) {
 	if len(r.Changes) == 0 {
 		r.Changes = []consequence{{Change: conf.Change{Subject: "text", Text: "formatting changed only"}}}
 	}
+	r.Starts = p.starts(config)
 	r.Errors = append(next.Check().Since(before.Check()), next.Beside(before, nil, nil)...).Blocking()
 	return r, nil
 }
+
+// starts lists the stopped services that an update to a configuration starts.
+func (p picture) starts(after *conf.Config) (all []consequence) {
+	effect := conf.Consequences(after, p.Status)
+	for _, c := range conf.Starts(after, p.Status) {
+		all = append(all, consequence{c, effect(c), true})
+	}
+	return all
+}
+
+// Effects returns the changes, followed by the starts that the push causes.
+func (r review) Effects() []consequence { return slices.Concat(r.Changes, r.Starts) }
 
 // reviewed returns the draft and its fully validated review.
 func (q *request) reviewed() (d draft, r review, err error) {

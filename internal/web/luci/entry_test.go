@@ -62,7 +62,7 @@ func TestEntryWording(t *testing.T) {
 	if got := p.Way(cluster.Entry{What: "drain", To: 4, NodeName: "host4"}); got != "host4" {
 		t.Errorf("a removed node is shown as %q; want host4", got)
 	}
-	if got := cluster.Stop.Info().Help; got != "Stops the service until a node joins or leaves." {
+	if got := cluster.Stop.Info().Help; got != "Stops the service until a node joins or leaves, or cluster.conf changes." {
 		t.Errorf("stop is explained as %q", got)
 	}
 }
