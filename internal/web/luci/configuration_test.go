@@ -256,3 +256,12 @@ func TestTokensThatAreSecrets(t *testing.T) {
 		t.Errorf("shown is\n%s\nwant\n%s", got, want)
 	}
 }
+
+func TestSummaryCountsHiddenAttributes(t *testing.T) {
+	l := start(t)
+	l.pushed(t, strings.Replace(running, `<vm name="web"/>`, `<vm name="web" autostart="1" exclusive="0" recovery="restart" migrate="live" max_restarts="3"/>`, 1))
+	_, page := l.as(t, "configure").get("/configuration")
+	if !containsAll(page, []string{"migrate live, and 1 more", "login admin, and 1 more"}) || strings.Contains(page, "hunter2") {
+		t.Errorf("the page is\n%s", page)
+	}
+}

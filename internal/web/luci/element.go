@@ -79,16 +79,35 @@ func branches(e conf.Element, at string, secrets *conf.Secrets) (all []branch) {
 			all = append(all, b.Children...)
 			continue
 		}
-		var words []string
-		for _, a := range c.Attrs() {
-			if a.Value != b.Name && !isSecret(secrets, c.Name(), a.Key, a.Value) && len(words) < 4 {
-				words = append(words, a.Key+" "+a.Value)
-			}
-		}
-		b.Says = strings.Join(words, ", ")
+		b.Says = attributeSummary(c, secrets)
 		all = append(all, b)
 	}
 	return all
+}
+
+// shownAttributes is the number of attributes in the summary of an element.
+const shownAttributes = 4
+
+// attributeSummary lists the first attributes of an element, except its name and its secrets, and counts the others.
+func attributeSummary(e conf.Element, secrets *conf.Secrets) string {
+	var words []string
+	hidden := 0
+	for _, a := range e.Attrs() {
+		switch {
+		case slices.Contains(identityKeys, a.Key) && a.Value == identity(e):
+		case len(words) == shownAttributes || isSecret(secrets, e.Name(), a.Key, a.Value):
+			hidden++
+		default:
+			words = append(words, a.Key+" "+a.Value)
+		}
+	}
+	switch {
+	case hidden > 0 && len(words) > 0:
+		words = append(words, fmt.Sprintf("and %d more", hidden))
+	case hidden > 0:
+		words = append(words, count(hidden, "hidden attribute"))
+	}
+	return strings.Join(words, ", ")
 }
 
 // edit applies a change to the draft, the session's edited copy of cluster.conf, and saves the result in the

@@ -161,13 +161,16 @@ func names(root conf.Element, place, tag string) (all []string) {
 
 // identity returns the name, ref or address that distinguishes an element from others with the same tag.
 func identity(e conf.Element) string {
-	for _, key := range []string{"name", "ref", "address"} {
+	for _, key := range identityKeys {
 		if v, ok := e.Attr(key); ok {
 			return v
 		}
 	}
 	return ""
 }
+
+// identityKeys are the attributes that can identify an element, in order of preference.
+var identityKeys = []string{"name", "ref", "address"}
 
 // ofFenceAgent returns the fields for a fence agent's parameters. A deprecated parameter is shown only if it
 // is in use, and then hides its replacement.
