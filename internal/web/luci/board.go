@@ -45,18 +45,19 @@ type column struct {
 type list struct {
 	mu    sync.Mutex
 	heard time.Time // when luci received the status that html was rendered from
+	seen  uint64    // feed.changes at that time
 	html  template.HTML
 }
 
 func (l *list) draw(b board) (template.HTML, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.html == "" || !l.heard.Equal(b.heard) {
+	if l.html == "" || !l.heard.Equal(b.heard) || l.seen != b.Seen {
 		var text strings.Builder
 		if err := render(&text, "lines", b); err != nil {
 			return "", err
 		}
-		l.heard, l.html = b.heard, template.HTML(text.String())
+		l.heard, l.seen, l.html = b.heard, b.Seen, template.HTML(text.String())
 	}
 	return l.html, nil
 }
@@ -127,6 +128,14 @@ func (p picture) columns() []column {
 		switch {
 		case p.Status.AwaitsFencing(m.ID):
 			c.Class, c.Word, c.Fenced = "bad", "fencing", true
+		case p.stopped() && m.Local:
+			c.Class, c.Word = "off", "stopped"
+		case p.stopped():
+			c.Class, c.Word = "off", "unknown"
+		case p.stopping && !m.Online:
+			c.Class, c.Word = "off", "offline"
+		case p.stopping && !m.Manager:
+			c.Class, c.Word = "busy", "stopping"
 		case p.rebootsByPlan(m.ID):
 			c.Class, c.Word = "busy", "rebooting"
 		case !m.Online:
@@ -244,20 +253,4 @@ func left(m *cluster.Migration) string {
 		return d.String()
 	}
 	return ""
-}
-
-// Summary returns one sentence that counts the online nodes and the running services.
-func (b board) Summary() string {
-	online, running := 0, 0
-	for _, c := range b.Columns {
-		if c.Online {
-			online++
-		}
-	}
-	for _, s := range b.Status.Services {
-		if s.State == cluster.Started {
-			running++
-		}
-	}
-	return fmt.Sprintf("%d of %d nodes are online, %d of %d services are running.", online, len(b.Columns), running, len(b.Status.Services))
 }

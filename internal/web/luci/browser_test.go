@@ -136,6 +136,7 @@ func presses() []press {
 		{"/fencing", `form[action="/rehearse"] button`, "", "", "rehearse", "operate"},
 		{link("/node", "name", node1), `form[action="/leave"] button`, "", node1, "leave {false false false}", "configure"},
 		{link("/node", "name", node3), `form[action="/fence"] button`, "", node3, "fence " + node3, "configure"},
+		{service, `.ways a[href^="/release"]`, `form[action="/release"] button`, "", "release " + web, "configure"},
 		{"/fencing", `form[action="/ack"] button`, "", node2, "ack " + node2, "configure"},
 	}
 	for _, verb := range []string{"relocate", "restart", "stop", "disable", "freeze"} {

@@ -257,6 +257,26 @@ func TestTokensThatAreSecrets(t *testing.T) {
 	}
 }
 
+func TestReviewAndReleaseNameEveryStart(t *testing.T) {
+	l := start(t)
+	st := sample()
+	st.Services = []cluster.Service{{Name: "vm:web", State: cluster.Started, Owner: 1}, {Name: "vm:db", State: cluster.Stopped}}
+	l.hears(t, st)
+	b := l.as(t, "configure")
+	_, page := b.post("/protect", "token", b.token(), "guest", name("guest"))
+	if !strings.Contains(page, `<td>vm:db is stopped</td><td class="bad">WILL BE STARTED`) {
+		t.Errorf("the review does not name the start:\n%s", page)
+	}
+	if _, page := b.get("/configuration"); !strings.Contains(page, "Your draft has 1 change.") {
+		t.Errorf("the start counts as a change:\n%s", page)
+	}
+	for service, want := range map[string]bool{"vm:web": true, "vm:db": false} {
+		if status, page := b.get("/release?service=" + service); status != 200 || strings.Contains(page, "vm:db is stopped (WILL BE STARTED") != want {
+			t.Errorf("the release of %s names the start of vm:db: %v\n%s", service, !want, page)
+		}
+	}
+}
+
 func TestSummaryCountsHiddenAttributes(t *testing.T) {
 	l := start(t)
 	l.pushed(t, strings.Replace(running, `<vm name="web"/>`, `<vm name="web" autostart="1" exclusive="0" recovery="restart" migrate="live" max_restarts="3"/>`, 1))

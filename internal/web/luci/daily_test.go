@@ -179,7 +179,7 @@ func (w workday) addVM() {
 	w.runsOn("erp", 2)
 	w.open("/")
 	w.sees("#protection", "vm:erp cannot restart: it needs 48 GiB and "+longName(3)+" has 24 GiB free.")
-	w.await(`document.getElementById("well").innerText == ""`)
+	w.sees("#well", "not protected")
 	w.fits("unprotected")
 	w.open(link("/node", "name", longName(2)))
 	w.press(`#now a[href^="/whatif"]`)

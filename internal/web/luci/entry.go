@@ -17,8 +17,20 @@ func keepsPlacement(e cluster.Entry) bool {
 	return slices.Contains([]string{"freeze", "unfreeze", "degraded", "convalesce"}, e.What)
 }
 
+// changedNothing reports whether a history entry is a request that the cluster refused, or had no need to act on.
+func changedNothing(e cluster.Entry) bool {
+	immediate := e.By != "" && e.Began == e.Ended && e.Failure == nil
+	// As in RHCS, enabling a VM that runs on another node is a success.
+	needless := e.From != 0 && (e.What == string(cluster.Enable) || e.From == e.To)
+	return e.Result == cluster.AlreadyRunning || immediate && (e.Result != cluster.Success || needless)
+}
+
+// isFault reports whether a history entry has a result that clusvcadm would report as an error.
+func isFault(e cluster.Entry) bool { return e.Result.ExitStatus() != 0 }
+
 // why explains a service's placement from its history. It returns "" if the history has no entry.
 func (p picture) why(past []cluster.Entry) string {
+	past = slices.DeleteFunc(slices.Clone(past), changedNothing)
 	if len(past) == 0 {
 		return ""
 	}

@@ -3,6 +3,7 @@ package luci
 import (
 	"slices"
 	"testing"
+	"time"
 
 	"fangnetz/internal/model/cluster"
 )
@@ -64,5 +65,49 @@ func TestEntryWording(t *testing.T) {
 	}
 	if got := cluster.Stop.Info().Help; got != "Stops the service until a node joins or leaves, or cluster.conf changes." {
 		t.Errorf("stop is explained as %q", got)
+	}
+}
+
+func TestFaultIsMarkedOnlyWhereItHappened(t *testing.T) {
+	p := twoMembers()
+	p.Status.Services = []cluster.Service{{Name: "vm:a", Owner: 2}}
+	past := []cluster.Entry{
+		{Service: "vm:a", What: "start", To: 1, Began: 1000, Ended: 2000},
+		{Service: "vm:a", What: "migrate", From: 1, To: 2, Began: 3000, Ended: 4000},
+		{Service: "vm:a", What: "enable", By: "root", From: 2, To: 2, Began: 5000, Ended: 5001, Result: cluster.AlreadyRunning},
+		{Service: "vm:a", What: "migrate", By: "root", From: 2, To: 1, Began: 6000, Ended: 7000, Result: cluster.Failure},
+	}
+	var faults []int
+	for _, r := range p.timeLine(past, "vm:a", time.UnixMilli(8000)).Rows {
+		faults = append(faults, len(r.Faults))
+	}
+	if !slices.Equal(faults, []int{1, 0}) {
+		t.Errorf("the nodes have %v fault marks; want one, for the migration to host1", faults)
+	}
+}
+
+func TestSinceIsTheArrival(t *testing.T) {
+	moves := arrivals{}.with([]cluster.Entry{
+		{Service: "vm:a", What: "migrate", From: 1, To: 2, Began: 19000, Ended: 20000},
+		{Service: "vm:a", What: "enable", By: "root", From: 1, To: 2, Began: 30000, Ended: 30000, Result: cluster.AlreadyRunning},
+	})
+	for want, s := range map[int64]cluster.Service{20: {Owner: 2, LastTransition: 10}, 40: {Owner: 2, LastTransition: 40}, 10: {Owner: 1, LastTransition: 10}} {
+		if s.Name = "vm:a"; moves.since(s) != want {
+			t.Errorf("since(%+v) = %d; want %d", s, moves.since(s), want)
+		}
+	}
+}
+
+func TestEnablingARunningVMMovesNothing(t *testing.T) {
+	p := twoMembers()
+	p.Status.Services = []cluster.Service{{Name: "vm:a", Owner: 2}}
+	for _, target := range []cluster.NodeID{0, 1} {
+		past := []cluster.Entry{
+			{Service: "vm:a", What: "migrate", By: "alice", From: 1, To: 2, Began: 50, Ended: 60},
+			{Service: "vm:a", What: "enable", By: "bob", From: 2, To: target, Began: 70, Ended: 70},
+		}
+		if got, _ := p.stays(past, 0, 100); !slices.Equal(got, []stay{{"vm:a", 1, 0, 60}, {"vm:a", 2, 60, 100}}) || p.why(past) != "migrate by alice" {
+			t.Errorf("target %d: stays = %v, why = %q", target, got, p.why(past))
+		}
 	}
 }

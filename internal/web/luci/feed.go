@@ -30,14 +30,18 @@ type feed struct {
 	// protection lists the services that would not survive a node failure. It is nil if cmand gave no report.
 	protection *cluster.Protection
 	usage      measurement
+	arrivals   arrivals // replaced, never modified
+	stopping   bool     // a planned stop of the cluster has begun; see feed.followStop
+	exited     bool     // the event stream has ended, and cmand has not answered since
 
 	usageWanted chan struct{} // signaled when a page wants new CPU and memory figures
+	moved       chan struct{} // signaled when a service may have changed its node
 	candidates  suits
 	drawn       list
 }
 
 func newFeed(c *wire.Client) *feed {
-	return &feed{cmand: c, changed: make(chan struct{}), usageWanted: make(chan struct{}, 1)}
+	return &feed{cmand: c, changed: make(chan struct{}), usageWanted: make(chan struct{}, 1), moved: make(chan struct{}, 1)}
 }
 
 // run keeps the feed up to date until ctx is done.
@@ -46,10 +50,10 @@ func (f *feed) run(ctx context.Context) {
 	wg.Go(func() {
 		for ctx.Err() == nil {
 			err := f.cmand.Watch(ctx, func(ev wire.Event) error {
-				f.set(func() { f.latest, f.heard, f.err = ev, time.Now(), nil })
+				f.set(func() { f.hear(ev) })
 				return nil
 			})
-			f.set(func() { f.err = err })
+			f.set(func() { f.err, f.exited = err, true })
 			wait.Sleep(ctx, 2*time.Second)
 		}
 	})
@@ -60,7 +64,17 @@ func (f *feed) run(ctx context.Context) {
 	})
 	wg.Go(func() { f.followProtection(ctx) })
 	wg.Go(func() { f.followUsage(ctx) })
+	wg.Go(func() { f.followArrivals(ctx) })
 	wg.Wait()
+}
+
+// hear stores the latest event. The caller must hold f.mu.
+func (f *feed) hear(ev wire.Event) {
+	if mayHaveMoved(f.latest, ev) {
+		wait.Wake(f.moved)
+	}
+	f.followStop(ev.Status)
+	f.latest, f.heard, f.err = ev, time.Now(), nil
 }
 
 // check polls the status to detect a hung cmand, whose event stream would stay open. The response also updates
@@ -71,11 +85,12 @@ func (f *feed) check(ctx context.Context) {
 	st, err := f.cmand.Status(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err == nil {
-		f.latest.Status, f.heard = st, time.Now()
-	}
 	if (err == nil) != (f.err == nil) {
 		f.tell()
+	}
+	// An answer that arrives after the last event of a cmand is older than that event.
+	if outdated := f.latest.Left; err == nil && !outdated {
+		f.hear(wire.Event{Status: st, Migrations: f.latest.Migrations})
 	}
 	f.err = err
 }
@@ -101,6 +116,9 @@ type picture struct {
 	err   error
 	Seen  uint64 // value of feed.changes at the time of the snapshot
 
+	stopping, exited bool // see the fields of feed
+	arrivals         arrivals
+
 	Protection *cluster.Protection
 	usage      measurement // CPU and memory use of the nodes; set only by feed.withUsage
 }
@@ -112,7 +130,8 @@ func (f *feed) now(ctx context.Context) (picture, <-chan struct{}) {
 	defer cancel()
 	for {
 		f.mu.Lock()
-		p, changed := picture{Event: f.latest, heard: f.heard, err: f.err, Seen: f.changes, Protection: f.protection}, f.changed
+		p, changed := picture{Event: f.latest, heard: f.heard, err: f.err, Seen: f.changes, Protection: f.protection,
+			stopping: f.stopping, exited: f.exited, arrivals: f.arrivals}, f.changed
 		f.mu.Unlock()
 		if !p.heard.IsZero() || p.err != nil || ctx.Err() != nil {
 			return p, changed

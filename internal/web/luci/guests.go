@@ -20,19 +20,12 @@ type guestLine struct {
 	Use          use
 	Migration    *cluster.Migration
 	Verbs        []cluster.Verb
+	IsVM         bool // the row is a <vm>, which can be released
 }
 
 // listVerbs are the actions that can be applied to a selection of VMs. Each row also offers them, except
 // Freeze.
 var listVerbs = []cluster.Verb{cluster.Migrate, cluster.Restart, cluster.Enable, cluster.Disable, cluster.Freeze, cluster.Unfreeze}
-
-// domainsOf returns libvirt's names of the VMs in a service.
-func domainsOf(s cluster.Service) []string {
-	if name, isVM := strings.CutPrefix(s.Name, "vm:"); isVM {
-		return []string{name}
-	}
-	return s.VMs
-}
 
 // guests serves the VMs page, which lists the cluster's VMs and the unmanaged libvirt domains.
 func (q *request) guests() error {
@@ -57,15 +50,18 @@ func (p picture) guestLines() (lines []guestLine) {
 	for _, c := range columns {
 		short[c.Name] = c.Short
 	}
-	for _, r := range p.rows(func(s cluster.Service) bool { return len(domainsOf(s)) > 0 }) {
-		g := guestLine{ID: r.Name, Name: strings.Join(domainsOf(r.Service), ", "), Service: r.Name, State: r.State.String(), Class: r.Class,
-			Use: p.UseOf(r.Service), Migration: r.Migration}
+	for _, r := range p.rows(func(s cluster.Service) bool { return len(s.Domains()) > 0 }) {
+		g := guestLine{ID: r.Name, Name: strings.Join(r.Domains(), ", "), Service: r.Name, State: r.State.String(), Class: r.Class,
+			Use: p.UseOf(r.Service), Migration: r.Migration, IsVM: r.IsVM()}
 		notes := r.Flags.Names()
 		if r.Runs {
 			g.Node = short[r.Node]
 		}
 		if r.Waits != "" {
 			notes = append(notes, "may still be running on "+short[r.Waits])
+		}
+		if p.Protection != nil && slices.Contains(p.Protection.RunningDisabled, r.Name) {
+			notes = append(notes, "started outside the cluster")
 		}
 		if len(r.VMs) > 0 {
 			notes = append(notes, "in "+r.Name)
@@ -79,7 +75,7 @@ func (p picture) guestLines() (lines []guestLine) {
 		g.Note = strings.Join(notes, ", ")
 		lines = append(lines, g)
 	}
-	for _, u := range p.unmanaged(p.managedDomains()) {
+	for _, u := range p.unmanaged(p.Status.ManagedDomains()) {
 		g := guestLine{ID: fmt.Sprintf("%s@%d", u.Name, u.NodeID), Name: u.Name, State: "shut off", Class: "off", Node: short[u.Node], Note: "unmanaged",
 			Use: p.guestUse(u.NodeID, u.Size, u.Name)}
 		if u.Running {
@@ -91,20 +87,11 @@ func (p picture) guestLines() (lines []guestLine) {
 	return lines
 }
 
-// managedDomains returns the libvirt domains of all services. After a configuration update, a node reports a
-// newly managed domain as unmanaged until it next lists its domains, so callers filter by this list.
-func (p picture) managedDomains() (domains []string) {
-	for _, s := range p.Status.Services {
-		domains = append(domains, domainsOf(s)...)
-	}
-	return domains
-}
-
 // protect adds the selected unmanaged VMs to the draft configuration and redirects to its review page. A VM
 // that is not running gets autostart="0".
 func (q *request) protect() error {
 	p, _ := q.site.feed.now(q.Context())
-	unmanaged := p.unmanaged(p.managedDomains())
+	unmanaged := p.unmanaged(p.Status.ManagedDomains())
 	err := q.edit(func(root conf.Element) error {
 		if len(q.PostForm["guest"]) == 0 {
 			return problem{http.StatusBadRequest, "Select at least one unmanaged guest."}

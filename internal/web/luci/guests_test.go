@@ -123,6 +123,7 @@ func TestRolesAndTokensForGuests(t *testing.T) {
 		}{
 			{1, "/vms", "Preview for selected", "/try", []string{"verb", "restart", "service", web, "service", db}, "Restart 1 VM<"},
 			{2, "/vms", "Protect…", "/protect", []string{"guest", name("guest")}, "Review configuration"},
+			{2, "/vms", "release…", "/release", []string{"service", web}, "release " + web},
 			{2, "/shutdown", `action="/shutdown"`, "/shutdown", []string{"typed", name("alpha")}, "leave {false true true}"},
 		} {
 			may := rank >= c.rank
@@ -159,10 +160,12 @@ func TestGuestRequestsThatAreRefused(t *testing.T) {
 	for _, path := range []string{"/try", "/act"} {
 		refused("Select at least one", path, "verb", "restart")
 		refused("Select at most 100", path, append(slices.Repeat([]string{"service", web}, wire.MaxPreview+1), "verb", "restart")...)
-		refused("Choose the node", path, "verb", "migrate", "service", web, "service", "service:a")
 		refused("does not exist", path, "verb", "stop", "service", web, "service", "vm:none")
 		refused("not an action for several", path, "verb", "lock", "service", web, "service", "service:a")
 	}
+	refused("Choose the node", "/act", "verb", "migrate", "service", web, "service", "service:a")
+	refused("is not a VM", "/release", "service", "service:a")
+	refused("does not exist", "/release", "service", "vm:none")
 	refused("Select at least one", "/protect")
 	refused("Nothing was changed", "/shutdown", "typed", "alpha")
 	st := sample()
@@ -181,5 +184,23 @@ func TestConsoleCommandsAreQuoted(t *testing.T) {
 	want := console{"clusvcadm --console 'vm:a b;c'", "virt-viewer --connect 'qemu+ssh://root@[2001:db8::1]/system' --domain-name 'a b;c'"}
 	if *got != want {
 		t.Errorf("Console() = %q; want %q", *got, want)
+	}
+}
+
+func TestBulkMigrationAsksForItsTarget(t *testing.T) {
+	l := start(t)
+	b := l.as(t, "operate")
+	status, text := b.post("/try", "token", b.token(), "verb", "migrate", "node", "", "service", name("vm:web"), "service", name("vm:db"))
+	if status != 200 || !containsAll(text, []string{"Migrate 2 VMs", `name="service" value="vm:db&lt;b&gt;`, `name="node" value="node3&lt;b&gt;`}) || strings.Contains(text, "<b>") {
+		t.Errorf("without a target: %d\n%s", status, text)
+	}
+	if _, text := b.post("/try", "token", b.token(), "verb", "migrate", "node", ""); !containsAll(text, []string{"<h1>Nothing was done", "Select at least one"}) {
+		t.Errorf("without a selection:\n%s", text)
+	}
+}
+
+func TestLoadIsAtMostFull(t *testing.T) {
+	if got := useOf(cluster.Load{CPUs: 2.02}, true, cluster.Size{CPUs: 2}, "CPU").CPU; got != "100% of 2 CPUs" {
+		t.Errorf("the load is %q", got)
 	}
 }

@@ -24,7 +24,7 @@ var pageFiles embed.FS
 // pages holds the templates of all pages.
 var pages = template.Must(template.New("").Funcs(template.FuncMap{
 	"link": link, "left": left, "word": word, "clock": clock, "ago": func(seconds int64) string { return clock(time.Unix(seconds, 0)) }, "mib": mib, "attempts": attempts, "count": count, "cause": cluster.FenceCause,
-	"help": func(v cluster.Verb) string { return v.Info().Help },
+	"fault": isFault, "help": func(v cluster.Verb) string { return v.Info().Help },
 }).ParseFS(pageFiles, "pages/*.html"))
 
 // request is an HTTP request of a logged-in user.
@@ -50,6 +50,9 @@ type view struct {
 	Tasks   []task // newest first
 	Recent  *task  // the latest task, if it is in progress or has just ended
 	Page    any
+	Actions bool // the service's actions stand beside the title
+
+	responds bool // the status is current
 }
 
 // Drafted pairs a summary of the draft configuration with the CSRF token, for the template "draft".
@@ -93,7 +96,8 @@ func menu(here string, right wire.Right, wrong []banner) []entry {
 func (q *request) show(name, title string, live bool, p picture, page any) error {
 	right := q.session.may(q.Context(), q.site.now())
 	v := view{picture: p, Title: title, User: q.session.user, Token: q.session.token, Live: live, Page: page,
-		Operate: right >= wire.Operate, Admin: right >= wire.Configure, Banners: banners(p, q.site.now())}
+		Operate: right >= wire.Operate, Admin: right >= wire.Configure, Banners: banners(p, q.site.now()),
+		Actions: name == "service" && right >= wire.Operate, responds: p.responding(q.site.now())}
 	v.Menu = menu(q.URL.Path, right, v.Banners)
 	q.session.mu.Lock()
 	for _, t := range q.session.tasks {
@@ -106,6 +110,9 @@ func (q *request) show(name, title string, live bool, p picture, page any) error
 	}
 	if len(v.Tasks) > 0 && name != "tasks" && (v.Tasks[0].Ended.IsZero() || q.site.now().Sub(v.Tasks[0].Ended) < shown) {
 		v.Recent = &v.Tasks[0]
+	}
+	if t := v.Recent; t != nil && t.What == shutdownTask && !t.Failed && p.Planned() {
+		v.Recent = nil // the banner of the planned stop says the same
 	}
 	v.Busy = slices.ContainsFunc(v.Tasks, func(t task) bool { return t.Ended.IsZero() })
 	// Only GET pages reload themselves, because a reload would lose the form data of a POST.
@@ -131,9 +138,22 @@ func (q *request) fail(status int, words string) {
 	q.w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	q.w.WriteHeader(status)
 	p, _ := q.site.feed.now(q.Context())
-	if q.show("problem", http.StatusText(status), false, p, words) != nil {
+	if q.show("problem", failureTitle(status), false, p, words) != nil {
 		io.WriteString(q.w, "luci cannot display this page")
 	}
+}
+
+// failureTitle returns the title of an error page.
+func failureTitle(status int) string {
+	switch status {
+	case http.StatusBadRequest, http.StatusConflict:
+		return "Nothing was done"
+	case http.StatusForbidden:
+		return "Permission denied"
+	case http.StatusNotFound:
+		return "Not found"
+	}
+	return "The request failed"
 }
 
 func (q *request) redirect(to string) { http.Redirect(q.w, q.Request, to, http.StatusSeeOther) }

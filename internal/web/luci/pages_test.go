@@ -40,7 +40,7 @@ func TestNamesAreText(t *testing.T) {
 		}
 		todo = append(todo, links(text)...)
 	}
-	for _, path := range []string{link("/service", "name", name("vm:db")), link("/node", "name", name("node2")), "/vms", "/fencing", "/history", "/tasks", "/assets/luci.css"} {
+	for _, path := range []string{link("/release", "service", name("vm:web")), link("/service", "name", name("vm:db")), link("/node", "name", name("node2")), "/vms", "/fencing", "/history", "/tasks", "/assets/luci.css"} {
 		if !seen[path] {
 			t.Errorf("nothing leads to %s", path)
 		}

@@ -9,11 +9,13 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// parts holds the disks of a VM or the resources of a service.
+// parts holds the devices and snapshots of a VM, or the resources of a service.
 type parts struct {
 	Disks     []cluster.VMDisk
+	Network   *vmNetwork // nil for a <service>, or if the record is unavailable
+	Snapshots []cluster.VMSnapshot
 	Resources []resourceRow
-	Problem   string // why the disks or resources could not be listed
+	Problem   string // why the parts could not be listed
 }
 
 // resourceRow is a resource with its children.
@@ -27,8 +29,8 @@ func (q *request) parts(r row) (p parts) {
 	ctx, cancel := context.WithTimeout(q.Context(), patience)
 	defer cancel()
 	var err error
-	if strings.HasPrefix(r.Name, "vm:") {
-		p.Disks, err = q.site.feed.cmand.Disks(ctx, r.Name)
+	if r.IsVM() {
+		p, err = q.vmParts(ctx, r)
 	} else {
 		p.Resources, err = q.resources(ctx, r)
 	}
@@ -36,6 +38,17 @@ func (q *request) parts(r row) (p parts) {
 		p.Problem = explain(err)
 	}
 	return p
+}
+
+func (q *request) vmParts(ctx context.Context, r row) (p parts, err error) {
+	if p.Disks, err = q.site.feed.cmand.Disks(ctx, r.Name); err != nil {
+		return p, err
+	}
+	details, err := q.site.feed.cmand.Details(ctx, r.Name)
+	if err == nil {
+		p.Network, p.Snapshots = new(q.network(r, details.Interfaces)), details.Snapshots
+	}
+	return p, err
 }
 
 func (q *request) resources(ctx context.Context, r row) ([]resourceRow, error) {

@@ -41,16 +41,6 @@ func (f *feed) fetchProtection(ctx context.Context) {
 	}
 }
 
-// Healthy reports whether there is no banner, every service is started, stopped or disabled, and every started
-// service is known to survive the failure of any one node.
-func (v view) Healthy() bool {
-	unsettled := func(s cluster.Service) bool {
-		return s.State != cluster.Started && s.State != cluster.Disabled && s.State != cluster.Stopped
-	}
-	protected := v.Protection != nil && len(v.Protection.Risks) == 0
-	return protected && len(v.Banners) == 0 && !slices.ContainsFunc(v.Status.Services, unsettled)
-}
-
 // RisksOf returns the failover risks (services that would not survive a node failure) that concern the named
 // node or service.
 func (p picture) RisksOf(name string) (risks []cluster.Risk) {

@@ -77,7 +77,7 @@ func inFrontOf(t testing.TB, c *daemontest.Cluster, right wire.Right) *lab {
 	ctx, cancel := context.WithCancel(context.Background())
 	var served sync.WaitGroup
 	served.Go(func() {
-		if err := (&server.Server{Backend: c.Node(1), Rights: func(uint32, []uint32) wire.Right { return right }}).Serve(ctx, l); err != nil {
+		if err := (&server.Server{Backend: sceneBackend{c.Node(1)}, Rights: func(uint32, []uint32) wire.Right { return right }}).Serve(ctx, l); err != nil {
 			t.Error(err)
 		}
 	})
@@ -94,6 +94,18 @@ func inFrontOf(t testing.TB, c *daemontest.Cluster, right wire.Right) *lab {
 	return s
 }
 
+// sceneBackend adds the interfaces and snapshots that the simulated VMs lack.
+type sceneBackend struct{ *daemontest.Node }
+
+func (b sceneBackend) Details(ctx context.Context, service string) (cluster.VMDetails, error) {
+	_, err := b.Node.Details(ctx, service)
+	return cluster.VMDetails{
+		Interfaces: []cluster.VMInterface{{MAC: sceneMAC, Type: "bridge", Source: "br0", Model: "virtio"}},
+		Snapshots:  []cluster.VMSnapshot{{Name: "before-upgrade", Created: 1780000000, State: "shutoff", Current: true}}}, err
+}
+
+const sceneMAC = "52:54:00:12:34:56"
+
 // playScene starts the scene and luci in front of it, where everybody is root.
 func playScene(t *testing.T) (*daemontest.Cluster, *lab) { return playConfig(t, scene) }
 
@@ -108,6 +120,8 @@ func (sceneHost) Guests(context.Context) (guests []cluster.Guest, _ error) {
 	}
 	return guests, nil
 }
+
+func (sceneHost) MakePersistent(context.Context, conf.Service) (bool, error) { return true, nil }
 
 func (h sceneHost) Fence(ctx context.Context, c *conf.Config, a rgmanager.Fence) ([]cluster.Attempt, error) {
 	tried, err := h.World.Fence(ctx, c, a)
@@ -158,6 +172,7 @@ func playConfig(t *testing.T, config string, adjust ...func(*daemontest.Cluster,
 	c := daemontest.New(t, 2)
 	c.Adjust = func(id cluster.NodeID, o *daemon.Options) {
 		o.Sizer, o.Fencer, o.Observer = sceneHost{c.World}, sceneHost{c.World}, sceneObserver{c.World, id}
+		o.Persister = sceneHost{c.World}
 		for _, f := range adjust {
 			f(c, id, o)
 		}

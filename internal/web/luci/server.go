@@ -77,6 +77,8 @@ func (s *site) handler() http.Handler {
 		"GET /shutdown":   (*request).shutdownGuide,
 		"POST /try":       (*request).try, // a selection of VMs is too long for a URL
 		"POST /protect":   (*request).protect,
+		"GET /release":    (*request).confirmRelease,
+		"POST /release":   (*request).release,
 		"POST /shutdown":  (*request).shutdown,
 		"GET /reboot":     (*request).previewReboot,
 		"POST /reboot":    (*request).reboot,

@@ -47,6 +47,8 @@ type session struct {
 	draft    draft
 	shown    []byte // the draft text that the XML editor last showed
 	masker   masker
+
+	lookups lookups // has its own lock
 }
 
 // sessions holds all sessions by ID. They are lost when luci exits.

@@ -43,9 +43,22 @@ func (b batch) what(n int) action {
 	return w
 }
 
+// askForTarget shows the nodes to which the selected VMs can be migrated, and keeps the selection.
+func (q *request) askForTarget(p picture) error {
+	services := q.Form["service"]
+	return q.show("choose target", "Migrate "+count(len(services), "VM"), false, p, struct {
+		Services []string
+		Names    string
+		Columns  []column
+	}{services, cluster.Abbreviate(services), p.columns()})
+}
+
 // trySeveral shows the dry run of a batch. The page's confirmation button submits only the actions that would
 // succeed.
 func (q *request) trySeveral(p picture) error {
+	if q.FormValue("verb") == string(cluster.Migrate) && q.FormValue("node") == "" {
+		return q.askForTarget(p)
+	}
 	b, err := q.formBatch(p)
 	if err != nil {
 		return err

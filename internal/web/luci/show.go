@@ -20,6 +20,7 @@ type row struct {
 	Class     string // CSS class: good, busy, off or bad
 	Migration *cluster.Migration
 	Waits     string // the node that must be fenced before the service can start, if any
+	Since     int64  // when the service entered its state on this node, in Unix seconds
 }
 
 // rows returns a row for each service that passes the given filter.
@@ -29,7 +30,7 @@ func (p picture) rows(want func(cluster.Service) bool) []row {
 		if !want(s) {
 			continue
 		}
-		r := row{Service: s, Node: p.NodeName(s.Owner), Runs: s.Owner != 0, Class: "busy", Migration: p.migration(s.Name), Waits: p.waitsFor(s)}
+		r := row{Service: s, Node: p.NodeName(s.Owner), Runs: s.Owner != 0, Class: "busy", Migration: p.migration(s.Name), Waits: p.waitsFor(s), Since: p.arrivals.since(s)}
 		if !r.Runs {
 			r.Node = p.NodeName(s.LastOwner)
 		}
@@ -41,7 +42,7 @@ func (p picture) rows(want func(cluster.Service) bool) []row {
 		case cluster.Failed:
 			r.Class = "bad"
 		}
-		outOfService := s.Incident != nil && (s.Incident.Kind == cluster.IncidentDown || s.Incident.Kind == cluster.IncidentImpaired)
+		outOfService := s.Incident != nil && !p.stopping && (s.Incident.Kind == cluster.IncidentDown || s.Incident.Kind == cluster.IncidentImpaired)
 		if len(s.DuplicateOn) > 1 || outOfService {
 			r.Class = "bad"
 		}
@@ -72,6 +73,7 @@ func (q *request) service() error {
 	}
 	all, err := q.past("")
 	own := slices.DeleteFunc(slices.Clone(all), func(e cluster.Entry) bool { return e.Service != s.Name })
+	p.arrivals = p.arrivals.with(own)
 	r := p.rows(func(o cluster.Service) bool { return o.Name == s.Name })[0]
 	return q.show("service", s.Name, true, p, struct {
 		row
@@ -153,6 +155,7 @@ func (q *request) node() error {
 		}
 	}
 	past, _ := q.past("")
+	p.arrivals = p.arrivals.with(past)
 	return q.show("node", m.Name, true, p, struct {
 		column
 		Voter    cluster.Voter

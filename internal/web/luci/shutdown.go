@@ -27,9 +27,10 @@ func (q *request) shutdownGuide() error {
 	}
 	q.session.mu.Unlock()
 	down := p.err != nil
+	stopped := ended && down || p.stopping && p.stopped()
 	stopping := underWay || p.Status.Manager.Stopping && !down
 	st := p.Status
-	if ended && down {
+	if stopped {
 		// cmand may have exited before it reported the last stops, so keep only the frozen services.
 		st.Manager.Stopping = true
 		st.Services = slices.DeleteFunc(slices.Clone(st.Services), func(s cluster.Service) bool { return s.Flags&cluster.Frozen == 0 })
@@ -42,7 +43,7 @@ func (q *request) shutdownGuide() error {
 		Stopped  bool
 		Active   []row
 		Failed   []row
-	}{notices, p.shutdownObstacle(), stopping, ended && down,
+	}{notices, p.shutdownObstacle(), stopping, stopped,
 		p.rows(func(s cluster.Service) bool { return s.Owner != 0 }), p.rows(func(s cluster.Service) bool { return s.State == cluster.Failed })})
 }
 

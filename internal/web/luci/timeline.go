@@ -1,6 +1,7 @@
 package luci
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -19,6 +20,7 @@ type stay struct {
 // mishap is a failed operation on a service.
 type mishap struct {
 	Service string
+	Node    cluster.NodeID // where the operation failed
 	At      int64
 	Words   string
 }
@@ -44,11 +46,15 @@ func (p picture) stays(past []cluster.Entry, from, now int64) (all []stay, wrong
 				}
 			}
 		}
-		if e.Service == "" || e.From == 0 && e.To == 0 {
+		if e.Service == "" || e.From == 0 && e.To == 0 || changedNothing(e) {
 			continue
 		}
 		if e.Result != 0 {
-			wrong = append(wrong, mishap{e.Service, e.Ended, fmt.Sprintf("%s: %v. %s", e.What, e.Result, e.Reason)})
+			on := cmp.Or(e.To, e.From)
+			if e.Failure != nil {
+				on = cmp.Or(e.Failure.Node, on)
+			}
+			wrong = append(wrong, mishap{e.Service, on, e.Ended, fmt.Sprintf("%s: %v. %s", e.What, e.Result, e.Reason)})
 			continue
 		}
 		if !seen[e.Service] && e.From != 0 {
@@ -78,7 +84,7 @@ func (p picture) stays(past []cluster.Entry, from, now int64) (all []stay, wrong
 			leave(s.Name, gone*1000)
 		}
 		if s.Owner != 0 && open[s.Name] == nil {
-			open[s.Name] = &stay{Service: s.Name, Node: s.Owner, From: s.LastTransition * 1000}
+			open[s.Name] = &stay{Service: s.Name, Node: s.Owner, From: p.arrivals.since(s) * 1000}
 		}
 		leave(s.Name, now)
 	}
@@ -173,11 +179,12 @@ func (p picture) timeLine(past []cluster.Entry, service string, now time.Time) t
 	}
 	for _, w := range wrong {
 		if w.At > from && (service == "" || w.Service == service) {
-			for _, r := range tracks {
-				if service != "" || r.Name == w.Service {
-					r.Faults = append(r.Faults, span{X: at(w.At), Words: w.Words})
-				}
+			on := ""
+			if service != "" {
+				on = p.shortNames([]string{p.NodeName(w.Node)})
 			}
+			r := find(w.Service, on)
+			r.Faults = append(r.Faults, span{X: at(w.At), Words: w.Words})
 		}
 	}
 	for i, c := range columns {

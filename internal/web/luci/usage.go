@@ -65,7 +65,8 @@ func useOf(load cluster.Load, measured bool, size cluster.Size, cpu string) use 
 		u.CPU, u.Memory = count(size.CPUs, cpu), size.Memory.String()
 	}
 	if measured && size.CPUs > 0 {
-		u.CPU = fmt.Sprintf("%.0f%% of %s", 100*load.CPUs/float64(size.CPUs), u.CPU)
+		// The kernel counts CPU time in ticks, and QEMU has more threads than vCPUs, so the load can exceed the size.
+		u.CPU = fmt.Sprintf("%.0f%% of %s", min(100, 100*load.CPUs/float64(size.CPUs)), u.CPU)
 		if load.Memory > 0 {
 			u.Memory = load.Memory.String() + " of " + u.Memory
 		}
@@ -86,7 +87,7 @@ func (p picture) guestUse(node cluster.NodeID, size cluster.Size, domains ...str
 }
 
 // UseOf returns the load of the VMs in a service.
-func (p picture) UseOf(s cluster.Service) use { return p.guestUse(s.Owner, s.Size, domainsOf(s)...) }
+func (p picture) UseOf(s cluster.Service) use { return p.guestUse(s.Owner, s.Size, s.Domains()...) }
 
 // NodeUse describes the load of a node, or why it is unknown.
 func (p picture) NodeUse(m cluster.Member) string {
@@ -102,5 +103,5 @@ func (p picture) NodeUse(m cluster.Member) string {
 		return "Measuring the usage…"
 	}
 	node := useOf(u.Load, true, m.Capacity.Host, "CPU")
-	return "In use: " + node.CPU + ", " + node.Memory
+	return "In use: " + node.CPU + ", " + node.Memory + " installed"
 }

@@ -1,0 +1,68 @@
+package luci
+
+import (
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+
+	"fangnetz/internal/admin/backup"
+	"fangnetz/internal/api/wire"
+	"fangnetz/internal/model/cluster"
+)
+
+// IsVM reports whether the row shows a <vm>, as opposed to a <service>.
+func (r row) IsVM() bool { return strings.HasPrefix(r.Name, "vm:") }
+
+// formRelease returns the VM that a release form names.
+func (q *request) formRelease(p picture) (row, error) {
+	if q.session.may(q.Context(), q.site.now()) < wire.Configure {
+		return row{}, problem{http.StatusForbidden, "Only an administrator can release a VM."}
+	}
+	s, err := p.find(q.FormValue("service"))
+	if err != nil {
+		return row{}, err
+	}
+	r := p.rows(func(o cluster.Service) bool { return o.Name == s.Name })[0]
+	if !r.IsVM() {
+		return row{}, problem{http.StatusBadRequest, s.Name + " is not a VM, so it cannot be released."}
+	}
+	return r, nil
+}
+
+// confirmRelease explains the release of a VM and asks for a confirmation.
+func (q *request) confirmRelease() error {
+	p, _ := q.site.feed.now(q.Context())
+	r, err := q.formRelease(p)
+	if err != nil {
+		return err
+	}
+	active, err := q.inForce(0)
+	if err != nil {
+		return err
+	}
+	config, err := backup.Load(active.Text)
+	if err != nil {
+		return err
+	}
+	return q.show("release", "Release "+r.Name, false, p, struct {
+		row
+		Starts []consequence
+	}{r, slices.DeleteFunc(p.starts(config), func(c consequence) bool { return c.Service == r.Name })})
+}
+
+// release removes a VM from the cluster without stopping it, like ccs --releasevm.
+func (q *request) release() error {
+	p, _ := q.site.feed.now(q.Context())
+	r, err := q.formRelease(p)
+	if err != nil {
+		return err
+	}
+	return q.begin("release "+r.Name, "/vms", func(ctx context.Context, c *wire.Client) (outcome, error) {
+		released, err := c.Release(ctx, r.Name)
+		if released.Node == "" {
+			return outcome{words: "Released. The cluster was not running it."}, err
+		}
+		return outcome{words: "Released. It keeps running on " + released.Node + ", without failover."}, err
+	})
+}

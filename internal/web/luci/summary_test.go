@@ -1,0 +1,64 @@
+package luci
+
+import (
+	"html"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"fangnetz/internal/model/cluster"
+)
+
+// healthyPicture has two members and one protected VM.
+func healthyPicture() picture {
+	p := picture{heard: time.Unix(1, 0), Protection: &cluster.Protection{Services: 1}}
+	p.Status = cluster.Status{Quorate: true, Local: 1, Services: []cluster.Service{{Name: "vm:a", State: cluster.Started, Owner: 1}, {Name: "vm:off", State: cluster.Disabled}}}
+	for i, node := range []string{"n1", "n2"} {
+		p.Status.Members = append(p.Status.Members, cluster.Member{Name: node, ID: cluster.NodeID(i + 1), Configured: true, Online: true, Manager: true, Capacity: &cluster.Capacity{}})
+	}
+	return p
+}
+
+func TestSummary(t *testing.T) {
+	const healthy = "The cluster is healthy."
+	guests := func(all ...cluster.Guest) func(*picture) {
+		return func(p *picture) { p.Status.Members[1].Capacity.Unmanaged = all }
+	}
+	for _, c := range []struct {
+		change func(*picture)
+		want   []string
+	}{
+		{func(*picture) {}, []string{healthy, "2 of 2 nodes online, 1 of 2 services started, 1 guest running."}},
+		{guests(cluster.Guest{Name: "template"}, cluster.Guest{Name: "a", Running: true}), []string{healthy, "1 guest running"}},
+		{guests(cluster.Guest{Name: name("x"), Running: true}), []string{"1 running guest is not protected.", "2 guests running", "Not in cluster.conf: " + name("x")}},
+		{func(p *picture) { p.Protection.RunningDisabled = []string{"vm:off"} }, []string{"2 guests running", "last seen running; enable or disable: off"}},
+		{func(p *picture) { p.Protection.Pinned = []string{"vm:a"} }, []string{"Allowed on one node only: a"}},
+		{func(p *picture) { p.Protection.Risks = []cluster.Risk{{Services: []string{"vm:a"}}} }, []string{"At risk if a node fails: a"}},
+		{func(p *picture) { p.Protection = nil }, []string{"protection of the services is unknown"}},
+		{func(p *picture) { p.Protection.FencedOnlyByBMC = []string{name("n1")} }, []string{healthy, "This assumes", "Only a BMC can fence " + name("n1")}},
+		{func(p *picture) { p.Protection.FenceUnchecked = []string{"n2"} }, []string{healthy, "The fence devices of n2 work"}},
+		{func(p *picture) { p.Status.Members[1].Capacity = nil }, []string{"No unmanaged guest runs on n2"}},
+		{func(p *picture) { p.Status.Members[1].Online = false }, []string{"1 of 2 nodes online"}},
+	} {
+		p := healthyPicture()
+		c.change(&p)
+		var page strings.Builder
+		if err := render(&page, "summary", view{picture: p, responds: true, Banners: banners(p, p.heard)}.Summary()); err != nil {
+			t.Fatal(err)
+		}
+		text := html.UnescapeString(regexp.MustCompile(`<[^>]*>`).ReplaceAllString(page.String(), ""))
+		if !containsAll(text, c.want) || strings.Contains(text, healthy) != (c.want[0] == healthy) {
+			t.Errorf("the summary is %q; want %q", text, c.want)
+		}
+	}
+}
+
+func TestProtectionSummaryNamesItsLimits(t *testing.T) {
+	p := healthyPicture()
+	p.Protection.FencedOnlyByBMC = []string{"n1"}
+	p.Status.Members[0].Capacity.Unmanaged = []cluster.Guest{{Name: "x", Running: true}}
+	if got := p.ProtectionSummary(); !strings.HasSuffix(got, "provided that the failed node can be fenced. Unmanaged guests do not fail over: x.") {
+		t.Errorf("ProtectionSummary() = %q", got)
+	}
+}
