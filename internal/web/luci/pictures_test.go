@@ -45,6 +45,8 @@ func TestPictures(t *testing.T) {
 	}
 	p.open("/vms")
 	p.await(`document.body.innerText.includes("In use")`)
+	p.open("/service?name=vm:web")
+	p.await(`document.body.innerText.includes("192.0.2.101")`)
 	all(map[string]string{"status": "/", "vms": "/vms", "service": "/service?name=vm:web", "node": "/node?name=node1.example.com", "history": "/history", "fencing": "/fencing",
 		"whatif": "/whatif?asked=1&up=node2.example.com&up=node3.example.com", "doctor": "/doctor", "configuration": "/configuration", "text": "/configuration/text",
 		"element": "/configuration/element?at=rm/vm=web", "device": "/configuration/element?at=fencedevices/fencedevice=bmc1", "drain": "/try?verb=drain&node=node1.example.com"})
