@@ -2,11 +2,13 @@ package doctor
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
 
 	"fangnetz/internal/host/readiness"
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 )
 
@@ -34,7 +36,11 @@ func directPath(ctx context.Context, h *host, say *notes) error {
 		}
 		if vm.Memory.TLS && first(h.Node.Name) {
 			if err := h.Certificates(vm); err != nil {
-				say.warn("ls -l /etc/pki/qemu # see https://libvirt.org/kbase/tlscerts.html", "migrations with TLS need valid certificates on this node: %v", err)
+				report := say.fault
+				if errors.Is(err, cluster.ErrExpires) {
+					report = say.warn
+				}
+				report("ls -l /etc/pki/qemu # see https://libvirt.org/kbase/tlscerts.html", "migrations with TLS need valid certificates on this node: %v", err)
 			}
 		}
 		for _, n := range h.peers() {

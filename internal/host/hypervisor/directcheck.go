@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"fangnetz/internal/model/cluster"
 	"fangnetz/internal/model/conf"
 	"fangnetz/internal/sys/ssh"
 )
@@ -89,7 +90,7 @@ func checkCertificate(prefix string, roots *x509.CertPool, usage x509.ExtKeyUsag
 		return fmt.Errorf("%s: %w", file, err)
 	}
 	if time.Until(leaf.NotAfter) < certificateNotice {
-		return fmt.Errorf("%s expires on %s", file, leaf.NotAfter.Format(time.DateOnly))
+		return fmt.Errorf("%s %w on %s", file, cluster.ErrExpires, leaf.NotAfter.Format(time.DateOnly))
 	}
 	return nil
 }

@@ -8,6 +8,9 @@ import (
 // ErrMigrationAborted is the cancellation cause of a migration that an administrator has aborted.
 var ErrMigrationAborted = errors.New("aborted")
 
+// ErrExpires marks a certificate for migrations that is still valid, but not for long.
+var ErrExpires = errors.New("expires")
+
 // Progress is one sample of the statistics of a running migration.
 type Progress struct {
 	Total     uint64  `json:"total"`                // bytes
