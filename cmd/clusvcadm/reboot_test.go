@@ -119,3 +119,11 @@ func TestFollowReboot(t *testing.T) {
 		}
 	}
 }
+
+func TestRebootNamesAForcedPowerOff(t *testing.T) {
+	serve(t, &rebootCmand{plans: []*cluster.RebootPlan{{State: cluster.PlanDone, Began: 5}}, history: []cluster.Entry{
+		{What: "destroy", Service: "vm:earlier", Ended: 4}, {What: "destroy", Service: "vm:web", Ended: 6, Reason: "forced power-off: timeout"}}})
+	if got := clusvcadm("--reboot", "all", "--stop-vms"); got.exit != 0 || got.stderr != "Warning: vm:web: forced power-off: timeout\n" {
+		t.Errorf("clusvcadm --reboot = %+v", got)
+	}
+}

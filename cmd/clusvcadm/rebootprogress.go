@@ -68,10 +68,16 @@ func (c *command) followReboot(ctx context.Context, before cluster.Status, patie
 
 // rebootResult prints how the plan has ended, and returns the exit status.
 func (c *command) rebootResult(ctx context.Context, v *rebootView) int {
+	history, _ := c.client.History(ctx, "") // without it, the result of a replaced plan stays unknown
+	for _, e := range history {
+		if v.plan != nil && e.What == "destroy" && e.Ended >= v.plan.Began {
+			fmt.Fprintf(c.stderr, "Warning: %s: %s\n", e.Service, e.Reason)
+		}
+	}
 	why := "the rolling reboot has ended early; see clustat --history"
 	switch p := v.plan; {
 	case p == nil:
-	case p.State == cluster.PlanDone, v.replaced && c.completed(ctx, p):
+	case p.State == cluster.PlanDone, v.replaced && completed(p, history):
 		fmt.Fprintln(c.stdout, "Success: all nodes are done")
 		return 0
 	case p.Incident != nil:
@@ -85,8 +91,7 @@ func (c *command) rebootResult(ctx context.Context, v *rebootView) int {
 
 // completed reports whether the history shows all nodes of a plan as done. The next plan can replace one before
 // its end is seen.
-func (c *command) completed(ctx context.Context, p *cluster.RebootPlan) bool {
-	entries, _ := c.client.History(ctx, "") // without the history, the result stays unknown
+func completed(p *cluster.RebootPlan, entries []cluster.Entry) bool {
 	return !slices.ContainsFunc(p.Pending(), func(n cluster.RebootNode) bool {
 		return !slices.ContainsFunc(entries, func(e cluster.Entry) bool {
 			return (e.What == "reboot" || e.What == "reboot-skipped") && e.To == n.ID && e.Ended >= p.Began && e.Result == cluster.Success

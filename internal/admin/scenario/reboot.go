@@ -11,7 +11,7 @@ import (
 
 // rebootVerbs are the commands of a rolling reboot.
 var rebootVerbs = []verb{
-	{name: "reboot", form: "[NODE] [all] [stop-vms] [at NODE]", help: "clusvcadm --reboot", run: (*World).requestReboot},
+	{name: "reboot", form: "[NODE] [all] [if-needed] [stop-vms] [at NODE]", help: "clusvcadm --reboot", run: (*World).requestReboot},
 	{name: "cancel-reboot", form: "[at NODE]", help: "clusvcadm --cancel-reboot", run: (*World).requestReboot},
 	{name: "reboot-status", help: "show the progress of the rolling reboot", answer: (*World).rebootStatus},
 }
@@ -27,7 +27,7 @@ func (w *World) requestReboot(v string, a *args) error {
 	}
 	w.requests++
 	w.now += 10
-	r.ID, r.Options.StopVMs = fmt.Sprint(w.requests), a.given["stop-vms"]
+	r.ID, r.Options = fmt.Sprint(w.requests), cluster.RebootOptions{IfNeeded: a.given["if-needed"], StopVMs: a.given["stop-vms"]}
 	w.step(r)
 	return nil
 }

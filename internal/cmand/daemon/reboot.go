@@ -23,8 +23,8 @@ type Rebooter interface {
 	// RunHooks runs the upgrade hooks once for each value of run, and otherwise waits for their result. They
 	// continue when ctx is canceled or cmand exits.
 	RunHooks(ctx context.Context, run int64, timeout time.Duration) error
-	// Reboot asks the init system to reboot the host.
-	Reboot(ctx context.Context) error
+	// Reboot asks the init system to reboot the host. It refuses while a guest runs, unless stopVMs is set.
+	Reboot(ctx context.Context, stopVMs bool) error
 	// AwaitSync waits until this host's replicas are in sync. When ctx ends, it names one that is not.
 	AwaitSync(ctx context.Context) error
 }
@@ -140,7 +140,7 @@ func (d *Daemon) performRebootTask(ctx context.Context, a rgmanager.RebootTask) 
 	case a.Step == cluster.RebootUpgrading:
 		err = d.o.Rebooter.RunHooks(ctx, a.Run, a.Options.HookTime())
 	case a.Step == cluster.RebootRebooting:
-		err = d.o.Rebooter.Reboot(ctx)
+		err = d.o.Rebooter.Reboot(ctx, a.Options.StopVMs)
 	case a.Step == cluster.RebootVerifying:
 		limited, cancel := context.WithTimeout(ctx, a.Options.BootTime())
 		defer cancel()

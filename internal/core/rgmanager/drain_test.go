@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"strings"
 	"testing"
 
 	"fangnetz/internal/model/cluster"
@@ -20,5 +21,14 @@ func TestDrainNamesUnmanagedGuests(t *testing.T) {
 		if result, _, run := m.Try(Request{ID: "1", From: 1, Verb: verb, Target: 1}, nil); result != cluster.Success || run.Problem != want {
 			t.Errorf("%s = %v, %q; want Success, %q", verb, result, run.Problem, want)
 		}
+	}
+}
+
+func TestRebootPreviewNamesUnmanagedGuests(t *testing.T) {
+	m := large(t, 3, 0)
+	m.Step(Measured{Node: 2, Measurement: Measurement{Host: &HostSize{Unmanaged: []cluster.Guest{{Name: "test", Running: true}}}}})
+	result, preview := m.TryReboot(RebootRequest{ID: "1", From: 1, All: true, Options: cluster.RebootOptions{StopVMs: true}}, map[cluster.NodeID]cluster.RebootFacts{}, nil)
+	if result != cluster.Success || len(preview.Warnings) != 1 || !strings.Contains(preview.Warnings[0], "test: this unmanaged guest") {
+		t.Errorf("preview = %v, %+v", result, preview)
 	}
 }

@@ -165,7 +165,7 @@ func (m *Manager) rebootRefusal(r RebootRequest, ids []cluster.NodeID) (cluster.
 		return cluster.TryAgain, m.maintenancePhase().Notice()
 	case m.Stopping:
 		return cluster.TryAgain, reason.New(whyClusterStopping).String()
-	case m.Rolling.stopped() && !slices.Contains(ids, t.Node) && !t.untouched():
+	case m.Rolling.stopped() && !r.overrules(t, ids):
 		return cluster.Failure, "the rolling reboot is stopped: " + m.rebootIncident()
 	}
 	for _, id := range ids {
@@ -178,6 +178,12 @@ func (m *Manager) rebootRefusal(r RebootRequest, ids []cluster.NodeID) (cluster.
 		}
 	}
 	return cluster.Success, ""
+}
+
+// overrules reports whether a request for some nodes may continue or replace a plan that has stopped at a turn.
+// Unattended upgrades use IfNeeded, and the failure needs an administrator.
+func (r RebootRequest) overrules(t *turn, ids []cluster.NodeID) bool {
+	return !r.Options.IfNeeded && (slices.Contains(ids, t.Node) || t.untouched())
 }
 
 // untouched reports whether the turn has changed nothing yet.
@@ -244,7 +250,6 @@ func (m *Manager) retryTurn(t *turn, r RebootRequest) {
 		step, t.Run, t.Abandoned = cluster.RebootQueued, m.Revision.Serial, false
 	}
 	t.By, t.Options = r.By, r.Options
-	t.Options.IfNeeded = t.Options.IfNeeded && t.untouched()
 	m.enterStep(t, step)
 }
 

@@ -23,8 +23,8 @@ var (
 	whyRebootFailedNode = reason.Define("reboot-failed-node", "the node has failed")
 	whyRebootUnplanned  = reason.Define("reboot-unplanned", "the node has rebooted without being told to")
 	whyRebootUnstored   = reason.Define("reboot-unstored", "too few nodes have stored the plan")
-	whyRebootStillUp    = reason.Define("reboot-still-up", "the node has not rebooted")
-	whyRebootNotBack    = reason.Define("reboot-not-back", "the node has not returned")
+	whyRebootStillUp    = reason.Define("reboot-still-up", "the node is still up")
+	whyRebootNotBack    = reason.Define("reboot-not-back", "the node is still down")
 	whyRebootNoDevice   = reason.Define("reboot-no-device", "the quorum device does not vote for the node")
 	whyRebootNoLibvirt  = reason.Define("reboot-no-libvirt", "libvirtd does not respond")
 	whyRebootNoAnswer   = reason.Define("reboot-no-answer", "the node has not finished the step")
@@ -232,8 +232,9 @@ func (m *Manager) advanceTurn(t *turn) (waiting reason.Reason) {
 	case cluster.RebootRebooting:
 		return m.advanceReboot(t)
 	case cluster.RebootVerifying:
-		if waiting = m.assign(t); waiting.IsZero() {
-			waiting = m.unfitAfterReboot(t)
+		waiting = m.assign(t)
+		if unfit := m.unfitAfterReboot(t); n.takesPart() && !unfit.IsZero() { // it also explains a node that keeps joining
+			waiting = unfit
 		}
 		if m.RollingStep.Done && waiting.IsZero() {
 			m.enterStep(t, cluster.RebootReturning)

@@ -51,6 +51,9 @@ func (t *trial) endRebootTask(a RebootTask) {
 			t.Steps = append(t.Steps, "run the hooks on "+name+": "+strings.Join(facts.Hooks, ", "))
 		}
 	case cluster.RebootRebooting:
+		for _, o := range t.m.unmanagedGuests(a.On) {
+			t.Warnings = append(t.Warnings, o.why.String())
+		}
 		t.Steps = append(t.Steps, "reboot "+name+", and wait until it is fit")
 		t.m.node(a.On).Host += " rebooted"
 	}

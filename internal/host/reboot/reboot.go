@@ -52,14 +52,17 @@ func (h Host) command() []string {
 	return []string{"reboot"}
 }
 
-// Reboot asks the init system to reboot the host. It refuses if a replica has lost its peer since the check. The
-// command outlives cmand, which it stops.
-func (h Host) Reboot(ctx context.Context) error {
+// Reboot asks the init system to reboot the host. It refuses if a replica has lost its peer since the check, or if a
+// guest runs and stopVMs is not set. The command outlives cmand, which it stops.
+func (h Host) Reboot(ctx context.Context, stopVMs bool) error {
 	switch last, err := h.lastCopies(ctx); {
 	case err != nil:
 		return err
 	case len(last) > 0:
 		return fmt.Errorf("%s", last[0])
+	}
+	if guests := h.guests(); len(guests) > 0 && !stopVMs {
+		return fmt.Errorf("a reboot would stop %s (--stop-vms allows stopping VMs)", strings.Join(guests, ", "))
 	}
 	if err := h.detach(ctx, h.command()); err != nil {
 		return fmt.Errorf("%s failed: %w%s", strings.Join(h.command(), " "), err, h.logHint())

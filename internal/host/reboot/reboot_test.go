@@ -147,13 +147,33 @@ func TestHookThatOthersCanChange(t *testing.T) {
 
 func TestRebootCommand(t *testing.T) {
 	h := newHost(t)
-	err1 := h.Reboot(t.Context())
+	err1 := h.Reboot(t.Context(), false)
 	h.script(t, "run/systemd/system/unit", "")
-	if err2 := h.Reboot(t.Context()); err1 != nil || err2 != nil || h.calls() != "reboot systemctl reboot" {
+	if err2 := h.Reboot(t.Context(), false); err1 != nil || err2 != nil || h.calls() != "reboot systemctl reboot" {
 		t.Errorf("errors = %v, %v; calls = %q", err1, err2, h.calls())
 	}
 	h.script(t, "bin/systemctl", "exit 1")
-	wantError(t, h.Reboot(t.Context()), "systemctl reboot failed: exit status 1")
+	wantError(t, h.Reboot(t.Context(), false), "systemctl reboot failed: exit status 1")
+}
+
+func TestRebootLooksForGuests(t *testing.T) {
+	h := newHost(t)
+	run := func(pid string, argv ...string) {
+		if err := os.WriteFile(h.script(t, "proc/"+pid+"/cmdline", ""), []byte(strings.Join(argv, "\x00")), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	run("1", "/usr/bin/qemu-system-x86_64", "-machine", "none") // libvirt probes a new QEMU
+	run("2")
+	run("3", "find", "-name", "guest=web")
+	if err := h.Reboot(t.Context(), false); err != nil {
+		t.Error(err)
+	}
+	run("4", "/usr/bin/qemu-system-x86_64", "-name", "guest=stray,debug-threads=on")
+	wantError(t, h.Reboot(t.Context(), false), "a reboot would stop stray")
+	if err := h.Reboot(t.Context(), true); err != nil || h.calls() != "reboot reboot" {
+		t.Errorf("with stopVMs: %v; calls = %q", err, h.calls())
+	}
 }
 
 func TestReplicas(t *testing.T) {
@@ -187,7 +207,7 @@ exists -'; [ ! -e asked ] || touch asked-again; touch asked`, c.connection, c.di
 			} else if err != nil {
 				t.Error(err)
 			}
-			facts, err := h.Facts(t.Context()), h.Reboot(t.Context())
+			facts, err := h.Facts(t.Context()), h.Reboot(t.Context(), false)
 			if (len(facts.LastCopies) > 0) != c.last || (err != nil) != c.last || (h.calls() == "") != c.last {
 				t.Errorf("facts = %+v; reboot: %v; calls = %q", facts, err, h.calls())
 			}

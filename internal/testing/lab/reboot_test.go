@@ -12,7 +12,8 @@ import (
 const restartHook = "#!/bin/sh\npkill -KILL -x cmand\nwhile pgrep -x -r R,S,D cmand >/dev/null; do sleep 0.1; done\n/etc/rc.boot cmand\n"
 
 // TestRollingReboot reboots a pair whose guest keeps writing. The first hook kills cmand and starts it again.
-// The second fails once on host2, which stops the plan until it is requested again.
+// The second fails once on host2, which stops the plan until it is requested again. So does a guest that starts just before
+// the reboot.
 func TestRollingReboot(t *testing.T) {
 	prereq.Long(t)
 	l := newOutageLab(t, 2)
@@ -29,6 +30,18 @@ func TestRollingReboot(t *testing.T) {
 	if out := try(t, l.host1, "clusvcadm", "--reboot", "all"); out.Exit == 0 || !strings.Contains(out.Stderr, "2-note failed") {
 		t.Fatalf("the first request: exit status %d, %s%s", out.Exit, out.Stdout, out.Stderr)
 	}
+	allSucceed(t, l.host2.WriteFile("/root/stray.xml", fmt.Sprintf(idleVM, "stray", 1), 0o644),
+		l.host2.WriteFile("/etc/cluster/upgrade.d/3-guest", "#!/bin/sh\nrm $0\nvirsh create /root/stray.xml\n", 0o755))
+	if out := try(t, l.host1, "clusvcadm", "--reboot", "all"); out.Exit == 0 || !strings.Contains(out.Stderr, "stray") {
+		t.Fatalf("the second request: exit status %d, %s%s", out.Exit, out.Stdout, out.Stderr)
+	}
+	run(t, l.host2, "virsh", "destroy", "stray")
+	eventually(t, time.Minute, "the preview passes", func() string {
+		if out := try(t, l.host1, "clusvcadm", "--reboot", "all", "--dry-run"); out.Exit != 0 {
+			return out.Stdout + out.Stderr
+		}
+		return ""
+	})
 	run(t, l.host1, "clusvcadm", "--reboot", "all", "--no-wait")
 	for _, h := range []*Host{l.host2, l.host1} {
 		eventually(t, vmDeadline, h.Name+" halts", func() string {
@@ -43,7 +56,7 @@ func TestRollingReboot(t *testing.T) {
 	}
 	web.continues(t, time.Now(), l.host1)
 	awaitOutput(t, l.host2, `"step": "done"`, 2, "clustat", "--json")
-	for h, runs := range map[*Host]int{l.host1: 1, l.host2: 2} {
+	for h, runs := range map[*Host]int{l.host1: 1, l.host2: 3} {
 		if got := run(t, h, "cat", "/root/hooks"); got != strings.Repeat("beside []\n", runs) {
 			t.Errorf("the hook of %s has noted %q", h.Name, got)
 		}
