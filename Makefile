@@ -106,7 +106,7 @@ bench-luci: ## measure luci's pages
 	go test ./internal/web/luci -run '^$$' -bench '^BenchmarkStatusPage$$' -benchtime 20x -count 3
 bench-scale: ## measure the resource manager on large clusters
 	go test ./internal/core/rgmanager -run '^$$' -bench '^Benchmark(NodeDeath|Recovery|Replica|Placement|Protection)$$' -benchtime 5x -count 3
-	go test ./internal/core/rgmanager -run '^$$' -bench '^BenchmarkGrowth$$' -benchtime 9x
+	go test ./internal/core/rgmanager -run '^$$' -bench '^BenchmarkGrowth$$' -benchtime 15x
 	go test -p 1 ./internal/admin/confcheck ./internal/admin/scenario -run '^$$' -bench '^Benchmark(Check|Failover)$$' -benchtime 3x -count 3
 bench-token: deps-demo build ## measure an idle ring
 	$(LAB_BENCH) '^BenchmarkToken$$' -benchtime 3x

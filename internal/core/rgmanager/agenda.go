@@ -60,6 +60,9 @@ func (m *Manager) prepareAgenda(ev Event) {
 		m.agenda = nil
 		return
 	}
+	if _, searched := ev.(Found); searched && m.agenda != nil {
+		return // most events of a failover are of this kind, and few of them let a service rest
+	}
 	if m.agenda == nil {
 		m.agenda = &agenda{awake: slices.Clone(m.order), shares: make([]share, len(m.order)),
 			resting: map[cluster.NodeID]int{}, allocated: map[cluster.NodeID]cluster.Size{}, queued: map[Op]*service{}}
