@@ -59,6 +59,8 @@ func (m *Manager) forgetOverdue() {
 		s.Impairment.Overdue = false
 		if w := m.Timers[s.FaultTimer.N]; w != nil && w.Purpose == overdueTimer {
 			m.keepTimer(s, &s.FaultTimer, "", 0)
+		} else if w != nil && w.Purpose == storageTimer {
+			w.Purpose = faultTimer
 		}
 	}
 }

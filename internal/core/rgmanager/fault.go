@@ -167,7 +167,12 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 	case dead && s.conf.VM.FaultTimeout == 0:
 		return "", 0
 	}
-	return faultTimer, max(s.conf.VM.FaultTimeout, minFaultTimeout)
+	// A storage fault has harsher remedies, so the time that another fault has lasted does not count for it.
+	p := faultTimer
+	if m.protocol >= featureGuestEvidence && m.suffers(s, s.MayRun[0], isStorageFault) {
+		p = storageTimer
+	}
+	return p, max(s.conf.VM.FaultTimeout, minFaultTimeout)
 }
 
 // faultTimedOut applies the remedy when the fault timer expires. If the remedy fails, the timer starts

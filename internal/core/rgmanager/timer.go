@@ -59,6 +59,7 @@ const (
 	resumedTimer purpose = "resumed" // resumeTime, after which a working VM's count of resumes is reset
 	stableTimer  purpose = "stable"  // stableTime, after which a VM's earlier failures are forgotten
 	faultTimer   purpose = "fault"   // fault_timeout
+	storageTimer purpose = "storage" // fault_timeout while the owner has a storage fault
 	deadTimer    purpose = "dead"    // deadline for libvirtd to confirm that a QEMU process has exited
 	overdueTimer purpose = "overdue" // overdueTime
 )
@@ -159,7 +160,7 @@ func (m *Manager) elapsed(ev Elapsed) {
 		m.spare(w.Node, "it is still a member after its eviction")
 	case retryTimer, resumeTimer, resumedTimer, stableTimer:
 		m.backoffElapsed(m.Services[w.Service], w.Purpose)
-	case faultTimer, deadTimer, overdueTimer:
+	case faultTimer, storageTimer, deadTimer, overdueTimer:
 		m.faultTimedOut(m.Services[w.Service])
 	}
 }
