@@ -83,8 +83,9 @@ func (w *World) reportRequests() {
 		report := rgmanager.Impaired{Node: r.Owner, Service: name, Op: r.Op}
 		if q, asked := w.m.DiskQuery(name); asked {
 			report.Fault, report.Detail = w.hosts.Host(r.Owner).RequestFault(name, q)
+			report.Active = w.hosts.Host(r.Owner).CompletesRequests(name)
 		}
-		if known := w.m.Fault(name); known != report.Fault && (known == "" || known.OfRequests()) {
+		if known := w.m.Fault(name); w.m.IsNews(report) && (known == "" || known.OfRequests()) {
 			w.step(report)
 		}
 	}

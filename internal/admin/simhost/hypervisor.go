@@ -97,6 +97,19 @@ func (h Hypervisor) DiskFault(_ context.Context, name string, q cluster.DiskQuer
 	return h.RequestFault(machine+name, q)
 }
 
+// DisksActive reports whether a guest completes disk requests.
+func (h Hypervisor) DisksActive(name string) bool {
+	h.w.Lock()
+	defer h.w.Unlock()
+	return h.CompletesRequests(machine + name)
+}
+
+// CompletesRequests is Hypervisor.DisksActive for a full service name.
+func (h *Host) CompletesRequests(service string) bool {
+	r := h.Runs[service]
+	return r != nil && !r.Idle && r.Health.Fault == "" && !h.Broken(service, "storage", "io")
+}
+
 // RequestFault is Hypervisor.DiskFault for a full service name.
 func (h *Host) RequestFault(service string, q cluster.DiskQuery) (_ cluster.Fault, detail string) {
 	r := h.Runs[service]

@@ -73,6 +73,8 @@ type Hypervisor interface {
 	Check(ctx context.Context, svc conf.Service, deep bool) (cluster.Health, error)
 	// DiskFault reports whether the disk requests of a running guest fail or hang.
 	DiskFault(ctx context.Context, name string, q cluster.DiskQuery) (_ cluster.Fault, detail string)
+	// DisksActive reports whether the latest calls of DiskFault have seen the guest complete a request.
+	DisksActive(name string) bool
 	// Watch calls f for every change until ctx ends.
 	Watch(ctx context.Context, f func(cluster.VMEvent)) error
 }

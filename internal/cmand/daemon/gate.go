@@ -79,8 +79,9 @@ func (x *Executor) checkVM(ctx context.Context, a local.Check, svc conf.Service)
 		return health, err
 	}
 	fault, detail := x.Hypervisor.DiskFault(ctx, svc.Name, a.Disks)
+	health.Active = x.Hypervisor.DisksActive(svc.Name)
 	if fault == "" || err != nil && fault != cluster.FaultStalled {
 		return health, err
 	}
-	return cluster.Health{OK: !health.ProgramFailed, ProgramFailed: health.ProgramFailed, Fault: fault, Detail: detail}, nil
+	return cluster.Health{OK: !health.ProgramFailed, ProgramFailed: health.ProgramFailed, Fault: fault, Detail: detail, Active: health.Active}, nil
 }

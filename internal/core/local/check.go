@@ -75,7 +75,7 @@ func (c *Core) check(name string) (a Check, due bool) {
 	past := func(last time.Time, interval time.Duration) bool { return !c.now.Before(last.Add(interval)) }
 	a = Check{On: c.local, Service: name, Deep: svc.VM.StatusProgram != "" && past(c.checks.deep[name], svc.VM.DeepInterval)}
 	interval := svc.VM.StatusInterval
-	if a.Disks, a.Suspect = m.DiskQuery(name); a.Suspect || m.Fault(name).OfRequests() {
+	if a.Disks, a.Suspect = m.DiskQuery(name); a.Suspect || m.Fault(name).OfRequests() || m.Services[name].Impairment.Active {
 		interval = min(interval, suspectInterval)
 	}
 	return a, c.checks.running[name] == nil && (a.Deep || past(c.checks.last[name], interval))

@@ -38,7 +38,9 @@ const healthResend = time.Second
 // reportFault multicasts that a VM on this node has a new fault, such as being paused by an I/O error, or
 // that its fault has cleared.
 func (c *Core) reportFault(service string, op rgmanager.Op, h cluster.Health) {
-	if c.replica.Manager().Fault(service) != h.Fault {
-		c.multicast(rgmanager.Impaired{Node: c.local, Service: service, Op: op, Fault: h.Fault, Detail: c.Conf().Secrets.Redact(h.Detail)})
+	m := c.replica.Manager()
+	report := rgmanager.Impaired{Node: c.local, Service: service, Op: op, Fault: h.Fault, Detail: c.Conf().Secrets.Redact(h.Detail)}
+	if report.Active = h.Active && m.Protocol() >= rgmanager.FeatureActiveGuest; m.IsNews(report) {
+		c.multicast(report)
 	}
 }

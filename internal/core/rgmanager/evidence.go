@@ -16,6 +16,9 @@ import (
 // featureGuestEvidence is the protocol version from which a failed probe alone destroys and fences nothing.
 const featureGuestEvidence = 12
 
+// FeatureActiveGuest is the protocol version from which a node is not fenced beside a guest that is seen to work.
+const FeatureActiveGuest = 12
+
 // overdueTime is the delay of a remedy whose evidence has arrived after fault_timeout.
 const overdueTime = time.Second
 
@@ -46,7 +49,7 @@ func (m *Manager) awaitsEvidence(s *service) bool {
 // false if no decision depends on them.
 func (m *Manager) DiskQuery(name string) (cluster.DiskQuery, bool) {
 	s := m.Services[name]
-	timed := s.conf.VM != nil && s.conf.VM.FaultTimeout > 0
+	timed := s.conf.VM != nil && (s.conf.VM.FaultTimeout > 0 || m.conf.FaultFencing)
 	if m.protocol < featureGuestEvidence || !timed || !m.suffers(s, s.Owner, isStorageFault) {
 		return cluster.DiskQuery{}, false
 	}
@@ -56,7 +59,7 @@ func (m *Manager) DiskQuery(name string) (cluster.DiskQuery, bool) {
 // forgetOverdue clears what protocol versions before featureGuestEvidence do not have.
 func (m *Manager) forgetOverdue() {
 	for _, s := range m.Services {
-		s.Impairment.Overdue = false
+		s.Impairment.Overdue, s.Impairment.Active = false, false
 		if w := m.Timers[s.FaultTimer.N]; w != nil && w.Purpose == overdueTimer {
 			m.keepTimer(s, &s.FaultTimer, "", 0)
 		} else if w != nil && w.Purpose == storageTimer {

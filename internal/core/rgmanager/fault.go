@@ -29,6 +29,7 @@ type Impaired struct {
 	Op      Op // the service's latest operation; the report is ignored if another has begun since
 	Fault   cluster.Fault
 	Detail  string
+	Active  bool `json:",omitempty" since:"12"` // as in cluster.Health
 }
 
 func (Impaired) kind() string { return "impaired" }
@@ -48,6 +49,8 @@ type impairment struct {
 	ProgramFails bool `json:",omitempty"`
 	// Overdue is set if fault_timeout has expired while the fault was cluster.FaultSilent.
 	Overdue bool `json:",omitempty" since:"12"`
+	// Active is set if the guest completes disk requests although a probe of its storage fails.
+	Active bool `json:",omitempty" since:"12"`
 }
 
 func (i impairment) pausedByStorage() bool {
@@ -61,8 +64,15 @@ func (m *Manager) impaired(ev Impaired) {
 	}
 	if current := s.Owner == ev.Node && s.State == cluster.Started && s.LastOp == ev.Op; current {
 		s.Impairment.Fault, s.Impairment.Detail = ev.Fault, reason.Shorten(ev.Detail)
+		s.Impairment.Active = ev.Active && m.protocol >= FeatureActiveGuest
 		s.Impairment.Overdue = s.Impairment.Overdue && ev.Fault.OfRequests()
 	}
+}
+
+// IsNews reports whether a report differs from what the manager knows about the VM.
+func (m *Manager) IsNews(ev Impaired) bool {
+	known := m.Services[ev.Service].Impairment
+	return known.Fault != ev.Fault || known.Active != ev.Active
 }
 
 // Fault returns the fault that the owner of a VM has reported.

@@ -127,6 +127,8 @@ func (m *Manager) stranded(s *service, id cluster.NodeID) string {
 		return ""
 	case m.suffers(s, id, isUnshared) && limit == placement.Healthy:
 		return "has a disk that is not shared"
+	case m.storageHangs(s) && s.Impairment.Active && !s.guestFails():
+		return "keeps working there, but cannot migrate while the probe of its storage hangs"
 	}
 	if _, ok := m.alternative(s, id, limit); !ok {
 		return "has no other node that could run it"

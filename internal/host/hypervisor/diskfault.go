@@ -31,6 +31,8 @@ const (
 	errorMemory = 15 * time.Minute
 	// stallTime is how long QEMU's monitor must have been busy to count as blocked.
 	stallTime = 5 * time.Second
+	// activeTime is how long a completed request shows that a guest works.
+	activeTime = time.Minute
 	// maxDrains limits the libvirtd workers that blocked drains occupy.
 	maxDrains = 4
 	// noLimit is the highest rate that QEMU accepts, in bytes per second.
@@ -53,6 +55,8 @@ type diskSample struct {
 	disks   []diskCount     // nil if libvirt did not answer
 	silent  []string        // targets of the hidden disks that have completed nothing since they became silent
 	blocked bool            // QEMU's monitor
+	counted time.Time       // when `disks` was read
+	worked  time.Time       // the guest has completed a request after this time
 }
 
 // diskCount is the number of requests that a disk has completed.
@@ -149,8 +153,11 @@ func (w *diskWatch) judge(name string, s diskSample, reported cluster.Fault, now
 	if len(still) > 0 {
 		s.threads = still
 	}
+	if s.counted, s.worked = now, before.worked; worked[everyDisk] {
+		s.worked = before.counted
+	}
 	if s.disks == nil { // a busy monitor interrupts no observation
-		s.disks, s.silent = before.disks, before.silent
+		s.disks, s.silent, s.counted = before.disks, before.silent, before.counted
 	}
 	w.samples[name] = s
 	switch {
@@ -162,6 +169,15 @@ func (w *diskWatch) judge(name string, s diskSample, reported cluster.Fault, now
 		return cluster.FaultSilent, "running, but idle or stalled on disk " + strings.Join(s.silent, ", "), s.silent
 	}
 	return "", "", nil
+}
+
+// DisksActive reports whether the latest calls of DiskFault have seen the guest complete a request.
+func (h *Host) DisksActive(name string) bool { return h.disks.active(name, time.Now()) }
+
+func (w *diskWatch) active(name string, now time.Time) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return now.Sub(w.samples[name].worked) < activeTime
 }
 
 func (w *diskWatch) endSilence(name string) {

@@ -57,6 +57,24 @@ func TestJudgeDiskRequests(t *testing.T) {
 	}
 }
 
+func TestActiveGuest(t *testing.T) {
+	var w diskWatch
+	began := time.Now()
+	for _, s := range []struct {
+		second    int
+		completed int64
+		want      bool
+	}{{0, 1, false}, {5, 1, false}, {10, 2, true}, {60, 2, true}, {70, 2, false},
+		{1000, 9, false}, // the requests may be much older than this fault
+		{1005, 10, true}} {
+		now := began.Add(time.Duration(s.second) * time.Second)
+		w.judge("web", diskSample{disks: []diskCount{{"vda", "disk0", false, s.completed}}}, "", now)
+		if got := w.active("web", now); got != s.want {
+			t.Errorf("after %d s: active = %t", s.second, got)
+		}
+	}
+}
+
 func TestBlockedThreads(t *testing.T) {
 	dir := t.TempDir()
 	for i, thread := range []struct {

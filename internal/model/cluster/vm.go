@@ -32,6 +32,8 @@ type Health struct {
 	Detail string
 	// Fault is set for a VM that exists but does not work. Detail describes it.
 	Fault Fault
+	// Active is set if a probe of the VM's storage fails, but the guest has recently completed disk requests.
+	Active bool
 	// ProgramFailed is set if the VM is running and OK is false only because its status_program failed.
 	ProgramFailed bool
 	// Failure identifies the failed resource if OK is false or the service has just become Partial. If it

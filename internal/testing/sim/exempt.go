@@ -54,6 +54,7 @@ const (
 	i15Stopped       check = "I15: a sample of a stopped VM that has a node, after the last fault"
 	i16Eviction      check = "I16: an eviction for a fault"
 	i16EvictedVM     check = "I16: a VM on an evicted node"
+	i16EvictedGuest  check = "I16: a guest without a fault on an evicted node"
 	i16Stop          check = "I16: a stop of a running VM through libvirtd"
 	i17Destroyed     check = "I17: a running service that is destroyed"
 	i17StopOrder     check = "I17: a stop on a leaving node"

@@ -480,6 +480,16 @@ var exemptions = []exemption{
 		ends:    onlyOnce,
 		applies: func(_ *Sim, c subject) bool { return c.unavoidable },
 	}, {
+		name: "unproven-guest", from: []check{i16EvictedGuest},
+		reason: "Beside a guest that really hangs, one whose probe hangs and that has completed no request looks the same.",
+		ends:   "when its node has reported a completed request",
+		applies: func(_ *Sim, c subject) bool {
+			hangs := func(p cluster.Problem) bool {
+				return p.Severity == cluster.Hung && slices.Contains(p.Services, c.service)
+			}
+			return slices.ContainsFunc(c.manager.Nodes[c.host.ID].Health.Problems, hangs) && !c.manager.Services[c.service].Impairment.Active
+		},
+	}, {
 		name: "schedule-with-faults", from: []check{i17Destroyed, i17StopOrder},
 		reason:  "Faults can destroy guests, and the check cannot tell them from the effects of a planned stop.",
 		ends:    "never, unless the schedule has the command `planned`",

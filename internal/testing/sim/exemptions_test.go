@@ -92,7 +92,7 @@ var rareExemptions = []string{
 	"forced-quorum", "found-during-drain", "frozen-for-missing-node", "healed-since-prediction", "last-of-two-waits",
 	"majority-gone", "old-protocol-lone-record", "ordered-before-fencing", "overruled-node-list", "pinned", "record-away", "record-lost",
 	"reported-duplicate", "requester-ended", "slow-system-disk", "started-while-disabled", "unseen-manual-copy",
-	"dependant-races-fencing", "left-in-order", "restart-after-failed-store", "stale-thaw", "unwatched-record",
+	"dependant-races-fencing", "left-in-order", "restart-after-failed-store", "stale-thaw", "unproven-guest", "unwatched-record",
 }
 
 // checkExemptionsReached fails if the regular seeds have not used an exemption, which suggests

@@ -110,7 +110,7 @@ func (s *Sim) checkEviction(p *process, a rgmanager.Evict) {
 		case !isVM(name) || p.core.Conf().Service(name) == nil || s.exempt(i16EvictedVM, subject{service: name}):
 		case victim.suffered(name):
 			s.checkRemedy(victim, name)
-		default:
+		case s.violated(i16EvictedGuest, subject{host: victim, manager: p.core.Manager(), service: name}, true):
 			s.fail("I16", "node %d is evicted while %s works there", a.Victim, name)
 		}
 	}
