@@ -17,12 +17,15 @@ import (
 )
 
 // fenceProblem returns why no method of a node passed a status query, or "" if a method passed or the node
-// has none.
-func fenceProblem(c *conf.Config, n conf.Node, runs []wire.FenceRun) (problem string) {
+// has none. The watchdog has no status. It passes if it is armed, and is otherwise left out.
+func fenceProblem(c *conf.Config, n conf.Node, runs []wire.FenceRun, armed bool) (problem string) {
+	isWatchdog := func(r wire.FenceRun) bool { return path.Base(r.Agent) == "fence_watchdog" }
 	for method := range slices.Backward(n.Fence) {
-		i := slices.IndexFunc(runs, func(r wire.FenceRun) bool {
-			return r.Node == n.Name && r.Method == method && !r.OK() && path.Base(r.Agent) != "fence_watchdog"
-		})
+		own := func(r wire.FenceRun) bool { return r.Node == n.Name && r.Method == method }
+		if !armed && slices.ContainsFunc(runs, func(r wire.FenceRun) bool { return own(r) && isWatchdog(r) }) {
+			continue
+		}
+		i := slices.IndexFunc(runs, func(r wire.FenceRun) bool { return own(r) && !r.OK() && !isWatchdog(r) })
 		if i < 0 {
 			return ""
 		}
@@ -44,8 +47,9 @@ func (f *fenceCommands) shareFenceResults(ctx context.Context, c *conf.Config, n
 		}
 		problems := map[cluster.NodeID]string{}
 		for _, n := range nodes {
-			problem := fenceProblem(c, n, runs)
-			if known, checked := m.FenceProblem(n.ID); !onlyNews || !checked || known != problem {
+			known := m.Nodes[n.ID]
+			problem := fenceProblem(c, n, runs, known != nil && known.Watchdog != 0)
+			if last, checked := m.FenceProblem(n.ID); !onlyNews || !checked || last != problem {
 				problems[n.ID] = problem
 			}
 		}
