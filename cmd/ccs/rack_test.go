@@ -19,6 +19,7 @@ import (
 	"fangnetz/internal/admin/setup"
 	"fangnetz/internal/api/wire"
 	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
 	"fangnetz/internal/testing/wiretest"
 )
 
@@ -226,7 +227,12 @@ func (r *rack) Check(_ context.Context, text []byte) (wire.CheckAnswer, error) {
 	if _, err := backup.Load(text); err != nil {
 		return wire.CheckAnswer{Findings: []wire.Finding{{Severity: "error", Message: err.Error()}}}, nil
 	}
-	return wire.CheckAnswer{}, nil
+	var answer wire.CheckAnswer
+	doc, err := conf.Parse("cluster.conf", text)
+	for _, message := range warningsOf(doc) {
+		answer.Findings = append(answer.Findings, wire.Finding{Severity: "warning", Message: message})
+	}
+	return answer, err
 }
 
 func (r *rack) Objections(context.Context, []byte) ([]string, error) { return r.objections, nil }

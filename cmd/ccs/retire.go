@@ -215,7 +215,8 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member, done 
 // last, because a repeated command needs that file to identify the node.
 const eraseScript = `set -e; [ ! -d "$s" ] || find "$s/" -mindepth 1 -xdev -name lost+found -prune -o -type f -exec rm -f {} +
 [ ! -d "$s" ] || find "$s/" -mindepth 1 -xdev -type d -empty ! -name lost+found -delete
-rm -f "$k" "$k` + conf.PendingKeySuffix + `" "$r"/authkey* "$r/corosync.conf" "$f"?*; rm -f "$f"`
+rm -f "$k" "$k` + conf.PendingKeySuffix + `" "$r"/authkey* "$r/corosync.conf"
+for copy in "$f"?*; do [ "$copy" = "$f.example" ] || rm -f "$copy"; done; rm -f "$f"`
 
 // eraseNode deletes the cluster's files from a former node. It refuses any other host.
 func (c *command) eraseNode(ctx context.Context, l *live, name string) error {
@@ -229,10 +230,11 @@ func (c *command) eraseNode(ctx context.Context, l *live, name string) error {
 	}
 	theirs, err := backup.Load([]byte(text))
 	listed, _ := cluster.ResolveNode(nodesOf(text), name) // empty if its own file does not list it
+	knowsAMember := slices.ContainsFunc(nodesOf(text), func(n string) bool { return n != listed && l.config.NodeByName(n) != nil })
 	switch {
 	case err != nil:
 		return err
-	case theirs.Name != l.config.Name || listed == "" || theirs.Version > l.config.Version:
+	case theirs.Name != l.config.Name || listed == "" || !knowsAMember || theirs.Version > l.config.Version:
 		return fmt.Errorf("its cluster.conf does not show it as a former node of cluster %q", l.config.Name)
 	case mayRun(ctx, h):
 		return errors.New("cmand is running there; stop it with ccs -h " + name + " --stop")

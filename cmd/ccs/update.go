@@ -1,10 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,7 +28,14 @@ func (c *command) changeObject(ctx context.Context, object string) error {
 		var l *live
 		if l, err = c.openLive(ctx); err == nil {
 			var changed bool
-			_, changed, err = c.update(ctx, l, func(l *live) ([]byte, error) { return setup.Change(l.text, object, values) })
+			_, changed, err = c.update(ctx, l, func(l *live) ([]byte, error) {
+				next, err := setup.Change(l.text, object, values)
+				if err != nil || next == nil {
+					return nil, err
+				}
+				warnings, err := l.newWarnings(ctx, next)
+				return next, cmp.Or(err, c.refuseWarnings(warnings))
+			})
 			c.sayIf(err == nil && !changed, "No change.")
 		}
 	}
@@ -80,6 +89,9 @@ func (c *command) changeFile(ctx context.Context, file, object string, values []
 	if faults := after.Check().Since(before.Check()).Blocking(); len(faults) > 0 {
 		return faults
 	}
+	if err := c.refuseWarnings(except(warningsOf(after), warningsOf(before))); err != nil {
+		return err
+	}
 	for _, change := range conf.Diff(before, after) {
 		c.say("%s", change)
 	}
@@ -88,6 +100,46 @@ func (c *command) changeFile(ctx context.Context, file, object string, values []
 		return nil
 	}
 	return save(file, string(next))
+}
+
+// refuseWarnings returns an error for the warnings that a change would add, unless -i accepts them. cmand replaces
+// most invalid values with their defaults, so a typing error would otherwise succeed.
+func (c *command) refuseWarnings(warnings []string) error {
+	warnings = slices.DeleteFunc(warnings, func(text string) bool { return strings.Contains(text, conf.LoneMember) })
+	if len(warnings) == 0 || c.q.has("ignore") {
+		return nil
+	}
+	return fmt.Errorf("%s; correct that, or add -i to accept it", strings.Join(warnings, "; "))
+}
+
+func warningsOf(doc *conf.Document) (list []string) {
+	for _, f := range doc.Check() {
+		if f.Severity == conf.Warning {
+			list = append(list, f.Message)
+		}
+	}
+	return list
+}
+
+func except(list, known []string) []string {
+	return slices.DeleteFunc(list, func(text string) bool { return slices.Contains(known, text) })
+}
+
+// newWarnings is precheck without the warnings that the active configuration has too.
+func (l *live) newWarnings(ctx context.Context, next []byte) ([]string, error) {
+	warnings, err := l.precheck(ctx, next)
+	if err != nil || len(warnings) == 0 {
+		return nil, err
+	}
+	active, err := l.client.Check(ctx, l.text)
+	if err != nil {
+		return nil, l.unanswered(err)
+	}
+	var known []string
+	for _, f := range active.Findings {
+		known = append(known, f.Message)
+	}
+	return except(warnings, known), nil
 }
 
 func (c *command) sayIf(condition bool, text string) {
@@ -126,9 +178,9 @@ func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte,
 	}
 }
 
-// rehearse is precheck for an update that is made at once. It also fails if the cluster's state forbids the update.
+// rehearse is newWarnings for an update that is made at once. It also fails if the cluster's state forbids the update.
 func (l *live) rehearse(ctx context.Context, next []byte) (warnings []string, err error) {
-	if warnings, err = l.precheck(ctx, next); err != nil {
+	if warnings, err = l.newWarnings(ctx, next); err != nil {
 		return nil, err
 	}
 	against, err := l.client.Objections(ctx, next)

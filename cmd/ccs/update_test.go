@@ -18,6 +18,11 @@ func TestChange(t *testing.T) {
 	r.want(1, "--change vm:web recovry=", `no attribute "recovry"`)
 	r.want(1, "--change vm:web recovery", "NAME=VALUE")
 	r.want(1, "--change n2 votes=many", "would be refused")
+	for _, line := range []string{"rm shutdown_policy=migrat", "rm fault_timeout=-5", "totem token=abc", "web recovery=relocat", "web autostart=maybe", "web domain=nope"} {
+		r.want(1, "--change "+line, "add -i")
+	}
+	r.want(0, "--change web anti_affinity=dns --dry-run", "only member")
+	r.want(0, "--change web domain=nope -i --dry-run", "nope")
 	r.wantSteps()
 
 	r.services[0].State = cluster.Stopped
@@ -61,6 +66,7 @@ func TestChangeFile(t *testing.T) {
 	r.want(0, "-f file --change fencedevice:bmc1 --password-file -", "bmc1", "changed")
 	r.want(0, "-f file --change fencedevice:bmc1 --password-file -", "No change.")
 	r.want(1, "-f file --change node:n1 votes=many", "votes")
+	r.want(1, "-f file --change rm shutdown_policy=migrat", "add -i")
 	if want := strings.Replace(recommended(2), `config_version="1"`, `config_version="2"`, 1); content("file") != want {
 		t.Errorf("the file is:\n%s", content("file"))
 	}

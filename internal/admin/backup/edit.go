@@ -47,6 +47,9 @@ func WithoutNode(text []byte, name string) ([]byte, error) {
 		}
 		before := usedDevices(nodes)
 		removeNamed(nodes, "clusternode", name)
+		if twoNode := adjustQuorum(root, c, name); twoNode {
+			replaceWatchdogs(nodes, c)
+		}
 		after := usedDevices(nodes)
 		for _, devices := range root.All("fencedevices") {
 			for _, device := range before {
@@ -55,7 +58,6 @@ func WithoutNode(text []byte, name string) ([]byte, error) {
 				}
 			}
 		}
-		adjustQuorum(root, c, name)
 		return leaveDomains(root, c, name)
 	})
 }
@@ -96,12 +98,13 @@ func usedDevices(nodes conf.Element) (names []string) {
 
 // adjustQuorum sets two_node if exactly two nodes with one vote each remain and there is no quorum device.
 // Otherwise it resets the expected votes to their default, the sum of all votes.
-func adjustQuorum(root conf.Element, c *conf.Config, removed string) {
+func adjustQuorum(root conf.Element, c *conf.Config, removed string) (twoNode bool) {
 	remaining := slices.DeleteFunc(slices.Clone(c.Nodes), func(n conf.Node) bool { return n.Name == removed })
 	pair := len(remaining) == 2 && remaining[0].Votes == 1 && remaining[1].Votes == 1
+	twoNode = pair && c.Device().Kind == ""
 	cman, found := root.First("cman")
 	switch {
-	case pair && c.Device().Kind == "":
+	case twoNode:
 		if !found {
 			cman = root.Add("cman")
 		}
@@ -121,6 +124,36 @@ func adjustQuorum(root conf.Element, c *conf.Config, removed string) {
 		if _, explicit := disk.Attr("votes"); explicit && c.QuorumDisk.Votes >= votes && votes > 1 {
 			disk.Set("votes", fmt.Sprint(votes-1))
 		}
+	}
+	return twoNode
+}
+
+// replaceWatchdogs removes the watchdog methods, which cannot work with two_node, from the nodes that have another
+// method. The first node then gets the fence delay of the recommended configuration, unless a device has one.
+func replaceWatchdogs(nodes conf.Element, c *conf.Config) {
+	isWatchdog := func(name string) bool {
+		return slices.ContainsFunc(c.FenceDevices, func(d conf.FenceDevice) bool { return d.Name == name && d.Agent == "fence_watchdog" })
+	}
+	removed, delayed := false, false
+	var devices []conf.Element
+	for _, node := range nodes.All("clusternode") {
+		for _, fence := range node.All("fence") {
+			for _, method := range fence.All("method") {
+				if slices.ContainsFunc(usedDevices(method), isWatchdog) && len(fence.All("method")) > 1 {
+					method.Remove()
+					removed = true
+				} else {
+					devices = append(devices, method.All("device")...)
+				}
+			}
+		}
+	}
+	for _, d := range devices {
+		_, has := d.Attr("delay")
+		delayed = delayed || has
+	}
+	if removed && !delayed && len(devices) > 0 {
+		devices[0].Set("delay", "5")
 	}
 }
 

@@ -32,6 +32,9 @@ type Node struct {
 // ParseNode parses an operand of the form NODE=[USER@]ADDRESS[:PORT]. `user` is the default for USER.
 func ParseNode(operand, user string) (Node, error) {
 	name, bmc, found := strings.Cut(operand, "=")
+	if name == "password" || name == "passwd" {
+		return Node{}, errors.New("other users can read a command line, so it takes no password; use the prompt or --password-file")
+	}
 	n := Node{Name: name, Address: bmc, User: user, Cipher: Ciphers[0]}
 	if at := strings.LastIndexByte(bmc, '@'); at >= 0 {
 		n.User, n.Address = bmc[:at], bmc[at+1:]

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"fangnetz/internal/admin/backup"
 	"fangnetz/internal/model/conf"
 )
 
@@ -52,6 +53,18 @@ func TestJoinGivesTheRecommendedConfiguration(t *testing.T) {
 		if _, err := WithNode([]byte(spelled), c, Node{Name: "other", Address: "10.0.0.1", Port: "623"}); err == nil {
 			t.Errorf("a second node gets the BMC that node1 has as %s", key)
 		}
+	}
+}
+
+func TestRetiringTheThirdNodeGivesTheRecommendedPair(t *testing.T) {
+	text, err := backup.WithoutNode(Recommended("alpha", nodes(3)), "node3")
+	if err != nil {
+		t.Fatal(err)
+	}
+	shrunk, _ := parse(t, text)
+	fresh, _ := parse(t, Recommended("alpha", nodes(2)))
+	if changes := conf.Diff(fresh, shrunk); len(changes) > 0 {
+		t.Errorf("differences %v:\n%s", changes, text)
 	}
 }
 

@@ -98,6 +98,7 @@ func (s *story) refuseFaultyHosts(t *testing.T, setup string) {
 }
 
 // surviveChangesAndPowerCut checks that the guest has never stopped, and then cuts the power of the new node under it.
+// It retires that node afterwards.
 func (s *story) surviveChangesAndPowerCut(t *testing.T) {
 	host1, host3 := s.host1, s.Hosts[2]
 	wantOutput(t, host1, "ccs --change vm1 recovery=relocate & ccs -h host2 --change vm1 priority=7; wait; ccs_config_dump | grep '<vm '", `recovery="relocate"`, `priority="7"`)
@@ -116,4 +117,7 @@ func (s *story) surviveChangesAndPowerCut(t *testing.T) {
 	})
 	s.checkNeverTwice(t, "vm1")
 	awaitScript(t, host1, `line=$(clustat --check) || status=$?; echo "$status $line" | grep '^1 CLUSTER WARNING .* nodes_online=2;;;0;3'`)
+	wantOutput(t, host1, "ccs --retirenode "+host3.ClusterName(), "Removed "+host3.ClusterName())
+	awaitNodes(t, s.Hosts[:2], "host1 host2", "votes 2 of 2, quorum 1, 2Node Quorate")
+	wantOutput(t, host1, "ccs --change bmc1 pasword=x; echo status $?", "add -i", "status 1")
 }
