@@ -83,7 +83,7 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	ok := true
 	switch {
 	case c == nil:
-	case a.Hard && c.VM == nil && s.openUntil > s.now: // corosync delivers nothing, so the node may be isolated
+	case a.Hard && c.VM == nil && (s.openUntil > s.now || h.ring != nil && h.ring.torn): // corosync delivers nothing, so the node may be isolated
 	case a.Hard:
 		ok = s.keptOut(p, h.ID) || !p.core.Manager().Quorate // by fewer votes than the ring has
 	case job == "recover":
