@@ -47,7 +47,7 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	_, release := holdSignals(ctx)
 	defer release()
 	ctx = context.WithoutCancel(ctx)
-	l, changed, err := c.update(ctx, l, func(l *live) ([]byte, error) { return withNode(l, n) })
+	l, changed, err := c.update(ctx, l, func(l *live) ([]byte, error) { return withNode(l, n) }, nil)
 	c.sayIf(err == nil && !changed, n.Name+" is already in cluster.conf, and keeps its fence devices.")
 	if err != nil || c.q.has("dry-run") {
 		return err

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -28,14 +27,7 @@ func (c *command) changeObject(ctx context.Context, object string) error {
 		var l *live
 		if l, err = c.openLive(ctx); err == nil {
 			var changed bool
-			_, changed, err = c.update(ctx, l, func(l *live) ([]byte, error) {
-				next, err := setup.Change(l.text, object, values)
-				if err != nil || next == nil {
-					return nil, err
-				}
-				warnings, err := l.newWarnings(ctx, next)
-				return next, cmp.Or(err, c.refuseWarnings(warnings))
-			})
+			_, changed, err = c.update(ctx, l, func(l *live) ([]byte, error) { return setup.Change(l.text, object, values) }, c.refuseWarnings)
 			c.sayIf(err == nil && !changed, "No change.")
 		}
 	}
@@ -105,7 +97,7 @@ func (c *command) changeFile(ctx context.Context, file, object string, values []
 // refuseWarnings returns an error for the warnings that a change would add, unless -i accepts them. cmand replaces
 // most invalid values with their defaults, so a typing error would otherwise succeed.
 func (c *command) refuseWarnings(warnings []string) error {
-	warnings = slices.DeleteFunc(warnings, func(text string) bool { return strings.Contains(text, conf.LoneMember) })
+	warnings = slices.DeleteFunc(slices.Clone(warnings), func(text string) bool { return strings.Contains(text, conf.LoneMember) })
 	if len(warnings) == 0 || c.q.has("ignore") {
 		return nil
 	}
@@ -153,13 +145,17 @@ const maxAttempts = 20
 
 // update activates an edit of the active configuration, prints its effects, and returns the cluster with the new
 // configuration. `edit` returns nil if there is nothing to change. It runs again if another update comes first.
-func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte, error)) (_ *live, changed bool, err error) {
+// `judge`, if not nil, can refuse the edit for its new warnings.
+func (c *command) update(ctx context.Context, l *live, edit func(*live) ([]byte, error), judge func([]string) error) (_ *live, changed bool, err error) {
 	for attempt := 1; ; attempt++ {
 		next, err := edit(l)
 		if err != nil || next == nil {
 			return l, false, err
 		}
 		warnings, err := l.rehearse(ctx, next)
+		if err == nil && judge != nil {
+			err = judge(warnings)
+		}
 		warnings = append(warnings, l.replacedEdit(ctx)...)
 		if err == nil && !c.q.has("dry-run") {
 			if _, err = l.push(ctx, string(next)); err != nil { // another update may still be in progress

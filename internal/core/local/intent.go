@@ -1,13 +1,13 @@
 package local
 
 import (
+	"encoding/json"
+	"fmt"
 	"slices"
 	"time"
 
-	"encoding/json"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/model/cluster"
-	"fmt"
 )
 
 // IntentFormat is the version of the format of SavedIntent.
