@@ -35,5 +35,11 @@ func TestProtectionNamesItsLimits(t *testing.T) {
 		expect("vm:a")
 		act(t, c, 1, wire.Action{Verb: cluster.Disable, Service: "vm:a"}, cluster.Success)
 		expect()
+		startManually(c, 2)
+		c.Node(2).RecheckVM("vm:a")
+		expect("vm:a")
+		c.World.Kill("a")
+		c.Node(2).RecheckVM("vm:a")
+		expect()
 	})
 }

@@ -7,6 +7,9 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
+// featureManualRunEnds notices the stop of a disabled service that was started manually.
+const featureManualRunEnds = 12
+
 // Expects reports whether a node's observation of a service agrees with the manager's state. If it does
 // not, the node reports it in a Sighted event. If a service is active on multiple nodes, each of them does so
 // on every check. While an operation on the service is in progress, every observation counts as expected.
@@ -19,7 +22,8 @@ func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 		return false
 	case !running:
 		movedAway := s.State == cluster.Started && s.Owner != id && s.MayRun.Has(id) && s.PendingMigration == nil
-		return !movedAway // the owner reports a stopped service as a failure (Broken) instead
+		manualRunEnded := s.State == cluster.Disabled && s.UnmanagedOn == id && s.MayRun.Has(id) && m.protocol >= featureManualRunEnds
+		return !movedAway && !manualRunEnded // the owner reports a stopped service as a failure (Broken) instead
 	case s.State == cluster.Started || s.State == cluster.Stopped:
 		return s.Owner == id
 	case len(s.MayRun) > 1 && all(s.MayRun, func(id cluster.NodeID) bool { return m.node(id).answers() }):
