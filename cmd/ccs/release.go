@@ -112,10 +112,10 @@ func (c *command) makePersistent(ctx context.Context, l *live, name string) (own
 	switch {
 	case s.Flags&cluster.Frozen == 0:
 		return "", errors.New("it was unfrozen meanwhile")
-	case s.State == cluster.Disabled || s.State == cluster.Stopped:
-		return "", nil
-	case s.State != cluster.Started:
+	case !s.State.Freezable():
 		return "", fmt.Errorf("its state is %v; wait until it is started, or disable it", s.State)
+	case s.State != cluster.Started:
+		return "", nil
 	}
 	owner = st.NodeName(s.Owner, "")
 	h, err := c.shellOn(ctx, owner)

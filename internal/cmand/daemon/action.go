@@ -24,7 +24,7 @@ func (d *Daemon) carryOut(ctx context.Context, e local.Effect) error {
 				d.log.Info("event", "what", e.Event.String())
 			}
 		}
-		if p, ok := e.Event.(rgmanager.Proposed); ok {
+		if p, ok := rgmanager.Proposal(e.Event); ok {
 			d.configHistory.proposed = p
 		}
 		d.changed()

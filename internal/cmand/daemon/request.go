@@ -103,11 +103,6 @@ func (d *Daemon) Act(ctx context.Context, a wire.Action) (wire.Answer, error) {
 			return wire.Answer{Result: cluster.RunsOnOriginal, Problem: refusal}, nil
 		}
 	}
-	if a.Verb == cluster.Unfreeze {
-		if refusal := d.unfreezeRefusal(ctx, a.Service); refusal != "" {
-			return wire.Answer{Result: cluster.TryAgain, Problem: refusal}, nil
-		}
-	}
 	caller := ctx
 	if a.Verb == cluster.Lock || a.Verb == cluster.Unlock {
 		var cancel func()

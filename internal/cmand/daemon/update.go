@@ -18,12 +18,11 @@ import (
 
 // Update checks a new cluster.conf and distributes it.
 func (d *Daemon) Update(ctx context.Context, file string, text []byte) (wire.UpdateAnswer, error) {
-	return d.updateIf(ctx, file, text, func() string { return "" })
+	return d.update(ctx, file, text, nil)
 }
 
-// updateIf is Update with a last condition. It calls `obstacle` after the checks, which can take long, and refuses the
-// update unless the result is empty.
-func (d *Daemon) updateIf(ctx context.Context, file string, text []byte, obstacle func() string) (wire.UpdateAnswer, error) {
+// update is Update for a file that may release a VM.
+func (d *Daemon) update(ctx context.Context, file string, text []byte, release *rgmanager.Release) (wire.UpdateAnswer, error) {
 	text = conf.Portable(text)
 	doc, err := conf.Parse(file, text)
 	if err != nil {
@@ -59,12 +58,13 @@ func (d *Daemon) updateIf(ctx context.Context, file string, text []byte, obstacl
 	if len(errs) > 0 {
 		return wire.UpdateAnswer{To: c.Version, Faults: errs, Warnings: warnings}, nil
 	}
-	if problem := obstacle(); problem != "" {
-		return wire.UpdateAnswer{From: v.active.Version, To: c.Version, Problem: problem}, nil
-	}
 	by := server.Caller(ctx)
 	r, err := d.request(ctx, func(id string) rgmanager.Event {
-		return rgmanager.Proposed{ID: id, From: d.self, At: now(), By: d.userAtNode(by), Text: string(text)}
+		proposed := rgmanager.Proposed{ID: id, From: d.self, At: now(), By: d.userAtNode(by), Text: string(text)}
+		if release != nil {
+			return rgmanager.ReleaseProposed{Proposed: proposed, Release: *release}
+		}
+		return proposed
 	})
 	answer := wire.UpdateAnswer{From: r.From, To: r.To, Problem: r.Problem, Warnings: warnings}
 	switch {

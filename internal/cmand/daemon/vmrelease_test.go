@@ -82,13 +82,6 @@ func TestFailedReleaseLeavesTheVMProtected(t *testing.T) {
 		"node3: no agent": func(_ *testing.T, _ *daemontest.Cluster, h *releaseHooks) {
 			h.stage = func() []string { return []string{"no agent"} }
 		},
-		"it was unfrozen": func(t *testing.T, c *daemontest.Cluster, h *releaseHooks) {
-			h.persist = func(cluster.NodeID) error {
-				act(t, c, 3, wire.Action{Verb: cluster.Unfreeze, Service: "vm:a"}, cluster.Success)
-				time.Sleep(time.Second)
-				return nil
-			}
-		},
 		"version": func(t *testing.T, c *daemontest.Cluster, h *releaseHooks) {
 			h.persist = func(cluster.NodeID) error {
 				_, err := c.Node(3).Update(t.Context(), "c", []byte(config(3, 2, vmA+`<vm name="b" autostart="0"/>`)))
@@ -111,17 +104,87 @@ func TestFailedReleaseLeavesTheVMProtected(t *testing.T) {
 	}
 }
 
-func TestUnfreezeDuringAReleaseIsRefused(t *testing.T) {
+func TestUnfreezeDuringAReleaseDoesNotStopTheGuest(t *testing.T) {
 	releaseBubble(t, func(t *testing.T, c *daemontest.Cluster, hooks *releaseHooks) {
+		act(t, c, 1, wire.Action{Verb: cluster.Freeze, Service: "vm:a"}, cluster.Success)
 		hooks.stage = func() []string {
 			time.Sleep(time.Second)
-			act(t, c, 1, wire.Action{Verb: cluster.Unfreeze, Service: "vm:a"}, cluster.TryAgain)
+			act(t, c, 1, wire.Action{Verb: cluster.Unfreeze, Service: "vm:a"}, cluster.Success)
 			return nil
 		}
 		if _, err := c.Node(2).Release(t.Context(), "vm:a"); err != nil {
 			t.Error(err)
 		}
 		wantUndisturbed(t, c, false)
+	})
+}
+
+// The VM has no definition on its new node, so the release must fail.
+func TestVMThatMovesDuringAReleaseStaysManaged(t *testing.T) {
+	for _, staged := range []bool{false, true} {
+		releaseBubble(t, func(t *testing.T, c *daemontest.Cluster, hooks *releaseHooks) {
+			migrate := sync.OnceFunc(func() {
+				act(t, c, 1, wire.Action{Verb: cluster.Migrate, Service: "vm:a", Target: 2}, cluster.Success)
+			})
+			if staged {
+				hooks.stage = func() []string { migrate(); return nil }
+			} else {
+				hooks.persist = func(cluster.NodeID) error { migrate(); return nil }
+			}
+			if _, err := c.Node(2).Release(t.Context(), "vm:a"); err == nil || !strings.Contains(err.Error(), "moved meanwhile") {
+				t.Errorf("Release = %v; want a refusal", err)
+			}
+			c.Pass(time.Minute)
+			if s := c.Service(3, "vm:a"); s.State != cluster.Started || s.Owner != 2 || s.Flags != 0 {
+				t.Errorf("the VM is %+v; want it started on node 2", s)
+			}
+		})
+	}
+}
+
+// The cmand that got the request dies before or after it has proposed the update.
+func TestDeathOfCmandDuringAReleaseLeavesNothingFrozen(t *testing.T) {
+	for _, proposed := range []bool{false, true} {
+		releaseBubble(t, func(t *testing.T, c *daemontest.Cluster, hooks *releaseHooks) {
+			pause := func() { time.Sleep(10 * time.Second) }
+			if proposed {
+				hooks.stage = func() []string { pause(); return nil }
+			} else {
+				hooks.persist = func(cluster.NodeID) error { pause(); return nil }
+			}
+			go c.Node(2).Release(t.Context(), "vm:a")
+			c.Pass(5 * time.Second)
+			c.Kill(2)
+			c.Start(2)
+			wantUndisturbed(t, c, !proposed)
+		})
+	}
+}
+
+func TestOlderMemberThatJoinsDuringAReleaseEndsIt(t *testing.T) {
+	older := false // written while no node starts
+	bubbleWith(t, 3, 2, func(id cluster.NodeID, o *daemon.Options) {
+		o.Persister = persistFunc(func() (bool, error) { return true, nil })
+		switch {
+		case id == 1:
+			o.Objections = func(context.Context, *conf.Document) []string { time.Sleep(20 * time.Second); return nil }
+		case id == 3 && older:
+			o.Self.Versions = replica.Versions{Oldest: rgmanager.OldestProtocol, Newest: rgmanager.OldestProtocol}
+		}
+	}, func(t *testing.T, c *daemontest.Cluster) {
+		ended := make(chan error, 1)
+		go func() {
+			_, err := c.Node(2).Release(t.Context(), "vm:a")
+			ended <- err
+		}()
+		c.Pass(5 * time.Second)
+		c.Kill(3)
+		older = true
+		c.Start(3)
+		if err := <-ended; err == nil || !strings.Contains(err.Error(), "older release") {
+			t.Errorf("Release = %v; want a refusal", err)
+		}
+		wantUndisturbed(t, c, true)
 	})
 }
 

@@ -91,7 +91,7 @@ func changesIntent(ev rgmanager.Event) bool {
 // releaseReplies).
 func (c *Core) answer(request rgmanager.Event, r rgmanager.Reply) {
 	m := c.replica.Manager()
-	_, isUpdate := request.(rgmanager.Proposed)
+	_, isUpdate := rgmanager.Proposal(request)
 	// The reply to a configuration update is held only if two quorums can be disjoint and nodes wait rather
 	// than use stale state (Config.WaitsIfStale). In other clusters, a quorum has already staged the new file
 	// on disk.

@@ -411,7 +411,7 @@ var eventTypes = []Event{
 	Sighted{}, Partial{}, RecordChanged{}, RecordRestored{}, RecordsReported{}, Proposed{}, Acknowledged{},
 	Leaving{}, IntentStored{}, Measured{}, DiskEpoch{}, Elapsed{}, StorageChanged{}, DLMFenceRequested{},
 	HealthChanged{}, FenceChecked{}, Impaired{}, DeviceChanged{}, StoreFailed{}, PoweredOn{}, RunsUnwatched{},
-	Inquired{}, Restarting{}, RebootRequest{}, RebootTaskDone{},
+	Inquired{}, Restarting{}, RebootRequest{}, RebootTaskDone{}, ReleaseProposed{},
 }
 
 // DecodeEvent parses the output of EncodeEvent. It returns an error for an event kind that this release

@@ -235,7 +235,9 @@ func (m *Manager) apply(ev Event) {
 	case RunsUnwatched:
 		m.runsUnwatched(ev)
 	case Proposed:
-		m.proposed(ev)
+		m.proposed(ev, nil)
+	case ReleaseProposed:
+		m.proposed(ev.Proposed, &ev.Release)
 	case Acknowledged:
 		m.acknowledged(ev)
 	case StorageChanged:

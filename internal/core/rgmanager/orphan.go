@@ -18,7 +18,7 @@ type orphan struct {
 	Resources []string `json:",omitempty"`
 }
 
-// featureReleasedVM treats a released VM like any unmanaged guest when its node is removed.
+// featureReleasedVM releases a VM in one step, and treats it like any unmanaged guest when its node is removed.
 const featureReleasedVM = 12
 
 // holdingOrphans returns the sorted orphans that prevent the removal of a node from cluster.conf.

@@ -38,6 +38,9 @@ func (m *Manager) speak(protocol int) {
 	if m.protocol < featureDrainGoal {
 		m.forgetDrainGoals()
 	}
+	if m.protocol < featureReleasedVM {
+		m.abortRelease()
+	}
 	if m.protocol < FeatureNewestData {
 		m.Unwatched = nil
 		for _, n := range m.Nodes {

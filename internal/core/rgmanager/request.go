@@ -22,6 +22,8 @@ func RequestID(ev Event) string {
 		return ev.ID
 	case Proposed:
 		return ev.ID
+	case ReleaseProposed:
+		return ev.ID
 	case Acknowledged:
 		return ev.ID
 	case Fenced:
@@ -190,9 +192,7 @@ func (m *Manager) resettle(s *service) {
 
 // freeze freezes or unfreezes a service. The manager does not act on a frozen service.
 func (m *Manager) freeze(s *service, frozen bool) cluster.Result {
-	switch s.State {
-	case cluster.Stopped, cluster.Started, cluster.Disabled:
-	default:
+	if !s.State.Freezable() {
 		return cluster.TryAgain
 	}
 	s.Frozen, s.FrozenUntil = frozen, 0

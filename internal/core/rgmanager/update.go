@@ -1,6 +1,7 @@
 package rgmanager
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -37,11 +38,13 @@ type update struct {
 	Stored cluster.NodeIDs `json:",omitempty"`
 	// LowersQuorum is set if the new file lets fewer votes form a quorum. See epoch.Roster.Shrinks.
 	LowersQuorum bool `json:",omitempty"`
+	// Release is set if the update removes a VM without stopping it.
+	Release *Release `json:",omitempty" since:"12"`
 }
 
 // proposed starts to distribute a configuration that has a higher version. The node that received the
 // request has already validated the text.
-func (m *Manager) proposed(ev Proposed) {
+func (m *Manager) proposed(ev Proposed, release *Release) {
 	refuse := func(r cluster.Result, problem string) {
 		m.do(Reply{On: ev.From, ID: ev.ID, Result: r, From: m.conf.Version, Problem: problem})
 	}
@@ -65,12 +68,12 @@ func (m *Manager) proposed(ev Proposed) {
 			Problem: "Proposed updated config file does not have greater version number."})
 		return
 	}
-	if problem := m.rejectReason(c); problem != "" {
+	if problem := cmp.Or(m.releaseObstacle(release), m.rejectReason(c)); problem != "" {
 		refuse(cluster.Failure, problem)
 		return
 	}
 	m.Update = &update{ID: ev.ID, From: ev.From, By: ev.By, Began: m.Now, Text: ev.Text, Version: c.Version, Old: m.conf.Version,
-		Errors: map[cluster.NodeID]reason.Reason{}, LowersQuorum: m.lowersQuorum(c)}
+		Errors: map[cluster.NodeID]reason.Reason{}, LowersQuorum: m.lowersQuorum(c), Release: release}
 	m.updatePhase(func(op Op, id cluster.NodeID) Action { return Stage{Op: op, On: id, Text: ev.Text} })
 }
 
@@ -220,7 +223,7 @@ func (m *Manager) updateNext() {
 	}
 	if !u.Active && len(u.Errors) == 0 {
 		c, _ := parse(u.Text) // the text parsed successfully when it was proposed
-		reply.Problem = m.rejectReason(c)
+		reply.Problem = cmp.Or(m.releaseObstacle(u.Release), m.rejectReason(c))
 		if reply.Problem != "" { // the cluster has changed since the proposal
 			entry.Reason += ": " + reply.Problem
 		}
@@ -232,6 +235,9 @@ func (m *Manager) updateNext() {
 		m.updatePhase(func(op Op, id cluster.NodeID) Action {
 			return Activate{Op: op, On: id, Text: u.Text, Version: u.Version}
 		})
+		if u.Release != nil {
+			m.freeze(m.Services[u.Release.Service], true) // a frozen service keeps running when it is removed
+		}
 		m.reconfigure(u.Text)
 		return
 	case !u.Active:

@@ -31,6 +31,9 @@ func (s State) String() string {
 	return "Unknown"
 }
 
+// Freezable reports whether a service in this state can be frozen or released.
+func (s State) Freezable() bool { return s == Stopped || s == Started || s == Disabled }
+
 // Flags qualify a service's state.
 type Flags uint32
 
