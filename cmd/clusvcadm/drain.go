@@ -51,6 +51,9 @@ func (c *command) drain(ctx context.Context, a wire.Action, st cluster.Status, n
 		}
 	}
 	c.drained(a, answer, name)
+	if was := m.idle(); was != "" && answer.Result == cluster.Success {
+		c.hint("Nothing has changed: %s was %s.", name, was)
+	}
 	return answer.Result.ExitStatus()
 }
 
@@ -112,6 +115,18 @@ func (m *moves) left() int {
 		}
 	}
 	return n
+}
+
+// idle describes the earlier state of the node if the request had nothing to do, and is otherwise empty.
+func (m *moves) idle() string {
+	switch drained := m.before.Member(m.node).Drained; {
+	case m.left() != m.total:
+	case m.back && !drained:
+		return "not drained"
+	case !m.back && drained && m.total == 0:
+		return "already drained"
+	}
+	return ""
 }
 
 // lines returns the output lines for the changes since the previous event.
