@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"io"
 	"sync"
+	"unicode/utf8"
 )
 
 const (
@@ -24,6 +25,8 @@ const (
 	MaxPayload = 8 << 20
 	// MaxFile is the size limit of one state file, in bytes. An AArch64 variable store has 64 MiB.
 	MaxFile = 64 << 20
+	// maxCommas bounds the number of JSON values in a record, each of which can take 100 bytes when it is decoded.
+	maxCommas = 1 << 20
 	// compressAbove is the smallest payload that is worth compressing.
 	compressAbove = 1 << 10
 )
@@ -109,6 +112,9 @@ func (r Record) Encode() ([]byte, error) {
 	if err != nil || len(plain) <= compressAbove {
 		return plain, err
 	}
+	if !decodable(plain) {
+		return nil, fmt.Errorf("%w: it is too large; delete old snapshots or checkpoints", ErrUnrecordable)
+	}
 	var packed bytes.Buffer
 	w := compressors.Get().(*gzip.Writer)
 	defer compressors.Put(w)
@@ -133,10 +139,16 @@ func Decode(payload []byte) (Record, error) {
 		}
 	}
 	var r Record
-	if err != nil || json.Unmarshal(payload, &r) != nil {
+	if err != nil || !decodable(payload) || json.Unmarshal(payload, &r) != nil {
 		return Record{}, errors.New("the VM record is corrupt")
 	}
 	return r, nil
+}
+
+// decodable reports whether decoding a record's JSON takes not much more memory than its length. The decoder would
+// replace each byte of invalid UTF-8 with three.
+func decodable(plain []byte) bool {
+	return len(plain) <= 4*MaxFile && bytes.Count(plain, []byte(",")) <= maxCommas && utf8.Valid(plain)
 }
 
 // Hash returns the first 128 bits of a payload's SHA-256 sum, in hexadecimal.
