@@ -127,7 +127,7 @@ func TestInterruptedSetupLeavesNoNodeRunningAlone(t *testing.T) {
 
 func TestJoinNode(t *testing.T) {
 	r := newPair(t)
-	r.want(0, joinThird+" --dry-run", "node n3 added", "Nothing was changed")
+	r.want(0, joinThird+" --dry-run", "node n3 added", "nor a fence delay", "Nothing was changed")
 	r.wantSteps()
 	ctx, interrupt := context.WithCancel(t.Context())
 	r.before = func(string) error { interrupt(); return nil }

@@ -2,10 +2,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
 	"os/signal"
 	"syscall"
 )
+
+var errInterrupted = errors.New("the command was interrupted")
 
 // holdSignals keeps a signal from killing ccs in the middle of a task, until release is called. An interrupt or a
 // hangup cancels the returned context instead. A closed output pipe is ignored.

@@ -47,7 +47,9 @@ func (c *command) join(ctx context.Context, n *setup.Node) error {
 	_, release := holdSignals(ctx)
 	defer release()
 	ctx = context.WithoutCancel(ctx)
+	wasPair := l.config.TwoNode
 	l, changed, err := c.update(ctx, l, func(l *live) ([]byte, error) { return withNode(l, n) }, nil)
+	c.sayIf(err == nil && changed && wasPair, "Three nodes need neither two_node nor a fence delay, so the update removes them.")
 	c.sayIf(err == nil && !changed, n.Name+" is already in cluster.conf, and keeps its fence devices.")
 	if err != nil || c.q.has("dry-run") {
 		return err

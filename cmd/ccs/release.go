@@ -80,7 +80,7 @@ func (c *command) releaseInSteps(ctx context.Context, l *live, name string) (own
 	}
 	owner, err = c.makePersistent(interruptible, l, name)
 	if interruptible.Err() != nil {
-		err = errors.New("the command was interrupted")
+		err = errInterrupted
 	}
 	if err != nil {
 		return "", thaw(err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -24,24 +25,22 @@ const departureTime = 30 * time.Second
 // so the command can be repeated after an interruption.
 func (c *command) retireNode(ctx context.Context, name string) error {
 	l, err := c.openLive(ctx)
+	known := false
 	if err == nil {
-		name, err = l.presentOrFormerNode(ctx, name)
+		name, known, err = l.presentOrFormerNode(ctx, name)
 	}
 	interruptible, release := holdSignals(ctx)
 	defer release()
 	ctx = context.WithoutCancel(ctx)
 	if err == nil && l.config.NodeByName(name) != nil {
-		err = c.removeNode(interruptible, l, *l.config.NodeByName(name))
-		if err == nil {
-			if err := c.eraseNode(ctx, l, name); err != nil {
-				c.warn("%s still has the cluster's key and secrets: %v; repeat this command when the node is up, or erase its disk", name, err)
-				if l.config.TwoNode {
-					c.warn("keep %s off the network until then: with two_node it could form a cluster alone and fence this one", name)
-				}
-			}
+		if err = c.removeNode(interruptible, l, *l.config.NodeByName(name)); err == nil {
+			c.eraseOrWarn(ctx, l, name)
 		}
 	} else if err == nil {
-		if err = c.eraseNode(ctx, l, name); err != nil {
+		if err = c.eraseNode(ctx, l, name); known && errors.Is(err, fs.ErrNotExist) {
+			c.say("No change: %s has already been removed, and has no cluster.conf.", name)
+			return nil
+		} else if err != nil {
 			err = fmt.Errorf("it is not in cluster.conf, and nothing was erased: %w", err)
 		}
 	}
@@ -52,26 +51,36 @@ func (c *command) retireNode(ctx context.Context, name string) error {
 	return nil
 }
 
-// presentOrFormerNode returns the full name of a node, or `typed` if no node fits. It also considers the earlier
-// configurations, so that a repeated command does not mistake a removed node's name for the short form of another.
-func (l *live) presentOrFormerNode(ctx context.Context, typed string) (string, error) {
+// eraseOrWarn erases a node that has just been removed. A failure is only a warning, because the node may be down.
+func (c *command) eraseOrWarn(ctx context.Context, l *live, name string) {
+	if err := c.eraseNode(ctx, l, name); err != nil {
+		c.warn("%s still has the cluster's key and secrets: %v; repeat this command when the node is up, or erase its disk", name, err)
+		if l.config.TwoNode {
+			c.warn("keep %s off the network until then: with two_node it could form a cluster alone and fence this one", name)
+		}
+	}
+}
+
+// presentOrFormerNode returns the full name of a node, or `typed` and false if no node fits. It also considers the
+// earlier configurations, so that a repeated command does not mistake a removed node's name for the short form of another.
+func (l *live) presentOrFormerNode(ctx context.Context, typed string) (name string, known bool, err error) {
 	names := nodesOf(string(l.text))
 	if slices.Contains(names, typed) {
-		return typed, nil
+		return typed, true, nil
 	}
 	history, err := l.client.ConfigHistory(ctx)
 	if err != nil {
-		return typed, l.unanswered(err)
+		return typed, false, l.unanswered(err)
 	}
 	for _, entry := range history {
 		earlier, _ := l.client.Config(ctx, entry.Version) // a version that is no longer stored adds no name
 		names = append(names, nodesOf(string(earlier.Text))...)
 	}
-	name, err := cluster.ResolveNode(once(names), typed)
+	name, err = cluster.ResolveNode(once(names), typed)
 	if errors.As(err, new(cluster.UnknownNode)) {
-		return typed, nil
+		return typed, false, nil
 	}
-	return cmp.Or(name, typed), err
+	return cmp.Or(name, typed), true, err
 }
 
 // removeNode takes a node out of cluster.conf, or else puts it back into service.
@@ -101,7 +110,9 @@ func (c *command) removeNode(ctx context.Context, l *live, node conf.Node) (err 
 		}
 	}()
 	if m.Online {
-		if err := c.evacuate(ctx, l, m, &done); err != nil {
+		if err := c.evacuate(ctx, l, m, &done); err != nil && ctx.Err() != nil && !done.stopped {
+			return errInterrupted
+		} else if err != nil {
 			return err
 		}
 	}
@@ -177,7 +188,7 @@ func (c *command) evacuate(ctx context.Context, l *live, m cluster.Member, done 
 	}
 	done.drained = !m.Drained
 	if err := l.act(ctx, wire.Action{Verb: cluster.Drain, Target: m.ID}); err != nil {
-		return fmt.Errorf("cannot drain it: %w", cmp.Or(context.Cause(ctx), err))
+		return fmt.Errorf("cannot drain it: %w", err)
 	}
 	c.say("Drained %s.", m.Name)
 	// Check the votes again, because the membership may have changed during a long drain.

@@ -56,10 +56,17 @@ func TestRetireNodeFinishesOrLeavesNothingBehind(t *testing.T) {
 	}{
 		"interrupt": {func(e *eventfulCluster) {
 			e.duringDrain = func(ctx context.Context) { syscall.Kill(os.Getpid(), syscall.SIGINT); <-ctx.Done() }
-		}, "n3", "drain,undrain", "Undrained n3"},
+		}, "n3", "drain,undrain", "Undrained n3.\nccs: cannot remove node n3: the command was interrupted\n"},
 		"other update": {func(e *eventfulCluster) {
 			e.duringDrain = func(context.Context) { e.text = strings.Replace(e.text, `config_version="1"`, `config_version="7"`, 1) }
 		}, "n3", "drain,stop n3,update,stop n3", `config_version="8"`},
+		"finished earlier": {func(e *eventfulCluster) {
+			e.earlier, e.text = e.text, strings.Replace(e.text, `"n3"`, `"n9"`, 1)
+			os.Remove("n3/cluster.conf")
+		}, "n3", "", "No change: n3 has already been removed"},
+		"cluster of the same name": {func(e *eventfulCluster) {
+			e.text = strings.NewReplacer(`"n1"`, `"n7"`, `"n2"`, `"n8"`, `"n3"`, `"n9"`).Replace(e.text)
+		}, "n3", "", "does not show it as a former node"},
 		"maintenance mode": {func(e *eventfulCluster) { e.maintenance = true }, "n3", "", "--maintenance off"},
 		"former node whose name is a short form": {func(e *eventfulCluster) {
 			e.earlier, e.text, e.members[2].Name = e.text, strings.Replace(e.text, `"n3"`, `"n3-new"`, 1), "n3-new"

@@ -157,7 +157,7 @@ func (c *command) startNodes(ctx context.Context, p *preflight, names []string, 
 		case len(missing) == 0:
 			return nil
 		case ctx.Err() != nil:
-			return errors.New("the command was interrupted")
+			return errInterrupted
 		case limit.Err() != nil:
 			return fmt.Errorf("%s did not join within %v; see journalctl -u cmand there", strings.Join(missing, ", "), joinTime)
 		}

@@ -81,7 +81,7 @@ func newSetupCluster(t *testing.T) (*setupCluster, func(line string) (int, strin
 	s := &setupCluster{text: text, vm: cluster.Service{Name: "vm:web", State: cluster.Started, Owner: 2},
 		members: []cluster.Member{{ID: 1, Name: "n1", Online: true}, {ID: 2, Name: "n2", Online: true}, {ID: 3, Name: "n3", Online: true}}}
 	directoryNodes(t, map[string]string{"n3/cluster.conf": text, "n3/authkey": "k", "n3/state/records/vm:web/current": "secret", "run/authkey": "k",
-		"n1/state/intent.json": `{"Format":1,"Cluster":"a"}`})
+		"n3/cluster.conf.example": "example", "n1/state/intent.json": `{"Format":1,"Cluster":"a"}`})
 	down := wire.New("none")
 	wiretest.Serve(t, s, true)
 	return s, func(line string) (int, string) {
@@ -151,6 +151,9 @@ func TestRetireNode(t *testing.T) {
 				if erased := content(file) == ""; erased != (tc.says == "Erased") {
 					t.Errorf("%s is erased: %v", file, erased)
 				}
+			}
+			if content("n3/cluster.conf.example") == "" {
+				t.Error("the package's example file is erased")
 			}
 		})
 	}

@@ -122,7 +122,9 @@ func (c *command) activate(ctx context.Context, nodes []string, text string) err
 			continue
 		}
 		faults = h.validate(ctx, text)
-		effects := c.effectsOn(ctx, h, text)
+		effects := slices.DeleteFunc(c.effectsOn(ctx, h, text), func(line string) bool {
+			return slices.ContainsFunc(faults, func(warning conf.Fault) bool { return warning.Message == line })
+		})
 		members, err := h.push(ctx, text)
 		if errors.Is(err, errDown) {
 			// cmand may be running on another node, so connect to the remaining ones in parallel.

@@ -18,6 +18,9 @@ import (
 	"fangnetz/internal/sys/wait"
 )
 
+// sameMeaning describes a change of the text alone, such as an attribute that is set to its default.
+const sameMeaning = "The new value means the same as the old one, so only the text of cluster.conf changes."
+
 // changeObject implements --change.
 func (c *command) changeObject(ctx context.Context, object string) error {
 	values, err := c.newValues(object)
@@ -84,9 +87,11 @@ func (c *command) changeFile(ctx context.Context, file, object string, values []
 	if err := c.refuseWarnings(except(warningsOf(after), warningsOf(before))); err != nil {
 		return err
 	}
-	for _, change := range conf.Diff(before, after) {
+	changes := conf.Diff(before, after)
+	for _, change := range changes {
 		c.say("%s", change)
 	}
+	c.sayIf(len(changes) == 0, sameMeaning)
 	if c.q.has("dry-run") {
 		c.say("Nothing was changed.")
 		return nil
@@ -204,9 +209,11 @@ func (l *live) replacedEdit(ctx context.Context) (warnings []string) {
 }
 
 func (c *command) updated(ctx context.Context, l *live, next []byte, warnings []string) (*live, error) {
-	for _, line := range c.effects(ctx, l.text, next, l.state) {
+	effects := c.effects(ctx, l.text, next, l.state)
+	for _, line := range effects {
 		c.say("%s", line)
 	}
+	c.sayIf(len(effects) == 0, sameMeaning)
 	for _, text := range warnings {
 		c.warn("%s", text)
 	}

@@ -21,6 +21,7 @@ func TestChange(t *testing.T) {
 	for _, line := range []string{"rm shutdown_policy=migrat", "rm fault_timeout=-5", "totem token=abc", "web recovery=relocat", "web autostart=maybe", "web domain=nope"} {
 		r.want(1, "--change "+line, "add -i")
 	}
+	r.want(0, "--change web autostart=1 --dry-run", sameMeaning)
 	r.want(0, "--change web anti_affinity=dns --dry-run", "only member")
 	r.want(0, "--change web domain=nope -i --dry-run", "nope")
 	r.wantSteps()
