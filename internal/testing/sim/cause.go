@@ -67,7 +67,7 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 		return
 	}
 	lastDisturbed := max(m.Since, p.quorateAt, h.MutedUntil, p.stalledUntil, s.formedAt)
-	if s.now-lastDisturbed < healthy || s.exempt(ruleCause, subject{service: a.Service, run: m}) {
+	if s.now-lastDisturbed < healthy || s.exempt(ruleCause, subject{host: h, service: a.Service, run: m, hard: a.Hard}) {
 		return
 	}
 	job, _, _ := strings.Cut(p.core.Manager().Activity(a.Service), ",")
@@ -83,7 +83,6 @@ func (s *Sim) stopBegun(p *process, a rgmanager.Stop) {
 	ok := true
 	switch {
 	case c == nil:
-	case a.Hard && c.VM == nil && (s.openUntil > s.now || h.ring != nil && h.ring.torn): // corosync delivers nothing, so the node may be isolated
 	case a.Hard:
 		ok = s.keptOut(p, h.ID) || !p.core.Manager().Quorate // by fewer votes than the ring has
 	case job == "recover":

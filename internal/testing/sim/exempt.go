@@ -104,6 +104,7 @@ type subject struct {
 	requestID     string
 	operation     string // start, stop or migrate
 	unavoidable   bool   // the stop has no alternative
+	hard          bool   // the stop is forced
 	view          *rgmanager.View
 	holder        cluster.NodeID // of a VM record
 	tpm           int            // in that record

@@ -347,6 +347,26 @@ var exemptions = []exemption{
 			return s.set.device != "" && c.manager.Conf().CouldFormQuorum(unfenced(c.status))
 		},
 	}, {
+		name: "false-alarm", from: []check{i10Idle},
+		reason:  "A probe says falsely that a node lacks what the VM needs, which can hold back its start.",
+		ends:    "a minute after the false alarm",
+		applies: func(s *Sim, c subject) bool { return s.falselyAlarmed(c.service) },
+	}, {
+		name: "restarting-node", from: []check{ruleOutlives},
+		reason: "The dependent service runs on a node whose cmand is restarting, so nothing can stop it.",
+		ends:   "when that cmand is back, or its time for the restart is over",
+		applies: func(s *Sim, c subject) bool {
+			return slices.ContainsFunc(s.runsOn(c.service), c.manager.Restarts)
+		},
+	}, {
+		name: "isolated-service", from: []check{ruleCause},
+		reason: "corosync delivers nothing, so a node that may be isolated stops its <service> by force. Its VMs keep running.",
+		ends:   "when the node's ring has formed again",
+		applies: func(s *Sim, c subject) bool {
+			noRing := s.openUntil > s.now || c.host.ring != nil && c.host.ring.torn
+			return c.hard && !isVM(c.service) && noRing
+		},
+	}, {
 		name: "slow-system-disk", from: []check{i10Idle},
 		reason: "One slow system disk delays the queued starts on all nodes. This is a weakness of the product.",
 		ends:   "when no disk is slow, or the start leaves the queue",

@@ -29,8 +29,7 @@ func (s *Sim) outlived() {
 		o := m.Conf().Service(c.Depend)
 		hangs := func(p cluster.Problem) bool { return p.Severity == cluster.Hung && p.Affects(name) }
 		unstoppable := muted || svc.Owner != 0 && slices.ContainsFunc(m.Health(svc.Owner).Problems, hangs) // I16
-		restarting := slices.ContainsFunc(s.runsOn(name), m.Restarts)                                      // its node has no cmand, for at most RestartTime
-		if frozen := (svc.Flags|other.Flags)&cluster.Frozen != 0; o == nil || frozen || unstoppable || restarting {
+		if frozen := (svc.Flags|other.Flags)&cluster.Frozen != 0; o == nil || frozen || unstoppable {
 			delete(s.bereft, name)
 			continue
 		}
@@ -38,7 +37,7 @@ func (s *Sim) outlived() {
 		inStatus := svc.State == cluster.Started && m.Activity(name) == "" && otherDown
 		onHosts := len(s.runsOn(name)) > 0 && len(s.runsOn(o.FullName())) == 0
 		switch {
-		case !inStatus && !onHosts, s.exempt(ruleOutlives, subject{status: &st, service: name, peer: o.FullName()}):
+		case !inStatus && !onHosts, s.exempt(ruleOutlives, subject{manager: m, status: &st, service: name, peer: o.FullName()}):
 			delete(s.bereft, name)
 		case s.bereft[name] == 0:
 			s.bereft[name] = s.now

@@ -118,5 +118,5 @@ func (s *Sim) checkEviction(p *process, a rgmanager.Evict) {
 
 // delayed reports whether a stopped VM may wait for its storage or for the end of a crash loop delay.
 func (s *Sim) delayed(m *rgmanager.Manager, name string) bool {
-	return m.Services[name].Backoff.Crashes > 1 || s.falselyAlarmed(name) || slices.ContainsFunc(s.hosts, func(h *host) bool { return h.suffered(name) })
+	return m.Services[name].Backoff.Crashes > 1 || slices.ContainsFunc(s.hosts, func(h *host) bool { return h.suffered(name) })
 }
