@@ -3,6 +3,8 @@
 # reports what finds it: a kept schedule, a unit test, or a random schedule of any generator within
 # $LIMIT (default 5m). It continues after a failure, and exits with status 1 if a mutant was not
 # found or did not build. The tree does not change.
+#
+# A line "Found by: REPORT" in a patch repeats an earlier report. That finder is tried first.
 set -eu
 root=$(cd "$(dirname "$0")/../../.." && pwd)
 sim=$root/internal/testing/sim
@@ -18,13 +20,45 @@ build() {
 		cp "$root/$file" "$work/mutant.go" &&
 		patch -s -F 3 "$work/mutant.go" <"$1" &&
 		printf '{"Replace":{"%s":"%s"}}' "$root/$file" "$work/mutant.go" >"$work/overlay.json" &&
-		go test -C "$sim" -c -overlay "$work/overlay.json" -o "$work/test" .
+		go test -C "$sim" -c -vet=off -ldflags=-s -overlay "$work/overlay.json" -o "$work/test" .
 }
 
 simulate() { (cd "$sim" && "$work/test" "$@") >"$work/out" 2>&1; }
 
+# Each finder prints its report, and fails if it does not find the mutant.
+
+# kept runs the kept schedules that match $1.
+kept() {
+	! simulate -test.run "^TestKept\$/$1" -test.failfast &&
+		echo "kept $(sed -n 's,^    --- FAIL: TestKept/\([^ ]*\).txt .*,\1,p' "$work/out")"
+}
+
+# unit runs the tests of package $1 that match $2.
+unit() {
+	! go test -C "$root" -vet=off -failfast -overlay "$work/overlay.json" -run "$2" "./$1" >"$work/out" 2>&1 &&
+		echo "unit $1 $(sed -n 's,^--- FAIL: \([^ ]*\) .*,\1,p' "$work/out" | head -1)"
+}
+
 # search runs at most $1 schedules. The generators take turns, so a short search comes first.
-search() { simulate -test.run '^TestSchedules$' -test.v -limit "${LIMIT:-5m}" -seeds "$1" -stop 1; }
+search() {
+	! simulate -test.run '^TestSchedules$' -test.v -limit "${LIMIT:-5m}" -seeds "$1" -stop 1 &&
+		echo "search $(grep -m1 -o '[a-z]* seed [0-9]* after .*\|no trace of .*' "$work/out")"
+}
+
+# again runs the finder of an earlier report.
+again() {
+	case ${1:-} in
+	kept) kept "^$2.txt\$" ;;
+	unit) unit "$2" "^$3\$" ;;
+	search) search 1000 ;;
+	*) false ;;
+	esac
+}
+
+find_mutant() {
+	again $(sed -n 's/^Found by: //p' "$1") || kept . || unit internal/core/rgmanager . || unit "$(dirname "$file")" . ||
+		search 1000 || unit internal/core/... . || unit internal/cmand/daemon . || search 1000000000
+}
 
 status=0
 for patch in "$@"; do
@@ -32,12 +66,8 @@ for patch in "$@"; do
 	if ! build "$patch"; then
 		report "NOT BUILT"
 		status=1
-	elif ! simulate -test.run '^TestKept$'; then
-		report "kept: $(sed -n 's,^    --- FAIL: TestKept/\([^ ]*\).txt .*,\1,p' "$work/out" | head -1)"
-	elif ! go test -C "$root" -overlay "$work/overlay.json" "./$(dirname "$file")" ./internal/core/... ./internal/cmand/daemon >"$work/out" 2>&1; then
-		report "test: $(sed -n 's,^ *--- FAIL: \([^ ]*\) .*,\1,p' "$work/out" | tail -1)"
-	elif ! search 1000 || ! search 1000000000; then
-		report "$(grep -m1 -o '[a-z]* seed [0-9]* after .*\|no trace of .*' "$work/out")"
+	elif found=$(find_mutant "$patch"); then
+		report "$found"
 	else
 		report "NOT FOUND: $(grep -o '[0-9]* schedules in.*' "$work/out" | tail -1)"
 		status=1
