@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"time"
 
 	"fangnetz/internal/admin/backup"
@@ -111,12 +112,17 @@ func (c *command) restoreCluster(ctx context.Context, file string) error {
 	return nil
 }
 
+// restoreMemory is the heap size from which a restore collects garbage eagerly. Decoding the largest VM record takes
+// about that much.
+const restoreMemory = 768 << 20
+
 func (c *command) restore(ctx context.Context, file string) error {
 	f, err := os.Open(file)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(restoreMemory))
 	b, err := backup.ReadBackup(f)
 	if other, given := c.q.asked["file"]; given && err == nil {
 		b.Config, err = conf.ReadFile(other)
