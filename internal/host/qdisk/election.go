@@ -69,8 +69,9 @@ type Election struct {
 	claim, holding, master bool
 	renewed                time.Duration // start of the lease; see Election.lease
 	masterSeen             time.Duration
-	contested              string // why this partition outranked a rival in the current ring
-	reason                 string // why this node has no claim
+	decided                time.Duration // latest call of Decide
+	contested              string        // why this partition outranked a rival in the current ring
+	reason                 string        // why this node has no claim
 	beat                   uint64
 	stamp                  cluster.Stamp
 
@@ -80,7 +81,7 @@ type Election struct {
 
 // NewElection returns the state of a node that has not read the disk yet.
 func NewElection(set Settings, now time.Duration, ring Ring) *Election {
-	e := &Election{set: set, ring: ring, ringSince: now, turnSince: now, reason: initializing}
+	e := &Election{set: set, ring: ring, ringSince: now, turnSince: now, decided: now, reason: initializing}
 	for id := range set.NodeVotes {
 		e.nodes |= SetOf(id)
 	}
@@ -238,10 +239,7 @@ func (e *Election) resume(c Cycle) {
 func (e *Election) tryClaim(now time.Duration) {
 	// A booting node gives the others time to join before it takes the votes by itself.
 	joined := e.nodes&^e.ring.Members == 0 || e.claimants(e.ring.Members) != 0
-	// A node that resumes after a freeze still has its old ring. It must not claim if others have moved to a
-	// newer ring, because corosync would queue a vote cast in the old ring and replay it in the next.
-	movedOn := e.claimants(e.where(func(p *peer) bool { return p.Ring.Seq > e.ring.Seq && !p.Ring.Members.Has(e.set.Local) }))
-	switch rivals := e.rivals(now) | movedOn; {
+	switch rivals := e.rivals(now) | e.movedOn(); {
 	case !e.fit(), now < e.yieldUntil:
 	case rivals != 0:
 		e.reason = fmt.Sprintf("the votes are claimed by %s, outside this partition", nodeList(rivals))
@@ -253,6 +251,12 @@ func (e *Election) tryClaim(now time.Duration) {
 	}
 }
 
+// movedOn returns the claimants that are in a newer ring without this node, which still has its old ring after a
+// freeze. It must not begin to vote then, because corosync would queue the vote and replay it in the next ring.
+func (e *Election) movedOn() Set {
+	return e.claimants(e.where(func(p *peer) bool { return p.Ring.Seq > e.ring.Seq && !p.Ring.Members.Has(e.set.Local) }))
+}
+
 // contend decides whether this node gets the votes, after its claim has been written. Of two nodes that
 // both write and then read, at least one sees the other's claim, so they cannot both find that there are
 // no rivals.
@@ -261,8 +265,13 @@ func (e *Election) contend(now time.Duration) {
 		e.yield(now, nodeList(missed)+" ran the cluster without this node")
 		return
 	}
+	gone := e.movedOn() & e.ring.Members
+	if winners := gone & e.where(func(p *peer) bool { return p.Holding }); winners != 0 {
+		e.Withdraw(fmt.Sprintf("the votes are claimed by %s, outside this partition", nodeList(winners)))
+		return
+	}
 	rivals := e.rivals(now)
-	e.holding = rivals == 0
+	e.holding = rivals|gone == 0
 	for _, id := range rivals.IDs() {
 		p := &e.peers[id]
 		if p.corrupt || p.Ring.Members.Has(e.set.Local) {
@@ -374,6 +383,7 @@ func (e *Election) masterID() cluster.NodeID {
 // disk I/O hangs.
 func (e *Election) Decide(now time.Duration) Verdict {
 	e.expireLease(now)
+	e.noticeFreeze(now)
 	pending := e.Contending() || !e.started
 	inTime := now-e.ringSince < e.set.SyncTimeout*3/4
 	if pending && inTime || e.outlastsStall(now) {
@@ -386,6 +396,16 @@ func (e *Election) Decide(now time.Duration) Verdict {
 		return Vote
 	}
 	return NoVote
+}
+
+// noticeFreeze makes a node win the votes again after it was frozen for so long that votequorum may have dropped its
+// vote. The other members may have left its ring meanwhile.
+func (e *Election) noticeFreeze(now time.Duration) {
+	frozen := now-e.decided > max(e.set.VoteTimeout-e.set.Interval, 2*e.set.Interval)
+	if frozen && e.holding && e.ring.Members != SetOf(e.set.Local) {
+		e.holding, e.ringSince = false, now
+	}
+	e.decided = now
 }
 
 // stalled reports whether no heartbeat has succeeded for half a token timeout.

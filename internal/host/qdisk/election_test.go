@@ -247,6 +247,31 @@ func TestNoNewVoteInAnOutdatedRing(t *testing.T) {
 	}
 }
 
+// The lease outlasts this freeze, but votequorum's timeout does not.
+func TestThawedMasterVotesOnlyIfNobodyHasLeft(t *testing.T) {
+	for _, left := range []bool{false, true} {
+		w := newWorld(t, 2, defaultTimings(t))
+		master := w.node(2)
+		master.frozen = true
+		if w.run(token); left {
+			w.ring(1)
+		}
+		w.run(token / 2)
+		master.frozen, master.cast = false, false
+		for range 2 * token / tick {
+			if w.run(tick); left && master.cast {
+				t.Fatal("the master votes in a ring that the other node has left")
+			}
+		}
+		if !left && (!master.cast || master.interrupted) {
+			t.Errorf("the master votes: %v; it has refused the vote meanwhile: %v", master.cast, master.interrupted)
+		}
+		if left && !w.node(1).master {
+			t.Error("the other node is not the master")
+		}
+	}
+}
+
 func TestEviction(t *testing.T) {
 	for _, c := range []struct {
 		allowKill     bool
