@@ -30,7 +30,8 @@ type Host struct {
 	container bool // what boots from image is no virtual machine
 	qemu      bool // the host has its own kernel: see [NewQEMU]
 
-	boot sync.Mutex // held through a boot, so that two never mix
+	boot    sync.Mutex // held through a boot, so that two never mix
+	cabling sync.Mutex // held while cables are added, cut or mended; taken before mu
 
 	mu       sync.Mutex
 	init     *exec.Cmd     // nil: off

@@ -78,6 +78,8 @@ func uncable() error {
 // plugIn lays the host's cables, one from each bridge. A device has the same
 // hardware address after each boot, or its peers would ask for the old one.
 func (h *Host) plugIn(ctx context.Context, pid int) error {
+	h.cabling.Lock()
+	defer h.cabling.Unlock()
 	h.unplug() // what a boot that was cut short may have left
 	var outside, inside strings.Builder
 	fmt.Fprintln(&inside, "link set lo up")
@@ -112,11 +114,13 @@ func (h *Host) Cut(ctx context.Context, l Link) error { return h.setCut(ctx, l, 
 func (h *Host) Mend(ctx context.Context, l Link) error { return h.setCut(ctx, l, false, "up") }
 
 func (h *Host) setCut(ctx context.Context, l Link, cut bool, state string) error {
+	h.cabling.Lock()
+	defer h.cabling.Unlock()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.cut[l] = cut
-	if h.init == nil {
-		return nil
+	if _, err := net.InterfaceByName(h.port(l)); h.init == nil || err != nil {
+		return nil // the host is off or just booting, and gets its cables later
 	}
 	return ip(ctx, fmt.Sprintf("link set %s %s\n", h.port(l), state))
 }

@@ -33,7 +33,7 @@ func TestMethods(t *testing.T) {
 	if err := r.host1.AddSupply(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	r.daemon = `agent_timeout="4" override_time="2"`
+	r.daemon = `agent_timeout="8" override_time="2"`
 	r.devices = func(h *Host) string {
 		right := ipmi("right-"+h.Name, h.PowerAddress(), `action="off"`)
 		switch h {
@@ -47,7 +47,7 @@ func TestMethods(t *testing.T) {
 	r.node = func(h *Host) string {
 		switch h {
 		case r.host1:
-			return `<fence><method name="first"><device name="hangs"/></method><method name="second"><device name="right-host1" delay="6"/></method></fence>`
+			return `<fence><method name="first"><device name="hangs"/></method><method name="second"><device name="right-host1" delay="10"/></method></fence>`
 		case r.host2:
 			return `<fence><method name="only"><device name="right-host2"/></method></fence>`
 		}
@@ -159,12 +159,12 @@ func (r *methodRig) slowAgents(t *testing.T) {
 		return ""
 	})
 	ended := time.Now()
-	if took := ended.Sub(hangs); took < 3*time.Second {
-		t.Errorf("the agent that hangs ended after %s; want agent_timeout, 4 s", took)
+	if took := ended.Sub(hangs); took < 7*time.Second {
+		t.Errorf("the agent that hangs ended after %s; want agent_timeout, 8 s", took)
 	}
 	awaitDark(t, 30*time.Second, r.host1)
-	if took := time.Since(ended); took < 6*time.Second {
-		t.Errorf("host1 was dark %s after the first agent's end; want delay, 6 s, at least", took)
+	if took := time.Since(ended); took < 10*time.Second {
+		t.Errorf("host1 was dark %s after the first agent's end; want delay, 10 s, at least", took)
 	}
 	t.Logf("the first agent ended after %.1fs, host1 was dark %.1fs later", ended.Sub(hangs).Seconds(), time.Since(ended).Seconds())
 	eventually(t, time.Minute, "the fencing is over", func() string {
@@ -174,7 +174,7 @@ func (r *methodRig) slowAgents(t *testing.T) {
 		return ""
 	})
 	wantFencing(t, fenceHistory(t, r.host2, r.host1, 0),
-		[]string{r.host2.ClusterName(), `method "first", device "hangs", agent fence_fake`, "timed out after 4s"},
+		[]string{r.host2.ClusterName(), `method "first", device "hangs", agent fence_fake`, "timed out after 8s"},
 		[]string{r.host2.ClusterName(), "Success", `method "second", device "right-host1", agent fence_ipmilan`})
 }
 
