@@ -31,7 +31,7 @@ func TestReleasedVM(t *testing.T) {
 	}
 
 	eventually(t, vmDeadline, "cmand starts on host1", func() string {
-		if err := c.host1.Start(t.Context(), "cmand"); err != nil {
+		if err := c.host1.Ensure(t.Context(), "cmand"); err != nil {
 			return err.Error()
 		}
 		return ""
