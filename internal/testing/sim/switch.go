@@ -112,7 +112,8 @@ func (s *Sim) fenceNode(at, victim *host) {
 			incarnation = m.Incarnation(victim.ID)
 		}
 		if _, err := (powerSwitch{at}).Fence(context.Background(), p.core.Conf(), a); err == nil && at.proc == p {
-			victim.cutBy = nil // the administrator's node may be in a partition without quorum
+			s.nodeFaultAt[victim.ID] = s.now // I20 allows what an administrator asks for, even if the agent has lied
+			victim.cutBy = nil               // the administrator's node may be in a partition without quorum
 			s.ask(at, &request{verb: "fence_node"}, func(id string) rgmanager.Event {
 				return rgmanager.Fenced{Victim: victim.ID, At: s.time().UnixMilli(), ByHand: &rgmanager.ByHand{ID: id, From: at.ID, By: "root", Method: method, Incarnation: incarnation}}
 			})
