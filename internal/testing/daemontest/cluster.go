@@ -31,6 +31,7 @@ type Cluster struct {
 	World *World
 	mu    sync.Mutex // of nodes: a fence agent powers them off
 	nodes map[cluster.NodeID]*Node
+	runs  sync.WaitGroup // the daemons, including those that were powered off and are still ending
 	// Adjust changes what a daemon works with before it starts; nil: nothing.
 	Adjust func(id cluster.NodeID, o *daemon.Options)
 }
@@ -50,6 +51,10 @@ func (n *Node) Ended() <-chan struct{} { return n.ended }
 func New(t testing.TB, votes int) *Cluster {
 	c := &Cluster{t: t, dir: t.TempDir(), Net: NewNet(votes), nodes: map[cluster.NodeID]*Node{}}
 	c.World = NewWorld(t, c.PowerOff)
+	t.Cleanup(func() { // runs before the directory is removed, to which an ending daemon still writes
+		c.powerOffAll()
+		c.runs.Wait()
+	})
 	return c
 }
 
@@ -94,13 +99,13 @@ func (c *Cluster) Start(ids ...cluster.NodeID) {
 		}
 		n.Daemon = daemon.New(o, string(text))
 		c.put(id, n)
-		go func() {
+		c.runs.Go(func() {
 			n.Err = n.Run(ctx)
 			if errors.Is(n.Err, local.ErrLeft) {
 				c.Net.Leave(id, cluster.LeftCleanly)
 			}
 			close(n.ended) // the next one may join at once
-		}()
+		})
 	}
 }
 
@@ -175,14 +180,18 @@ func (c *Cluster) PowerOff(id cluster.NodeID) {
 	c.Net.Leave(id, cluster.NodeDown)
 }
 
-// Close ends all daemons, as a bubble of synctest requires.
-func (c *Cluster) Close() {
+func (c *Cluster) powerOffAll() {
 	c.mu.Lock()
 	running := slices.Collect(maps.Keys(c.nodes))
 	c.mu.Unlock()
 	for _, id := range running {
 		c.PowerOff(id)
 	}
+}
+
+// Close ends all daemons, as a bubble of synctest requires.
+func (c *Cluster) Close() {
+	c.powerOffAll()
 	time.Sleep(time.Minute) // whatever is under way ends
 	synctest.Wait()
 }
