@@ -211,10 +211,7 @@ func (m *Manager) apply(ev Event) {
 	case PoweredOn:
 		m.poweredOn(ev)
 	case Expected:
-		m.ExpectedByHand = ev.Votes
-		m.Tracker.Override(m.quorumView())
-		m.note(0, "warning", "expected votes set to %d by %s", ev.Votes, ev.By)
-		m.record(cluster.Entry{What: "expected", By: ev.By, Reason: cluster.Plural(ev.Votes, "vote")})
+		m.expected(ev)
 	case Unfenced:
 		m.unfenced(ev)
 	case Probed:

@@ -46,3 +46,11 @@ func (m *Manager) lowersQuorum(next *conf.Config) bool {
 	needed := func(c *conf.Config) int { return c.Majority() - c.Device().Votes }
 	return needed(next) < needed(m.conf) || next.TwoNode && !m.conf.TwoNode || slices.ContainsFunc(next.Nodes, gainsVotes)
 }
+
+// expected handles cman_tool expected.
+func (m *Manager) expected(ev Expected) {
+	m.ExpectedByHand = ev.Votes
+	m.Tracker.Override(m.quorumView())
+	m.note(0, "warning", "expected votes set to %d by %s", ev.Votes, ev.By)
+	m.record(cluster.Entry{What: "expected", By: ev.By, Reason: cluster.Plural(ev.Votes, "vote")})
+}
