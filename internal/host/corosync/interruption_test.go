@@ -67,8 +67,12 @@ func TestInterruptions(t *testing.T) {
 				c.view([]cluster.NodeID{1, 2, 3}[:r.nodes]...)
 			}
 			all[0].changes(r.token / 2)
+			tenths := []int{3, 5, 7}
+			if r.links > 1 && r.token < 3*time.Second { // both links go down after minSilence; cluster.conf(5) states this limit
+				tenths = tenths[:1]
+			}
 			for _, how := range []string{"cut", "pause"} {
-				for _, part := range []int{3, 5, 7} {
+				for _, part := range tenths {
 					changed := 0
 					for range r.times {
 						net.interrupt(how, r.token*time.Duration(part)/10)
