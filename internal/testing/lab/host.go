@@ -31,7 +31,7 @@ type Host struct {
 	qemu      bool // the host has its own kernel: see [NewQEMU]
 
 	boot    sync.Mutex // held through a boot, so that two never mix
-	cabling sync.Mutex // held while cables are added, cut or mended; taken before mu
+	cabling sync.Mutex // protects the creation and the state of the network links; lock it before mu
 
 	mu       sync.Mutex
 	init     *exec.Cmd     // nil: off

@@ -120,7 +120,7 @@ func (h *Host) setCut(ctx context.Context, l Link, cut bool, state string) error
 	defer h.mu.Unlock()
 	h.cut[l] = cut
 	if _, err := net.InterfaceByName(h.port(l)); h.init == nil || err != nil {
-		return nil // the host is off or just booting, and gets its cables later
+		return nil // the host is off or still booting; plugIn applies h.cut when it creates the links
 	}
 	return ip(ctx, fmt.Sprintf("link set %s %s\n", h.port(l), state))
 }
