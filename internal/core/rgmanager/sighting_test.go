@@ -1,20 +1,17 @@
-package rgmanager_test
+package rgmanager
 
-import (
-	"testing"
+import "testing"
 
-	"fangnetz/internal/model/cluster"
-)
-
-// A failed VM that may be on two nodes could run on both, so each node that finds it must report it.
-func TestFailedVMIsExpectedOnlyWhereItsLocationIsKnown(t *testing.T) {
-	m := managerAfter(t, "enable off; inject-failure stop off; stop off")
-	s := m.Services["vm:off"]
-	if s.State != cluster.Failed || !m.Expects(1, "vm:off", true) {
-		t.Fatalf("the VM is %v and may run on %v; want it failed and expected on node 1", s.State, s.MayRun)
+// A manual migration there and back can leave the other node in MayRun, which blocks clusvcadm -M.
+func TestSuspectedNodeReportsAbsence(t *testing.T) {
+	m := large(t, 2, 1)
+	s := m.order[0]
+	other := m.answering().Without(s.Owner)[0]
+	if !m.Expects(other, s.name, false) {
+		t.Error("a node reports the absence of a service that it is not suspected of running")
 	}
-	s.MayRun = cluster.NodeIDs{1, 2}
-	if m.Expects(1, "vm:off", true) || m.Expects(2, "vm:off", true) {
-		t.Error("a running copy is expected although another may exist")
+	s.MayRun = s.MayRun.With(other)
+	if m.Step(Sighted{Node: other, Service: s.name}); s.Job == nil || s.Job.Kind != look {
+		t.Errorf("job %v; want a search on all nodes", s.Job)
 	}
 }
