@@ -33,10 +33,12 @@ kept() {
 		echo "kept $(sed -n 's,^    --- FAIL: TestKept/\([^ ]*\).txt .*,\1,p' "$work/out")"
 }
 
-# unit runs the tests of package $1 that match $2.
+# unit runs the tests of package $1 that match $2. A test finds the mutant only if it passes without it.
 unit() {
 	! go test -C "$root" -vet=off -failfast -overlay "$work/overlay.json" -run "$2" "./$1" >"$work/out" 2>&1 &&
-		echo "unit $1 $(sed -n 's,^--- FAIL: \([^ ]*\) .*,\1,p' "$work/out" | head -1)"
+		finder=$(sed -n 's,^--- FAIL: \([^ ]*\) .*,\1,p' "$work/out" | head -1) && [ -n "$finder" ] &&
+		go test -C "$root" -vet=off -run "^$finder\$" "./$1" >"$work/out" 2>&1 &&
+		echo "unit $1 $finder"
 }
 
 # search runs at most $1 schedules. The generators take turns, so a short search comes first.
