@@ -54,3 +54,22 @@ func TestProbeWaits(t *testing.T) {
 		t.Error("it is not asked after the start")
 	}
 }
+
+// A fencing that waits for a slow disk must not begin after the manager has canceled it.
+func TestCanceledFencingDoesNotBegin(t *testing.T) {
+	c := NewCore(Self{Node: 1, Boot: "boot"}, bigConfig(2, 0, 1), nil, time.Now())
+	fences := func(e Effect) bool {
+		t, ok := e.(*Task)
+		return ok && t.Action == rgmanager.Fence{On: 1, Victim: 2}
+	}
+	c.persist(Persist{On: 1})
+	write := c.effects[0].(*Task)
+	c.execute(rgmanager.Fence{On: 1, Victim: 2})
+	if !slices.ContainsFunc(c.deferred, fences) {
+		t.Fatal("the fencing does not wait for the write")
+	}
+	c.execute(rgmanager.StopFencing{On: 1})
+	if slices.ContainsFunc(c.Ended(time.Now(), write, rgmanager.Done{}), fences) {
+		t.Error("the fence agent starts after the write")
+	}
+}
