@@ -18,6 +18,14 @@ const volumeVM = `<domain type="qemu"><name>vm1</name><memory unit="MiB">16</mem
 <disk type="file"><driver type="raw" cache="none"/><source file="/gfs/vm1.img"/><target dev="vdc"/></disk>
 </devices></domain>`
 
+// refusingHook makes libvirt fail an incoming migration that has passed cmand's checks.
+const refusingHook = `#!/bin/sh
+if [ -e /run/refuse ] && [ -b /dev/vg/vm1 ]; then
+	echo refused with an active volume >&2
+	exit 1
+fi
+`
+
 // locks returns the locks that the hosts have on a volume, for example "ex -".
 func (r *sanRig) locks(t *testing.T, volume string) string {
 	t.Helper()
@@ -48,6 +56,7 @@ func TestStorageVMs(t *testing.T) {
 	for _, h := range r.Hosts { // libvirt before 10.10 gives QEMU no access to a data file on a device
 		r.check(t, h.WriteFile("/etc/libvirt/qemu.conf", "namespaces = []\ncgroup_controllers = []\nuser = \"root\"\n", 0o600))
 	}
+	r.check(t, r.host2.WriteFile("/etc/libvirt/hooks/qemu", refusingHook, 0o755))
 	const postFailDelay = 25 // time to restart cmand, in seconds
 	r.form(t, strings.Replace(config, "<fence_daemon", fmt.Sprintf(`<fence_daemon post_fail_delay="%d"`, postFailDelay), 1), "libvirtd cmand")
 	migrate := "clusvcadm -M vm:vm1 -m " + r.host2.ClusterName()
@@ -72,9 +81,16 @@ func TestStorageVMs(t *testing.T) {
 		r.wantLocks(t, "vm1", "ex -")
 	})
 	r.step(t, "a failed migration restores the exclusive lock", func(t *testing.T) {
+		r.sh(t, r.host2, "touch /run/refuse")
+		r.sh(t, r.host1, "fails 'original owner' "+migrate)
+		r.awaitLog(t, r.host1, "refused with an active volume")
+		r.sh(t, r.host2, "rm /etc/libvirt/hooks/qemu")
+		r.wantLocks(t, "vm1", "ex -")
+	})
+	r.step(t, "a target without the image is refused", func(t *testing.T) {
 		r.sh(t, r.host2, "mount -t tmpfs empty /gfs")
 		r.sh(t, r.host1, "fails 'original owner' "+migrate)
-		r.awaitLog(t, r.host1, "Cannot access storage file")
+		r.awaitLog(t, r.host1, "disk /gfs/vm1.img does not exist")
 		r.sh(t, r.host2, "umount /gfs")
 		r.wantLocks(t, "vm1", "ex -")
 	})
