@@ -366,6 +366,22 @@ func TestSilentMember(t *testing.T) {
 	}
 }
 
+// A cmand that was left out of a view change can still multicast.
+func TestEventOfANonMemberIsIgnored(t *testing.T) {
+	b := newBus(t, rand.New(rand.NewPCG(1, 1)))
+	b.start(1, 1)
+	b.start(2, 1)
+	b.agree()
+	for from, want := range map[cluster.NodeID]int{2: 1, 3: 0} {
+		var sender busNode
+		sender.event(t, rgmanager.Request{ID: "1", From: from, Verb: cluster.Disable, Service: "vm:a"})
+		out := b.nodes[1].Replica.Deliver(now, cluster.Delivery{Message: &cluster.Message{From: from, Data: sender.unsent[0]}})
+		if len(out.Events) != want {
+			t.Errorf("the request of node %d leads to the events %v; want %d", from, out.Events, want)
+		}
+	}
+}
+
 // TestAuditMendsAReplica has one replica take an event that the others never
 // saw: at the second audit after that it fetches the others' state.
 func TestAuditMendsAReplica(t *testing.T) {
