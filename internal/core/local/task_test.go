@@ -73,3 +73,19 @@ func TestCanceledFencingDoesNotBegin(t *testing.T) {
 		t.Error("the fence agent starts after the write")
 	}
 }
+
+// The canceled shutdown fails, but only the hard stop that replaces it has a result.
+func TestReplacedStopIsNoFailure(t *testing.T) {
+	c := NewCore(Self{Node: 1, Boot: "boot"}, bigConfig(2, 1, 1), nil, time.Now())
+	reports := func(e Effect) bool {
+		s, ok := e.(Send)
+		return ok && strings.Contains(string(s.Data), "interrupted")
+	}
+	c.execute(rgmanager.Stop{On: 1, Service: "vm:m0000"})
+	c.execute(rgmanager.Stop{On: 1, Service: "vm:m0000", Hard: true})
+	for i, stop := range slices.Clone(c.work["vm:m0000"]) {
+		if got := slices.ContainsFunc(c.Ended(time.Now(), stop, rgmanager.Done{Error: "interrupted"}), reports); got != (i == 1) {
+			t.Errorf("the failure of stop %d is reported: %v", i, got)
+		}
+	}
+}

@@ -26,3 +26,25 @@ func TestRebalanceDespiteAPrediction(t *testing.T) {
 		}
 	}
 }
+
+// Repeating the migration at once would loop for as long as libvirt refuses it.
+func TestPredictedRefusalAtHomeIsNotRepeated(t *testing.T) {
+	m := large(t, 2, 1)
+	m.protocol = featureLibvirtJudges
+	s := m.order[0]
+	away := actionsOf[Migrate](m.Step(Request{From: 1, Target: 1, Verb: cluster.Drain}))
+	if len(away) != 1 {
+		t.Fatalf("the drain orders %v; want one migration", away)
+	}
+	m.Step(Done{Op: away[0].Op, Node: 1})
+	problem := cluster.Problem{Need: cluster.Need{Kind: "CPU model"}, Severity: cluster.Blocker, Text: "lacking"}
+	m.Step(HealthChanged{Node: 1, Health: cluster.NodeHealth{Problems: []cluster.Problem{problem}}})
+	back := actionsOf[Migrate](m.Step(Request{From: 1, Target: 1, Verb: cluster.Undrain}))
+	if len(back) != 1 {
+		t.Fatalf("the undrain orders %v; want one migration", back)
+	}
+	m.Step(Done{Op: back[0].Op, Node: 2, Running: true, Error: "the CPU is incompatible"})
+	if s.Job != nil || s.Owner != 2 {
+		t.Errorf("the VM is on node %d with the job %+v; want it idle on node 2", s.Owner, s.Job)
+	}
+}
