@@ -343,12 +343,20 @@ func TestWalks(t *testing.T) {
 }
 
 func TestProbeOvertakesHeldStart(t *testing.T) {
-	var list []Command
-	for _, line := range strings.Split("up n1 n2 n3;hold start;inquorate;quorate;drain n3;maintenance-off", ";") {
+	tryWalk(t, narrow, walkOf("up n1 n2 n3;hold start;inquorate;quorate;drain n3;maintenance-off"), false)
+}
+
+func TestMigrationMeetsAManualCopy(t *testing.T) {
+	tryWalk(t, narrow, walkOf("up n1 n2 n3;running a n2;hold migrate;migrate a to n2;release"), false)
+}
+
+// walkOf splits a list of commands at its semicolons.
+func walkOf(text string) (list []Command) {
+	for line := range strings.SplitSeq(text, ";") {
 		words := strings.Fields(line)
 		list = append(list, Command{Verb: words[0], Args: words[1:]})
 	}
-	tryWalk(t, narrow, list, false)
+	return list
 }
 
 // FuzzWalk lets the fuzzer choose.

@@ -216,7 +216,9 @@ func (w *World) check() {
 				continue
 			}
 			if may := w.m.MayRunOn(name); may.Has(n.ID) {
-				r.ByHand = false
+				// The target of a migration is suspected without having reported anything.
+				pending := w.m.Services[name].PendingMigration
+				r.ByHand = r.ByHand && pending != nil && pending.To == n.ID
 			} else if !r.ByHand && w.broken == nil {
 				w.broken = fmt.Errorf("%s runs on %s, but the resource manager does not know that; it expects nodes %v", name, n.Name, may)
 			}
