@@ -103,7 +103,7 @@ func (m *Manager) stopFailed(s *service, why string) {
 	m.note(j.Node, "crit", "#12: RG %s failed to stop; intervention required: %s", s.name, why)
 	m.noteState(s)
 	switch {
-	case j.Kind == disable && j.Relocating: // the service was already failed, or the cluster is stopping
+	case j.Kind == disable && j.Relocating: // the service was already failed; see also featureOneStopAttempt
 		m.transition(s, cluster.Disabled)
 		result = cluster.Warning
 		// The administrator is responsible for any resources that are still active.

@@ -109,7 +109,11 @@ func (m *Manager) lose(s *service) {
 		return
 	}
 	m.note(s.Owner, "notice", "%s removed from the config, but I am not stopping it.", s.name)
-	m.record(cluster.Entry{Service: s.name, What: "remove", From: s.Owner, To: s.Owner, Reason: "the service is frozen and was left running"})
+	why := "the service is frozen and was left running"
+	if u := m.Update; u != nil && u.Release != nil && u.Release.Service == s.name {
+		why = "the VM was released"
+	}
+	m.record(cluster.Entry{Service: s.name, What: "remove", From: s.Owner, To: s.Owner, Reason: why})
 	m.drop(s)
 	m.makeOrphan(s, orphan{Frozen: true, Resources: s.conf.Resources})
 }

@@ -28,5 +28,8 @@ func TestReleaseOfAVMThatMovesMeanwhile(t *testing.T) {
 		if activated := len(actionsOf[rgmanager.Activate](actions)) > 0; activated == moves {
 			t.Errorf("moves %v: the last step orders %v", moves, actions)
 		}
+		if entry := actionsOf[rgmanager.History](actions)[0].Entry; !moves && entry.Reason != "the VM was released" {
+			t.Errorf("the history has %+v; want the release as the reason", entry)
+		}
 	}
 }
