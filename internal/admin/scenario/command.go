@@ -346,7 +346,11 @@ func (w *World) fenceNode(_ string, a *args) error {
 	}
 	w.requests++
 	// A node that is already outside the corosync membership is powered off without a view change.
-	if !w.reached.Has(id) && !w.lies(id) {
+	switch {
+	case w.reached.Has(id):
+	case w.lies(id):
+		w.surviveUnseen(id)
+	default:
 		w.powerOff(id)
 	}
 	w.step(rgmanager.Fenced{Victim: id, At: w.now,

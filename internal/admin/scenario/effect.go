@@ -96,7 +96,7 @@ func (w *World) end(a rgmanager.Action) {
 		if ev := w.probed(a); ev.VMsUnknown && !a.VMsOptional {
 			w.stuckActions = append(w.stuckActions, a)
 		} else {
-			w.dropStartsBefore(a, ev)
+			w.dropOvertaken(a, ev)
 			w.step(ev)
 		}
 	case rgmanager.Unfence:
@@ -137,12 +137,20 @@ func (w *World) end(a rgmanager.Action) {
 	}
 }
 
-// dropStartsBefore discards the hanging starts that a probe has overtaken. cmand answers a probe only when its
-// operations have ended, so the manager takes those starts for lost and repeats them.
-func (w *World) dropStartsBefore(probe rgmanager.Probe, answer rgmanager.Probed) {
+// dropOvertaken discards the hanging starts and migrations that a probe has overtaken. cmand answers a probe only
+// when its operations have ended, so the manager takes those operations for lost.
+func (w *World) dropOvertaken(probe rgmanager.Probe, answer rgmanager.Probed) {
 	w.stuckActions = slices.DeleteFunc(w.stuckActions, func(a rgmanager.Action) bool {
-		start, ok := a.(rgmanager.Start)
-		return ok && start.On == probe.On && start.Op.N < probe.Op.N && !answer.VMsUnknown
+		var op rgmanager.Op
+		switch a := a.(type) {
+		case rgmanager.Start:
+			op = a.Op
+		case rgmanager.Migrate:
+			op = a.Op
+		default:
+			return false
+		}
+		return a.Node() == probe.On && op.N < probe.Op.N && !answer.VMsUnknown
 	})
 }
 
@@ -234,11 +242,7 @@ func (w *World) fenced(victim cluster.NodeID, why string) error {
 		case !w.lies(victim):
 			w.powerOff(victim)
 		case !was:
-			// The victim was already unreachable, so the cluster cannot detect the false success. Mark its
-			// services as unknown to the cluster, which exempts them from the invariant checks.
-			for _, r := range w.hosts.Host(victim).Runs {
-				r.ByHand = true
-			}
+			w.surviveUnseen(victim)
 		}
 		w.step(ev)
 		if was && !w.reached.Has(victim) {
@@ -311,5 +315,13 @@ func (w *World) settle() {
 			w.reportRequests()
 			timersLeft--
 		}
+	}
+}
+
+// surviveUnseen handles a false success against a node that was already unreachable, which the cluster cannot
+// detect. It marks the node's services as unknown to the cluster, which exempts them from the invariant checks.
+func (w *World) surviveUnseen(victim cluster.NodeID) {
+	for _, r := range w.hosts.Host(victim).Runs {
+		r.ByHand = true
 	}
 }

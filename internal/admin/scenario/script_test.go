@@ -346,6 +346,14 @@ func TestProbeOvertakesHeldStart(t *testing.T) {
 	tryWalk(t, narrow, walkOf("up n1 n2 n3;hold start;inquorate;quorate;drain n3;maintenance-off"), false)
 }
 
+func TestProbeOvertakesHeldMigration(t *testing.T) {
+	tryWalk(t, narrow, walkOf("up n1 n2 n3;hold migrate;migrate c n3;maintenance-off;release"), false)
+}
+
+func TestFenceNodeLiesAboutAnUnreachableNode(t *testing.T) {
+	tryWalk(t, narrow, walkOf("up n1 n2 n3;lies fence n2;cut n2;fence_node n2"), false)
+}
+
 func TestMigrationMeetsAManualCopy(t *testing.T) {
 	tryWalk(t, narrow, walkOf("up n1 n2 n3;running a n2;hold migrate;migrate a to n2;release"), false)
 }
