@@ -12,13 +12,9 @@ func TestLateFenceNodeDoesNotFenceTheNextIncarnation(t *testing.T) {
 	late := Fenced{Victim: 3, ByHand: &ByHand{From: 2, Incarnation: r.Incarnation(3)}}
 	r.happen("rejoins")
 	r.view(1, 2)
-	var result cluster.Result
-	for _, a := range r.Step(late) {
-		if reply, ok := a.(Reply); ok {
-			result = reply.Result
-		}
-	}
-	if state, _ := r.Lifecycle(3); result != cluster.Failure || !r.node(3).victim() {
-		t.Errorf("fence_node gets %v and node3 is %s; want a failure, and node3 still to be fenced", result, state)
+	replies := actionsOf[Reply](r.Step(late))
+	refused := len(replies) == 1 && replies[0].Result == cluster.Failure
+	if state, _ := r.Lifecycle(3); !refused || !r.node(3).victim() {
+		t.Errorf("fence_node gets %+v and node3 is %s; want a failure, and node3 still to be fenced", replies, state)
 	}
 }

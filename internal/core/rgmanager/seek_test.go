@@ -17,17 +17,8 @@ func TestReportOfALostNodeIsDiscarded(t *testing.T) {
 	if !job.RunningOn.Has(2) {
 		t.Fatalf("the report was ignored: %+v", job)
 	}
-	m.Step(viewOf(m, 1, 3))
+	m.Step(rgmanager.View{Quorate: true, Online: cluster.NodeIDs{1, 3}, Members: []rgmanager.Member{m.Member(1), m.Member(3)}})
 	if job.RunningOn.Has(2) || !job.Unknown.Has(2) {
 		t.Errorf("the VM counts as running on %v and as unknown on %v; want it unknown on node 2", job.RunningOn, job.Unknown)
 	}
-}
-
-// viewOf returns a quorate view in which only these members remain.
-func viewOf(m *rgmanager.Manager, ids ...cluster.NodeID) rgmanager.View {
-	v := rgmanager.View{Quorate: true, Online: ids}
-	for _, id := range ids {
-		v.Members = append(v.Members, rgmanager.Member{Node: id, Incarnation: m.Incarnation(id)})
-	}
-	return v
 }
