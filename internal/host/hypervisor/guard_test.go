@@ -155,12 +155,12 @@ func TestDisconnectAtTheSwitchover(t *testing.T) {
 	p.host.limits = patientLimits()
 	p.host.limits.monitor, p.host.limits.again = time.Hour, time.Millisecond
 	fakeDRBD(t, p.host, 2)
-	p.fate = func(step string) fate {
+	p.decide(func(step string) fate {
 		if step == "source: get state" { // unlike libvirt, the fake does not resume the guest
 			p.source.set("web", 1, 6, true)
 		}
 		return succeeds
-	}
+	})
 	wantOutcome(t, p.host.Migrate(t.Context(), vm("web"), "host2", nil), StillHere, secondDisconnected)
 	if p.taken("target: finish") > 0 || p.target.runs("web") {
 		t.Errorf("the target was told to resume the guest: %q", p.steps())
@@ -236,13 +236,13 @@ func TestGuestThatStaysPausedAfterAnAbortIsWoken(t *testing.T) {
 	p.host.limits = patientLimits()
 	p.host.limits.monitor = time.Millisecond
 	p.source.set("web", 3, 2, true)
-	p.fate = func(step string) fate {
+	p.decide(func(step string) fate {
 		// The fake ignores the program number, and the monitor command has the procedure number of "connect".
 		if looked := slices.Contains(p.seen, "source: get state"); looked && step == "source: connect" {
 			p.source.set("web", 1, 6, true)
 		}
 		return succeeds
-	}
+	})
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	(&job{conn: p.host.all()[0], name: "web"}).freeStuckCancel(ctx)

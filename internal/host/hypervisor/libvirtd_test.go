@@ -79,11 +79,16 @@ func (w *world) steps() []string {
 	return append([]string(nil), w.seen...)
 }
 
-// onceAt gives step its fate the nth time that it is taken, from 1 on.
-func (w *world) onceAt(step string, n int, f fate) {
+// decide sets the function that gives each step its fate. The fakes may already be running.
+func (w *world) decide(f func(step string) fate) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.fate = func(name string) fate {
+	w.fate = f
+}
+
+// onceAt gives step its fate the nth time that it is taken, from 1 on.
+func (w *world) onceAt(step string, n int, f fate) {
+	w.decide(func(name string) fate {
 		if name != step {
 			return succeeds
 		}
@@ -91,19 +96,17 @@ func (w *world) onceAt(step string, n int, f fate) {
 			return f
 		}
 		return succeeds
-	}
+	})
 }
 
 // always gives all steps that begin so their fate.
 func (w *world) always(prefix string, f fate) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.fate = func(name string) fate {
+	w.decide(func(name string) fate {
 		if strings.HasPrefix(name, prefix) {
 			return f
 		}
 		return succeeds
-	}
+	})
 }
 
 // libvirtd is a fake that speaks libvirt's protocol on a socket.
