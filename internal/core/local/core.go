@@ -23,7 +23,8 @@ type Core struct {
 	ended   bool      // whether Exit was emitted; no effect may follow it
 
 	persisting int      // number of unfinished Persist tasks, which write cluster.conf and the quorum record
-	deferred   []Effect // effects that wait for the unfinished Persists; see Core.defers
+	deferred   []Effect // effects that must wait; see Core.defers
+	lag        lag
 
 	intent intentStore
 
@@ -82,7 +83,7 @@ type Core struct {
 // nil.
 func NewCore(self Self, config string, codec *replica.Codec, now time.Time) *Core {
 	c := &Core{
-		local: self.Node, self: self, now: now, born: now, codec: codec,
+		local: self.Node, self: self, now: now, born: now, lag: lag{applied: now}, codec: codec,
 		replica: replica.New(self.replica(), config, codec), pending: map[string]*pendingRequest{},
 		work: map[string][]*Task{}, fencing: map[rgmanager.Op]*Task{}, looking: map[string]*Task{}, checks: newChecks(),
 		inquiries: map[cluster.NodeID]rgmanager.Op{},
@@ -103,8 +104,7 @@ func (c *Core) end() []Effect {
 	return effects
 }
 
-// emit adds an effect to the result of the current call, or defers it until all pending disk writes
-// (Persist tasks) have finished.
+// emit adds an effect to the result of the current call, unless the effect must wait.
 func (c *Core) emit(e Effect) {
 	switch {
 	case c.ended:
@@ -138,6 +138,7 @@ func (c *Core) Deliver(now time.Time, d cluster.Delivery) []Effect {
 	if d.Message != nil {
 		if d.Message.From == c.local {
 			c.isolation.stopping = false
+			c.lag.received(d.Message.Data)
 		}
 		if d.Message.From == c.local && len(c.pending) > 0 {
 			c.markOrdered(d.Message.Data)

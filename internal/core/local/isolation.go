@@ -1,6 +1,7 @@
 package local
 
 import (
+	"slices"
 	"time"
 
 	"fangnetz/internal/core/rgmanager"
@@ -51,9 +52,8 @@ func (c *Core) stopIfIsolated() {
 		c.log(LevelError, "corosync delivers no messages; stopping the service, because other nodes may recover it",
 			"service", name, "for", c.now.Sub(c.replica.LastHeard(c.local)).Round(time.Second))
 		stop := rgmanager.Stop{On: c.local, Service: name, Hard: true}
-		// Queue the stop directly. Core.execute would drop a start that waits for a disk write (Persist),
-		// although the manager still awaits the result of that start.
-		if c.persisting > 0 {
+		// Core.execute would drop a deferred start, although the manager still awaits its result.
+		if slices.ContainsFunc(c.work[name], c.isDeferred) {
 			c.queue(c.task(stop, name))
 		} else {
 			c.execute(stop)

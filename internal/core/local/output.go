@@ -81,6 +81,7 @@ func (c *Core) applyOutput(out replica.Output) {
 		c.configActivated()
 	}
 	c.requestDiskEpoch()
+	c.noteProgress()
 	c.followAttendance(out.Events, out.Loaded)
 	c.syncIntent()
 	c.followLeaveAll(out.Events)

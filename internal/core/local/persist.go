@@ -2,7 +2,6 @@ package local
 
 import (
 	"fmt"
-	"slices"
 
 	"fangnetz/internal/core/epoch"
 	"fangnetz/internal/core/rgmanager"
@@ -56,59 +55,6 @@ func (c *Core) persisted(end rgmanager.Done) {
 		c.finish(fmt.Errorf("%s", end.Error))
 		return
 	}
-	if c.persisting--; c.persisting == 0 {
-		c.effects, c.deferred = append(c.effects, c.deferred...), nil
-	}
-}
-
-// defers reports whether an effect must wait for a Persist. If this node crashed before the write, the node
-// would have no record of its current quorum. So until the write has finished, no other node may rely on
-// this node's events, and this node may start nothing. Heartbeats and stops need not wait.
-func (c *Core) defers(e Effect) bool {
-	if c.persisting == 0 {
-		return false
-	}
-	switch e := e.(type) {
-	case Send:
-		return e.event
-	case rgmanager.Reply:
-		return true
-	case Cancel:
-		for _, h := range c.deferred {
-			if t, ok := h.(*Task); ok && t == e.Task {
-				return true
-			}
-		}
-	case *Task:
-		switch e.Action.(type) {
-		case rgmanager.Start, rgmanager.Migrate, rgmanager.Convalesce, rgmanager.Fence, rgmanager.Unfence, rgmanager.Evict:
-			return true
-		}
-	}
-	return false
-}
-
-// withdraw removes a task from the deferred effects, and reports whether it was among them.
-func (c *Core) withdraw(t *Task) bool {
-	i := slices.Index(c.deferred, Effect(t))
-	if i >= 0 {
-		c.deferred = slices.Delete(c.deferred, i, i+1)
-	}
-	return i >= 0
-}
-
-// dropDeferred drops the deferred tasks and their cancellations, because the manager that ordered them has
-// been discarded.
-func (c *Core) dropDeferred() {
-	var left []Effect
-	for _, e := range c.deferred {
-		switch e := e.(type) {
-		case *Task:
-			delete(c.work, e.key)
-		case Cancel:
-		default:
-			left = append(left, e)
-		}
-	}
-	c.deferred = left
+	c.persisting--
+	c.releaseDeferred()
 }

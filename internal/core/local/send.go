@@ -24,13 +24,15 @@ func (c *Core) Unfenced(now time.Time, node cluster.NodeID, by string) []Effect 
 	return c.end()
 }
 
-func (c *Core) send(m replica.Message) {
+// send multicasts a message, and returns its encoding.
+func (c *Core) send(m replica.Message) []byte {
 	data, err := json.Marshal(m)
 	if err != nil {
 		c.log(LevelError, "cannot encode a message", "err", err)
-		return
+		return nil
 	}
 	c.emit(Send{Data: data, event: m.Event != nil})
+	return data
 }
 
 // multicast sends ev to the managers of all members, and reports whether it could. It masks secrets first,

@@ -1,0 +1,67 @@
+package local
+
+import (
+	"slices"
+
+	"fangnetz/internal/core/rgmanager"
+)
+
+// defers reports whether an effect must wait. There are two causes, and neither delays heartbeats or stops.
+//
+// While a Persist runs, a crash would leave this node without a record of its current quorum. So no other node
+// may rely on this node's events, and this node may start nothing.
+//
+// While the replica lags (see Core.lags), an order may have been overtaken by messages that are still unread,
+// such as this node's eviction. So this node starts nothing then either.
+func (c *Core) defers(e Effect) bool {
+	switch e := e.(type) {
+	case Send:
+		return e.event && c.persisting > 0
+	case rgmanager.Reply:
+		return c.persisting > 0
+	case Cancel:
+		return c.isDeferred(e.Task)
+	case *Task:
+		switch e.Action.(type) {
+		case rgmanager.Start, rgmanager.Migrate, rgmanager.Convalesce, rgmanager.Fence, rgmanager.Unfence, rgmanager.Evict:
+			return c.persisting > 0 || c.lags()
+		}
+	}
+	return false
+}
+
+// releaseDeferred emits the deferred effects that need wait no longer, in their order.
+func (c *Core) releaseDeferred() {
+	waiting := c.deferred
+	c.deferred = nil
+	for _, e := range waiting {
+		c.emit(e)
+	}
+}
+
+func (c *Core) isDeferred(t *Task) bool { return slices.Contains(c.deferred, Effect(t)) }
+
+// withdraw removes a task from the deferred effects, and reports whether it was among them.
+func (c *Core) withdraw(t *Task) bool {
+	i := slices.Index(c.deferred, Effect(t))
+	if i >= 0 {
+		c.deferred = slices.Delete(c.deferred, i, i+1)
+	}
+	return i >= 0
+}
+
+// dropDeferred drops the deferred tasks and their cancellations, because the manager that ordered them has
+// been discarded.
+func (c *Core) dropDeferred() {
+	var left []Effect
+	for _, e := range c.deferred {
+		switch e := e.(type) {
+		case *Task:
+			delete(c.work, e.key)
+		case Cancel:
+		default:
+			left = append(left, e)
+		}
+	}
+	c.deferred = left
+}
