@@ -42,6 +42,9 @@ const (
 	wantDefault  want = "" // autostart decides
 	wantEnabled  want = "enabled"
 	wantDisabled want = "disabled"
+	// wantAsFound is the result of recovery="disable" while it is unknown whether the service has really
+	// ended. The service is adopted if it runs, and disabled if not. It is stored as wantDisabled.
+	wantAsFound want = "as found"
 )
 
 // Revision is the version of an Intent.
@@ -86,6 +89,9 @@ func (s *service) intent() serviceIntent {
 	i := serviceIntent{Want: s.Want, Frozen: s.Frozen && s.FrozenUntil == 0, UnmanagedOn: s.UnmanagedOn}
 	if i.Want == wantEnabled && s.conf.Autostart {
 		i.Want = wantDefault // store the default instead, so that automatic starts cause no disk writes
+	}
+	if i.Want == wantAsFound {
+		i.Want = wantDisabled
 	}
 	return i
 }
@@ -152,12 +158,27 @@ func (m *Manager) inferWant(s *service) {
 // unwanted reports whether a service is meant to stay off: it was disabled, or it has no autostart and was
 // never enabled. While it runs nowhere, its state is disabled rather than stopped.
 func (m *Manager) unwanted(s *service) bool {
-	return s.Want == wantDisabled || s.Want == wantDefault && !s.conf.Autostart
+	return s.Want == wantDisabled || s.Want == wantAsFound || s.offByDefault()
 }
 
-// startedManually reports whether a disabled service was started outside the cluster before the quorum
-// formed. The manager does not take over such a service as started (see Manager.adopt).
-func (s *service) startedManually() bool { return s.Want == wantDisabled && s.UnmanagedOn != 0 }
+func (s *service) offByDefault() bool { return s.Want == wantDefault && !s.conf.Autostart }
+
+// featureDisableHolds keeps a service disabled wherever a new quorum finds it running.
+const featureDisableHolds = 12
+
+// staysDisabled reports whether a service that is found running stays disabled, instead of being adopted.
+func (m *Manager) staysDisabled(s *service) bool {
+	return s.Want == wantDisabled && (s.UnmanagedOn != 0 || m.protocol >= featureDisableHolds)
+}
+
+// forgetAsFound returns to protocol 11, in which wantDisabled has the meaning of wantAsFound.
+func (m *Manager) forgetAsFound() {
+	for _, s := range m.order {
+		if s.Want == wantAsFound {
+			s.Want = wantDisabled
+		}
+	}
+}
 
 func (m *Manager) intentStored(ev IntentStored) {
 	if n := m.node(ev.Node); n.Incarnation == ev.Incarnation {

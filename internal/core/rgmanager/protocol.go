@@ -41,6 +41,9 @@ func (m *Manager) speak(protocol int) {
 	if m.protocol < featureReleasedVM {
 		m.abortRelease()
 	}
+	if m.protocol < featureDisableHolds {
+		m.forgetAsFound()
+	}
 	if m.protocol < FeatureNewestData {
 		m.Unwatched = nil
 		for _, n := range m.Nodes {

@@ -81,7 +81,7 @@ func (m *Manager) looked(s *service) {
 	case len(j.RunningOn) == 0 || len(s.MayRun.Without(j.RunningOn[0])) > 0 || s.Owner == j.RunningOn[0]:
 	case s.State == cluster.Disabled || s.State == cluster.Failed:
 		m.runsByHand(s, j.RunningOn[0])
-	case s.startedManually():
+	case m.staysDisabled(s):
 		m.transition(s, cluster.Disabled)
 		m.runsByHand(s, j.RunningOn[0])
 	default:

@@ -38,7 +38,7 @@ func (m *Manager) transition(s *service, to cluster.State) {
 	case cluster.Starting, cluster.Started, cluster.Recovering:
 		m.setWant(s, wantEnabled)
 	case cluster.Disabled:
-		if byAutostart := s.Job == nil && m.unwanted(s); !byAutostart && !s.removed {
+		if byAutostart := s.Job == nil && s.offByDefault(); !byAutostart && !s.removed {
 			m.setWant(s, wantDisabled)
 		}
 	}

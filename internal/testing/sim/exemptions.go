@@ -382,11 +382,6 @@ var exemptions = []exemption{
 		ends:    atNextSetting,
 		applies: always,
 	}, {
-		name: "started-while-disabled", from: []check{i11Virsh},
-		reason:  "The cluster can adopt a disabled VM that an administrator starts or moves with virsh, also during the disable.",
-		ends:    atNextSetting,
-		applies: always,
-	}, {
 		name: "cluster-stops", from: []check{i11Operation},
 		reason:  "A stop of the whole cluster also stops frozen services.",
 		ends:    "when the cluster has stopped",
@@ -452,8 +447,8 @@ var exemptions = []exemption{
 
 	// Faults of protocol 11, whose decisions a newer node must repeat.
 	{
-		name: "old-protocol", from: []check{i9Stopped, i13Unwatched, i15Departure},
-		reason:  "Protocol 11 answers a stop beside an unfenced node, trusts an unwatched record, and lets a node leave with the only record.",
+		name: "old-protocol", from: []check{i9Stopped, i11Virsh, i13Unwatched, i15Departure},
+		reason:  "Protocol 11 answers a stop beside an unfenced node, adopts a disabled VM, trusts an unwatched record, and lets a node leave with the only record.",
 		ends:    atUpgrade,
 		applies: func(s *Sim, _ subject) bool { return s.hasOlderRelease() },
 	}, {

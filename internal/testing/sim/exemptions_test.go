@@ -91,7 +91,7 @@ var rareExemptions = []string{
 	"added-during-drain", "any-duplicate", "definition-gone", "destroyed-by-restore", "disabled-in-one-half", "failure-before-quorum",
 	"forced-quorum", "found-during-drain", "frozen-for-missing-node", "healed-since-prediction", "last-of-two-waits",
 	"majority-gone", "old-protocol-lone-record", "ordered-before-fencing", "overruled-node-list", "pinned", "record-away", "record-lost",
-	"reported-duplicate", "requester-ended", "slow-system-disk", "started-while-disabled", "unseen-manual-copy",
+	"reported-duplicate", "requester-ended", "slow-system-disk", "unseen-manual-copy",
 	"dependant-races-fencing", "left-in-order", "restart-after-failed-store", "stale-thaw", "unproven-guest", "unwatched-record",
 	"false-alarm", "isolated-service", "restarting-node",
 }
