@@ -329,6 +329,14 @@ var exemptions = []exemption{
 			return slices.ContainsFunc(s.runsOn(c.service), c.manager.Restarts)
 		},
 	}, {
+		name: "unlocated-dependency", from: []check{ruleOutlives},
+		reason: "A new quorum has never seen the dependency, which may be running on a node that it cannot fence. A stop would be a guess.",
+		ends:   "when that node is fenced or joins",
+		applies: func(_ *Sim, c subject) bool {
+			unseen := func(svc cluster.Service) bool { return svc.Name == c.peer && svc.State == cluster.Uninitialized }
+			return slices.ContainsFunc(c.status.Services, unseen) && mayRunOnAbsent(c.manager, c.peer)
+		},
+	}, {
 		name: "isolated-service", from: []check{ruleCause},
 		reason: "corosync delivers nothing, so a node that may be isolated stops its <service> by force. Its VMs keep running.",
 		ends:   "when the node's ring has formed again",
