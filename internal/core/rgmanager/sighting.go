@@ -73,7 +73,7 @@ func (m *Manager) looked(s *service) {
 		s.Job = nil
 		m.fail(s, reason.New(whyNotRunning))
 		return
-	case len(s.MayRun) == 0 && (transitional(s.State) || s.State == cluster.Uninitialized):
+	case len(s.MayRun) == 0 && (transitional(s.State) || s.State == cluster.Uninitialized || m.startOwed(s)):
 		m.transition(s, cluster.Stopped)
 		m.finish(s, cluster.Success)
 		m.considerLater(s)
@@ -89,6 +89,15 @@ func (m *Manager) looked(s *service) {
 		m.adopt(s, j.RunningOn[0])
 	}
 	m.finish(s, cluster.Success)
+}
+
+// featureStartAfterLook starts a stopped service once a search has shown that it runs nowhere.
+const featureStartAfterLook = 12
+
+// startOwed reports whether a service is stopped although no administrator has stopped it. Its search, or a
+// duplicate, may have kept Manager.consider from starting it.
+func (m *Manager) startOwed(s *service) bool {
+	return s.State == cluster.Stopped && s.StoppedBy != stop && m.protocol >= featureStartAfterLook
 }
 
 // duplicateFound raises the alarm for a service that is active on multiple nodes. The instances keep
