@@ -42,7 +42,7 @@ func (o order) absent(s *Sim, h *host) {
 
 // checkSpared fails if a host is harmed that has no fault, or that has left in order.
 func (s *Sim) checkSpared(h *host, how string) {
-	if h.spared && !s.faultsOff {
+	if h.spared && !s.faultsOff && s.violated(ruleSpared, subject{host: h}, true) {
 		s.fail("spared", "node %d has no fault, but %s", h.ID, how)
 	}
 }

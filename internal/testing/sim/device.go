@@ -22,6 +22,7 @@ type quorumDevice struct {
 	holder  *ring
 	stamp   cluster.Stamp
 	knowers cluster.NodeIDs // nodes that have read that epoch
+	strayAt int64           // when a node without quorum last read an epoch that it had not stored
 }
 
 // NewDevice makes up a schedule with a quorum device whose vote is late, lost or held by both sides.
@@ -121,7 +122,12 @@ func (h *host) Epoch(context.Context) (cluster.Stamp, error) {
 	if h.s.quorumDevice.mode == "lost" {
 		return cluster.Stamp{}, errDeviceLost
 	}
-	return h.s.quorumDevice.stamp, nil
+	d := &h.s.quorumDevice
+	forming := h.proc != nil && h.proc.core.Manager() != nil && !h.proc.core.Manager().Quorate
+	if forming && d.stamp.Epoch > h.disk.record.Latest() {
+		d.strayAt = h.s.now
+	}
+	return d.stamp, nil
 }
 
 // StoreEpoch implements daemon.EpochStore.

@@ -73,6 +73,7 @@ const (
 	ruleDrainedState check = "rule: a service after a drain, by the manager's state"
 	ruleDrainedHost  check = "rule: a service after a drain, by what runs"
 	ruleOutlives     check = "rule: a sample of a service that outlives its dependency"
+	ruleSpared       check = "spared: harm to a node that has no fault"
 	ruleCause        check = "cause: a stop of a healthy service"
 	ruleMaintenance  check = "maintenance: an action in confirmed maintenance mode"
 )

@@ -337,6 +337,14 @@ var exemptions = []exemption{
 			return slices.ContainsFunc(c.status.Services, unseen) && mayRunOnAbsent(c.manager, c.peer)
 		},
 	}, {
+		name: "unexplained-disk-epoch", from: []check{ruleSpared},
+		reason: "A restarting node wrote the quorum disk's epoch. A new quorum cannot tell it from one of a node that has left, and fences that idle node.",
+		ends:   "a minute after the epoch was read",
+		applies: func(s *Sim, c subject) bool {
+			idle := c.host.proc == nil && len(c.host.Runs) == 0
+			return idle && s.recent(s.quorumDevice.strayAt) && slices.Contains(s.set.fencing, "watchdog")
+		},
+	}, {
 		name: "isolated-service", from: []check{ruleCause},
 		reason: "corosync delivers nothing, so a node that may be isolated stops its <service> by force. Its VMs keep running.",
 		ends:   "when the node's ring has formed again",

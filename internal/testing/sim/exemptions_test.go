@@ -93,7 +93,7 @@ var rareExemptions = []string{
 	"majority-gone", "old-protocol-lone-record", "ordered-before-fencing", "overruled-node-list", "pinned", "record-away", "record-lost",
 	"reported-duplicate", "requester-ended", "slow-system-disk", "unseen-manual-copy",
 	"dependant-races-fencing", "left-in-order", "restart-after-failed-store", "stale-thaw", "unproven-guest", "unwatched-record",
-	"false-alarm", "isolated-service", "restarting-node", "unlocated-dependency",
+	"false-alarm", "isolated-service", "restarting-node", "unlocated-dependency", "unexplained-disk-epoch",
 }
 
 // checkExemptionsReached fails if the regular seeds have not used an exemption, which suggests

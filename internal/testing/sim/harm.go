@@ -101,7 +101,9 @@ func (s *Sim) sampleFaults() {
 func (s *Sim) noteFaults(h *host) {
 	p := h.proc
 	absent := p == nil || p.stalledUntil > s.now || h.hangs > s.now || h.ring == nil || h.ring.torn
-	fault := absent || !p.quorate || h.cut || h.Muted() || h.slow > 0
+	// corosync grants quorum to a minority if expected_votes is too low, and cmand does not accept that.
+	minority := !absent && s.set.expected > 0 && !h.listed.conf.HasNodeMajority(h.ring.ids())
+	fault := absent || !p.quorate || minority || h.cut || h.Muted() || h.slow > 0
 	for _, o := range s.hosts {
 		met := meeting{o.ID, h.ID, o.Boots}
 		if o.ring != nil && o.ring == h.ring {

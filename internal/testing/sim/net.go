@@ -120,13 +120,17 @@ func (r *ring) fits(s *Sim) bool {
 	return true
 }
 
-// count is votequorum's verdict on a ring. A host expects as many votes as it
-// has ever seen, until its corosync restarts or reads its file.
-func (r *ring) count() bool {
-	ids, expected := cluster.NodeIDs{}, 0
+func (r *ring) ids() (ids cluster.NodeIDs) {
 	for _, h := range r.hosts {
 		ids = ids.With(h.ID)
 	}
+	return ids
+}
+
+// count is votequorum's verdict on a ring. A host expects as many votes as it
+// has ever seen, until its corosync restarts or reads its file.
+func (r *ring) count() bool {
+	ids, expected := r.ids(), 0
 	for _, h := range r.hosts {
 		h.expected = h.listed.conf.ExpectedAfter(ids, h.expected)
 		expected = max(expected, h.expected)
