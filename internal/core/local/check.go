@@ -13,7 +13,7 @@ import (
 // (docs/dev/rhcs/rgmanager.md, "Status checks": status_child_max).
 const maxChecks = 5
 
-// suspectInterval is the time between the checks of a VM whose disk requests a decision depends on.
+// suspectInterval is the least time between the checks of a VM whose health is in doubt.
 const suspectInterval = 3 * time.Second
 
 // Check is the task that checks the health of a service that should run on this node. If Deep is set, it
@@ -48,10 +48,11 @@ type checks struct {
 	stopped  map[string]bool      // VMs that libvirt has reported as stopped; see confirmStops
 	deep     map[string]time.Time // when the latest check that runs status_program began
 	said     map[string]string    // the problem that was logged last; empty if the service is healthy
+	silent   map[string]bool      // services whose latest check got no answer
 }
 
 func newChecks() checks {
-	return checks{stopped: map[string]bool{}, graceEnd: map[string]time.Time{}, running: map[string]*Task{}, last: map[string]time.Time{}, deep: map[string]time.Time{}, said: map[string]string{}}
+	return checks{stopped: map[string]bool{}, graceEnd: map[string]time.Time{}, running: map[string]*Task{}, last: map[string]time.Time{}, deep: map[string]time.Time{}, said: map[string]string{}, silent: map[string]bool{}}
 }
 
 // check returns the next check of a service. The second result is false if no check is due, if one is in
@@ -65,6 +66,7 @@ func (c *Core) check(name string) (a Check, due bool) {
 		delete(c.checks.last, name)
 		delete(c.checks.deep, name)
 		delete(c.checks.said, name)
+		delete(c.checks.silent, name)
 		return a, false
 	}
 	svc := m.Conf().Service(name)
@@ -75,7 +77,8 @@ func (c *Core) check(name string) (a Check, due bool) {
 	past := func(last time.Time, interval time.Duration) bool { return !c.now.Before(last.Add(interval)) }
 	a = Check{On: c.local, Service: name, Deep: svc.VM.StatusProgram != "" && past(c.checks.deep[name], svc.VM.DeepInterval)}
 	interval := svc.VM.StatusInterval
-	if a.Disks, a.Suspect = m.DiskQuery(name); a.Suspect || m.Fault(name).OfRequests() || m.Services[name].Impairment.Active {
+	a.Disks, a.Suspect = m.DiskQuery(name)
+	if inDoubt := a.Suspect || m.Fault(name).OfRequests() || m.Services[name].Impairment.Active || c.checks.silent[name]; inDoubt {
 		interval = min(interval, suspectInterval)
 	}
 	return a, c.checks.running[name] == nil && (a.Deep || past(c.checks.last[name], interval))
@@ -153,7 +156,7 @@ func (c *Core) checkNext() {
 }
 
 // checked processes the result of a Check. It multicasts a failure, and logs a problem of a service that
-// still runs. A check that returns an error is only logged, because it proves nothing.
+// still runs. A check that returns an error proves nothing, so it is logged and repeated at the next poll.
 func (c *Core) checked(t *Task, a Check, end Checked) {
 	if c.replica.Manager() == nil || c.checks.running[a.Service] != t {
 		return
@@ -163,6 +166,7 @@ func (c *Core) checked(t *Task, a Check, end Checked) {
 	if now, ok := c.replica.Manager().Record(a.Service); !ok || now != t.records[a.Service] {
 		return // another operation has begun since the check started
 	}
+	c.checks.silent[a.Service] = end.Err != nil
 	if end.Err == nil && end.Health.OK && end.Health.Partial != c.replica.Manager().Services[a.Service].Partial {
 		c.multicast(rgmanager.Partial{Node: c.local, At: c.stamp(), Service: a.Service, Op: t.records[a.Service].Op, Partial: end.Health.Partial,
 			Resources: end.Health.FailedResources, Failure: end.Health.Failure})
