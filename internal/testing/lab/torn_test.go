@@ -114,7 +114,7 @@ func TestUpdateNeverTears(t *testing.T) {
 	rng := rand.New(rand.NewPCG(faultSeed(t), 0))
 	span := 100 * time.Millisecond // of an update, the program's start included
 	killed, outcomes := 0, map[string]int{}
-	late := "" // the text of an update whose ccs_tool was killed: it may yet come into force
+	var undecided []string // updates for which ccs_tool reported no result, and which may still take effect
 	for n := 0; killed < 100; n++ {
 		s.version++
 		text := padded(Article{Version: s.version}.Text(s.Hosts), rng)
@@ -162,13 +162,14 @@ func TestUpdateNeverTears(t *testing.T) {
 		}
 		out := <-ended
 		cancel()
-		end := s.converge(t, before, text, late)
+		end := s.converge(t, append([]string{before, text}, undecided...)...)
+		noResult := out.Exit == -1 || strings.Contains(out.Stderr, "may or may not have been made")
 		what := "old"
 		switch {
 		case end == text:
-			what, late = "new", ""
-		case fault == "ccs_tool":
-			late = text
+			what, undecided = "new", nil
+		case noResult:
+			undecided = append(undecided, text)
 		}
 		outcomes[fmt.Sprintf("%s: exit status %d, %s text", fault, out.Exit, what)]++
 		if out.Exit == 0 && end != text {
