@@ -2,7 +2,7 @@
 # planted.sh [PATCH...] applies each mutant (default: all of testdata/planted) as an overlay and
 # reports what finds it: a kept schedule, a unit test, or a random schedule of any generator within
 # $LIMIT (default 5m). It continues after a failure, and exits with status 1 if a mutant was not
-# found or did not build. The tree does not change.
+# found, or did not apply or build. The tree does not change.
 #
 # A line "Found by: REPORT" in a patch repeats an earlier report. That finder is tried first.
 set -eu
@@ -14,14 +14,17 @@ trap 'rm -rf "$work"' EXIT
 
 report() { printf '%-24s %s\n' "$name" "$*"; }
 
-# build compiles the simulation with the mutant in $1.
-build() {
-	file=$(sed -n 's,^+++ b/,,p' "$1") &&
+# plant writes the overlay for the mutant in $1.
+plant() {
+	rm -f "$work/test" &&
+		file=$(sed -n 's,^+++ b/,,p' "$1") &&
 		cp "$root/$file" "$work/mutant.go" &&
 		patch -s -F 3 "$work/mutant.go" <"$1" &&
-		printf '{"Replace":{"%s":"%s"}}' "$root/$file" "$work/mutant.go" >"$work/overlay.json" &&
-		go test -C "$sim" -c -vet=off -ldflags=-s -overlay "$work/overlay.json" -o "$work/test" .
+		printf '{"Replace":{"%s":"%s"}}' "$root/$file" "$work/mutant.go" >"$work/overlay.json"
 }
+
+# build compiles the simulation once per mutant. A mutant that a unit test finds does not need it.
+build() { [ -e "$work/test" ] || go test -C "$sim" -c -vet=off -ldflags=-s -overlay "$work/overlay.json" -o "$work/test" .; }
 
 simulate() { (cd "$sim" && "$work/test" "$@") >"$work/out" 2>&1; }
 
@@ -50,25 +53,30 @@ search() {
 # again runs the finder of an earlier report.
 again() {
 	case ${1:-} in
-	kept) kept "^$2.txt\$" ;;
+	kept) build && kept "^$2.txt\$" ;;
 	unit) unit "$2" "^$3\$" ;;
-	search) search 1000 ;;
+	search) build && search 1000 ;;
 	*) false ;;
 	esac
 }
 
 find_mutant() {
-	again $(sed -n 's/^Found by: //p' "$1") || kept . || unit internal/core/rgmanager . || unit "$(dirname "$file")" . ||
+	kept . || unit internal/core/rgmanager . || unit "$(dirname "$file")" . ||
 		search 1000 || unit internal/core/... . || unit internal/cmand/daemon . || search 1000000000
 }
 
 status=0
 for patch in "$@"; do
 	name=$(basename "$patch" .patch)
-	if ! build "$patch"; then
+	if ! plant "$patch"; then
+		report "NOT APPLIED"
+		status=1
+	elif found=$(again $(sed -n 's/^Found by: //p' "$patch")); then
+		report "$found"
+	elif ! build; then
 		report "NOT BUILT"
 		status=1
-	elif found=$(find_mutant "$patch"); then
+	elif found=$(find_mutant); then
 		report "$found"
 	else
 		report "NOT FOUND: $(grep -o '[0-9]* schedules in.*' "$work/out" | tail -1)"
