@@ -238,6 +238,9 @@ var nodeVerbs = []verb{
 	}},
 	{name: "cut", form: "NODE...", help: "disconnect the nodes; their services keep running", run: func(w *World, _ string, a *args) error {
 		for _, id := range a.nodes {
+			if w.verifiesFencing(id) {
+				w.surviveUnseen(id)
+			}
 			w.reached = w.reached.Without(id)
 			w.memberLeft(id, cluster.NodeDown)
 		}

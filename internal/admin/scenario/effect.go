@@ -318,8 +318,16 @@ func (w *World) settle() {
 	}
 }
 
-// surviveUnseen handles a false success against a node that was already unreachable, which the cluster cannot
-// detect. It marks the node's services as unknown to the cluster, which exempts them from the invariant checks.
+// verifiesFencing reports whether an agent has reported success for a node, and the manager still waits for that
+// node to leave the membership.
+func (w *World) verifiesFencing(id cluster.NodeID) bool {
+	n := w.m.Nodes[id]
+	return n != nil && (n.ByHand != nil || n.State == "fence claimed")
+}
+
+// surviveUnseen handles a false success against a node that is unreachable, or becomes so while the success is
+// being verified. The cluster cannot tell that from a power-off. The node's services are marked as unknown to the
+// cluster, which exempts them from the invariant checks.
 func (w *World) surviveUnseen(victim cluster.NodeID) {
 	for _, r := range w.hosts.Host(victim).Runs {
 		r.ByHand = true

@@ -354,6 +354,28 @@ func TestFenceNodeLiesAboutAnUnreachableNode(t *testing.T) {
 	tryWalk(t, narrow, walkOf("up n1 n2 n3;lies fence n2;cut n2;fence_node n2"), false)
 }
 
+// A disconnection confirms a false success only until the cluster has rejected that success.
+func TestDisconnectionAfterAFalseSuccess(t *testing.T) {
+	for _, c := range []struct {
+		script    string
+		recovered bool
+	}{
+		{"fence_node n1", true},
+		{"fence_node n1\nelapse", false},
+		{"killed n1\nelapse\nfenced n1", true},
+		{"killed n1\nelapse\nfenced n1\nelapse", false},
+	} {
+		w, err := New(three)
+		if err != nil {
+			t.Fatal(err)
+		}
+		out, err := feed(t, &Script{World: w}, "up n1 n2 n3\ndisable c\nlies fence n1\n"+c.script+"\ncut n1")
+		if recovered := w.hosts.On("vm:a").Has(2); err != nil || recovered != c.recovered {
+			t.Errorf("%q: recovered = %t, %v; want %t\n%s", c.script, recovered, err, c.recovered, out)
+		}
+	}
+}
+
 func TestMigrationMeetsAManualCopy(t *testing.T) {
 	tryWalk(t, narrow, walkOf("up n1 n2 n3;running a n2;hold migrate;migrate a to n2;release"), false)
 }
