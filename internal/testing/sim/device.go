@@ -131,12 +131,12 @@ func (h *host) Epoch(context.Context) (cluster.Stamp, error) {
 }
 
 // StoreEpoch implements daemon.EpochStore.
-func (h *host) StoreEpoch(ctx context.Context, stamp cluster.Stamp) error {
-	stored, err := h.Epoch(ctx)
-	if err != nil {
-		return err
-	}
+func (h *host) StoreEpoch(_ context.Context, stamp cluster.Stamp) error {
 	d := &h.s.quorumDevice
+	if d.mode == "lost" {
+		return errDeviceLost
+	}
+	stored := d.stamp
 	if d.stamp = stored.Merge(stamp); stamp.Epoch > stored.Epoch {
 		d.knowers = cluster.NodeIDs{h.ID}
 		for _, o := range h.s.hosts {
