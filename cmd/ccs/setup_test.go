@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"fangnetz/internal/admin/backup"
@@ -24,10 +25,14 @@ type setupCluster struct {
 	fencing []cluster.Fencing
 	vm      cluster.Service
 	fails   string // a step
-	steps   []string
+
+	mu    sync.Mutex // an interrupted request overlaps the next one
+	steps []string
 }
 
 func (s *setupCluster) step(name string) (ok bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	s.steps = append(s.steps, name)
 	return name != s.fails
 }
