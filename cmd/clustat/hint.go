@@ -24,7 +24,7 @@ func (c *command) resolveNames(st cluster.Status, in *invocation) {
 		}
 	}
 	if in.member != nil && !slices.ContainsFunc(st.Members, func(m cluster.Member) bool { return m.Name == *in.member }) {
-		if m, err := st.FindNode(*in.member); err == nil {
+		if m, err := st.FindHost(*in.member); err == nil {
 			in.member = &m.Name
 		} else {
 			getopt.Hint(c.stderr, "clustat: %v", err)

@@ -71,7 +71,7 @@ func rebootRequest(q options, st cluster.Status) (r wire.RebootRequest, err erro
 		return r, errors.New("'--reboot' needs node names, all or localhost")
 	}
 	for _, name := range o.nodes {
-		m, unknown := st.FindNode(name)
+		m, unknown := findHost(st, name)
 		switch {
 		case unknown == nil && (m.Name == name || name != "all" && name != "localhost"):
 			r.Nodes = append(r.Nodes, m.ID)

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"fangnetz/internal/model/cluster"
@@ -12,7 +14,7 @@ import (
 // choice is printed. The second result is false for a tie, no match or the quorum device
 // (docs/dev/rhcs/clusvcadm.md, "Member names").
 //
-// `strict` is for the options that RHCS lacks. They accept only a short form or a prefix of the name.
+// `strict` is for the options that RHCS lacks. They accept only a result of findHost, or a prefix of the name.
 func (c *command) target(st cluster.Status, name string, strict bool) (cluster.Member, bool) {
 	members := st.Members
 	for _, m := range members {
@@ -29,11 +31,20 @@ func (c *command) target(st cluster.Status, name string, strict bool) (cluster.M
 			best, longest, second = m, n, longest
 		}
 	}
-	if m, err := st.FindNode(name); strict && err == nil {
-		best, longest, second = m, len(name), 0
+	if strict {
+		isPrefix := longest == len(name)
+		switch m, err := findHost(st, name); {
+		case err == nil:
+			best, longest, second = m, len(name), 0
+		case isPrefix:
+		case !errors.As(err, new(cluster.UnknownNode)): // several nodes fit
+			longest, second = len(name), len(name)
+		case longest != second:
+			longest = 0
+		}
 	}
 	switch {
-	case longest == 0 || strict && longest < len(name) && longest != second:
+	case longest == 0:
 		fmt.Fprintf(c.stdout, "No matches for '%s' found\n", name)
 		return best, false
 	case longest == second:
@@ -42,6 +53,25 @@ func (c *command) target(st cluster.Status, name string, strict bool) (cluster.M
 	}
 	fmt.Fprintf(c.stdout, "Closest match: '%s'\n", best.Name)
 	return best, best.ID != 0
+}
+
+// findHost returns the node that a node name or host name means. This host's own name means the local node if it
+// resembles no node's name.
+func findHost(st cluster.Status, name string) (cluster.Member, error) {
+	m, err := st.FindHost(name)
+	if errors.As(err, new(cluster.UnknownNode)) && isOwnName(name) {
+		if local, err := st.FindNode(st.NodeName(st.Local, "")); err == nil {
+			return local, nil
+		}
+	}
+	return m, err
+}
+
+// isOwnName reports whether name is the output of hostname or hostname -s.
+func isOwnName(name string) bool {
+	own, err := os.Hostname()
+	short, _, _ := strings.Cut(own, ".")
+	return err == nil && name != "" && (strings.EqualFold(name, own) || strings.EqualFold(name, short))
 }
 
 // shared returns the length of the common prefix of a and b, in bytes.

@@ -95,7 +95,11 @@ func find(root conf.Element, object string) (conf.Element, error) {
 			}
 		}
 		if k.kind == "node" {
-			resolved, err := cluster.ResolveNode(names, name)
+			resolve := cluster.ResolveNode // without the kind, the VM web1 must not also mean the node web1hb
+			if hasKind {
+				resolve = cluster.ResolveHost
+			}
+			resolved, err := resolve(names, name)
 			if _, unknown := errors.AsType[cluster.UnknownNode](err); err != nil && (hasKind || !unknown) {
 				return conf.Element{}, err
 			}

@@ -136,6 +136,8 @@ func TestChange(t *testing.T) {
 		"rm shutdown_policy=migrate":   `<rm remember_state="1" shutdown_policy="migrate">`,
 		"vm:web autostart=":            `<vm name="web"/>`,
 		"h1 votes=2":                   `nodeid="1" votes="2"/>`,
+		"node:h1.lan votes=2":          `nodeid="1" votes="2"/>`,
+		"h1.lan votes=2":               "cluster.conf has no",
 		"bmc password=new":             `agent="x" passwd="new"/>`,
 		"totem token=1000":             `<totem token="1000"/>`,
 		"vm:web autostart=0 domain=":   "unchanged",

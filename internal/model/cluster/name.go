@@ -1,13 +1,15 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 )
 
 // ResolveNode returns the node name that a user means. It accepts a name in any case, and a short form that fits
-// only one name: host1 and host1.example.com are short forms of host1-cluster.example.com. It never guesses.
+// only one name: host1 and host1.example.com are short forms of host1-cluster.example.com. A name in another domain
+// does not fit, so the result can decide whether a host is a given node, as when a node is added or erased.
 func ResolveNode(names []string, typed string) (string, error) {
 	want := strings.ToLower(typed)
 	host, domain, _ := strings.Cut(want, ".")
@@ -16,11 +18,43 @@ func ResolveNode(names []string, typed string) (string, error) {
 		sameDomain := domain == "" || d == "" || strings.HasPrefix(d+".", domain+".")
 		return host != "" && sameDomain && (h == host || separator != "" && strings.HasPrefix(h, host+separator))
 	}
-	for _, fits := range []func(string) bool{
+	return firstFit(names, typed,
 		func(name string) bool { return name == want },
 		func(name string) bool { return shortForm(name, "") && !isAddress(name) },
-		func(name string) bool { return shortForm(name, "-") && !isAddress(name) },
-	} {
+		func(name string) bool { return shortForm(name, "-") && !isAddress(name) })
+}
+
+// ResolveHost is ResolveNode for commands that act on an existing node. If no node fits, it ignores the domains,
+// because many sites name a node after its interface in the cluster network: the host node2.example.com is then
+// node2.cluster.example.com, node2hb or node2-priv.lan. An unrelated host can fit too, so the result must not give a
+// host its identity.
+func ResolveHost(names []string, typed string) (string, error) {
+	name, err := ResolveNode(names, typed)
+	host, domain, _ := strings.Cut(strings.ToLower(typed), ".")
+	if !errors.As(err, new(UnknownNode)) || host == "" || isAddress(typed) {
+		return name, err
+	}
+	suffix := func(name string) (string, bool) {
+		label, _, _ := strings.Cut(name, ".")
+		rest, ok := strings.CutPrefix(label, host)
+		return rest, ok && !isAddress(name)
+	}
+	// A bare word that ends in a letter may be a mere prefix, such as "al" of "alpha".
+	complete := domain != "" || isDigit(host[len(host)-1])
+	return firstFit(names, typed,
+		func(name string) bool {
+			rest, ok := suffix(name)
+			return ok && rest == ""
+		},
+		func(name string) bool {
+			rest, ok := suffix(name)
+			return ok && rest != "" && !isDigit(rest[0]) && (complete || rest[0] == '_')
+		})
+}
+
+// firstFit returns the name that the first rule with any match selects. A rule gets each name in lower case.
+func firstFit(names []string, typed string, rules ...func(name string) bool) (string, error) {
+	for _, fits := range rules {
 		found := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !fits(strings.ToLower(name)) })
 		if len(found) == 1 {
 			return found[0], nil
@@ -32,8 +66,12 @@ func ResolveNode(names []string, typed string) (string, error) {
 	return "", UnknownNode{typed, names}
 }
 
-// isAddress reports whether a node is named by an IPv4 address, which has no short form.
-func isAddress(name string) bool { return strings.Trim(name, "0123456789.") == "" }
+// isAddress reports whether a name is an IP address, which has no short form.
+func isAddress(name string) bool {
+	return strings.Trim(name, "0123456789.") == "" || strings.Contains(name, ":")
+}
+
+func isDigit(c byte) bool { return '0' <= c && c <= '9' }
 
 // UnknownNode is the error for a name that fits no node.
 type UnknownNode struct {
@@ -46,13 +84,18 @@ func (e UnknownNode) Error() string {
 }
 
 // FindNode returns the configured node that a user means; see ResolveNode.
-func (s Status) FindNode(typed string) (Member, error) {
+func (s Status) FindNode(typed string) (Member, error) { return s.findMember(ResolveNode, typed) }
+
+// FindHost returns the configured node that a node name or host name means; see ResolveHost.
+func (s Status) FindHost(typed string) (Member, error) { return s.findMember(ResolveHost, typed) }
+
+func (s Status) findMember(resolve func([]string, string) (string, error), typed string) (Member, error) {
 	nodes := slices.DeleteFunc(slices.Clone(s.Members), func(m Member) bool { return m.ID == 0 || m.QuorumDevice })
 	var names []string
 	for _, m := range nodes {
 		names = append(names, m.Name)
 	}
-	name, err := ResolveNode(names, typed)
+	name, err := resolve(names, typed)
 	if err != nil {
 		return Member{}, err
 	}
