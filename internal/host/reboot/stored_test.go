@@ -1,0 +1,11 @@
+package reboot
+
+import (
+	"testing"
+
+	"fangnetz/internal/testing/stored"
+)
+
+func TestFilesOfReleases(t *testing.T) {
+	stored.Decodes[record](t, "upgrade.json")
+}

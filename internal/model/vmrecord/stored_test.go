@@ -1,0 +1,41 @@
+package vmrecord
+
+import (
+	"bytes"
+	"compress/gzip"
+	"io"
+	"testing"
+
+	"fangnetz/internal/sys/atomicfile"
+	"fangnetz/internal/testing/stored"
+)
+
+func TestFilesOfReleases(t *testing.T) {
+	stored.Each(t, func(t *testing.T, dir string) {
+		e, err := readRecord(InStateDir(dir, atomicfile.Disk{}), "web", Current)
+		if err != nil {
+			t.Fatal(err)
+		}
+		line, _, _ := bytes.Cut(stored.Read(t, dir, "records/web/current"), []byte("\n"))
+		stored.Keeps(t, line, header{format, e.Version, e.fingerprint})
+
+		r, err := Decode(e.Payload)
+		if err != nil {
+			t.Fatal(err)
+		}
+		packed, err := gzip.NewReader(bytes.NewReader(e.Payload))
+		if err != nil {
+			t.Fatal(err)
+		}
+		text, err := io.ReadAll(packed)
+		if err != nil {
+			t.Fatal(err)
+		}
+		stored.Keeps(t, text, r)
+		for image, want := range map[string]Kind{"/vm/a": SharedStorage, "/dev/drbd0": ReplicatedStorage, "/scratch": LocalStorage} {
+			if got := r.Places[image].Kind; got != want {
+				t.Errorf("the storage of %s is %q; want %q", image, got, want)
+			}
+		}
+	})
+}
