@@ -9,7 +9,7 @@ import (
 	"fangnetz/internal/testing/wiretest"
 )
 
-// releasingCluster is a cmand that has the release request. TestReleaseVM covers one that lacks it.
+// releasingCluster is a cmand that has the release request.
 type releasingCluster struct {
 	*setupCluster
 	err error
@@ -29,8 +29,6 @@ func TestReleaseVMAsksCmand(t *testing.T) {
 	}{
 		{nil, "release vm:web", released, 0},
 		{&wire.Refusal{Code: wire.Invalid, Message: "cannot release vm:web: disk full"}, "release vm:web", "cannot release vm:web: disk full", 1},
-		{&wire.Refusal{Code: wire.Unsupported}, "release vm:web,freeze,define on n2,update", released, 0},
-		{&wire.Refusal{Code: wire.BadRequest}, "release vm:web,freeze,define on n2,update", released, 0},
 	} {
 		s, ccs := newSetupCluster(t)
 		wiretest.Serve(t, releasingCluster{s, tc.err}, true)

@@ -104,7 +104,6 @@ func newSetupCluster(t *testing.T) (*setupCluster, func(line string) (int, strin
 			}
 			h.shell = func(ctx context.Context, script, stdin string) (string, error) {
 				switch {
-				case strings.Contains(script, "virsh") && s.step("define on "+name):
 				case strings.Contains(script, "systemctl start") && s.step("start "+name):
 					s.members[name[1]-'1'].Online = true
 				case strings.Contains(script, "systemctl") && s.step("stop "+name):
@@ -176,22 +175,6 @@ func TestRetireNodeCanBeRepeated(t *testing.T) {
 		os.WriteFile("n3/up", []byte("up"), 0o600)
 		if status, out := ccs("--retirenode n3"); status != 0 || content("n3/authkey") != "" || !strings.Contains(s.text, `two_node="1"`) || !strings.Contains(s.text, `config_version="2"`) {
 			t.Errorf("after a failed %s: exit status %d:\n%s%s", step, status, out, s.text)
-		}
-	}
-}
-
-func TestReleaseVM(t *testing.T) {
-	for fails, want := range map[string]string{
-		"":             "freeze,define on n2,update",
-		"freeze":       "freeze",
-		"define on n2": "freeze,define on n2,unfreeze",
-		"update":       "freeze,define on n2,update,unfreeze",
-	} {
-		s, ccs := newSetupCluster(t)
-		s.fails = fails
-		status, out := ccs("--releasevm vm:web")
-		if steps := strings.Join(s.steps, ","); steps != want || (status == 0) != (fails == "") || strings.Contains(s.text, "web") == (fails == "") {
-			t.Errorf("%q fails: steps %q, exit status %d; want %q:\n%s", fails, steps, status, want, out)
 		}
 	}
 }

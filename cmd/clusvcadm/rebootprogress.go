@@ -27,9 +27,6 @@ func (c *command) followReboot(ctx context.Context, before cluster.Status, patie
 	}
 	view, heard := newRebootView(before), time.Now()
 	show := func(ev wire.Event) error {
-		if ev.Status.Reboot == nil && ev.Status.Quorate && ev.Status.Manager.MixedReleases {
-			return errPlanEnded
-		}
 		if ev.Status.Reboot == nil {
 			return errors.New("no quorum")
 		}

@@ -42,8 +42,7 @@ func (c *Client) Addresses(ctx context.Context, service string) (cluster.VMAddre
 }
 
 // Release removes a VM, such as vm:web, from the cluster without stopping it. cmand finishes the request even if
-// ctx is canceled. While a member runs release 0.4, nothing is changed and the refusal is [Unsupported]. A cmand of
-// that release answers with [BadRequest].
+// ctx is canceled.
 func (c *Client) Release(ctx context.Context, service string) (Released, error) {
 	return ask[Released](ctx, c, "POST", ReleasePath, ServiceRequest{service})
 }

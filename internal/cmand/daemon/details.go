@@ -42,8 +42,7 @@ func (s *recordSyncer) Details(ctx context.Context, service string) (cluster.VMD
 	return details, nil
 }
 
-// Addresses asks the owner of a VM for its IP addresses. An owner of release 0.4 ignores the question, which then
-// times out.
+// Addresses asks the owner of a VM for its IP addresses.
 func (o *observer) Addresses(ctx context.Context, service string) (cluster.VMAddresses, error) {
 	owner, err := o.vmOwner(ctx, service)
 	var a answer

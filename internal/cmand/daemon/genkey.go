@@ -76,13 +76,11 @@ type (
 		Members cluster.NodeIDs           `json:",omitempty"` // with keyOffer: the nodes that will receive the key
 		Sealed  map[cluster.NodeID][]byte `json:",omitempty"` // with keyStore: the key, encrypted for each member
 		Sum     string                    `json:",omitempty"` // with keyDrop and the online switch: the KeySum of the new key
-		Online  bool                      `json:",omitempty"` // with keyOffer: always true, because release 0.4 reads this field
 	}
 	// keyDone answers a step.
 	keyDone struct {
 		ID, Do  string
 		Public  []byte `json:",omitempty"` // with keyOffer: the sender's public key
-		Online  bool   `json:",omitempty"` // always true; release 0.4 reads it
 		Problem string `json:",omitempty"` // why the step failed
 	}
 	// keyLeft asks the other members whether they have the sender's pending key. After a restart, cmand does
@@ -214,7 +212,7 @@ func (r *keyRotation) lead(ctx context.Context, members cluster.NodeIDs) (postpo
 func (r *keyRotation) distribute(ctx context.Context, id string, key []byte, members cluster.NodeIDs) error {
 	kem, kdf, aead := keySuite()
 	sealed := map[cluster.NodeID][]byte{}
-	offers, err := r.step(ctx, members, keyStep{ID: id, Do: keyOffer, Members: members, Online: true})
+	offers, err := r.step(ctx, members, keyStep{ID: id, Do: keyOffer, Members: members})
 	for _, o := range offers {
 		public, perr := kem.NewPublicKey(o.Public)
 		if perr == nil {

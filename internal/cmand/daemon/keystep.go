@@ -70,7 +70,7 @@ func (r *keyRotation) answered(a keyAnswer) {
 // takeStep performs a step for the initiator of a key change. It runs on the loop.
 func (r *keyRotation) takeStep(ctx context.Context, from cluster.NodeID, s keyStep) {
 	done := func(public []byte, err error) {
-		a := keyDone{ID: s.ID, Do: s.Do, Public: public, Online: true}
+		a := keyDone{ID: s.ID, Do: s.Do, Public: public}
 		if err != nil {
 			a.Problem = err.Error()
 		}

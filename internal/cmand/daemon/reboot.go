@@ -10,7 +10,6 @@ import (
 
 	"fangnetz/internal/api/server"
 	"fangnetz/internal/api/wire"
-	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
 	"fangnetz/internal/host/health"
 	"fangnetz/internal/model/cluster"
@@ -50,14 +49,9 @@ func (d *Daemon) Reboot(ctx context.Context, r wire.RebootRequest) (wire.Answer,
 func (d *Daemon) previewReboot(ctx context.Context, event func(id string) rgmanager.RebootRequest) (wire.Answer, error) {
 	var members cluster.NodeIDs
 	var request rgmanager.RebootRequest
-	supported := false
 	d.query(ctx, func() {
 		request, members = event("dry run"), d.core.View().Members
-		supported = d.core.Manager() == nil || d.core.Manager().Protocol() >= request.Since()
 	})
-	if !supported {
-		return wire.Answer{Result: cluster.TryAgain, Problem: replica.ErrNotYet.Error()}, nil
-	}
 	facts := map[cluster.NodeID]cluster.RebootFacts{}
 	for i, f := range wait.Map(members, len(members), func(id cluster.NodeID) cluster.RebootFacts { return d.askRebootFacts(ctx, id) }) {
 		facts[members[i]] = f
@@ -113,10 +107,7 @@ func (d *Daemon) warnOfLastCopies(ctx context.Context, a wire.Action, answer wir
 		return answer
 	}
 	answers := false
-	d.query(ctx, func() {
-		m := d.core.Manager()
-		answers = m != nil && m.Protocol() >= rgmanager.RebootRequest{}.Since() && d.core.View().Members.Has(a.Target)
-	})
+	d.query(ctx, func() { answers = d.core.Manager() != nil && d.core.View().Members.Has(a.Target) })
 	if !answers {
 		return answer
 	}

@@ -69,8 +69,6 @@ func (r *releaser) release(ctx context.Context, service string) (node string, er
 		return "", err
 	case !st.Quorate:
 		return "", &wire.Refusal{Code: wire.NoQuorum, Message: "this partition has no quorum"}
-	case st.Manager.MixedReleases:
-		return "", &wire.Refusal{Code: wire.Unsupported, Message: "a member runs an older release; use ccs --releasevm"}
 	}
 	next, err := r.configWithout(ctx, service)
 	if err != nil {

@@ -161,33 +161,6 @@ func TestDeathOfCmandDuringAReleaseLeavesNothingFrozen(t *testing.T) {
 	}
 }
 
-func TestOlderMemberThatJoinsDuringAReleaseEndsIt(t *testing.T) {
-	older := false // written while no node starts
-	bubbleWith(t, 3, 2, func(id cluster.NodeID, o *daemon.Options) {
-		o.Persister = persistFunc(func() (bool, error) { return true, nil })
-		switch {
-		case id == 1:
-			o.Objections = func(context.Context, *conf.Document) []string { time.Sleep(20 * time.Second); return nil }
-		case id == 3 && older:
-			o.Self.Versions = replica.Versions{Oldest: rgmanager.OldestProtocol, Newest: rgmanager.OldestProtocol}
-		}
-	}, func(t *testing.T, c *daemontest.Cluster) {
-		ended := make(chan error, 1)
-		go func() {
-			_, err := c.Node(2).Release(t.Context(), "vm:a")
-			ended <- err
-		}()
-		c.Pass(5 * time.Second)
-		c.Kill(3)
-		older = true
-		c.Start(3)
-		if err := <-ended; err == nil || !strings.Contains(err.Error(), "older release") {
-			t.Errorf("Release = %v; want a refusal", err)
-		}
-		wantUndisturbed(t, c, true)
-	})
-}
-
 func TestVMFailsOverIfItsOwnerDiesDuringTheRelease(t *testing.T) {
 	releaseBubble(t, func(t *testing.T, c *daemontest.Cluster, hooks *releaseHooks) {
 		hooks.persist = func(cluster.NodeID) error {
@@ -238,12 +211,18 @@ func TestRefusedReleaseChangesNothing(t *testing.T) {
 		loseNode(c, 3)
 		refused(t, c, "vm:a", wire.NoQuorum)
 	})
+}
+
+func TestReleaseDuringARollingUpgrade(t *testing.T) {
 	bubbleWith(t, 3, 2, func(id cluster.NodeID, o *daemon.Options) {
+		o.Persister = persistFunc(func() (bool, error) { return true, nil })
 		if id == 3 {
 			o.Self.Versions = replica.Versions{Oldest: rgmanager.OldestProtocol, Newest: rgmanager.OldestProtocol}
 		}
 	}, func(t *testing.T, c *daemontest.Cluster) {
-		refused(t, c, "vm:a", wire.Unsupported)
-		wantUndisturbed(t, c, true)
+		if _, err := c.Node(1).Release(t.Context(), "vm:a"); err != nil {
+			t.Errorf("Release = %v; want success", err)
+		}
+		wantUndisturbed(t, c, false)
 	})
 }

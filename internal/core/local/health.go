@@ -22,7 +22,7 @@ func (c *Core) syncHealth() {
 	if m == nil || m.Member(c.local).Incarnation == 0 {
 		return
 	}
-	report := m.Shareable(c.health)
+	report := c.health
 	inFlight := c.healthSent.Equal(report) && c.now.Sub(c.healthSentAt) < healthResend
 	if outdated := !m.Health(c.local).Equal(report) || !c.healthSent.Equal(report); outdated && !inFlight {
 		c.healthSent, c.healthSentAt = report, c.now
@@ -39,8 +39,8 @@ const healthResend = time.Second
 // that its fault has cleared.
 func (c *Core) reportFault(service string, op rgmanager.Op, h cluster.Health) {
 	m := c.replica.Manager()
-	report := rgmanager.Impaired{Node: c.local, Service: service, Op: op, Fault: h.Fault, Detail: c.Conf().Secrets.Redact(h.Detail)}
-	if report.Active = h.Active && m.Protocol() >= rgmanager.FeatureActiveGuest; m.IsNews(report) {
+	report := rgmanager.Impaired{Node: c.local, Service: service, Op: op, Fault: h.Fault, Active: h.Active, Detail: c.Conf().Secrets.Redact(h.Detail)}
+	if m.IsNews(report) {
 		c.multicast(report)
 	}
 }

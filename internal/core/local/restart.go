@@ -47,8 +47,6 @@ func (c *Core) followRestart() {
 	case !c.now.Before(r.by):
 		c.endForRestart()
 	case m == nil || !c.InStep():
-	case m.Protocol() < rgmanager.FeatureAbsence:
-		c.endForRestart()
 	case !m.Restarts(c.local):
 		if ev := (rgmanager.Restarting{Node: c.local, Incarnation: m.Incarnation(c.local)}); ev != r.sent {
 			r.sent = ev

@@ -257,7 +257,7 @@ func (r *Replica) apply(from cluster.NodeID, msg *Message) {
 	// state, whose operation numbers may be in use again. A member that leaves loses nothing here, because its
 	// messages are delivered before the view that removes it.
 	decides := msg.Event != nil || msg.Evict != nil
-	if decides && r.manager.Member(from).Incarnation == 0 && r.Protocol() >= rgmanager.FeatureNewestData {
+	if decides && r.manager.Member(from).Incarnation == 0 {
 		return
 	}
 	if msg.Beat != 0 {

@@ -213,7 +213,7 @@ func (r *Replica) endViewChange() {
 	r.status = Normal
 	view := rgmanager.View{Left: change.left, LastOp: change.greatest(func(h hello) uint64 { return h.LastOp }), Unclean: unclean, Lapsed: !first.Blank && !first.Quorate}
 	view.Intent, view.ColdStart = change.newestIntent()
-	if first.Blank && r.Protocol() >= rgmanager.FeatureAbsence {
+	if first.Blank {
 		view.Recalled = change.recollections()
 	}
 	r.membership(view, restarted)

@@ -7,10 +7,6 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// FeatureAbsence covers the rules for absent nodes: a forming quorum starts from what its members have stored
-// about them, asks before it fences them, and waits for a cmand that restarts.
-const FeatureAbsence = 12
-
 // Presence is the last known state of a node.
 type Presence string
 
@@ -113,7 +109,7 @@ func (m *Manager) keepRecollections(ev View) {
 	switch {
 	case !ev.Quorate && !m.conf.TwoNode:
 		m.Recalled = nil
-	case ev.Recalled != nil && m.protocol >= FeatureAbsence:
+	case ev.Recalled != nil:
 		m.Recalled = maps.Clone(ev.Recalled)
 	}
 }
@@ -153,20 +149,10 @@ func (m *Manager) recallDown() {
 func (m *Manager) mayBeSuperseded(latest uint64) bool {
 	wouldHaveWaited := m.quorumView().ProvesByRoster() // the roster of an offline node lists the members
 	ruledOutByDisk := m.Stale.DiskRead && m.Stale.DiskEpoch <= latest
-	if m.protocol < FeatureAbsence || m.conf.TwoNode || wouldHaveWaited || ruledOutByDisk {
+	if m.conf.TwoNode || wouldHaveWaited || ruledOutByDisk {
 		return false
 	}
 	selfFences := func(id cluster.NodeID) bool { return slices.ContainsFunc(m.methods(id), m.selfFencing) }
 	offline := m.nodesWhere(func(n *node) bool { return !n.Online })
 	return m.conf.CouldFormQuorum(offline) && slices.ContainsFunc(m.online(), selfFences)
-}
-
-// forgetAbsence drops the state that a protocol version without FeatureAbsence cannot represent.
-func (m *Manager) forgetAbsence() {
-	m.Recalled = nil
-	m.forgetWatchdogs()
-	for _, id := range m.nodeIDs() {
-		m.endInquiry(id)
-		m.node(id).Restarting = false // a running timer keeps its length
-	}
 }

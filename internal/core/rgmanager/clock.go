@@ -7,9 +7,6 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// featureStalledClock calibrates a clock again when cluster time stands still.
-const featureStalledClock = 12
-
 // Clock updates cluster time, the clock that all nodes share, from the timestamp of a message. It returns
 // any log messages about the sender's clock. All nodes must call it at the same place in the order of events.
 func (m *Manager) Clock(from cluster.NodeID, at Time) []Action {
@@ -23,7 +20,7 @@ func (m *Manager) Clock(from cluster.NodeID, at Time) []Action {
 		n.Clock = m.NewNode(at, known)
 	}
 	known, members := m.clocks()
-	if m.protocol >= featureStalledClock && m.Stalled(members) {
+	if m.Stalled(members) {
 		n.Clock.Stamp = 0
 	}
 	m.Observe(n.Clock, at, known, members)

@@ -12,10 +12,6 @@ import (
 // A drain is a goal. The state holds the flag node.Drained and the requests that wait for a result. The moves follow
 // from them, so no failure of a cmand can lose one.
 
-// featureDrainGoal covers those rules, and the warnings of Manager.drainWarnings. In protocol 11 a node has one
-// request at a time, and only that request and the end of a job begin a move.
-const featureDrainGoal = 12
-
 // joinTime is how long a drain waits for a member that has not reported its services.
 const joinTime = time.Minute
 
@@ -30,8 +26,6 @@ func (m *Manager) drain(r Request) {
 		m.refuse(&r, cluster.TargetDead, 0, "")
 	case !m.Quorate:
 		m.refuse(&r, cluster.NoQuorum, 0, "")
-	case m.node(r.Target).Drain != nil && m.protocol < featureDrainGoal:
-		m.refuse(&r, cluster.TryAgain, 0, m.nodeName(r.Target)+" is being drained or undrained")
 	default:
 		if why := m.drainRequested(r); why != "" {
 			m.refuse(&r, cluster.TryAgain, 0, why)
@@ -92,12 +86,12 @@ func (j *job) serves(id cluster.NodeID) bool {
 type drain struct {
 	Request Request
 	// Joined holds the later requests with the same verb.
-	Joined []Request `json:",omitempty" since:"12"`
+	Joined []Request `json:",omitempty"`
 	Began  Time
 	// Failed holds the reason why a service was not moved or why its move failed, by full service name.
 	Failed map[string]reason.Reason
 	// Overdue is set when the requests have waited joinTime for a joining member.
-	Overdue bool `json:",omitempty" since:"12"`
+	Overdue bool `json:",omitempty"`
 }
 
 // requests returns the requests that wait for a reply. d may be nil.
@@ -111,7 +105,7 @@ func (d *drain) requests() []Request {
 // pursueDrains begins the moves that the drained nodes still need. It reads all services, so it runs only after
 // an event that can have made such a move possible (Manager.drainsDue).
 func (m *Manager) pursueDrains() {
-	due := m.drainsDue && m.protocol >= featureDrainGoal && m.Quorate
+	due := m.drainsDue && m.Quorate
 	if m.drainsDue = false; !due || !m.anyNode(func(n *node) bool { return n.Drained }) {
 		return
 	}
@@ -125,7 +119,7 @@ func (m *Manager) pursueDrains() {
 // interruptMoves marks the moves of drains and undrains whose source or target has lost its cmand. Their failure
 // says nothing about the next attempt.
 func (m *Manager) interruptMoves(left cluster.NodeIDs) {
-	if m.protocol < featureDrainGoal || len(left) == 0 {
+	if len(left) == 0 {
 		return
 	}
 	for _, s := range m.order {
@@ -136,21 +130,6 @@ func (m *Manager) interruptMoves(left cluster.NodeIDs) {
 			j.Interrupted = true
 		case j.serves(j.Target) && m.node(j.Target).Drain != nil:
 			j.Joined = j.Joined.With(j.Target)
-		}
-	}
-}
-
-// forgetDrainGoals drops the state that protocol 11 cannot represent.
-func (m *Manager) forgetDrainGoals() {
-	for _, id := range m.nodeIDs() {
-		if d := m.node(id).Drain; d != nil && (len(d.Joined) > 0 || d.Overdue || len(d.requests()) == 0) {
-			m.endDrain(id, cluster.TryAgain, "a member runs an older release; repeat the request")
-		}
-		m.stopTimer(drainTimer, id)
-	}
-	for _, s := range m.order {
-		if s.StuckOn = 0; s.Job != nil {
-			s.Job.Interrupted = false
 		}
 	}
 }
@@ -209,7 +188,7 @@ func (m *Manager) setHome(s *service, id cluster.NodeID) {
 // updateHome updates service.Home, the node to which a service will return, after a job has ended.
 func (m *Manager) updateHome(s *service, j *job) {
 	returning := j.Drain != 0 && j.Drain == j.Target
-	unfit := returning && m.protocol >= FeatureNewestData && !m.mayMove(s, s.Owner, j.Target)
+	unfit := returning && !m.mayMove(s, s.Owner, j.Target)
 	switch {
 	case j.Request != nil && j.From != s.Owner && j.Kind != restart:
 		s.Home = 0 // an administrator has moved or stopped the service
@@ -307,7 +286,7 @@ func (m *Manager) awaitsMembers(id cluster.NodeID) bool {
 	n := m.node(id)
 	absent := m.anyNode(func(n *node) bool { return n.State == lost })
 	silent := !n.Drain.Overdue && m.AwaitsProbe()
-	if m.protocol < featureDrainGoal || !absent && !silent {
+	if !absent && !silent {
 		return false
 	}
 	toMove := func(s *service) bool {
@@ -391,6 +370,6 @@ func (m *Manager) moving(id cluster.NodeID) bool {
 		}
 		startsThere := j.Kind == start && j.Node == id
 		mayFailBack := j.Request == nil && j.Joined.Has(id) || s.Home == id
-		return m.protocol >= featureDrainGoal && (j.serves(id) || startsThere || mayFailBack)
+		return j.serves(id) || startsThere || mayFailBack
 	})
 }

@@ -7,15 +7,14 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// The migrations before fault_fencing have a time limit only if cluster.conf sets one, or in protocol 11.
+// The migrations before fault_fencing have a time limit only if cluster.conf sets one.
 func TestEvacuationBeforeFaultFencing(t *testing.T) {
 	condemned := &node{State: ready, Condemned: &condemnation{}, Policy: conf.ShutdownMigrate, Until: 300_000}
 	for _, tc := range []struct {
-		protocol int
-		set      bool
-		want     time.Duration
-	}{{featureLongEvacuation, false, 0}, {featureLongEvacuation, true, 5 * time.Minute}, {11, false, 5 * time.Minute}} {
-		m := &Manager{conf: &conf.Config{ShutdownTimeoutSet: tc.set}, protocol: tc.protocol}
+		set  bool
+		want time.Duration
+	}{{false, 0}, {true, 5 * time.Minute}} {
+		m := &Manager{conf: &conf.Config{ShutdownTimeoutSet: tc.set}}
 		if got := m.evacuationLimit(condemned); got != tc.want {
 			t.Errorf("%+v: the limit is %v", tc, got)
 		}

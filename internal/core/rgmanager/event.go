@@ -56,11 +56,11 @@ type (
 		Latest uint64 `json:",omitempty"`
 		// Protocol is the protocol version that all members use. 0 keeps the current version.
 		Protocol int `json:",omitempty"`
-		// Unclean is set when the cluster forms and none of its members had shut down cleanly. Each of
-		// them may have been fenced by a node that is absent from this view. FeatureAbsence uses Recalled instead.
+		// Unclean is set when the cluster forms and none of its members had shut down cleanly. It only appears in
+		// the log; decisions use Recalled.
 		Unclean bool `json:"Wary"`
 		// Recalled is set when the cluster forms. It holds what each member has stored about its latest quorum.
-		Recalled map[cluster.NodeID]Recollection `json:",omitempty" since:"12"`
+		Recalled map[cluster.NodeID]Recollection `json:",omitempty"`
 		// Lapsed is set if the state comes from members that were not continuously in the quorum, such as
 		// a node that hung. Other nodes may have made decisions in the meantime.
 		Lapsed bool `json:",omitempty"`

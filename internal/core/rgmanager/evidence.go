@@ -13,12 +13,6 @@ import (
 // For some disks, the owner can tell an idle guest from a stalled one only by a test that freezes the stalled
 // one. It reports cluster.FaultSilent for both, and makes the test when fault_timeout has expired.
 
-// featureGuestEvidence is the protocol version from which a failed probe alone destroys and fences nothing.
-const featureGuestEvidence = 12
-
-// FeatureActiveGuest is the protocol version from which a node is not fenced beside a guest that is seen to work.
-const FeatureActiveGuest = 12
-
 // overdueTime is the delay of a remedy whose evidence has arrived after fault_timeout.
 const overdueTime = time.Second
 
@@ -33,7 +27,7 @@ func (s *service) endsGuest(r remedy) bool { return r != moveAway || !s.migrator
 // justified reports whether the evidence suffices for a remedy.
 func (m *Manager) justified(s *service, r remedy) bool {
 	stopFailed := s.State == cluster.Failed
-	return m.protocol < featureGuestEvidence || !s.endsGuest(r) || stopFailed || s.guestFails()
+	return !s.endsGuest(r) || stopFailed || s.guestFails()
 }
 
 // awaitsEvidence reports whether a VM may be stalled, and would then get a remedy.
@@ -50,20 +44,8 @@ func (m *Manager) awaitsEvidence(s *service) bool {
 func (m *Manager) DiskQuery(name string) (cluster.DiskQuery, bool) {
 	s := m.Services[name]
 	timed := s.conf.VM != nil && (s.conf.VM.FaultTimeout > 0 || m.conf.FaultFencing)
-	if m.protocol < featureGuestEvidence || !timed || !m.suffers(s, s.Owner, isStorageFault) {
+	if !timed || !m.suffers(s, s.Owner, isStorageFault) {
 		return cluster.DiskQuery{}, false
 	}
 	return cluster.DiskQuery{Reported: s.Impairment.Fault, Drain: s.Impairment.Overdue}, true
-}
-
-// forgetOverdue clears what protocol versions before featureGuestEvidence do not have.
-func (m *Manager) forgetOverdue() {
-	for _, s := range m.Services {
-		s.Impairment.Overdue, s.Impairment.Active = false, false
-		if w := m.Timers[s.FaultTimer.N]; w != nil && w.Purpose == overdueTimer {
-			m.keepTimer(s, &s.FaultTimer, "", 0)
-		} else if w != nil && w.Purpose == storageTimer {
-			w.Purpose = faultTimer
-		}
-	}
 }

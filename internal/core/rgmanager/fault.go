@@ -29,7 +29,7 @@ type Impaired struct {
 	Op      Op // the service's latest operation; the report is ignored if another has begun since
 	Fault   cluster.Fault
 	Detail  string
-	Active  bool `json:",omitempty" since:"12"` // as in cluster.Health
+	Active  bool `json:",omitempty"` // as in cluster.Health
 }
 
 func (Impaired) kind() string { return "impaired" }
@@ -48,9 +48,9 @@ type impairment struct {
 	// ProgramFails is set if the status_program has failed while the owner had a fault.
 	ProgramFails bool `json:",omitempty"`
 	// Overdue is set if fault_timeout has expired while the fault was cluster.FaultSilent.
-	Overdue bool `json:",omitempty" since:"12"`
+	Overdue bool `json:",omitempty"`
 	// Active is set if the guest completes disk requests although a probe of its storage fails.
-	Active bool `json:",omitempty" since:"12"`
+	Active bool `json:",omitempty"`
 }
 
 func (i impairment) pausedByStorage() bool {
@@ -64,7 +64,7 @@ func (m *Manager) impaired(ev Impaired) {
 	}
 	if current := s.Owner == ev.Node && s.State == cluster.Started && s.LastOp == ev.Op; current {
 		s.Impairment.Fault, s.Impairment.Detail = ev.Fault, reason.Shorten(ev.Detail)
-		s.Impairment.Active = ev.Active && m.protocol >= FeatureActiveGuest
+		s.Impairment.Active = ev.Active
 		s.Impairment.Overdue = s.Impairment.Overdue && ev.Fault.OfRequests()
 	}
 }
@@ -179,7 +179,7 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 	}
 	// A storage fault has harsher remedies, so the time that another fault has lasted does not count for it.
 	p := faultTimer
-	if m.protocol >= featureGuestEvidence && m.suffers(s, s.MayRun[0], isStorageFault) {
+	if m.suffers(s, s.MayRun[0], isStorageFault) {
 		p = storageTimer
 	}
 	return p, max(s.conf.VM.FaultTimeout, minFaultTimeout)

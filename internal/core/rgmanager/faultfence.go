@@ -39,7 +39,7 @@ func (m *Manager) fencesFor(s *service) bool {
 func (m *Manager) worthStoppingAgain(s *service) bool {
 	id := s.MayRun[0]
 	mayHaveRecovered := s.State == cluster.Failed && !m.suffers(s, id, isStorageFault) && m.hostProblem(id) == ""
-	return m.protocol >= featureGuestEvidence && mayHaveRecovered && m.node(id).Condemned == nil && m.fencingObstacle(id) == ""
+	return mayHaveRecovered && m.node(id).Condemned == nil && m.fencingObstacle(id) == ""
 }
 
 // repeatedStopEnded condemns the node on which the stop of a VM has failed again.

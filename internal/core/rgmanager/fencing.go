@@ -139,10 +139,10 @@ type victim struct {
 	Told []string `json:",omitempty"`
 	// AtStartup is set if the node was absent when the quorum formed. An inquiry then precedes each round, and
 	// Inquiry identifies the latest one.
-	AtStartup bool `json:",omitempty" since:"12"`
-	Inquiry   Op   `json:",omitzero" since:"12"`
+	AtStartup bool `json:",omitempty"`
+	Inquiry   Op   `json:",omitzero"`
 	// Suspected is set if the node may be running the cluster. It is fenced only if an inquiry rules that out.
-	Suspected bool `json:",omitempty" since:"12"`
+	Suspected bool `json:",omitempty"`
 }
 
 // attempt is one run of a fence agent.

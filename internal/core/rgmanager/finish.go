@@ -32,7 +32,7 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 	s.Job = nil
 	m.freeSlot()
 	awaitedBy := j.Drain
-	if failsBack := j.Drain == 0 && j.serves(j.Target); failsBack && m.protocol >= featureDrainGoal && !m.node(j.Target).Drained {
+	if failsBack := j.Drain == 0 && j.serves(j.Target); failsBack && !m.node(j.Target).Drained {
 		awaitedBy = j.Target
 	}
 	if r != cluster.Success {
@@ -45,7 +45,7 @@ func (m *Manager) closeJob(s *service, r cluster.Result, owner cluster.NodeID) {
 func (m *Manager) finished(s *service, j *job) {
 	// The requests of an undrain have waited for this job, so it is no reason for their result.
 	for _, n := range m.Nodes {
-		if m.protocol >= featureDrainGoal && n.Drain != nil && n.Drain.Failed[s.name].Code == whyReturnsAfterJob {
+		if n.Drain != nil && n.Drain.Failed[s.name].Code == whyReturnsAfterJob {
 			delete(n.Drain.Failed, s.name)
 		}
 	}
@@ -64,7 +64,7 @@ func (m *Manager) finished(s *service, j *job) {
 	}
 	if s.Owner != 0 && !m.stays(s, j) {
 		m.evacuate(s)
-	} else if m.protocol >= featureDrainGoal && s.Job == nil && m.node(s.Owner).Drained {
+	} else if s.Job == nil && m.node(s.Owner).Drained {
 		s.StuckOn = s.Owner
 	}
 	m.drainsDue = m.drainsDue || j.Request != nil // the request may have made room

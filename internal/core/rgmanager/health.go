@@ -164,7 +164,7 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 		return
 	}
 	before := n.Health
-	n.Health, n.Spared = health{NodeHealth: m.Shareable(ev.Health)}, ""
+	n.Health, n.Spared = health{NodeHealth: ev.Health}, ""
 	if !m.Quorate || !n.answers() {
 		return
 	}

@@ -71,14 +71,12 @@ type Inquired struct {
 	Finding Finding
 }
 
-// Since returns the protocol version that introduced the event.
-func (Inquired) Since() int       { return FeatureAbsence }
 func (Inquired) kind() string     { return "inquired" }
 func (e Inquired) String() string { return fmt.Sprintf("inquired about %d: %q", e.About, e.Finding) }
 
 // fenceAtStartup schedules the fencing of a node that is absent from a forming quorum.
 func (m *Manager) fenceAtStartup(id cluster.NodeID) {
-	v := victim{Why: reason.New(whyNeverJoined), AtStartup: m.protocol >= FeatureAbsence}
+	v := victim{Why: reason.New(whyNeverJoined), AtStartup: true}
 	// Only with two_node can an absent node have a quorum of its own without an administrator's help.
 	v.Suspected = m.conf.TwoNode && !m.node(id).Online && m.anyRecalls(func(r Recollection) bool { return r.leftRunning(id) })
 	m.makeVictim(id, v, m.conf.FenceDaemon.PostJoinDelay)
@@ -135,14 +133,4 @@ func (m *Manager) spareAtStartup(id cluster.NodeID, code reason.Code) {
 		m.note(0, "warning", "not fencing %s: %s", m.nodeName(id), v.Error)
 		m.tell(id, "not fenced: ", v.Error)
 	}
-}
-
-// endInquiry hands a victim over to the rules of the previous protocol version.
-func (m *Manager) endInquiry(id cluster.NodeID) {
-	v := &m.node(id).Victim
-	if m.timerRuns(inquiryTimer, id) {
-		m.move(id, fencePending)
-		m.startTimer(inquiryPause, fenceTimer, id)
-	}
-	v.AtStartup, v.Suspected, v.Inquiry = false, false, Op{}
 }

@@ -21,11 +21,11 @@ type Intent struct {
 	// watchdog.
 	Maintenance Maintenance `json:",omitzero"`
 	// Unwatched survives a cold start too, like the VM records that it marks as stale.
-	Unwatched map[string]unwatched `json:",omitempty" since:"12"`
+	Unwatched map[string]unwatched `json:",omitempty"`
 	// Watchdogs survives a cold start too, so that a node can be fenced by its watchdog after one.
-	Watchdogs map[cluster.NodeID]int64 `json:",omitempty" since:"12"`
+	Watchdogs map[cluster.NodeID]int64 `json:",omitempty"`
 	// Rolling is the latest rolling reboot. A cold start stops it.
-	Rolling *rollingReboot `json:",omitempty" since:"12"`
+	Rolling *rollingReboot `json:",omitempty"`
 }
 
 // serviceIntent holds the administrator's settings for one service (see type wanted) that are stored on disk.
@@ -106,12 +106,8 @@ func (m *Manager) restoreIntent(i Intent, coldStart bool) {
 		i.Locked, i.Drained, i.Services = false, nil, nil
 	}
 	m.Revision, m.Locked, m.Maintenance = i.Revision, i.Locked || m.conf.Disabled, i.Maintenance
-	if m.protocol >= FeatureNewestData {
-		m.Unwatched = maps.Clone(i.Unwatched)
-	}
-	if m.protocol >= FeatureAbsence {
-		m.Watchdogs = maps.Clone(i.Watchdogs)
-	}
+	m.Unwatched = maps.Clone(i.Unwatched)
+	m.Watchdogs = maps.Clone(i.Watchdogs)
 	m.restoreRolling(i.Rolling, coldStart)
 	for id, n := range m.Nodes {
 		n.Drained = i.Drained.Has(id)
@@ -162,23 +158,6 @@ func (m *Manager) unwanted(s *service) bool {
 }
 
 func (s *service) offByDefault() bool { return s.Want == wantDefault && !s.conf.Autostart }
-
-// featureDisableHolds keeps a service disabled wherever a new quorum finds it running.
-const featureDisableHolds = 12
-
-// staysDisabled reports whether a service that is found running stays disabled, instead of being adopted.
-func (m *Manager) staysDisabled(s *service) bool {
-	return s.Want == wantDisabled && (s.UnmanagedOn != 0 || m.protocol >= featureDisableHolds)
-}
-
-// forgetAsFound returns to protocol 11, in which wantDisabled has the meaning of wantAsFound.
-func (m *Manager) forgetAsFound() {
-	for _, s := range m.order {
-		if s.Want == wantAsFound {
-			s.Want = wantDisabled
-		}
-	}
-}
 
 func (m *Manager) intentStored(ev IntentStored) {
 	if n := m.node(ev.Node); n.Incarnation == ev.Incarnation {

@@ -68,7 +68,7 @@ type job struct {
 	// Drain is the node whose drain, undrain, shutdown or return caused the job, or 0 if there is none.
 	Drain cluster.NodeID `json:",omitempty"`
 	// Interrupted is set if the source or the target of such a job has lost its cmand.
-	Interrupted bool `json:",omitempty" since:"12"`
+	Interrupted bool `json:",omitempty"`
 	// Retry is set if an earlier start has failed. This job is then reported only if it succeeds.
 	Retry bool `json:",omitempty"`
 	// Remedy is set if the job began because a fault of the running VM, such as lost storage, outlasted

@@ -9,13 +9,6 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// featureLongEvacuation lets migrations continue beyond the default shutdown_timeout.
-const featureLongEvacuation = 12
-
-// featureOneStopAttempt marks a disabled service as failed if a stop of the whole cluster cannot stop it. The
-// cluster does not wait for a failed service, whereas it would stop a disabled one again without end.
-const featureOneStopAttempt = 12
-
 // LongestEvacuation limits the migrations of a host shutdown if cluster.conf sets no shutdown_timeout. systemd
 // forces a poweroff or reboot after 30 minutes, and the remaining guests need time to shut down before that.
 const LongestEvacuation = 25 * time.Minute
@@ -96,7 +89,8 @@ func (m *Manager) vacateNode(id cluster.NodeID, stranded bool) {
 		case s.Owner == id && (!s.Frozen || stranded):
 			m.vacate(s)
 		case stranded && s.State == cluster.Disabled && s.MayRun.Has(id) && s.PendingMigration == nil:
-			m.begin(s, &job{Kind: disable, Origin: id, Relocating: m.protocol < featureOneStopAttempt, Why: reason.New(whyClusterStopping)})
+			// A failed stop makes the service failed, so that it is not stopped again without end.
+			m.begin(s, &job{Kind: disable, Origin: id, Why: reason.New(whyClusterStopping)})
 		}
 	}
 }
@@ -142,7 +136,7 @@ func (m *Manager) vacate(s *service) {
 // awaitsMigrations reports whether migrations may outlast the shutdown timeout. The source of a migration
 // aborts it if it stalls or cannot converge.
 func (m *Manager) awaitsMigrations() bool {
-	return m.protocol >= featureLongEvacuation && !m.conf.ShutdownTimeoutSet
+	return !m.conf.ShutdownTimeoutSet
 }
 
 // evacuationLimit returns the time that remains for a migration from a node, or 0 if there is no limit.

@@ -50,7 +50,7 @@ const (
 // clean_start exempts it from fencing.
 var lifecycleMoves = map[Lifecycle][]Lifecycle{
 	down:         {dormant, fencePending},
-	unknown:      {dormant, down, lost, fencePending, awaitAck},
+	unknown:      {dormant, down, lost, fencePending},
 	dormant:      {joining, leaving, down, unknown},
 	joining:      {ready, leaving, dormant, down, unknown},
 	ready:        {leaving, dormant, down, unknown},

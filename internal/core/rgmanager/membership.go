@@ -56,7 +56,7 @@ func (m *Manager) membership(ev View) {
 	case !wasQuorate:
 		superseded := m.mayBeSuperseded(ev.Latest)
 		m.Tracker.Form(m.quorumView(), ev.Latest)
-		m.form(superseded, ev.Unclean && m.conf.TwoNode && m.protocol < FeatureAbsence)
+		m.form(superseded)
 		m.intentChanged()
 		return
 	}
@@ -147,7 +147,7 @@ func (m *Manager) join(id cluster.NodeID, member Member) {
 	n.Incarnation, n.Stored = m.nextOp().N, Revision{}
 	n.rejoin(member)
 	n.Shared.Evicted, n.Restarting = false, false
-	n.DeviceUnreported = m.protocol >= FeatureNewestData && m.conf.Device().Kind != ""
+	n.DeviceUnreported = m.conf.Device().Kind != ""
 	n.Watchdog, n.Unfence, n.Problem = member.Watchdog, Op{}, reason.Reason{}
 }
 
@@ -213,9 +213,8 @@ func (m *Manager) trustedOff(id cluster.NodeID) bool {
 // node has reported what it runs, has been fenced, or is trusted through clean_start
 // (docs/dev/rhcs/rgmanager.md, "Daemon life cycle, quorum, fencing").
 //
-// If `superseded` is set, the nodes that were down are fenced too (see mayBeSuperseded). `unclean` is the rule of
-// protocol 11 for a two-node cluster: a lone member that did not shut down cleanly never fences its peer.
-func (m *Manager) form(superseded, unclean bool) {
+// If `superseded` is set, the nodes that were down are fenced too (see mayBeSuperseded).
+func (m *Manager) form(superseded bool) {
 	m.state.Formed = true
 	m.closeBranches()
 	m.note(0, "notice", "Quorum formed")
@@ -236,10 +235,6 @@ func (m *Manager) form(superseded, unclean bool) {
 			n.Shared.Unverified = true
 			m.move(id, down)
 			continue
-		case unclean:
-			m.move(id, awaitAck)
-			n.Victim.Error = reason.New(whyUncleanStart)
-			m.note(0, "warning", "not fencing %s: %s", m.nodeName(id), n.Victim.Error)
 		default:
 			m.fenceAtStartup(id)
 		}

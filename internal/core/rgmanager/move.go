@@ -13,9 +13,6 @@ import (
 // reports when it chooses a target, accepts a relocation or predicts a result. The VM's owner applies it again
 // to a fresh report, just before it stops or migrates the VM.
 
-// featureLibvirtJudges lets the manager begin a live migration despite a problem that is left to libvirt.
-const featureLibvirtJudges = 12
-
 // forbidden returns the class of the problems of node `to` that rule out a move of a VM from node `from`.
 func (m *Manager) forbidden(s *service, from, to cluster.NodeID, live bool) func(*cluster.Problem) bool {
 	return cluster.Move{Live: live, FromLocal: m.suffers(s, from, isUnshared), Hooks: m.node(to).Health.Hooks}.Forbids
@@ -23,9 +20,6 @@ func (m *Manager) forbidden(s *service, from, to cluster.NodeID, live bool) func
 
 // mayMove reports whether a VM that runs on `from` may be relocated to another node.
 func (m *Manager) mayMove(s *service, from, to cluster.NodeID) bool {
-	if m.protocol < FeatureNewestData {
-		return m.safeToMove11(s, to)
-	}
 	healthy := len(m.node(to).Health.Problems) == 0
 	return !m.awaitsLibvirt(s, to) && (healthy || !m.suffers(s, to, m.forbidden(s, from, to, false)))
 }
@@ -45,7 +39,7 @@ func (m *Manager) mayTry(s *service, to cluster.NodeID) bool {
 // libvirtJudges reports whether a VM would migrate live to a node that predicts libvirt's refusal.
 func (m *Manager) libvirtJudges(s *service, to cluster.NodeID) bool {
 	predicted := m.suffers(s, to, (*cluster.Problem).LeftToLibvirt)
-	return m.protocol >= featureLibvirtJudges && predicted && s.migratory() && !m.awaitsLibvirt(s, to)
+	return predicted && s.migratory() && !m.awaitsLibvirt(s, to)
 }
 
 // doubtfulTarget returns the best node for a live migration among those whose only problems are left to libvirt.
@@ -65,7 +59,7 @@ func (m *Manager) refusedAtHome(s *service, j *job) bool {
 
 // relocatesVM reports whether a job stops a running VM in order to start it on another node.
 func (m *Manager) relocatesVM(s *service, j *job, from cluster.NodeID) bool {
-	return m.protocol >= FeatureNewestData && j.Kind == relocate && s.conf.VM != nil && from != 0 && j.Target != from
+	return j.Kind == relocate && s.conf.VM != nil && from != 0 && j.Target != from
 }
 
 // destinations returns the nodes for which a job would stop a running VM. One of them must be fit for it.
@@ -83,9 +77,6 @@ func (m *Manager) destinations(s *service, j *job) cluster.NodeIDs {
 // relocationRefusal returns the result and the reason with which a relocation is refused before the VM is
 // stopped. The reason is "" if the relocation may proceed.
 func (m *Manager) relocationRefusal(s *service, j *job) (cluster.Result, string) {
-	if m.protocol < FeatureNewestData {
-		return cluster.TryAgain, m.lacksData11(s, j)
-	}
 	targets := m.destinations(s, j)
 	if len(targets) == 0 {
 		return 0, ""

@@ -214,13 +214,11 @@ func (m *Manager) drainWarnings(id cluster.NodeID) (lines []string) {
 		return nil
 	}
 	list := m.unmanagedGuests(id)
-	if m.protocol >= featureDrainGoal {
-		moved := filter(m.order, func(s *service) bool { return s.Home == id && s.Owner != id })
-		list = slices.Concat(m.clusterObstacles(id), m.overcommitted(id, moved), m.dataObstacles(id), list)
-		for _, s := range moved {
-			if guest := m.stoppedGuest(s); guest != "" && !s.migratory() {
-				list = append(list, obstacle{why: reason.New(whyDetail, s.name, reason.New(whyStopsGuest, guest))})
-			}
+	moved := filter(m.order, func(s *service) bool { return s.Home == id && s.Owner != id })
+	list = slices.Concat(m.clusterObstacles(id), m.overcommitted(id, moved), m.dataObstacles(id), list)
+	for _, s := range moved {
+		if guest := m.stoppedGuest(s); guest != "" && !s.migratory() {
+			list = append(list, obstacle{why: reason.New(whyDetail, s.name, reason.New(whyStopsGuest, guest))})
 		}
 	}
 	for _, o := range list {

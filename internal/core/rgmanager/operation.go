@@ -103,7 +103,7 @@ func (m *Manager) stopFailed(s *service, why string) {
 	m.note(j.Node, "crit", "#12: RG %s failed to stop; intervention required: %s", s.name, why)
 	m.noteState(s)
 	switch {
-	case j.Kind == disable && j.Relocating: // the service was already failed; see also featureOneStopAttempt
+	case j.Kind == disable && j.Relocating: // the service was already failed
 		m.transition(s, cluster.Disabled)
 		result = cluster.Warning
 		// The administrator is responsible for any resources that are still active.
@@ -142,7 +142,7 @@ func (m *Manager) afterStop(s *service) {
 			m.setHome(s, j.Node)
 		}
 	}
-	requestedStop := j.Kind == stop && j.Request != nil && m.protocol >= FeatureNewestData
+	requestedStop := j.Kind == stop && j.Request != nil
 	if everywhere := j.Kind == disable || j.Kind == remove || requestedStop; everywhere && s.PendingMigration == nil {
 		if others := m.nodesAmong(s.MayRun, (*node).answers); len(others) > 0 { // the service may run there too
 			m.stopOn(s, others[0], cluster.Stopping)

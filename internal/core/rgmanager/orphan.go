@@ -18,14 +18,11 @@ type orphan struct {
 	Resources []string `json:",omitempty"`
 }
 
-// featureReleasedVM releases a VM in one step, and treats it like any unmanaged guest when its node is removed.
-const featureReleasedVM = 12
-
-// holdingOrphans returns the sorted orphans that prevent the removal of a node from cluster.conf.
+// holdingOrphans returns the sorted orphans that prevent the removal of a node from cluster.conf. A released VM
+// does not, because it is like any unmanaged guest.
 func (m *Manager) holdingOrphans(id cluster.NodeID) (names []string) {
 	for name, o := range m.Orphans {
-		released := strings.HasPrefix(name, "vm:") && m.protocol >= featureReleasedVM
-		if o.Frozen && o.MayRun.Has(id) && !released {
+		if o.Frozen && o.MayRun.Has(id) && !strings.HasPrefix(name, "vm:") {
 			names = append(names, name)
 		}
 	}

@@ -30,7 +30,6 @@ func TestRebalanceDespiteAPrediction(t *testing.T) {
 // Repeating the migration at once would loop for as long as libvirt refuses it.
 func TestPredictedRefusalAtHomeIsNotRepeated(t *testing.T) {
 	m := large(t, 2, 1)
-	m.protocol = featureLibvirtJudges
 	s := m.order[0]
 	away := actionsOf[Migrate](m.Step(Request{From: 1, Target: 1, Verb: cluster.Drain}))
 	if len(away) != 1 {

@@ -128,7 +128,7 @@ func (m *Manager) applyProbe(s *service, id cluster.NodeID, runs bool) {
 		m.runsByHand(s, id)
 	case runs:
 		s.suspect(id)
-		adoptable := s.Job == nil && s.State != cluster.Failed && !m.staysDisabled(s)
+		adoptable := s.Job == nil && s.State != cluster.Failed && s.Want != wantDisabled
 		if adoptable && s.Owner != id && len(s.MayRun) == 1 {
 			m.note(id, "notice", "Migration: %s is running on %d", s.name, id)
 			m.record(cluster.Entry{Service: s.name, What: "adopt", From: s.Owner, To: id, Reason: "the service was already running"})

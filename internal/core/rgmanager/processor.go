@@ -10,18 +10,7 @@ import (
 // A guest with host-passthrough can crash after a live migration to another CPU model, and libvirt does not check
 // that. A VM that must leave its node therefore prefers one with the same CPU, and an optional move keeps the CPU.
 
-// featureSameCPU adds the CPU model and the VMs that depend on it to the health reports.
-const featureSameCPU = 12
-
 var whyOtherCPU = reason.Define("other-cpu", "different CPU")
-
-// Shareable returns the part of a health report that all members understand.
-func (m *Manager) Shareable(h cluster.NodeHealth) cluster.NodeHealth {
-	if m.protocol < featureSameCPU {
-		h.CPU, h.Passthrough = "", nil
-	}
-	return h
-}
 
 // changesCPU reports whether a live migration to a node would give a guest with host-passthrough another CPU
 // model. An unknown model counts as the same.

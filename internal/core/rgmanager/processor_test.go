@@ -28,15 +28,10 @@ func TestSameCPU(t *testing.T) {
 			t.Errorf("%s: the target is node %d; want %d", fact, got, node)
 		}
 	}
-	m.speak(NewestProtocol)
 	report("xeon", "xeon", "")
 	want("an unknown CPU", 3)
 	report("xeon", "epyc", "epyc")
 	want("no node with the same CPU", 3)
 	report("xeon", "xeon", "epyc")
 	want("one node with the same CPU", 2)
-	m.speak(featureSameCPU - 1)
-	want("an older member has joined", 3)
-	report("xeon", "xeon", "epyc")
-	want("a report beside an older member", 3)
 }

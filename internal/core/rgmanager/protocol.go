@@ -4,15 +4,8 @@ package rgmanager
 // defines the events, the replicated state and the decisions made from them. The cluster uses the newest
 // version that all members support (View.Protocol).
 const (
-	OldestProtocol = 11 // release 0.4.0
-	NewestProtocol = 12 // release 0.5.0
-)
-
-// Each feature is the protocol version that introduces a changed rule. A cluster with an older member keeps the
-// old rule.
-const (
-	// FeatureNewestData covers the rules that keep a VM on its newest data and record.
-	FeatureNewestData = 12
+	OldestProtocol = 12 // release 0.5.0
+	NewestProtocol = 13 // release 0.6.0
 )
 
 // speak switches to the protocol version of a view. 0 keeps the current version.
@@ -22,32 +15,5 @@ func (m *Manager) speak(protocol int) {
 	}
 	if protocol != 0 {
 		m.protocol = protocol
-	}
-	for _, n := range m.Nodes {
-		n.Health.NodeHealth = m.Shareable(n.Health.NodeHealth)
-	}
-	if m.protocol < featureGuestEvidence {
-		m.forgetOverdue()
-	}
-	if m.protocol < FeatureAbsence {
-		m.forgetAbsence()
-	}
-	if m.protocol < featureRollingReboot {
-		m.forgetRolling()
-	}
-	if m.protocol < featureDrainGoal {
-		m.forgetDrainGoals()
-	}
-	if m.protocol < featureReleasedVM {
-		m.abortRelease()
-	}
-	if m.protocol < featureDisableHolds {
-		m.forgetAsFound()
-	}
-	if m.protocol < FeatureNewestData {
-		m.Unwatched = nil
-		for _, n := range m.Nodes {
-			n.DeviceUnreported, n.CatchUpBy = false, 0
-		}
 	}
 }

@@ -91,7 +91,6 @@ var (
 	whyNodeLostAfterDaemon = reason.Define("node-lost-after-daemon", "cmand stopped, and then the node left the cluster")
 	whyDaemonLost          = reason.Define("daemon-lost", "cmand did not restart in time")
 	whyNeverJoined         = reason.Define("never-joined", "the node did not join when the cluster formed")
-	whyUncleanStart        = reason.Define("unclean-start", "this node shut down uncleanly and may have been fenced; waiting for the other node to join, or for fence_ack_manual")
 	whyFalseSuccess        = reason.Define("false-success", "the agent reported success, but {0} is still a cluster member after {1}")
 	whyNeverUnfenced       = reason.Define("never-unfenced", "{0} has not been unfenced since it booted, so the device could report success without blocking storage access")
 	whyFencedManually      = reason.Define("fenced-manually", "fenced from shared storage by fence_node; reboot the node or run fence_node -U {0} on it")

@@ -52,7 +52,7 @@ func (m *Manager) nextTerm(ev RecordChanged, holder cluster.NodeID) uint64 {
 	r := m.VMRecords[ev.Service]
 	old, begins := r.Version, r.Branch.Term == 0
 	firstRun, handedOver := old.Term == 0 && ev.Running, old.Term > 0 && holder != old.Holder
-	provenCurrent := m.protocol >= FeatureNewestData && !m.formsUnproven()
+	provenCurrent := !m.formsUnproven()
 	knowsNewest := provenCurrent && len(m.unreportedVoters(m.Services[ev.Service])) == 0
 	raised := old.Term + 1
 	if provenCurrent && handedOver && ev.Running {

@@ -3,7 +3,6 @@ package rgmanager
 import (
 	"fmt"
 
-	"fangnetz/internal/core/reason"
 	"fangnetz/internal/model/cluster"
 )
 
@@ -13,8 +12,6 @@ type ReleaseProposed struct {
 	Release Release
 }
 
-// Since returns the protocol version that introduced the event.
-func (ReleaseProposed) Since() int   { return featureReleasedVM }
 func (ReleaseProposed) kind() string { return "release proposed" }
 
 func (e ReleaseProposed) String() string {
@@ -54,16 +51,4 @@ func (m *Manager) releaseObstacle(r *Release) string {
 		return "its node " + m.nodeName(s.Owner) + " does not answer"
 	}
 	return ""
-}
-
-// abortRelease makes a pending release fail, because a member of an older release would stop the VM.
-func (m *Manager) abortRelease() {
-	u := m.Update
-	if u == nil || u.Release == nil {
-		return
-	}
-	u.Release = nil
-	if !u.Active {
-		u.Errors[u.From] = reason.Literal("a member runs an older release")
-	}
 }

@@ -335,16 +335,16 @@ func (m *Manager) planStop(r Request, s *service) (*job, cluster.Result) {
 	if r.Verb == cluster.Disable {
 		k = disable
 	}
-	on, verifies := s.Owner, k == stop && m.protocol >= FeatureNewestData
+	on := s.Owner
 	unreachable := filter(s.MayRun, func(id cluster.NodeID) bool { return !m.answersFor(s, id) })
 	inactive := s.State == cluster.Stopped || s.State == cluster.Disabled || s.State == cluster.Uninitialized
-	unlocated := verifies && s.State == cluster.Stopped && len(s.MayRun) > 0
+	unlocated := s.State == cluster.Stopped && len(s.MayRun) > 0
 	switch {
 	case s.Frozen:
 		return nil, cluster.FrozenService
-	case verifies && inactive && len(unreachable) > 0:
+	case k == stop && inactive && len(unreachable) > 0:
 		return nil, m.whyBlocked(unreachable)
-	case verifies && s.State == cluster.Disabled && len(s.MayRun) > 0: // its stop failed, or it was started manually
+	case k == stop && s.State == cluster.Disabled && len(s.MayRun) > 0: // its stop failed, or it was started manually
 		return nil, cluster.Failure
 	case k == stop && inactive && !unlocated:
 		if len(s.AwaitsRoom) > 0 || s.State == cluster.Stopped {

@@ -26,8 +26,6 @@ type Restarting struct {
 	Incarnation uint64
 }
 
-// Since returns the protocol version that introduced the event.
-func (Restarting) Since() int       { return FeatureAbsence }
 func (Restarting) kind() string     { return "restarting" }
 func (e Restarting) String() string { return fmt.Sprintf("restarting %d", e.Node) }
 
@@ -62,7 +60,7 @@ func (m *Manager) awaitDaemon(id cluster.NodeID) {
 // the announcement, because their own cmands were not running.
 func (m *Manager) mayBeRestarting(id cluster.NodeID) bool {
 	n := m.node(id)
-	if m.protocol < FeatureAbsence || !n.Online {
+	if !n.Online {
 		return false
 	}
 	reliesOnDeadline := slices.ContainsFunc(m.methods(id), func(f conf.FenceMethod) bool { return m.fabric(f) || m.selfFencing(f) })

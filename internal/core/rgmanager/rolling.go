@@ -13,9 +13,6 @@ import (
 // A rolling reboot is a list of turns, one for each node. It is part of the Intent, so it outlasts every cmand.
 // This file handles the requests, and rollingstep.go advances the current turn.
 
-// featureRollingReboot covers clusvcadm --reboot.
-const featureRollingReboot = 12
-
 var (
 	whyRebootCancelled = reason.Define("reboot-cancelled", "cancelled by {0}")
 	whyRebootUndrained = reason.Define("reboot-undrained", "{0} has undrained the node")
@@ -34,8 +31,6 @@ type RebootRequest struct {
 	Cancel  bool `json:",omitempty"`
 }
 
-// Since returns the protocol version that introduced the event.
-func (RebootRequest) Since() int   { return featureRollingReboot }
 func (RebootRequest) kind() string { return "reboot request" }
 
 func (e RebootRequest) String() string {
@@ -344,9 +339,6 @@ func (m *Manager) sparesGuest(s *service) reason.Reason {
 
 // restoreRolling adopts a stored plan. A plan does not continue by itself after all nodes have been down.
 func (m *Manager) restoreRolling(p *rollingReboot, coldStart bool) {
-	if m.protocol < featureRollingReboot {
-		return
-	}
 	m.resetStep()
 	if m.Rolling = p.clone(); coldStart && m.Rolling.active() != nil {
 		m.Rolling.Failure = reason.New(whyRebootColdStart)
@@ -367,20 +359,6 @@ func (m *Manager) resumeRolling() {
 	if lostQuorum && !m.Rolling.stopped() {
 		m.failTurn(t, reason.New(whyRebootLostQuorum))
 	}
-}
-
-// forgetRolling drops the plan when a member joins whose release cannot represent it.
-func (m *Manager) forgetRolling() {
-	if t := m.Rolling.current(); t != nil {
-		why := "the rolling reboot has ended, because a member runs an older release; check whether " + m.nodeName(t.Node) + " is still drained"
-		m.note(0, "err", "%s", why)
-		m.record(cluster.Entry{What: "reboot", By: t.By, To: t.Node, Result: cluster.Failure, Reason: why})
-	}
-	if m.Rolling != nil {
-		m.intentChanged()
-	}
-	m.Rolling = nil
-	m.resetStep()
 }
 
 // rebootIncident returns the cause of a stopped plan, followed by the administrator's next step.

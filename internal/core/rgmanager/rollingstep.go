@@ -74,8 +74,6 @@ type RebootTaskDone struct {
 	Needless bool   `json:",omitempty"` // the check has found that the node needs no reboot
 }
 
-// Since returns the protocol version that introduced the event.
-func (RebootTaskDone) Since() int       { return featureRollingReboot }
 func (RebootTaskDone) kind() string     { return "reboot task" }
 func (e RebootTaskDone) String() string { return "reboot task ended" + failure(e.Error) }
 func (e RebootTaskDone) op() Op         { return e.Op }

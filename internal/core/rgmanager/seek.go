@@ -92,9 +92,7 @@ func (m *Manager) located(s *service) {
 		if len(s.MayRun) > 0 { // if the service turns out to be running, it is adopted
 			m.reinitialize(s)
 			m.setWant(s, wantDisabled)
-			if m.protocol >= featureDisableHolds {
-				s.Want = wantAsFound
-			}
+			s.Want = wantAsFound
 		}
 		m.finish(s, cluster.Success)
 	case len(blockers) > 0:

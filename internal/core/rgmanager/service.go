@@ -102,7 +102,7 @@ type activity struct {
 	Home cluster.NodeID `json:",omitempty"`
 	// StuckOn is the drained node from which the latest job could not move the service. The move is repeated only
 	// after a request, a better health report or a change of the members.
-	StuckOn cluster.NodeID `json:",omitempty" since:"12"`
+	StuckOn cluster.NodeID `json:",omitempty"`
 	// Vacated is the node whose shutdown has already tried to migrate the service.
 	Vacated cluster.NodeID `json:",omitempty"`
 	// Backoff counts recent failures. FaultTimer is the timer for fault_timeout.

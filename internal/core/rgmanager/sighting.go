@@ -7,9 +7,6 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// featureManualRunEnds notices the stop of a disabled service that was started manually.
-const featureManualRunEnds = 12
-
 // Expects reports whether a node's observation of a service agrees with the manager's state. If it does
 // not, the node reports it in a Sighted event. If a service is active on multiple nodes, each of them does so
 // on every check. While an operation on the service is in progress, every observation counts as expected.
@@ -22,7 +19,7 @@ func (m *Manager) Expects(id cluster.NodeID, name string, running bool) bool {
 		return false
 	case !running:
 		movedAway := s.State == cluster.Started && s.Owner != id && s.MayRun.Has(id) && s.PendingMigration == nil
-		manualRunEnded := s.State == cluster.Disabled && s.UnmanagedOn == id && s.MayRun.Has(id) && m.protocol >= featureManualRunEnds
+		manualRunEnded := s.State == cluster.Disabled && s.UnmanagedOn == id && s.MayRun.Has(id)
 		return !movedAway && !manualRunEnded // the owner reports a stopped service as a failure (Broken) instead
 	case s.State == cluster.Started || s.State == cluster.Stopped:
 		return s.Owner == id
@@ -81,7 +78,7 @@ func (m *Manager) looked(s *service) {
 	case len(j.RunningOn) == 0 || len(s.MayRun.Without(j.RunningOn[0])) > 0 || s.Owner == j.RunningOn[0]:
 	case s.State == cluster.Disabled || s.State == cluster.Failed:
 		m.runsByHand(s, j.RunningOn[0])
-	case m.staysDisabled(s):
+	case s.Want == wantDisabled:
 		m.transition(s, cluster.Disabled)
 		m.runsByHand(s, j.RunningOn[0])
 	default:
@@ -91,13 +88,10 @@ func (m *Manager) looked(s *service) {
 	m.finish(s, cluster.Success)
 }
 
-// featureStartAfterLook starts a stopped service once a search has shown that it runs nowhere.
-const featureStartAfterLook = 12
-
 // startOwed reports whether a service is stopped although no administrator has stopped it. Its search, or a
 // duplicate, may have kept Manager.consider from starting it.
 func (m *Manager) startOwed(s *service) bool {
-	return s.State == cluster.Stopped && s.StoppedBy != stop && m.protocol >= featureStartAfterLook
+	return s.State == cluster.Stopped && s.StoppedBy != stop
 }
 
 // duplicateFound raises the alarm for a service that is active on multiple nodes. The instances keep

@@ -39,7 +39,7 @@ func (m *Manager) Outdated() bool { return m.Tracker.Outdated(m.quorumView()) &&
 // OthersMayRunAlone reports whether nodes can form a quorum without these members, who must then prove that
 // they have missed nothing.
 func (m *Manager) OthersMayRunAlone() bool {
-	return m.protocol >= FeatureNewestData && m.conf.WaitsIfStale()
+	return m.conf.WaitsIfStale()
 }
 
 // formsUnproven reports whether a quorum may form without proof that it has missed no change.
@@ -48,7 +48,7 @@ func (m *Manager) formsUnproven() bool { return m.conf.DisjointQuorums() && !m.c
 // mayBringNewerState reports whether the quorum has formed without a joining node, and without proof that it
 // has missed nothing. No service then starts until that node has reported.
 func (m *Manager) mayBringNewerState(n *node) bool {
-	return m.protocol >= FeatureNewestData && m.formsUnproven() && n.Incarnation == 0
+	return m.formsUnproven() && n.Incarnation == 0
 }
 
 // resetStaleCheck discards the results of the check for outdated state (Tracker.Stale) that a new view makes

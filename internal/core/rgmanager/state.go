@@ -56,18 +56,18 @@ type state struct {
 	// VMRecords has the newest version of each VM record, by service name.
 	VMRecords map[string]vmRecord `json:",omitempty"`
 	// Unwatched marks the records that are stale because their VM has been outside cluster.conf, by service name.
-	Unwatched map[string]unwatched `json:",omitempty" since:"12"`
+	Unwatched map[string]unwatched `json:",omitempty"`
 	// Watchdogs holds the latest watchdog timeout of each node that has one, in milliseconds.
-	Watchdogs map[cluster.NodeID]int64 `json:",omitempty" since:"12"`
+	Watchdogs map[cluster.NodeID]int64 `json:",omitempty"`
 	// Recalled holds what the members of a new cluster have stored, until their first quorum forms.
-	Recalled map[cluster.NodeID]Recollection `json:",omitempty" since:"12"`
+	Recalled map[cluster.NodeID]Recollection `json:",omitempty"`
 	// RecordKeys has the keys with which records are encrypted for the members.
 	RecordKeys map[cluster.NodeID]recordKey `json:",omitempty"`
 	// Rebalance is the clusvcadm --rebalance in progress.
 	Rebalance *rebalance `json:",omitempty"`
 	// Rolling is the latest clusvcadm --reboot, and RollingStep the progress of its current step.
-	Rolling     *rollingReboot `json:",omitempty" since:"12"`
-	RollingStep stepProgress   `json:",omitzero" since:"12"`
+	Rolling     *rollingReboot `json:",omitempty"`
+	RollingStep stepProgress   `json:",omitzero"`
 	// Update is the configuration update in progress, or nil.
 	Update *update `json:",omitempty"`
 
@@ -89,14 +89,14 @@ type node struct {
 	// (View.CorosyncStays).
 	Lingers bool `json:",omitempty"`
 	// Restarting is set from the announcement of a restart until the next cmand joins, or the node is given up.
-	Restarting bool `json:",omitempty" since:"12"`
+	Restarting bool `json:",omitempty"`
 	// DeviceLost is set if the quorum device does not vote for the node.
 	DeviceLost bool `json:",omitempty"`
 	// DeviceUnreported is set from a node's join until it has reported whether the quorum device votes for it.
-	DeviceUnreported bool `json:",omitempty" since:"12"`
+	DeviceUnreported bool `json:",omitempty"`
 	// CatchUpBy is when a leaving node stops waiting for the others to store its VM records; 0 if it does not
 	// wait for that.
-	CatchUpBy Time `json:",omitempty" since:"12"`
+	CatchUpBy Time `json:",omitempty"`
 	// SaidOff is set if the node is down because a fence device, an administrator or clean_start declared
 	// it to be off.
 	SaidOff bool `json:",omitempty"`
@@ -138,7 +138,7 @@ type node struct {
 	// Watchdog is the timeout of the node's armed watchdog in milliseconds. 0 means that it has none.
 	Watchdog int64 `json:",omitempty"`
 	// WatchdogChanged is the revision of the Intent that must be durable before the node gets services.
-	WatchdogChanged Revision `json:",omitzero" since:"12"`
+	WatchdogChanged Revision `json:",omitzero"`
 	// Health is the latest health report from the node's cmand.
 	Health health `json:",omitzero"`
 	// FenceCheck is nil until a member has queried the node's fence devices.

@@ -24,9 +24,6 @@ func (m *Manager) mayGo(id cluster.NodeID) bool {
 		n.CatchUpBy = 0
 		return m.clusterStopped()
 	}
-	if m.protocol < FeatureNewestData {
-		return true
-	}
 	behind := filter(staying, m.needsLeavers)
 	switch {
 	case m.quorateAlone(filter(staying, func(id cluster.NodeID) bool { return !behind.Has(id) })):

@@ -39,7 +39,7 @@ type update struct {
 	// LowersQuorum is set if the new file lets fewer votes form a quorum. See epoch.Roster.Shrinks.
 	LowersQuorum bool `json:",omitempty"`
 	// Release is set if the update removes a VM without stopping it.
-	Release *Release `json:",omitempty" since:"12"`
+	Release *Release `json:",omitempty"`
 }
 
 // proposed starts to distribute a configuration that has a higher version. The node that received the

@@ -32,9 +32,6 @@ type RunsUnwatched struct {
 
 func (RunsUnwatched) kind() string { return "runs unwatched" }
 
-// Since returns the protocol version that introduced the event.
-func (RunsUnwatched) Since() int { return FeatureNewestData }
-
 func (e RunsUnwatched) String() string {
 	return fmt.Sprintf("%s runs unwatched on %d", e.Service, e.Node)
 }
@@ -57,7 +54,7 @@ func (m *Manager) markUnwatched(name string, holder cluster.NodeID) {
 	if marked := m.Unwatched[name].Version; marked.Compare(version) > 0 {
 		version = marked
 	}
-	if m.protocol < FeatureNewestData || version.IsZero() {
+	if version.IsZero() {
 		return
 	}
 	if m.Unwatched == nil {

@@ -12,7 +12,7 @@ func TestUnwatchedRecordAwaitsTheLastNodeThatRanTheVM(t *testing.T) {
 	mark := unwatched{Holder: 1, Version: cluster.RecordVersion{Term: 1, Generation: 1, Holder: 1}}
 	stored := Intent{Revision: Revision{Epoch: 1, Serial: 1}, Unwatched: map[string]unwatched{"vm:a": mark}}
 	m.Step(View{Online: cluster.NodeIDs{1, 2}, Members: []Member{{Node: 1}, {Node: 2}}, Quorate: true,
-		Protocol: FeatureNewestData, Intent: stored, ColdStart: true})
+		Intent: stored, ColdStart: true})
 	if id := m.awaitedHolder("vm:a"); id != 1 {
 		t.Errorf("after a cold start the record awaits node %d; want 1", id)
 	}
@@ -26,7 +26,7 @@ func TestReinstalledHolderConfirmsNothing(t *testing.T) {
 	version := cluster.RecordVersion{Term: 1, Generation: 1, Holder: 1}
 	for _, stored := range []map[string]cluster.RecordVersion{{"vm:a": version}, nil} {
 		m := large(t, 2, 0)
-		m.protocol, m.Unwatched = FeatureNewestData, map[string]unwatched{"vm:a": {Holder: 1, Version: version}}
+		m.Unwatched = map[string]unwatched{"vm:a": {Holder: 1, Version: version}}
 		m.Step(RecordsReported{Node: 1, Key: []byte("key"), Stored: stored})
 		if missing := m.holderMissing("vm:a"); missing != (stored == nil) {
 			t.Errorf("the holder has stored %v, and counts as missing: %v", stored, missing)

@@ -26,9 +26,6 @@ func (m *Manager) selfFence(n *node) time.Duration {
 
 // recallWatchdogs gives the absent nodes of a forming quorum their stored timeouts.
 func (m *Manager) recallWatchdogs() {
-	if m.protocol < FeatureAbsence {
-		return
-	}
 	for _, id := range m.nodesWhere(func(n *node) bool { return n.Incarnation == 0 }) {
 		m.node(id).Watchdog = m.Watchdogs[id]
 	}
@@ -36,7 +33,7 @@ func (m *Manager) recallWatchdogs() {
 
 // recordWatchdogs brings the stored watchdog timeouts up to date, after a view or a node's report.
 func (m *Manager) recordWatchdogs() {
-	if m.protocol < FeatureAbsence || !m.Quorate {
+	if !m.Quorate {
 		return
 	}
 	next := map[cluster.NodeID]int64{}
@@ -80,16 +77,5 @@ func (m *Manager) admitStoredWatchdogs() {
 		if n.WatchdogChanged = (Revision{}); n.answers() {
 			m.nodeAvailable(id)
 		}
-	}
-}
-
-// forgetWatchdogs drops the stored timeouts, because an older protocol version does not keep them current.
-func (m *Manager) forgetWatchdogs() {
-	if len(m.Watchdogs) > 0 {
-		m.intentChanged()
-	}
-	m.Watchdogs = nil
-	for _, n := range m.Nodes {
-		n.WatchdogChanged = Revision{}
 	}
 }

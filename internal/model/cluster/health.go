@@ -84,9 +84,9 @@ type NodeHealth struct {
 	// creating a missing device.
 	Hooks bool `json:",omitempty"`
 	// CPU is the host's CPU model; empty if unknown.
-	CPU string `json:",omitempty" since:"12"`
+	CPU string `json:",omitempty"`
 	// Passthrough lists the VMs whose guests see the host's CPU, sorted.
-	Passthrough []string `json:",omitempty" since:"12"`
+	Passthrough []string `json:",omitempty"`
 }
 
 // DifferentCPUs reports whether two values of NodeHealth.CPU are known to differ.

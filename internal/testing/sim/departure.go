@@ -19,7 +19,7 @@ type abandonment struct {
 // noteDeparture notes the records that a node has when its quorum allows it to leave.
 func (s *Sim) noteDeparture(p *process, m *rgmanager.Manager) {
 	before := p.released
-	if p.released = m.Released(p.h.ID); before || !p.released || !m.Quorate || s.exempt(i15Departure, subject{}) {
+	if p.released = m.Released(p.h.ID); before || !p.released || !m.Quorate {
 		return
 	}
 	var stayed []*process

@@ -12,7 +12,6 @@ const (
 	neverForService = "never, for the rest of the run and for that service"
 	whenWhole       = "when the cluster is whole again; for a service, when that is whole too"
 	neverInCluster  = "never in such a cluster"
-	atUpgrade       = "when all nodes are upgraded"
 	onlyOnce        = "at once; it covers only that evaluation"
 	atRunEnd        = "it covers only the checks at the end of the run"
 	atNextSetting   = "when the next freeze or disable is acknowledged"
@@ -459,19 +458,6 @@ var exemptions = []exemption{
 		reason:  "A restored backup overwrote the last copy of the record.",
 		ends:    "when the next record is acknowledged",
 		applies: func(s *Sim, c subject) bool { return s.newestStoredTPM(c.service) < c.tpm },
-	},
-
-	// Faults of protocol 11, whose decisions a newer node must repeat.
-	{
-		name: "old-protocol", from: []check{i9Stopped, i11Virsh, i13Unwatched, i15Departure},
-		reason:  "Protocol 11 answers a stop beside an unfenced node, adopts a disabled VM, trusts an unwatched record, and lets a node leave with the only record.",
-		ends:    atUpgrade,
-		applies: func(s *Sim, _ subject) bool { return s.hasOlderRelease() },
-	}, {
-		name: "old-protocol-lone-record", from: []check{i13Acknowledged},
-		reason:  "In protocol 11, a change that a holder finds in libvirt can lose against an older one on an unfenced node.",
-		ends:    atUpgrade,
-		applies: func(s *Sim, c subject) bool { return s.hasOlderRelease() && mayRunOnAbsent(c.manager, c.service) },
 	},
 
 	// I16 to I18, and drains.

@@ -277,9 +277,6 @@ func (s *Sim) tamper(h *host, verb, name string) {
 	if !h.powered {
 		return
 	}
-	if _, ok := s.disabled[name]; ok && s.exempt(i11Virsh, subject{service: name}) {
-		delete(s.disabled, name)
-	}
 	for _, o := range s.hosts {
 		if o.Runs[name] != nil && (verb == "moved" || o == h) {
 			if o == h {

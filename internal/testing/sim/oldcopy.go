@@ -68,11 +68,11 @@ func (o *op) remainder() *local.Task {
 }
 
 // relocationTargets returns the nodes to which the current job may relocate a running VM. It returns nil for
-// any other job, and in a cluster whose protocol has no such guard.
+// any other job.
 func (p *process) relocationTargets(name string) (targets cluster.NodeIDs) {
 	m := p.core.Manager()
 	svc := m.Services[name]
-	if !isVM(name) || svc == nil || svc.Job == nil || m.Protocol() < rgmanager.FeatureNewestData {
+	if !isVM(name) || svc == nil || svc.Job == nil {
 		return nil
 	}
 	j := svc.Job

@@ -1,8 +1,6 @@
 package sim
 
 import (
-	"slices"
-
 	"fangnetz/internal/core/local"
 	"fangnetz/internal/core/replica"
 	"fangnetz/internal/core/rgmanager"
@@ -23,11 +21,6 @@ func (h *host) upgrade(to string) {
 	h.release = releases[to]
 	h.kill()
 	h.spawn()
-}
-
-// hasOlderRelease reports whether some host has yet to be upgraded.
-func (s *Sim) hasOlderRelease() bool {
-	return slices.ContainsFunc(s.hosts, func(h *host) bool { return !h.gone && h.release == releases["older"] })
 }
 
 // laterRequest is a request that the older release does not know.

@@ -145,10 +145,7 @@ func (s *Sim) succeeded(p *process, w *request, r rgmanager.Reply) {
 	case cluster.Freeze:
 		s.rememberSetting(s.frozen, p, w)
 	case cluster.Disable:
-		startedByHand := func(h *host) bool { return h.Runs[w.service] != nil && h.Runs[w.service].ByHand }
-		if !slices.ContainsFunc(s.hosts, startedByHand) || !s.exempt(i11Virsh, subject{service: w.service}) {
-			s.rememberSetting(s.disabled, p, w)
-		}
+		s.rememberSetting(s.disabled, p, w)
 		s.checkStopped(w)
 	case cluster.Stop:
 		s.checkStopped(w)

@@ -70,7 +70,7 @@ func (h *host) changeVM(name string, reliable bool) {
 	// A cluster that does not watch a VM knows that its record may be old, so it must not use it.
 	m := p.core.Manager()
 	unwatched := p.hasQuorum() && m.Conf().Service(name) == nil && m.VMRecords[name].Version.Holder == h.ID
-	if unwatched && !s.exempt(i13Unwatched, subject{service: name}) {
+	if unwatched {
 		s.acknowledgedTPM[name] = h.TPM[name]
 	}
 	if reliable || h.TPM[name]%3 != 0 {

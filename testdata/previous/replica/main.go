@@ -7,9 +7,9 @@ import (
 	"os"
 	"time"
 
-	"fangnetz/internal/cluster"
-	"fangnetz/internal/replica"
-	"fangnetz/internal/rgmanager"
+	"fangnetz/internal/core/replica"
+	"fangnetz/internal/core/rgmanager"
+	"fangnetz/internal/model/cluster"
 )
 
 // input begins a life of a node's cmand, or is a delivery for the present one.
