@@ -34,10 +34,10 @@ make -s -o build install DESTDIR=%{buildroot} DEFAULTS=/etc/sysconfig PAM=passwo
 install -D -m 644 -t %{buildroot}/usr/share/selinux/packages contrib/packages/rpm/fangnetz.cil
 
 %pre
-# Releases 0.2 and 0.3 share no protocol version with this one. A restart would take the node out of its cluster.
-if [ -z "$FANGNETZ_UPGRADE_ALL" ] && cmand --version 2>/dev/null | grep -q 'version 0\.[23]\.' &&
+# Releases 0.2 to 0.4 share no protocol version with this one. A restart would take the node out of its cluster.
+if [ -z "$FANGNETZ_UPGRADE_ALL" ] && cmand --version 2>/dev/null | grep -q 'version 0\.[234]\.' &&
 	[ "$(timeout 10 cman_tool nodes -F id 2>/dev/null | wc -l)" -gt 1 ]; then
-	echo "fangnetz: a rolling upgrade from the release on this node goes through 0.4, and from 0.2 through 0.3 before that: upgrade all nodes one release at a time" >&2
+	echo "fangnetz: a rolling upgrade from the release on this node goes through every later release up to 0.5: upgrade all nodes one release at a time" >&2
 	echo "fangnetz: to upgrade all nodes at once instead, set FANGNETZ_UPGRADE_ALL=1 and follow docs/upgrade.md" >&2
 	exit 1
 fi

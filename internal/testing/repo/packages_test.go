@@ -122,9 +122,10 @@ END`, `^403\n303\n$`, ``, ``},
 		{"the logs are rotated", `echo old >/var/log/cluster/corosync.log; logrotate -f /etc/logrotate.d/cmand; cat /var/log/cluster/corosync.log.1`, `^old\n$`, ``, ``},
 		{"an upgrade restarts cmand and stops nothing", `echo '#mine' >>/etc/default/cman; ` + install + `tail -1 /etc/default/cman`,
 			`#mine\n$`, `(?m)^try-restart cmand.service$`, `(?m)^stop|mask`},
-		{"a member that runs 0.2 must go through 0.3", `mkdir /old /member; echo 'echo cmand version 0.2.0' >/old/cmand; echo 'seq 2' >/member/cman_tool
-			chmod +x /old/* /member/*; ! PATH=/member:/old:$PATH ` + install, `from 0.2 through 0.3`, ``, `restart|stop`},
-		{"a member that runs 0.3 must go through 0.4", `echo 'echo cmand version 0.3.0' >/old/cmand; ! PATH=/member:/old:$PATH ` + install, `goes through 0.4`, ``, `restart|stop`},
+		{"a member that runs 0.2 must go through 0.5", `mkdir /old /member; echo 'echo cmand version 0.2.0' >/old/cmand; echo 'seq 2' >/member/cman_tool
+			chmod +x /old/* /member/*; ! PATH=/member:/old:$PATH ` + install, `every later release up to 0.5`, ``, `restart|stop`},
+		{"a member that runs 0.5 is upgraded", `echo 'echo cmand version 0.5.0' >/old/cmand; PATH=/member:/old:$PATH ` + install, `Setting up fangnetz`, `try-restart cmand.service`, ``},
+		{"a member that runs 0.4 must go through 0.5", `echo 'echo cmand version 0.4.0' >/old/cmand; ! PATH=/member:/old:$PATH ` + install, `up to 0.5`, ``, `restart|stop`},
 		{"unless all nodes are upgraded at once", `FANGNETZ_UPGRADE_ALL=1 PATH=/member:/old:$PATH ` + install, `Setting up fangnetz`, ``, ``},
 		{"or its cmand is stopped", `PATH=/old:$PATH ` + install, `Setting up fangnetz`, ``, ``},
 		{"<quorumd> does not prevent an upgrade", `sed -i 's,<clusternodes>,<quorumd label="q"/>&,' /etc/cluster/cluster.conf; PATH=/old:$PATH ` + install,
