@@ -39,8 +39,7 @@ func (m *Manager) enforceDependencies() {
 		return
 	}
 	for _, s := range m.dependent {
-		stoppable := s.State == cluster.Started && !s.Frozen && len(s.DuplicateOn) < 2 && m.answersFor(s, s.Owner)
-		if !stoppable || !m.dependencyLost(s) || m.storageHangs(s) {
+		if !m.dependencyLost(s) || m.pinned(s, forDependencyStop) != unpinned {
 			continue
 		}
 		if j := s.Job; j != nil && j.Phase == queued && j.Then == migrating {

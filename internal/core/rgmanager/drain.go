@@ -145,112 +145,38 @@ func (m *Manager) noteUnmoved(id cluster.NodeID, name string, why reason.Reason)
 // evacuate moves a service off its owner if the owner is drained.
 func (m *Manager) evacuate(s *service) {
 	id := s.Owner
-	n := m.node(id)
-	movable := s.Job == nil && s.State == cluster.Started && !m.dependencyLost(s)
-	if m.paused() || !n.Drained || !movable {
+	if !m.node(id).Drained {
 		return
+	}
+	p := m.pinned(s, forDrain)
+	switch p {
+	case pinMaintenance, pinBusy, pinNotStarted, pinDependencyLost:
+		return // the drain's result depends on what follows
 	}
 	online := m.eligible()
-	target, ok := m.bestTarget(s, online.Without(id), online)
-	k := s.moveKind()
-	switch {
-	case s.Frozen:
-		m.noteUnmoved(id, s.name, reason.New(whyFrozen))
-	case len(s.DuplicateOn) > 1:
-		m.noteUnmoved(id, s.name, reason.New(whyDuplicate))
-	case !ok:
-		m.noteUnmoved(id, s.name, reason.Combine(whyDetail, reason.New(whyNoTarget), m.stuck(s)))
-	case m.storageHangs(s):
-		m.noteUnmoved(id, s.name, m.whyPinned(s))
-	case !m.sparesGuest(s).IsZero():
-		m.noteUnmoved(id, s.name, m.sparesGuest(s))
-	case k == relocate && !m.mayMove(s, id, target):
-		m.noteUnmoved(id, s.name, reason.Combine(whyDetail, reason.New(whyNoTarget), m.whyUnfit(s, target)))
-	case m.Locked && k == relocate:
-		m.noteUnmoved(id, s.name, reason.New(whyLockedNoMigration))
-	case !n.takesPart():
-		m.noteUnmoved(id, s.name, reason.New(whyUnreachable, m.nodeName(id)))
-	default:
-		m.setHome(s, id)
-		m.begin(s, &job{Kind: k, Origin: id, Target: target, Drain: id,
-			Why: reason.New(whyNodeDrained, m.nodeName(id), m.why(s, target, online))})
-	}
-}
-
-// setHome records the node that a service has to leave as its "home node", so that the service can return
-// later. An earlier home node is kept.
-func (m *Manager) setHome(s *service, id cluster.NodeID) {
-	if s.Home == 0 {
-		s.Home = id
-	}
-}
-
-// updateHome updates service.Home, the node to which a service will return, after a job has ended.
-func (m *Manager) updateHome(s *service, j *job) {
-	returning := j.Drain != 0 && j.Drain == j.Target
-	unfit := returning && !m.mayMove(s, s.Owner, j.Target)
-	switch {
-	case j.Request != nil && j.From != s.Owner && j.Kind != restart:
-		s.Home = 0 // an administrator has moved or stopped the service
-	case returning && s.Owner != j.Target && (s.Owner == 0 || j.Phase == queued || !m.eligible().Has(j.Target) || unfit):
-		// Move the service back later: it is stopped, its move had not begun, or its home node cannot take it.
-		s.Home = j.Target
-	case returning && s.Owner != j.Target && j.Interrupted:
-		s.Home = j.Target
-	case j.Tried.Has(s.Home) && m.eligible().Has(s.Home):
-		s.Home = 0 // the service failed to start on its home node
-	case j.Request == nil && j.Drain == 0 && j.Target != 0 && j.Target == s.Owner:
-		s.Home = 0 // the service has moved to a better node
-	}
-}
-
-// bringBack moves a service back to its home node, the node that it had to leave, unless that node is still
-// drained. If the move is only temporarily impossible, the service keeps its home node and returns later.
-func (m *Manager) bringBack(s *service) {
-	id := s.Home
-	n := m.node(id)
-	if m.paused() || id == 0 || n.Drained {
+	target, why := m.drainTarget(s, p, online)
+	if !why.IsZero() {
+		m.noteUnmoved(id, s.name, why)
 		return
 	}
-	k, dependency := s.moveKind(), m.Services[s.conf.Depend]
-	staysOff := s.State == cluster.Disabled || s.State == cluster.Failed
-	switch online := m.eligible(); {
-	case s.Job != nil:
-		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterJob))
-	case n.leaves():
-		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterJoin, m.nodeName(id)))
-	case !m.lists(id) || s.Owner == id || staysOff:
-		s.Home = 0
-	case s.State != cluster.Started || m.dependencyLost(s):
-		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterStart))
-	case dependency != nil && dependency.Job != nil:
-		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterDependency, s.conf.Depend))
-	case s.Frozen:
-		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterUnfreeze))
-	case len(s.DuplicateOn) > 1:
-		m.noteUnmoved(id, s.name, reason.New(whyDuplicate))
-	case m.Locked && k == relocate:
-		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterUnlock))
-	case !online.Has(id):
-		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterJoin, m.nodeName(id)))
-	case m.storageHangs(s):
-		m.noteUnmoved(id, s.name, m.whyPinned(s))
-	case !m.mayTry(s, id):
-		m.noteUnmoved(id, s.name, reason.New(whyReturnsWhenFit, m.problems(s, id, anyProblem)))
-	case m.onProbation(id):
-		m.noteUnmoved(id, s.name, reason.New(whyReturnsAfterDelay))
-	case !m.fit(s, id, online).Allowed() || m.comparePeers(s, id, s.Owner) > 0:
-		s.Home = 0
-		why := m.explain(s, m.rater(s, online)(id))
-		m.noteUnmoved(id, s.name, reason.New(whyHomeIneligible, why))
-	default:
-		s.Home = 0
-		why := whyNodeBack
-		if n.Drain != nil {
-			why = whyNodeUndrained
-		}
-		m.begin(s, &job{Kind: k, Origin: s.Owner, Target: id, Drain: id, Why: reason.New(why, m.nodeName(id))})
+	m.setHome(s, id)
+	m.begin(s, &job{Kind: s.moveKind(), Origin: id, Target: target, Drain: id,
+		Why: reason.New(whyNodeDrained, m.nodeName(id), m.why(s, target, online))})
+}
+
+// drainTarget returns the node to which a drain moves an idle service, or why the service stays. p is the service's
+// pin. The lack of a target is reported in place of a pin whose end would not help.
+func (m *Manager) drainTarget(s *service, p pin, online cluster.NodeIDs) (cluster.NodeID, reason.Reason) {
+	target, ok := m.bestTarget(s, online.Without(s.Owner), online)
+	switch {
+	case p == pinFrozen || p == pinDuplicate:
+	case !ok:
+		return 0, reason.Combine(whyDetail, reason.New(whyNoTarget), m.stuck(s))
+	case p == pinStorageHangs || p == pinSparedGuest:
+	case !s.migratory() && !m.mayMove(s, s.Owner, target):
+		return 0, reason.Combine(whyDetail, reason.New(whyNoTarget), m.whyUnfit(s, target))
 	}
+	return target, m.whyStays(s, p)
 }
 
 // answerDrains replies to the drain and undrain requests whose moves have all ended.

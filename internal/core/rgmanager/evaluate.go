@@ -149,21 +149,13 @@ func (m *Manager) offerNode(s *service, id cluster.NodeID) {
 	m.moveTo(s, id)
 }
 
-// stopsToo reports whether a service's dependency is being relocated. The service is then stopped as well,
-// and starts again on the best node.
-func (m *Manager) stopsToo(s *service) bool {
-	o := m.Services[s.conf.Depend]
-	return o != nil && o.Job != nil && o.Job.Kind == relocate
-}
-
 // moveTo moves a running service to a node that has a better placement score than its owner. An owner that
 // has not reported its services yet, or whose shared storage is not ready, is scored as if it were available.
 func (m *Manager) moveTo(s *service, id cluster.NodeID) {
-	if m.paused() || m.onProbation(id) || m.awaitsLibvirt(s, s.Owner) || m.storageHangs(s) || !m.mayTry(s, id) {
+	if s.Owner == id || m.pinned(s, forFailback) != unpinned {
 		return
 	}
-	movable := s.State == cluster.Started && s.Job == nil && !s.Frozen && len(s.DuplicateOn) < 2
-	if !movable || m.outlivesDependency(s) || m.Locked || s.Owner == id || m.stopsToo(s) || m.comparePeers(s, id, s.Owner) > 0 {
+	if m.onProbation(id) || !m.mayTry(s, id) || m.comparePeers(s, id, s.Owner) > 0 {
 		return
 	}
 	online := m.eligible()

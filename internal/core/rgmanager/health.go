@@ -131,7 +131,7 @@ func (m *Manager) problems(s *service, id cluster.NodeID, class func(*cluster.Pr
 // storageHangs reports whether the owner of a VM cannot stop or migrate it without blocking libvirtd.
 func (m *Manager) storageHangs(s *service) bool { return m.suffers(s, s.Owner, isHungStorage) }
 
-func (m *Manager) whyPinned(s *service) reason.Reason {
+func (m *Manager) whyHangs(s *service) reason.Reason {
 	return reason.New(whyStorageHangs, m.nodeName(s.Owner), m.problems(s, s.Owner, isHungStorage))
 }
 

@@ -100,13 +100,11 @@ func (m *Manager) vacateNode(id cluster.NodeID, stranded bool) {
 func (m *Manager) vacate(s *service) {
 	id := s.Owner
 	n := m.node(id)
-	hangs := m.storageHangs(s)
-	if hangs && slices.ContainsFunc(m.order, func(o *service) bool { return o.Owner == id && o.hasGuest() && !o.Frozen && !m.storageHangs(o) }) {
+	goesFirst := func(o *service) bool { return o.Owner == id && o.hasGuest() && !o.Frozen && !m.storageHangs(o) }
+	if m.storageHangs(s) && slices.ContainsFunc(m.order, goesFirst) {
 		return // stopping this VM can block libvirtd, so the other VMs leave first
 	}
-	wanted := n.Policy == conf.ShutdownMigrate && s.Vacated != id && !s.removed && !m.dependencyLost(s)
-	possible := s.State == cluster.Started && s.migratory() && len(s.DuplicateOn) < 2 && !hangs
-	if wanted && possible {
+	if mayMigrate := n.Policy == conf.ShutdownMigrate && s.Vacated != id; mayMigrate && m.pinned(s, forShutdown) == unpinned {
 		if len(m.blockers(s, id)) > 0 {
 			return // the VM may have been migrating to a node that must be fenced first
 		}

@@ -122,8 +122,7 @@ func (m *Manager) leftovers(id cluster.NodeID) (list obstacles) {
 
 // stoppableOn reports whether a service runs idly on a node, and can be stopped there in order.
 func (m *Manager) stoppableOn(s *service, id cluster.NodeID) bool {
-	runs := s.Owner == id && s.State == cluster.Started && len(s.DuplicateOn) < 2
-	return runs && s.Job == nil && !s.Frozen && !m.storageHangs(s)
+	return s.Owner == id && m.pinned(s, forRebootStop) == unpinned
 }
 
 // confinedTo reports whether cluster.conf lets a service run on no other node.

@@ -148,9 +148,7 @@ func (m *Manager) endRebalance(result cluster.Result, interruption string, skipp
 func (m *Manager) bestImprovement(risky riskyMoves) (chosen improvement) {
 	online := m.eligible()
 	for _, s := range m.order {
-		idle := s.State == cluster.Started && s.Job == nil && len(s.MayRun) == 1 && online.Has(s.Owner)
-		live := s.migratory() && s.conf.VM.Migrate != "pause"
-		if !idle || !live || s.Frozen || s.removed || m.storageHangs(s) {
+		if !online.Has(s.Owner) || m.pinned(s, forRebalance) != unpinned {
 			continue
 		}
 		for _, id := range online {

@@ -92,7 +92,7 @@ func (m *Manager) accept(r Request, s *service) *job {
 		j, result = nil, cluster.TryAgain // refuse the request before the service is stopped
 	}
 	if j != nil && m.storageHangs(s) {
-		m.refuse(&r, cluster.TryAgain, s.Owner, m.whyPinned(s).String())
+		m.refuse(&r, cluster.TryAgain, s.Owner, m.whyHangs(s).String())
 		return nil
 	}
 	if j == nil {
