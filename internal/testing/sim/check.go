@@ -32,11 +32,12 @@ type checks struct {
 	lies      map[string]int64 // machines that ran twice because of a lie: when that began
 	wanted    map[string]bool  // request and service: was asked for
 	withdrawn map[string]bool  // requests, by id
-	lifted    map[string]int64 // services: when something was asked for that ends frozen or disabled
+	lifted    map[string]int64 // services: when a request was last made that can start them
 	frozen    map[string]mark  // services for which that was acknowledged
 	disabled  map[string]mark
 	asks      map[*simhost.Run]*asks
 
+	requests    requestedState
 	maintenance maintenance
 	planned     plannedStops
 	reboots     reboots
@@ -61,7 +62,7 @@ func newChecks() checks {
 		exits: map[member]cluster.Reason{}, inForce: map[int]string{}, pushed: map[int]string{}, digests: map[moment]uint64{},
 		lies: map[string]int64{}, fencer: map[cluster.NodeID]round{}, wanted: map[string]bool{}, withdrawn: map[string]bool{}, lifted: map[string]int64{},
 		frozen: map[string]mark{}, disabled: map[string]mark{}, asks: map[*simhost.Run]*asks{}, rules: newRules(), causes: newCauses(),
-		planned: plannedStops{lingers: map[string]int64{}}, reboots: newReboots()}
+		planned: plannedStops{lingers: map[string]int64{}}, reboots: newReboots(), requests: newRequestedState()}
 }
 
 func (s *Sim) fail(invariant, format string, args ...any) {
@@ -76,6 +77,9 @@ func (s *Sim) configured(p *process, c *conf.Config) {
 	s.trace(p.h.ID, "version %d is in force", c.Version)
 	for _, acknowledged := range []map[string]mark{s.frozen, s.disabled} {
 		maps.DeleteFunc(acknowledged, func(name string, _ mark) bool { return c.Service(name) == nil })
+	}
+	for _, w := range s.requests.ordered {
+		w.forgotten = w.forgotten || c.Service(w.service) == nil
 	}
 	if s.pushed[p.version] != "" && s.violated(i5Monotonic, subject{}, c.Version < p.version) {
 		s.fail("I5", "node %d went from version %d back to %d", p.h.ID, p.version, c.Version)
@@ -178,6 +182,7 @@ func (s *Sim) quorumFormed(m *rgmanager.Manager, v rgmanager.View) {
 		s.disturb(twoNodeQuorum)
 	}
 	s.forgetSettings(i11NewQuorum, subject{manager: m, view: &v})
+	s.carryRequests(m, v)
 	for _, acknowledged := range []map[string]mark{s.frozen, s.disabled} {
 		for name := range acknowledged {
 			acknowledged[name] = mark{} // the new manager may count its events from zero

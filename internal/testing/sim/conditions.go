@@ -34,8 +34,6 @@ func inQuorumAfter(d disturbance) func(*Sim, subject) bool {
 	}
 }
 
-func always(*Sim, subject) bool { return true }
-
 func isMember(m *rgmanager.Manager, id cluster.NodeID) bool { return m.Member(id).Incarnation != 0 }
 
 // mayRunOnAbsent reports whether a service may run on a node that is not a member.

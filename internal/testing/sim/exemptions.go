@@ -8,20 +8,16 @@ import (
 )
 
 const (
-	never           = "never, for the rest of the run"
-	neverForService = "never, for the rest of the run and for that service"
-	whenWhole       = "when the cluster is whole again; for a service, when that is whole too"
-	neverInCluster  = "never in such a cluster"
-	onlyOnce        = "at once; it covers only that evaluation"
-	atRunEnd        = "it covers only the checks at the end of the run"
-	atNextSetting   = "when the next freeze or disable is acknowledged"
+	never          = "never, for the rest of the run"
+	whenWhole      = "when the cluster is whole again; for a service, when that is whole too"
+	neverInCluster = "never in such a cluster"
+	onlyOnce       = "at once; it covers only that evaluation"
+	atRunEnd       = "it covers only the checks at the end of the run"
+	atNextSetting  = "when the next freeze or disable is acknowledged"
 )
 
-// overtaking is how long requests from different nodes may overtake each other, in milliseconds.
-const overtaking = 45_000
-
 var (
-	afterSplit = []check{i6FailureShown, i9Stopped, i10Idle, i11Kept, i11Operation, i12Limits, i13Start, i13Kept, i15Paused, i15Stopped, i16Eviction,
+	afterSplit = []check{i6FailureShown, i9Stopped, i9Ran, i10Idle, i11Lifted, i11Kept, i11Operation, i12Limits, i13Start, i13Kept, i15Paused, i15Stopped, i16Eviction,
 		i5UpdateKept, ruleNotCutOff, rulePlacement, ruleDrain, ruleOutlives, ruleCause, i21OneNode, i21Guest}
 	afterLostState = []check{i5Monotonic, i5UpdateKept, i11NewQuorum, i13Kept, ruleMaintenance}
 )
@@ -117,7 +113,7 @@ var exemptions = []exemption{
 		},
 	}, {
 		name: "tampered",
-		from: []check{i1Unfence, i3Stopped, i6FailureShown, i9Stopped, i10Stray, i10Location, i10Failed, i10Idle, i13Kept, i13Leftover,
+		from: []check{i1Unfence, i3Stopped, i6FailureShown, i9Stopped, i9Ran, i10Stray, i10Location, i10Failed, i10Idle, i13Kept, i13Leftover,
 			i15Paused, i15Stopped, i16EvictedVM, i21Guest, rulePlacement, ruleExclusive, ruleDrainedHost, ruleOutlives, ruleCause},
 		reason:  "An administrator started or moved the service with virsh, or it ran twice after an undetectable lie.",
 		ends:    whenWhole,
@@ -128,36 +124,6 @@ var exemptions = []exemption{
 		reason:  "A stop or a probe of the service failed, so it may run where the cluster cannot end it.",
 		ends:    whenWhole,
 		applies: until(failedStop),
-	},
-
-	// Requests whose effects the checks do not track.
-	{
-		name: "ever-stopped", from: []check{i10Idle, i15Stopped},
-		reason:  "An administrator asked to stop the service. The check does not track whether that still holds.",
-		ends:    neverForService,
-		applies: func(s *Sim, c subject) bool { return s.everRequested(c.service, cluster.Stop) },
-	}, {
-		name: "ever-frozen-or-locked", from: []check{i10Idle},
-		reason: "A freeze, unfreeze or lock can leave a service stopped. The check does not track for how long.",
-		ends:   never,
-		applies: func(s *Sim, c subject) bool {
-			return s.everRequested("", cluster.Lock) || s.everRequested(c.service, cluster.Freeze, cluster.Unfreeze)
-		},
-	}, {
-		name: "ever-enabled", from: []check{ruleAutomatic},
-		reason:  "An enable can start a service as a last resort on the node where it was requested.",
-		ends:    neverForService,
-		applies: func(s *Sim, c subject) bool { return s.everRequested(c.service, cluster.Enable) },
-	}, {
-		name: "ever-relocated", from: []check{i10Failed, ruleAutomatic},
-		reason:  "A relocation can end on a node of last resort, or leave the service failed.",
-		ends:    neverForService,
-		applies: func(s *Sim, c subject) bool { return s.everRequested(c.service, cluster.Relocate) },
-	}, {
-		name: "ever-restarted", from: []check{ruleDomain, ruleAutomatic},
-		reason:  "A requested restart stays on its node, even if placement would not choose that node.",
-		ends:    neverForService,
-		applies: func(s *Sim, c subject) bool { return s.everRequested(c.service, cluster.Restart) },
 	},
 
 	// I3: stopping without quorum.
@@ -211,11 +177,11 @@ var exemptions = []exemption{
 			return c.request == nil && !strings.HasPrefix(c.requestID, c.process.boot()+"-")
 		},
 	}, {
-		name: "unverified-success", from: []check{i9Success},
-		reason: "No check compares Success with what happened, except for drain, freeze, stop, disable, maintenance-on and update.",
-		ends:   "never for the other requests",
+		name: "unverified-node-request", from: []check{i9Success},
+		reason: "No check compares Success of fence_node, fence_ack_manual or a rolling reboot with the hosts. I1 and I21 check their effects.",
+		ends:   onlyOnce,
 		applies: func(_ *Sim, c subject) bool {
-			return !slices.Contains([]cluster.Verb{cluster.Drain, cluster.Freeze, cluster.Stop, cluster.Disable, cluster.MaintenanceOn, "update"}, c.request.verb)
+			return slices.Contains([]cluster.Verb{"fence_node", "acknowledge", "reboot"}, c.request.verb)
 		},
 	},
 
@@ -284,30 +250,12 @@ var exemptions = []exemption{
 		ends:    atRunEnd,
 		applies: func(_ *Sim, c subject) bool { return showsDuplicate(c.status, func(string) bool { return true }) },
 	}, {
-		name: "frozen-for-missing-node", from: []check{i10Frozen},
-		reason:  "The cluster can freeze a service that may run on a node that is gone or unlisted.",
-		ends:    atRunEnd,
-		applies: func(s *Sim, _ subject) bool { return !s.allBack() },
-	}, {
 		name: "disabled-in-one-half", from: []check{i10Location},
 		reason: "One half of a split disabled the service, and the other half started it.",
 		ends:   atRunEnd,
 		applies: func(s *Sim, c subject) bool {
 			return s.wasSplit(c.service) && c.shown.State == cluster.Disabled && s.mayBeDisabled(c.manager.Conf().Service(c.service))
 		},
-	}, {
-		name: "domain-may-be-empty", from: []check{i10Stopped},
-		reason: "A node is gone or unlisted. The check does not work out whether the failover domain has another.",
-		ends:   atRunEnd,
-		applies: func(s *Sim, c subject) bool {
-			nodeMissing := len(c.manager.Conf().Nodes) < len(s.hosts) || len(s.listed()) < len(s.hosts)
-			return nodeMissing && c.manager.Conf().Service(c.service).Domain != ""
-		},
-	}, {
-		name: "any-exclusive", from: []check{i10Stopped, i10Idle, i15Stopped},
-		reason:  "Some service is exclusive. The check does not work out whether a node is free.",
-		ends:    neverInCluster,
-		applies: func(s *Sim, _ subject) bool { return s.set.exclusive() },
 	}, {
 		name: "possible-rival-quorum", from: []check{i10IdleCluster},
 		reason: "The unfenced nodes could have quorum with the device's vote, so starts wait for fencing.",
@@ -362,19 +310,6 @@ var exemptions = []exemption{
 
 	// I11: frozen and disabled services.
 	{
-		name: "contrary-request", from: []check{i11Acknowledged},
-		reason: "A request that lifts the setting was made less than 45 s earlier, or later, and may be ordered after it.",
-		ends:   atNextSetting,
-		applies: func(s *Sim, c subject) bool {
-			lifted, ok := s.lifted[c.service]
-			return ok && lifted >= c.request.at-overtaking
-		},
-	}, {
-		name: "request-before-quorum", from: []check{i11Acknowledged},
-		reason:  "A quorum formed between the request and its reply, and may not have inherited the setting.",
-		ends:    atNextSetting,
-		applies: func(s *Sim, c subject) bool { return c.request.at < s.formedAt },
-	}, {
 		name: "one-of-two", from: []check{i11NewQuorum},
 		reason:  "With two_node, a node that forms a quorum alone may have missed the setting.",
 		ends:    atNextSetting,
@@ -391,11 +326,6 @@ var exemptions = []exemption{
 			}
 			return !c.manager.Conf().RememberState
 		},
-	}, {
-		name: "any-update", from: []check{i11Update},
-		reason:  "An update can remove a service and its settings. The check does not track which services.",
-		ends:    atNextSetting,
-		applies: always,
 	}, {
 		name: "cluster-stops", from: []check{i11Operation},
 		reason:  "A stop of the whole cluster also stops frozen services.",
@@ -476,11 +406,6 @@ var exemptions = []exemption{
 			}
 			return slices.ContainsFunc(c.manager.Nodes[c.host.ID].Health.Problems, hangs) && !c.manager.Services[c.service].Impairment.Active
 		},
-	}, {
-		name: "schedule-with-faults", from: []check{i17Destroyed, i17StopOrder},
-		reason:  "Faults can destroy guests, and the check cannot tell them from the effects of a planned stop.",
-		ends:    "never, unless the schedule has the command `planned`",
-		applies: func(s *Sim, _ subject) bool { return !s.planned.promised },
 	}, {
 		name: "concurrent-events", from: []check{i18Predicted},
 		reason:  "A prediction holds only if nothing else happens: the command has `predict`, and the cluster is at rest.",

@@ -134,7 +134,7 @@ func (o order) happen(s *Sim, h *host) {
 		if p := h.proc; o.number > 0 && p != nil {
 			p.crashAfter, p.cut = o.number, o.verb == "down"
 		} else if o.verb == "down" {
-			h.off()
+			h.cutPower()
 		} else {
 			h.kill()
 		}
@@ -214,7 +214,7 @@ func (o order) change(s *Sim, h *host) {
 		h.stuckUntil = s.now + int64(o.number)
 	case "gone":
 		if s.mayGo(h) {
-			h.off()
+			h.cutPower()
 			h.gone = true
 		}
 	case "running", "moved":
@@ -233,7 +233,7 @@ func (o order) change(s *Sim, h *host) {
 	case "fence_node":
 		s.fenceNode(o.at, h)
 	case "acknowledge":
-		h.off() // the administrator has made sure
+		h.cutPower() // the administrator has made sure
 		s.acknowledge(o.at, h)
 	}
 }
@@ -320,7 +320,6 @@ func (s *Sim) update(at *host, services []string, nodes []*host) {
 			next.services = append(next.services, service{name: name, autostart: true})
 		}
 	}
-	s.forgetSettings(i11Update, subject{})
 	text := next.text()
 	s.ask(at, &request{verb: "update"}, func(id string) rgmanager.Event {
 		return rgmanager.Proposed{ID: id, From: at.ID, At: s.time().UnixMilli(), By: "root", Text: text}

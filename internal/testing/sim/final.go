@@ -100,7 +100,7 @@ func (s *Sim) checkService(about subject) {
 		s.fail("I10", "%s is still busy: %s", svc.Name, activity)
 	}
 	frozen := svc.Flags&cluster.Frozen != 0
-	if frozen && s.violated(i10Frozen, about, !s.everRequested(svc.Name, cluster.Freeze)) {
+	if frozen && !s.requests.mayHold(svc.Name, cluster.Freeze) && !s.awaitsItsNode(svc.Name) {
 		s.fail("I10", "%s is frozen, and nobody has asked for that", svc.Name)
 	}
 	if frozen || !mustSettle {
@@ -128,11 +128,11 @@ func (s *Sim) shouldRun(about subject) bool {
 	case cluster.Stopped:
 		awaited := slices.ContainsFunc(about.status.Services, func(o cluster.Service) bool { return o.Name == c.Depend && o.State != cluster.Started })
 		removed := c.Depend != "" && about.manager.Conf().Service(c.Depend) == nil
-		return s.violated(i10Stopped, about, !awaited && !removed)
+		return s.violated(i10Stopped, about, !awaited && !removed && s.anyNodeCouldRun(about.manager.Conf(), c))
 	case cluster.Disabled:
 		return c.Autostart && !s.mayBeDisabled(c)
 	case cluster.Failed:
-		return s.violated(i10Failed, about, true)
+		return s.violated(i10Failed, about, !s.failedByRequest(about.service))
 	}
 	return true
 }
@@ -209,9 +209,4 @@ func (s *Sim) lostForGood() bool {
 		}
 		return len(left) < len(c.Nodes) && (c.VotesOf(left) < c.Quorum(left, c.Expected(nil)) || !c.QuorumCounts(left))
 	})
-}
-
-// allBack reports whether no host is gone for good, or not listed any more.
-func (s *Sim) allBack() bool {
-	return len(s.listed()) == len(s.hosts) && !slices.ContainsFunc(s.hosts, func(h *host) bool { return h.gone })
 }

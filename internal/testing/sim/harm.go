@@ -90,6 +90,14 @@ func (s *Sim) noteInjected(o order) {
 	}
 }
 
+// cutPower is a power failure, or an administrator who switches a host off.
+func (h *host) cutPower() {
+	if h.powered {
+		h.s.nodeFaultAt[h.ID] = h.s.now
+	}
+	h.off()
+}
+
 func (s *Sim) sampleFaults() {
 	for _, h := range s.hosts {
 		s.noteFaults(h)

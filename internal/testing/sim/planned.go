@@ -69,12 +69,20 @@ func (p plannedStops) slowness() (ms int64) {
 	return ms
 }
 
-// checkDestroyed fails if something that runs is ended without a graceful stop.
+// hasFault reports whether a host has had one of I20's causes of a power-off in the last minute. In a
+// schedule without faults it has none, because a loss of quorum can only come from the planned stop itself.
+func (s *Sim) hasFault(h *host) bool {
+	s.noteFaults(h)
+	return !s.planned.promised && s.recent(s.nodeFaultAt[h.ID])
+}
+
+// checkDestroyed fails if something that runs on a host without a fault is ended without a graceful stop.
 func (s *Sim) checkDestroyed(h *host, service, how string) {
-	if h.Runs[service] != nil {
-		s.checkSpared(h, service+" is destroyed: "+how)
+	if h.Runs[service] == nil {
+		return
 	}
-	if h.Runs[service] != nil && s.violated(i17Destroyed, subject{}, true) {
+	s.checkSpared(h, service+" is destroyed: "+how)
+	if !s.hasFault(h) {
 		s.fail("I17", "%s is destroyed on node %d: %s", service, h.ID, how)
 	}
 }
@@ -84,7 +92,7 @@ func (s *Sim) checkStopOrder(p *process, a rgmanager.Stop) {
 	m, h := p.core.Manager(), p.h
 	svc := m.Services[a.Service]
 	leaving := svc != nil && svc.Job != nil && svc.Job.Kind == "leave"
-	if h.Runs[a.Service] == nil || !leaving || s.exempt(i17StopOrder, subject{}) {
+	if h.Runs[a.Service] == nil || !leaving || s.hasFault(h) {
 		return
 	}
 	independent := !isVM(a.Service) && m.Conf().Service(a.Service).Depend == ""

@@ -120,7 +120,7 @@ func (s *Sim) mend() {
 	for _, h := range s.hosts {
 		p := s.inStep()
 		if p != nil && h.powered && s.keptOut(p, h.ID) { // its administrator follows the log's advice
-			h.off()
+			h.cutPower()
 			h.on()
 		}
 		if p == nil || !h.gone {
@@ -147,7 +147,7 @@ func (s *Sim) mend() {
 	for _, h := range s.hosts {
 		switch {
 		case !nodes.Has(h.ID):
-			h.off()
+			h.cutPower()
 		case !slices.Equal(h.listed.nodes, nodes):
 			s.trace(h.ID, "is brought version %d", versionOf(newest))
 			h.disk.conf = newest
@@ -250,7 +250,7 @@ func (p *process) carryOut(effects []local.Effect) {
 			if p.crashAfter--; p.crashAfter == 0 {
 				s.trace(h.ID, "dies before %s", typeName(e))
 				if p.cut {
-					h.off()
+					h.cutPower()
 				} else {
 					h.kill()
 				}

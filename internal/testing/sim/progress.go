@@ -62,14 +62,15 @@ func (s *Sim) rested() {
 		clear(s.idle)
 		return
 	}
-	fit := 0 // one alone does not start what has failed there
+	var fit cluster.NodeIDs
 	for _, n := range st.Members {
 		if n.Manager && !n.Drained && n.Problem == "" && s.host(n.ID).MutedUntil < s.now {
-			fit++
+			fit = fit.With(n.ID)
 		}
 	}
 	for _, svc := range st.Services {
-		if fit < 2 || !s.startable(m, svc) || s.exempt(i10Idle, subject{manager: m, service: svc.Name}) {
+		nodes := s.eligibleNodes(m.Conf(), m.Conf().Service(svc.Name), fit) // one alone does not start what has failed there
+		if len(nodes) < 2 || !s.startable(m, svc) || !s.requestedToRun(svc.Name) || s.exempt(i10Idle, subject{manager: m, service: svc.Name}) {
 			delete(s.idle, svc.Name)
 			continue
 		}
@@ -82,12 +83,11 @@ func (s *Sim) rested() {
 	}
 }
 
-// startable reports whether a service is stopped, may run on any node and has nothing to wait for.
+// startable reports whether a service is stopped and has nothing to wait for.
 func (s *Sim) startable(m *rgmanager.Manager, svc cluster.Service) bool {
 	c := m.Conf().Service(svc.Name)
 	stopped := svc.State == cluster.Stopped && svc.Flags == 0 && m.Activity(svc.Name) == ""
-	unconstrained := c.Domain == "" && c.Depend == ""
-	if !stopped || !unconstrained {
+	if !stopped || c.Depend != "" {
 		return false
 	}
 	return len(m.MayRunOn(svc.Name)) == 0 && !s.delayed(m, svc.Name) && !s.failing[svc.Name]

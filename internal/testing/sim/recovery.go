@@ -60,14 +60,14 @@ func (s *Sim) isPaused(svc cluster.Service) bool {
 func (s *Sim) couldRun(m *rgmanager.Manager, st cluster.Status, c *conf.Service, svc cluster.Service) bool {
 	awaitsDependency := slices.ContainsFunc(st.Services, func(o cluster.Service) bool { return o.Name == c.Depend && o.State != cluster.Started })
 	defined := slices.ContainsFunc(s.listed(), func(h *host) bool { return h.Defined[svc.Name] && h.proc != nil })
-	blocked := m.Locked || awaitsDependency || len(m.MayRunOn(svc.Name)) > 0 || len(st.Fencing) > 0
+	requestedOff := s.requests.mayHold(svc.Name, cluster.Stop) || s.requests.mayHold("", cluster.Lock)
+	blocked := requestedOff || awaitsDependency || len(m.MayRunOn(svc.Name)) > 0 || len(st.Fencing) > 0
 	if svc.State != cluster.Stopped || blocked || !defined {
 		return false
 	}
-	d := domainOf(m.Conf(), c)
 	return slices.ContainsFunc(st.Members, func(n cluster.Member) bool {
 		accepts := n.Manager && !n.Drained && n.Problem == ""
-		return accepts && (d == nil || !d.Restricted || lists(m.Conf(), d, n.ID))
+		return accepts && s.eligible(m.Conf(), c, n.ID)
 	})
 }
 

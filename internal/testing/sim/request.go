@@ -17,6 +17,14 @@ type request struct {
 	answered  bool
 	withdrawn bool // and said to be
 	predicted *prediction
+
+	from       cluster.NodeID
+	position   int // among the ordered requests, from 1
+	orderedAt  int64
+	result     cluster.Result // if answered
+	finished   bool           // the cluster works on it no more
+	superseded bool           // a later request or start has ended its effect
+	forgotten  bool           // an update has removed its service, or a new quorum was exempt from keeping it
 }
 
 // request has an administrator ask a host's cmand for something.
@@ -42,8 +50,8 @@ func (s *Sim) ask(h *host, w *request, event func(id string) rgmanager.Event) {
 	p.input(func() []local.Effect {
 		id, effects, ok := p.core.Request(s.time(), event)
 		if ok {
-			w.at = s.now
-			p.asked[id] = w
+			w.at, w.from = s.now, h.ID
+			p.asked[id], s.requests.byID[id] = w, w
 			if patient := s.faultsOff || s.rolling.homes != nil; !patient && h.rng.IntN(2) == 0 {
 				s.after(between(h.rng, 0, pick[int64](h.rng, 20, 5000, 20_000)), func() { s.giveUp(p, id) })
 			}
@@ -77,8 +85,6 @@ func (s *Sim) requested(w *request) {
 	s.asked(w, s.now)
 	switch w.verb {
 	case cluster.Unfreeze, cluster.Enable, cluster.Relocate, cluster.Restart, cluster.Migrate:
-		delete(s.frozen, w.service)
-		delete(s.disabled, w.service)
 		s.lifted[w.service] = s.now
 	}
 }
@@ -95,6 +101,7 @@ func (s *Sim) carriedOut(p *process, ev rgmanager.Event) {
 		s.fail("I9", "node %d hears a request that was withdrawn: %s", p.h.ID, ev)
 	}
 	s.understood(p, ev)
+	s.noteOrdered(ev)
 }
 
 // replied takes an answer: I9.
@@ -113,7 +120,7 @@ func (s *Sim) replied(p *process, r rgmanager.Reply) {
 		s.fail("I9", "node %d is told the answer to %s %s twice, now %q", p.h.ID, w.verb, w.service, r)
 		return
 	}
-	w.answered = true
+	s.noteReply(w, r)
 	s.checkPrediction(w, r)
 	s.checkCause(w, r)
 	s.trace(p.h.ID, "answer to %s %s: %s", w.verb, w.service, r.Result)
@@ -149,6 +156,12 @@ func (s *Sim) succeeded(p *process, w *request, r rgmanager.Reply) {
 		s.checkStopped(w)
 	case cluster.Stop:
 		s.checkStopped(w)
+	case cluster.Enable, cluster.Relocate, cluster.Migrate, cluster.Restart, cluster.Convalesce:
+		s.checkRan(w, r)
+	case cluster.Unfreeze, cluster.Lock, cluster.Unlock, cluster.Undrain, cluster.MaintenanceOff:
+		s.checkSetting(p, w)
+	default:
+		s.fail("I9", "no check verifies Success of %s", w.verb)
 	}
 }
 
@@ -165,7 +178,7 @@ func (s *Sim) checkStopped(w *request) {
 // rememberSetting records an acknowledged freeze or disable for I11.
 func (s *Sim) rememberSetting(acknowledged map[string]mark, p *process, w *request) {
 	listed := p.core.Conf().Service(w.service) != nil // an update may have removed it meanwhile
-	if listed && !s.exempt(i11Acknowledged, subject{service: w.service, request: w}) {
+	if listed && !w.forgotten && !s.requests.overtaken(w) {
 		acknowledged[w.service] = mark{p.core.Applied()}
 	}
 }

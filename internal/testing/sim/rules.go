@@ -90,12 +90,11 @@ func (s *Sim) placed(p *process, name string, on cluster.NodeID, start bool) {
 	m := p.core.Manager()
 	st := m.Status(p.h.ID)
 	inPlace := start && (lastOwner(st, name) == on || s.home[name] == on) // the latter after a relocation that failed
-	if d := domainOf(c, svc); d != nil && d.Restricted && s.violated(ruleDomain, about, !lists(c, d, on) && !inPlace) {
+	restartsHere := inPlace || start && s.requestedOn(name, on, cluster.Restart)
+	if d := domainOf(c, svc); d != nil && d.Restricted && !lists(c, d, on) && !restartsHere {
 		s.fail("rule", "%s is put on node %d, which its domain does not have", name, on)
 	}
-	if s.exempt(ruleAutomatic, about) {
-		return
-	}
+	inPlace = restartsHere || start && s.requestedOn(name, on, cluster.Enable, cluster.Relocate)
 	for i := range c.Services {
 		o := &c.Services[i]
 		rec, _ := m.Record(o.FullName())

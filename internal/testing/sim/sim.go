@@ -118,6 +118,7 @@ var skews = []time.Duration{10 * 365 * 24 * time.Hour, -10 * 365 * 24 * time.Hou
 func build(set settings, seed uint64) *Sim {
 	s := &Sim{set: set, read: map[string]settings{}, codec: replica.NewCodec(), rng: rand.New(rand.NewPCG(seed, 0)), acknowledgedTPM: map[string]int{}, lastRan: map[string]*host{}, checks: newChecks()}
 	s.world = s.newWorld()
+	s.followRuns()
 	for _, id := range set.nodes {
 		h := &host{Host: s.world.Host(id), s: s, rng: rand.New(rand.NewPCG(seed, uint64(id))), agent: map[string]simhost.Outcome{}, outages: map[string]outage{}}
 		h.hooksEnd = map[int64]int64{}
@@ -232,7 +233,7 @@ func (s *Sim) heal() {
 			h.setNeed(need, false, nil)
 		}
 		if h.cut { // its administrator boots it
-			h.off()
+			h.cutPower()
 		}
 		if h.proc != nil {
 			h.proc.crashAfter = 0

@@ -62,7 +62,12 @@ func (h powerSwitch) cutOff(device string, victim *host, a rgmanager.Fence) erro
 	if a.Op != (rgmanager.Op{}) { // else an administrator runs fence_node
 		h.s.checkFenced(victim, h.host)
 	}
-	act := func(victim *host) { victim.lose(h.host, device, a.Split) }
+	act := func(hit *host) {
+		if manual := a.Op == (rgmanager.Op{}); manual || hit != victim { // not the cluster's decision
+			h.s.nodeFaultAt[hit.ID] = h.s.now
+		}
+		hit.lose(h.host, device, a.Split)
+	}
 	how := victim.how(device)
 	if how == simhost.Outcome("from"+h.ID.String()) {
 		how = simhost.Works

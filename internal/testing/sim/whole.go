@@ -75,6 +75,7 @@ func (s *Sim) disturbed(d disturbance, service string) bool {
 // endDisturbances ends the disturbances of each scope that is whole. It runs once a second.
 func (s *Sim) endDisturbances() {
 	s.after(1000, s.endDisturbances)
+	s.followSettled()
 	if len(s.disturbances) == 0 {
 		return
 	}

@@ -1,0 +1,30 @@
+package sim
+
+import (
+	"slices"
+
+	"fangnetz/internal/model/cluster"
+	"fangnetz/internal/model/conf"
+)
+
+// eligible reports whether cluster.conf lets a service start on a node now. It is a naive model of
+// placement that reads the configuration and the hosts, and never asks the manager.
+func (s *Sim) eligible(c *conf.Config, svc *conf.Service, id cluster.NodeID) bool {
+	if d := domainOf(c, svc); d != nil && d.Restricted && !lists(c, d, id) {
+		return false
+	}
+	return !slices.ContainsFunc(s.host(id).Names(), func(name string) bool {
+		other := c.Service(name)
+		return other != nil && name != svc.FullName() && (svc.Exclusive > 0 || other.Exclusive > 0)
+	})
+}
+
+// eligibleNodes returns those of the given nodes on which a service may start now.
+func (s *Sim) eligibleNodes(c *conf.Config, svc *conf.Service, nodes cluster.NodeIDs) cluster.NodeIDs {
+	return slices.DeleteFunc(slices.Clone(nodes), func(id cluster.NodeID) bool { return !s.eligible(c, svc, id) })
+}
+
+// anyNodeCouldRun reports whether some host that still exists is eligible for a service.
+func (s *Sim) anyNodeCouldRun(c *conf.Config, svc *conf.Service) bool {
+	return slices.ContainsFunc(s.listed(), func(h *host) bool { return s.eligible(c, svc, h.ID) })
+}
