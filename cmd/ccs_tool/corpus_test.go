@@ -14,18 +14,30 @@ import (
 	"fangnetz/internal/model/conf"
 )
 
-// corpus is where cluster.conf files from the field lie, if they are there.
-const corpus = "../../../shared/corpus/conf"
+// corpus returns the files of testdata/conf, and those from the field if
+// FANGNETZ_CORPUS names a directory of them.
+func corpus(t *testing.T) []string {
+	t.Helper()
+	patterns := []string{"../../testdata/conf/*.conf", "../../testdata/conf/*/*.conf"}
+	if dir := os.Getenv("FANGNETZ_CORPUS"); dir != "" {
+		patterns = append(patterns, filepath.Join(dir, "conf", "*.conf"))
+	}
+	var files []string
+	for _, pattern := range patterns {
+		found, err := filepath.Glob(pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no files match %s: %v", pattern, err)
+		}
+		files = append(files, found...)
+	}
+	return files
+}
 
 // Every edit of every well-formed file of the corpus changes config_version
 // and one thing more, all else being written as it would be without the edit.
 func TestEditsChangeOneThing(t *testing.T) {
-	files, err := filepath.Glob(corpus + "/*.conf")
-	if err != nil || len(files) == 0 {
-		t.Skip("no corpus here")
-	}
-	done, taken := map[string]int{}, 0
-	for _, file := range files {
+	done := map[string]int{}
+	for _, file := range corpus(t) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -35,7 +47,6 @@ func TestEditsChangeOneThing(t *testing.T) {
 			refused(t, file, text)
 			continue
 		}
-		taken++
 		root := draft.Root()
 		edits := [][]string{
 			{"addnode", "-n", "4000", "-v", "2", "-a", "alt", "new-node"}, {"addfence", "new-fence", "fence_x", "port=1"},
@@ -79,11 +90,7 @@ func TestEditsChangeOneThing(t *testing.T) {
 			}
 		}
 	}
-	t.Logf("%d files of %d: %v", taken, len(files), done)
-	if taken < 150 {
-		t.Errorf("%d files were edited; want more", taken)
-	}
-	for _, name := range []string{"addnode", "delnode", "addfence", "delfence", "addservice", "delservice", "addscript", "addip", "delip", "addfs", "addfdomain", "delfdomain", "addvm", "delvm"} {
+	for _, name := range []string{"addnode", "delnode", "addfence", "delfence", "addservice", "delservice", "addscript", "delscript", "addip", "delip", "addfs", "delfs", "addfdomain", "delfdomain", "addvm", "delvm"} {
 		if done[name] < 2 {
 			t.Errorf("%s was done %d times", name, done[name])
 		}
@@ -119,18 +126,16 @@ func refused(t *testing.T, file string, text []byte) {
 // it can be pushed, the lines before it have their places, and validating it
 // says the same.
 func TestCheckOverTheCorpus(t *testing.T) {
-	files, err := filepath.Glob(corpus + "/*.conf")
-	if err != nil || len(files) == 0 {
-		t.Skip("no corpus here")
-	}
 	refuseConnections(t)
 	line := regexp.MustCompile(`^[^ ]+\.conf(:\d+:\d+)?: (error|warning|advice): .`)
 	here := node1(t)
 	here.Resolve = func(context.Context, string) ([]string, error) { return []string{"192.0.2.1"}, nil }
-	exits := map[int]int{}
-	for _, file := range files {
+	exits := map[string]int{"valid": 0, "faulty": 1, "malformed": 1} // by directory
+	for _, file := range corpus(t) {
 		got := play(&command{form: formOf(cluster.Release318), host: here}, "check", file)
-		exits[got.exit]++
+		if want, ok := exits[filepath.Base(filepath.Dir(file))]; ok && got.exit != want {
+			t.Errorf("check %s = %+v; want exit %d", file, got, want)
+		}
 		lines := strings.Split(strings.TrimSuffix(got.stdout, "\n"), "\n")
 		last := map[int]string{0: ": is valid", 1: ": has errors and cannot be applied"}[got.exit]
 		if got.stderr != "" || last == "" || lines[len(lines)-1] != file+last {
@@ -151,10 +156,6 @@ func TestCheckOverTheCorpus(t *testing.T) {
 		if exit := c.validate(t.Context(), []string{"-f", file}); (exit == 0) != (got.exit == 0) || stderr.Len() > 0 || exit > 3 {
 			t.Errorf("ccs_config_validate -f %s = %d, stderr %q; check = %d", file, exit, stderr.String(), got.exit)
 		}
-	}
-	t.Logf("%v", exits)
-	if exits[0] < 90 || exits[1] < 90 {
-		t.Errorf("%v; want about a hundred of each", exits)
 	}
 }
 
@@ -189,13 +190,9 @@ func firstOf(e conf.Element, key string, path ...string) (string, bool) {
 
 // Numbers go to the nodes that lack one, and to no other.
 func TestAddNodeIDsOverTheCorpus(t *testing.T) {
-	files, err := filepath.Glob(corpus + "/*.conf")
-	if err != nil || len(files) == 0 {
-		t.Skip("no corpus here")
-	}
 	id := regexp.MustCompile(` nodeid="[^"]*"`)
-	done := 0
-	for _, file := range files {
+	numbered := 0
+	for _, file := range corpus(t) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -209,7 +206,6 @@ func TestAddNodeIDsOverTheCorpus(t *testing.T) {
 		if got.exit != 0 {
 			continue
 		}
-		done++
 		if id.ReplaceAllString(got.stdout, "") != id.ReplaceAllString(string(draft.Bytes()), "") {
 			t.Errorf("%s: more than numbers has changed", file)
 		}
@@ -222,12 +218,15 @@ func TestAddNodeIDsOverTheCorpus(t *testing.T) {
 		old := before.All("clusternode")
 		for i, n := range nodes.All("clusternode") {
 			was, _ := old[i].Attr("nodeid")
+			if was == "" {
+				numbered++
+			}
 			if now, _ := n.Attr("nodeid"); conf.Atoi(now) == 0 || conf.Atoi(was) != 0 && now != was {
 				t.Errorf("%s: nodeid %q became %q", file, was, now)
 			}
 		}
 	}
-	if done < 100 {
-		t.Errorf("%d files were given numbers; want more", done)
+	if numbered < 2 {
+		t.Errorf("%d nodes were given numbers; want at least 2", numbered)
 	}
 }

@@ -18,10 +18,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// captures are screens of real clusters that people published.
-const captures = "../../../shared/corpus/captures/"
-
-// edited are captures that are not as clustat printed them, and what shows it.
+// edited are captures in FANGNETZ_CORPUS that are not as clustat printed them, and what shows it.
 var edited = map[string]string{
 	"azure_clustat_qdisk_1.txt":              "empty line moved, service table set by hand",
 	"azure_clustat_qdisk_2.txt":              "empty line moved, service table set by hand",
@@ -38,26 +35,31 @@ var edited = map[string]string{
 	"tng3_clustat_rhel3.txt":                 "RHEL 3",
 }
 
-func corpus(t *testing.T, pattern string, least int) []string {
+// screens returns the matching files of testdata/screens, which were written
+// from the documented format with invented names. If FANGNETZ_CORPUS is set, it
+// adds the screens of real clusters that people published.
+func screens(t *testing.T, pattern string) []string {
 	t.Helper()
-	files, err := filepath.Glob(captures + pattern)
-	if err != nil {
-		t.Fatal(err)
+	dirs := []string{"testdata/screens"}
+	if dir := os.Getenv("FANGNETZ_CORPUS"); dir != "" {
+		dirs = append(dirs, filepath.Join(dir, "captures"))
 	}
-	if len(files) == 0 {
-		t.Skip("the captures are not here: " + captures)
-	}
-	if len(files) < least {
-		t.Fatalf("%d captures %s; want %d", len(files), pattern, least)
+	var files []string
+	for _, dir := range dirs {
+		found, err := filepath.Glob(filepath.Join(dir, pattern))
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no files in %s match %s: %v", dir, pattern, err)
+		}
+		files = append(files, found...)
 	}
 	return files
 }
 
 var transition = regexp.MustCompile(` last_transition="(\d+)" last_transition_str="([^"]*)"`)
 
-// What a real clustat -x says, read back, gives the same document.
+// What clustat -x of RHCS says, read back, gives the same document.
 func TestCapturedXML(t *testing.T) {
-	for _, path := range corpus(t, "*clustat*.xml", 8) {
+	for _, path := range screens(t, "*clustat*.xml") {
 		t.Run(filepath.Base(path), func(t *testing.T) {
 			text := wiretest.File(t, path)
 			var doc struct {
@@ -157,16 +159,14 @@ var (
 	serviceLine = regexp.MustCompile(`^ (\w+:\S+) +(\(?)([^ )]+)\)? +(\w+) *$`)
 )
 
-// What a real clustat showed on a terminal, read back, gives the same screen.
-// Blanks at the ends of lines did not survive the web.
+// What clustat of RHCS shows on a terminal, read back, gives the same screen.
+// Blanks at the ends of lines are ignored, because published screens lack them.
 func TestCapturedText(t *testing.T) {
-	same := 0
-	for _, path := range corpus(t, "*clustat*.txt", 19) {
+	for _, path := range screens(t, "*clustat*.txt") {
 		name := filepath.Base(path)
 		if edited[name] != "" {
 			continue
 		}
-		same++
 		t.Run(name, func(t *testing.T) {
 			text := wiretest.File(t, path)
 			var st cluster.Status
@@ -226,9 +226,6 @@ func TestCapturedText(t *testing.T) {
 			}
 		})
 	}
-	if same+len(edited) < 19 {
-		t.Errorf("%d screens compared, %d edited; want all", same, len(edited))
-	}
 }
 
 // trimmed leaves out the heading, which some captures lack, and empty lines at
@@ -241,14 +238,4 @@ func trimmed(lines []string) []string {
 		lines = lines[:len(lines)-1]
 	}
 	return lines
-}
-
-// The list is of captures that are there.
-func TestEditedCaptures(t *testing.T) {
-	corpus(t, "*clustat*.txt", 19)
-	for name := range edited {
-		if _, err := os.Stat(captures + name); err != nil {
-			t.Error(err)
-		}
-	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -14,34 +15,46 @@ import (
 	"fangnetz/internal/model/cluster"
 )
 
-// captures are screens of real clusters that people published; blanks at the
-// ends of lines did not survive the web.
-const captures = "../../../shared/corpus/captures/"
-
-func capture(t *testing.T, name string) string {
-	t.Helper()
-	text, err := os.ReadFile(captures + name)
-	if os.IsNotExist(err) {
-		t.Skip("the captures are not here: " + captures)
+// screens returns the paths of the named files of testdata/screens, which were
+// written from the documented format with invented names. If FANGNETZ_CORPUS is
+// set, it adds the published ones, which are screens of real clusters.
+func screens(own, published []string) []string {
+	var paths []string
+	for _, name := range own {
+		paths = append(paths, filepath.Join("testdata", "screens", name))
 	}
+	if dir := os.Getenv("FANGNETZ_CORPUS"); dir != "" {
+		for _, name := range published {
+			paths = append(paths, filepath.Join(dir, "captures", name))
+		}
+	}
+	return paths
+}
+
+func capture(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
 	}
 	return strings.TrimRight(string(text), "\n")
 }
 
+// trimmed drops the blanks at the ends of lines, which published screens lack.
 func trimmed(text string) string {
 	return strings.TrimRight(regexp.MustCompile(`(?m) +$`).ReplaceAllString(text, ""), "\n")
 }
 
 var nodeLine = regexp.MustCompile(`^ *(\d+)   M +(\d+)   (\S+ \S+)  (\S+)$`)
 
-// What a real cman_tool nodes showed, read back, gives the same screen.
+// What cman_tool nodes of RHCS shows, read back, gives the same screen.
 func TestCapturedNodes(t *testing.T) {
-	for _, name := range []string{"build_cman_nodes.txt", "cfs_cman_tool_nodes_0.txt", "mizzy_cman_nodes.txt", "pgdb_cman_nodes_a.txt",
-		"pkg_kmsapp_cman_nodes.txt", "pve_cman_nodes.txt"} {
-		t.Run(name, func(t *testing.T) {
-			text := capture(t, name)
+	own := []string{"nodes.txt", "nodes_addresses.txt"}
+	published := []string{"build_cman_nodes.txt", "cfs_cman_tool_nodes_0.txt", "mizzy_cman_nodes.txt", "pgdb_cman_nodes_a.txt",
+		"pkg_kmsapp_cman_nodes.txt", "pve_cman_nodes.txt"}
+	for _, path := range screens(own, published) {
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			text := capture(t, path)
 			var m cluster.VoteTable
 			for line := range strings.Lines(text) {
 				line = strings.TrimRight(line, "\n")
@@ -68,14 +81,11 @@ func TestCapturedNodes(t *testing.T) {
 
 // The same of cman_tool status, for the clusters without a quorum disk.
 func TestCapturedStatus(t *testing.T) {
-	for name, f := range map[string]form{
-		"pcs_cman_status_01_quorate.txt":   formOf(cluster.Release318),
-		"pcs_cman_status_02_inquorate.txt": formOf(cluster.Release318),
-		"pve_cman_status.txt":              formOf(cluster.Release318),
-		"build_cman_status.txt":            formOf(cluster.Release2),
-	} {
-		t.Run(name, func(t *testing.T) {
-			text := trimmed(capture(t, name))
+	own := []string{"status_quorate.txt", "status_inquorate.txt", "status_release2.txt"}
+	published := []string{"pcs_cman_status_01_quorate.txt", "pcs_cman_status_02_inquorate.txt", "pve_cman_status.txt", "build_cman_status.txt"}
+	for _, path := range screens(own, published) {
+		t.Run(filepath.Base(path), func(t *testing.T) {
+			text := trimmed(capture(t, path))
 			value := map[string]string{}
 			for line := range strings.Lines(text) {
 				key, v, ok := strings.Cut(strings.TrimRight(line, "\n"), ":")
@@ -103,6 +113,10 @@ func TestCapturedStatus(t *testing.T) {
 			}
 			for id := 100; len(m.Nodes) < number("Nodes"); id++ {
 				m.Nodes = append(m.Nodes, cluster.Voter{ID: cluster.NodeID(id), Online: true})
+			}
+			f := formOf(cluster.Release318)
+			if value["Version"] == "6.1.0" {
+				f = formOf(cluster.Release2)
 			}
 			var b bytes.Buffer
 			renderStatus(&b, m, f)

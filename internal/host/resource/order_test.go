@@ -48,16 +48,29 @@ func keyed(p *Place, order Order) []*Place {
 	return places
 }
 
-const corpus = "../../../../shared/corpus/conf"
-
-// Real files give an order that follows the rules, and all that starts stops.
-func TestOrderOfRealFiles(t *testing.T) {
-	files, err := filepath.Glob(corpus + "/*.conf")
-	if err != nil || len(files) == 0 {
-		t.Skip("no corpus here")
+// corpus returns the files of testdata/conf, and those from the field if
+// FANGNETZ_CORPUS names a directory of them.
+func corpus(t *testing.T) []string {
+	t.Helper()
+	patterns := []string{"../../../testdata/conf/*.conf", "../../../testdata/conf/*/*.conf"}
+	if dir := os.Getenv("FANGNETZ_CORPUS"); dir != "" {
+		patterns = append(patterns, filepath.Join(dir, "conf", "*.conf"))
 	}
+	var files []string
+	for _, pattern := range patterns {
+		found, err := filepath.Glob(pattern)
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no files match %s: %v", pattern, err)
+		}
+		files = append(files, found...)
+	}
+	return files
+}
+
+// Whole files give an order that follows the rules, and all that starts stops.
+func TestOrderOverTheCorpus(t *testing.T) {
 	agents, groups, places := shippedTypes(t), 0, 0
-	for _, file := range files {
+	for _, file := range corpus(t) {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -74,7 +87,7 @@ func TestOrderOfRealFiles(t *testing.T) {
 			}
 		}
 	}
-	if groups < 300 || places < 800 {
+	if groups < 24 || places < 70 {
 		t.Errorf("only %d groups with %d places were read", groups, places)
 	}
 }

@@ -9,37 +9,73 @@ import (
 	"testing"
 )
 
-// corpus is where cluster.conf files from the field lie, if they are there.
-const corpus = "../../../../shared/corpus/conf"
+// corpusFile is a cluster.conf file and whether it is malformed XML.
+type corpusFile struct {
+	path      string
+	malformed bool
+}
+
+// corpus returns the files in the directories of testdata/conf, and those from
+// the field if FANGNETZ_CORPUS names a directory of them. There, index.tsv says
+// which are malformed.
+func corpus(t *testing.T) []corpusFile {
+	t.Helper()
+	var entries []corpusFile
+	for _, kind := range []string{"valid", "faulty", "malformed"} {
+		files, err := filepath.Glob("../../../testdata/conf/" + kind + "/*.conf")
+		if err != nil || len(files) == 0 {
+			t.Fatalf("no %s files: %v", kind, err)
+		}
+		for _, file := range files {
+			entries = append(entries, corpusFile{file, kind == "malformed"})
+		}
+	}
+	dir := os.Getenv("FANGNETZ_CORPUS")
+	if dir == "" {
+		return entries
+	}
+	index, err := os.ReadFile(filepath.Join(dir, "conf", "index.tsv"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(index)) {
+		if fields := strings.Split(line, "\t"); strings.HasSuffix(fields[0], ".conf") {
+			entries = append(entries, corpusFile{filepath.Join(dir, "conf", fields[0]), slices.Contains(strings.Split(fields[5], ","), "malformed")})
+		}
+	}
+	return entries
+}
+
+// mistakeLines holds the line of the mistake in each file of testdata/conf/malformed.
+var mistakeLines = map[string]int{
+	"bare-ampersand.conf": 3, "cut-short.conf": 3, "late-declaration.conf": 2, "nested-comment.conf": 2,
+	"placeholder.conf": 3, "repeated-attribute.conf": 2, "shell-prompt.conf": 1, "two-roots.conf": 3,
+	"typographic-quotes.conf": 2, "unclosed-element.conf": 3, "undeclared-latin1.conf": 2, "unquoted-value.conf": 2,
+}
 
 // What the original took must be taken: every well-formed file of the corpus
 // loads, gives a Config, and is written unchanged; every other one is refused
-// with a place. index.tsv says which are which.
+// with a place.
 func TestCorpus(t *testing.T) {
-	index, err := os.ReadFile(filepath.Join(corpus, "index.tsv"))
-	if err != nil {
-		t.Skipf("no corpus here: %v", err)
+	// The only files with an error: the original ran them, with ids that collide.
+	errs := map[string]string{
+		"shared-nodeid.conf": `clusternode "toad" shares nodeid 4 with "newt"`,
+		"pacemaker__extra_rgmanager_tests_test6_conf__01.conf": `clusternode "node2" shares nodeid 1 with "node1"`,
 	}
-	// The one file with an error: the original ran it, with ids that collide.
-	errs := map[string]string{"pacemaker__extra_rgmanager_tests_test6_conf__01.conf": `clusternode "node2" shares nodeid 1 with "node1"`}
-	loaded := 0
-	for line := range strings.Lines(string(index)) {
-		fields := strings.Split(line, "\t")
-		file := fields[0]
-		if !strings.HasSuffix(file, ".conf") {
-			continue // the heading
-		}
-		malformed := slices.Contains(strings.Split(fields[5], ","), "malformed")
-		text, err := os.ReadFile(filepath.Join(corpus, file))
+	for _, entry := range corpus(t) {
+		file := filepath.Base(entry.path)
+		text, err := os.ReadFile(entry.path)
 		if err != nil {
 			t.Error(err)
 			continue
 		}
 		d, err := Parse(file, text)
-		if malformed {
+		if entry.malformed {
 			faults, ok := err.(Faults)
 			if !ok || len(faults) == 0 || faults[0].Line < 1 || faults[0].Column < 1 || d != nil {
 				t.Errorf("%s is malformed: Parse = %v, %v", file, d, err)
+			} else if want, ok := mistakeLines[file]; ok && !slices.ContainsFunc(faults, func(f Fault) bool { return f.Line == want }) {
+				t.Errorf("%v; want a fault in line %d", faults, want)
 			}
 			continue
 		}
@@ -47,7 +83,6 @@ func TestCorpus(t *testing.T) {
 			t.Errorf("%s is refused: %v", file, err)
 			continue
 		}
-		loaded++
 		if !bytes.Equal(d.Bytes(), text) {
 			t.Errorf("%s is not written as it was", file)
 		}
@@ -64,8 +99,5 @@ func TestCorpus(t *testing.T) {
 				t.Errorf("%v has no place", f)
 			}
 		}
-	}
-	if loaded != 174 {
-		t.Errorf("%d files loaded, want 174", loaded)
 	}
 }

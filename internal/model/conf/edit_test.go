@@ -115,24 +115,19 @@ func TestElements(t *testing.T) {
 // Every well-formed file of the corpus can be edited, and what is written is
 // read again as the same.
 func TestEditCorpus(t *testing.T) {
-	files, err := filepath.Glob(corpus + "/*.conf")
-	if err != nil || len(files) == 0 {
-		t.Skip("no corpus here")
-	}
-	edited := 0
-	for _, file := range files {
+	for _, entry := range corpus(t) {
+		file := entry.path
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
 		}
 		d, err := Edit(file, text)
-		if _, parsed := Parse(file, text); (parsed == nil) != (err == nil) {
-			t.Errorf("%s: Parse = %v, Edit = %v", file, parsed, err)
+		if _, parsed := Parse(file, text); (parsed != nil) != entry.malformed || (err != nil) != entry.malformed {
+			t.Errorf("%s: Parse = %v, Edit = %v; malformed: %v", file, parsed, err, entry.malformed)
 		}
 		if err != nil {
 			continue
 		}
-		edited++
 		once := d.Bytes()
 		again, err := Edit(file, once)
 		if err != nil {
@@ -140,9 +135,6 @@ func TestEditCorpus(t *testing.T) {
 		} else if string(again.Bytes()) != string(once) {
 			t.Errorf("%s is written otherwise the second time", file)
 		}
-	}
-	if edited != 174 {
-		t.Errorf("%d files edited, want 174", edited)
 	}
 }
 
