@@ -77,6 +77,14 @@ type jsonService struct {
 	Record           *jsonRecord    `json:"record,omitempty"`
 	Size             cluster.Size   `json:"size,omitzero"`
 	Suspended        bool           `json:"suspended,omitempty"`
+	PendingMove      *jsonMove      `json:"pending_move,omitempty"`
+}
+
+type jsonMove struct {
+	Cause    cluster.MoveCause `json:"cause"`
+	Target   *string           `json:"target"` // null until a node is chosen
+	TargetID cluster.NodeID    `json:"target_id"`
+	WaitsFor string            `json:"waits_for"`
 }
 
 // jsonNotReady is a node on which a VM would fail to start, with the reason.
@@ -193,9 +201,13 @@ func renderJSON(w io.Writer, st cluster.Status, opts options) int {
 		for _, s := range sorted(st.Services) {
 			if opts.service == nil || *opts.service == s.Name {
 				service = &s
+				var move *jsonMove
+				if p := s.PendingMove; p != nil {
+					move = &jsonMove{p.Cause, name(p.Target), p.Target, p.WaitsFor}
+				}
 				d.Services = append(d.Services, jsonService{s.Name, s.State.String(), int(s.State), append([]string{}, s.Flags.Names()...),
 					name(s.Owner), s.Owner, name(s.LastOwner), s.LastOwner, s.Restarts, s.LastTransition, append([]string{}, memberNames(st, s.DuplicateOn)...),
-					failureJSON(st, s.Failure), s.Incident, s.NoFailoverTarget, notReadyJSON(st, s), recordJSON(st, s.Record), s.Size, s.Suspended})
+					failureJSON(st, s.Failure), s.Incident, s.NoFailoverTarget, notReadyJSON(st, s), recordJSON(st, s.Record), s.Size, s.Suspended, move})
 			}
 		}
 	}

@@ -152,6 +152,8 @@ type Service struct {
 	Retrying bool `json:"retrying,omitempty"`
 	// Size is the memory and CPU count of the VM, or the total of all VMs inside the service.
 	Size Size `json:"size,omitzero"`
+	// PendingMove is set while the service waits to leave its node, or to return to the node that it had to leave.
+	PendingMove *PendingMove `json:"pending_move,omitempty"`
 	// VMs names the VMs inside a <service>.
 	VMs []string `json:"vms,omitempty"`
 }

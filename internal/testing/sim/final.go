@@ -56,6 +56,7 @@ func (s *Sim) final(quietSince int64) {
 		s.fail("I8", "nodes are fenced in a cluster without faults")
 	}
 	s.checkServices(listed[0].proc.core.Manager())
+	s.checkMoves(listed[0].proc.core.Manager())
 	s.checkLeftovers(listed)
 	for _, name := range listed[0].proc.core.Manager().Names() {
 		s.checkRecordKept(listed[0].proc, name)

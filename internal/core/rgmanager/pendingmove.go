@@ -1,0 +1,68 @@
+package rgmanager
+
+import (
+	"fangnetz/internal/core/reason"
+	"fangnetz/internal/model/cluster"
+)
+
+var (
+	whyAwaitsSlot          = reason.Define("awaits-slot", "other operations on its source or target must finish first")
+	whyLastAttemptFailed   = reason.Define("last-attempt-failed", "the last attempt has failed; fix the cause, then repeat the request")
+	whyReturnsAfterUndrain = reason.Define("returns-after-undrain", "will move back when {0} is undrained")
+)
+
+// pendingMove describes the drain or return that a started service waits for, or returns nil. It is for display,
+// and asks the same functions as the decision.
+func (m *Manager) pendingMove(s *service, online cluster.NodeIDs) *cluster.PendingMove {
+	if !m.Quorate || s.State != cluster.Started {
+		return nil
+	}
+	switch j := s.Job; {
+	case j != nil && j.Phase == queued && j.Drain != 0:
+		return &cluster.PendingMove{Cause: m.moveCause(j), Target: j.Target, WaitsFor: reason.New(whyAwaitsSlot).String()}
+	case j != nil:
+	case m.node(s.Owner).Drained:
+		return &cluster.PendingMove{Cause: cluster.MoveForDrain, WaitsFor: m.drainDelay(s, online).String()}
+	case s.Home != 0 && s.Home != s.Owner && m.lists(s.Home):
+		return &cluster.PendingMove{Cause: cluster.MoveForReturn, Target: s.Home, WaitsFor: m.returnDelay(s, online).String()}
+	}
+	return nil
+}
+
+// moveCause classifies a job whose field Drain is set.
+func (m *Manager) moveCause(j *job) cluster.MoveCause {
+	switch {
+	case j.Drain == j.Target:
+		return cluster.MoveForReturn
+	case m.node(j.Drain).Drained:
+		return cluster.MoveForDrain
+	}
+	return cluster.MoveForShutdown
+}
+
+// drainDelay returns why an idle service is still on its drained owner.
+func (m *Manager) drainDelay(s *service, online cluster.NodeIDs) reason.Reason {
+	_, why := m.drainTarget(s, m.pinned(s, forDrain), online)
+	switch {
+	case !why.IsZero():
+	case s.StuckOn == s.Owner:
+		return reason.New(whyLastAttemptFailed)
+	case len(s.MayRun) > 1:
+		return reason.New(whyMayAlsoRun, m.names(s.MayRun.Without(s.Owner)))
+	case m.node(s.Owner).State != ready:
+		return reason.New(whyUnsettled, m.nodeName(s.Owner), m.node(s.Owner).unsettled())
+	}
+	return why
+}
+
+// returnDelay returns why an idle service has not returned to its home node.
+func (m *Manager) returnDelay(s *service, online cluster.NodeIDs) reason.Reason {
+	if m.node(s.Home).Drained {
+		return reason.New(whyReturnsAfterUndrain, m.nodeName(s.Home))
+	}
+	why := m.returnObstacle(s, online)
+	if why.IsZero() && m.libvirtJudges(s, s.Home) { // see Manager.refusedAtHome
+		return reason.New(whyReturnsWhenFit, m.problems(s, s.Home, anyProblem))
+	}
+	return why
+}
