@@ -78,6 +78,8 @@ for patch in "$@"; do
 		status=1
 	elif found=$(find_mutant); then
 		report "$found"
+		# The long tier looks for this text: it knows only the inputs of the finder that the patch names.
+		echo "$name: update its \"Found by\" line" >&2
 	else
 		report "NOT FOUND: $(grep -o '[0-9]* schedules in.*' "$work/out" | tail -1)"
 		status=1

@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"path"
+	"slices"
 	"strings"
 
 	"fangnetz/internal/testing/prereq"
@@ -15,8 +16,11 @@ type entry struct {
 	name    string
 	setup   []string // shell commands that must succeed first; each runs once per run
 	command string   // for the shell
-	failure string   // output that means failure even with exit status 0
-	skip    string   // output that means that nothing was tested
+	seed    string   // the end of the command, which differs in each run and is no input
+	inputs  inputs
+	failure string // output that means failure even with exit status 0
+	skip    string // output that means that nothing was tested
+	unkeyed string // output that means that a pass depended on more than the inputs
 }
 
 // longEntries returns the long tier of a source tree.
@@ -25,7 +29,11 @@ func longEntries(tree fs.FS) ([]entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	mutants, err := fs.Glob(tree, "internal/testing/sim/testdata/planted/*.patch")
+	mutants, err := mutantEntries(tree)
+	if err != nil {
+		return nil, err
+	}
+	race, err := raceEntry(tree)
 	if err != nil {
 		return nil, err
 	}
@@ -33,17 +41,10 @@ func longEntries(tree fs.FS) ([]entry, error) {
 	for _, f := range tests {
 		entries = append(entries, testEntry(f))
 	}
-	entries = append(entries, entry{name: "race", setup: []string{"make -s deps"}, command: "go run ./internal/testing/suite -race"})
-	compiler := []string{"make -s deps-build"}
-	entries = append(entries, entry{name: "simulation", setup: compiler,
-		command: fmt.Sprintf("go test -v -count=1 -timeout=2h -run='^TestSchedules$' ./internal/testing/sim -seeds=1000000000 -limit=30m -from=%d", rand.Uint32())})
-	for _, patch := range mutants {
-		entries = append(entries, entry{name: "mutant " + strings.TrimSuffix(path.Base(patch), ".patch"), setup: []string{"make -s deps"},
-			command: "internal/testing/sim/planted.sh " + patch, failure: "NOT FOUND"})
-	}
+	entries = append(entries, race, seedsEntry("simulation", "30m"))
+	entries = append(entries, mutants...)
 	for _, f := range fuzzers {
-		entries = append(entries, entry{name: "fuzz " + f.dir + " " + f.name, setup: compiler,
-			command: fmt.Sprintf("go test -run='^$' -fuzz='^%s$' -fuzztime=30s -fuzzminimizetime=10x ./%s", f.name, f.dir)})
+		entries = append(entries, fuzzEntry(f))
 	}
 	return append(entries,
 		stockEntry("container systemd", "bookworm", "-containers "+documents+"systemd.md"),
@@ -53,7 +54,7 @@ func longEntries(tree fs.FS) ([]entry, error) {
 		stockEntry("vm tutorial bookworm", "bookworm", tutorial),
 		stockEntry("vm storage bookworm", "bookworm", documents+"storage.md"),
 		stockEntry("vm tutorial trixie", "trixie", tutorial),
-		entry{name: "debian13", setup: []string{"internal/testing/lab/deps.sh debian13"}, command: "internal/testing/lab/debian13.sh make test PKG= RUN="},
+		debian13Entry(),
 	), nil
 }
 
@@ -63,20 +64,74 @@ func testEntry(f goFunc) entry {
 		setup: []string{"make -s deps-long", "make -s packages"},
 		command: fmt.Sprintf("%s=1 go test -v -count=1 -timeout=2h -race=%t -run='^%s$' ./%s",
 			prereq.LongVariable, needsRace(module+f.dir), f.name, f.dir),
-		skip: "--- SKIP: " + f.name + " ",
+		inputs: inputs{tests: []goFunc{f}, programs: f.dir == labDir},
+		skip:   "--- SKIP: " + f.name + " ",
+	}
+}
+
+// raceEntry depends on no document, because `make test` runs the same checks of them.
+func raceEntry(tree fs.FS) (entry, error) {
+	e := entry{
+		name:    "race",
+		setup:   []string{"make -s deps"},
+		command: "go run ./internal/testing/suite -race",
+		inputs:  inputs{programs: true},
+	}
+	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() && isGenerated(name) {
+			return fs.SkipDir
+		}
+		dir := path.Dir(name)
+		if isCode(name) && needsRace(module+dir) && !slices.Contains(e.inputs.suites, dir) {
+			e.inputs.suites = append(e.inputs.suites, dir)
+		}
+		return err
+	})
+	return e, err
+}
+
+// seedsEntry runs the simulation from a fresh seed.
+func seedsEntry(name, limit string) entry {
+	return entry{
+		name:    name,
+		setup:   []string{"make -s deps-build"},
+		command: "go test -v -count=1 -timeout=2h -run='^TestSchedules$' ./" + simDir + " -seeds=1000000000 -limit=" + limit,
+		seed:    fmt.Sprintf(" -from=%d", rand.Uint32()),
+		inputs:  inputs{tests: []goFunc{{simDir, "TestSchedules"}}},
+	}
+}
+
+func fuzzEntry(f goFunc) entry {
+	return entry{
+		name:    "fuzz " + f.dir + " " + f.name,
+		setup:   []string{"make -s deps-build"},
+		command: fmt.Sprintf("go test -run='^$' -fuzz='^%s$' -fuzztime=30s -fuzzminimizetime=10x ./%s", f.name, f.dir),
+		inputs:  inputs{tests: []goFunc{f}},
 	}
 }
 
 const (
-	documents = "internal/testing/lab/vmtest/"
+	documents = labDir + "/vmtest/"
 	tutorial  = "docs/install.md " + documents + "after.md"
 )
 
 // stockEntry follows documents on unmodified Debian hosts that have installed the package.
 func stockEntry(name, release, arguments string) entry {
+	followed := slices.DeleteFunc(strings.Fields(arguments), func(s string) bool { return !isDocument(s) })
 	return entry{
 		name:    name,
-		setup:   []string{"make -s deps-images", "make -s packages", "internal/testing/lab/images.sh " + release},
-		command: "go run ./internal/testing/lab/vmtest -debian=" + release + " " + arguments,
+		setup:   []string{"make -s deps-images", "make -s packages", labDir + "/images.sh " + release},
+		command: "go run ./" + labDir + "/vmtest -debian=" + release + " " + arguments,
+		inputs:  inputs{commands: []string{labDir + "/vmtest"}, programs: true, files: followed},
+	}
+}
+
+// debian13Entry depends on those documents that the lab executes.
+func debian13Entry() entry {
+	return entry{
+		name:    "debian13",
+		setup:   []string{labDir + "/deps.sh debian13"},
+		command: labDir + "/debian13.sh make test PKG= RUN=",
+		inputs:  inputs{all: true, tests: []goFunc{{dir: labDir}}},
 	}
 }

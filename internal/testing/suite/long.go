@@ -47,7 +47,7 @@ func selectEntries(pattern string) ([]entry, error) {
 // longRun is one run of the long tier.
 type longRun struct {
 	*report
-	progress progress
+	source   source          // as it was when the run began
 	prepared map[string]bool // whether each setup command that has run succeeded
 	passed   int
 	skips    []string
@@ -55,15 +55,15 @@ type longRun struct {
 
 // runEntries runs one entry at a time, because several at once would overload a small machine.
 func runEntries(out io.Writer, entries []entry) int {
-	p, err := openProgress()
-	if err != nil {
+	s, err := readSource(os.DirFS("."), source{})
+	if err = errors.Join(err, os.MkdirAll(stateDir, 0o755)); err != nil {
 		fmt.Fprintf(out, "cannot record the progress in %s: %v\n", stateDir, err)
 		return 1
 	}
-	r := &longRun{report: newReport(out), progress: p, prepared: map[string]bool{}}
+	r := &longRun{report: newReport(out), source: s, prepared: map[string]bool{}}
 	earlier := 0
 	for i, e := range entries {
-		if p.hasPassed(e.name) {
+		if loadResult(e.name).Passed == s.key(e) {
 			earlier++
 			continue
 		}
@@ -91,7 +91,7 @@ func (r *longRun) run(e entry) {
 		}
 	}
 	began := time.Now()
-	output, err := runLogged(e.name, e.command)
+	output, err := runLogged(e.name, e.command+e.seed)
 	if e.failure != "" && strings.Contains(output, e.failure) {
 		err = errors.New(e.failure)
 	}
@@ -100,10 +100,24 @@ func (r *longRun) run(e entry) {
 		r.fail(e.name, describeFailure(e.name, output, err))
 	case e.skip != "" && strings.Contains(output, e.skip):
 		r.skips = append(r.skips, e.name)
-	case r.check(e.name, r.progress.record(e.name)):
+	case r.check(e.name, r.record(e, output)):
 		r.passed++
 		r.ok(e.name, time.Since(began).Seconds())
 	}
+}
+
+// record notes a pass, unless an input was edited during the run.
+func (r *longRun) record(e entry, output string) error {
+	if e.unkeyed != "" && strings.Contains(output, e.unkeyed) {
+		r.printf("    \t%s will run again: %s\n", e.name, e.unkeyed)
+		return nil
+	}
+	now, err := readSource(os.DirFS("."), r.source)
+	key := r.source.key(e)
+	if err != nil || now.key(e) != key {
+		return err
+	}
+	return result{Passed: key}.save(e.name)
 }
 
 // prepare runs a setup command unless it has run before, and reports whether it succeeded.

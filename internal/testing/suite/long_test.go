@@ -113,11 +113,11 @@ func TestLongTierContinuesAfterFailures(t *testing.T) {
 	wantRun(t, entries, "install a broken d e", "FAIL: 0 passed, 1 passed earlier, 4 failed, 1 skipped")
 }
 
-func TestLongTierResumesOnTheSameTree(t *testing.T) {
+func TestLongTierRepeatsOnlyAfterAChangeOfInputs(t *testing.T) {
 	t.Chdir(t.TempDir())
-	write(t, "p/p.go", "1")
+	write(t, "p/p.go", "package p")
 	entries := []entry{
-		{name: "p/q TestA", setup: []string{traced("install", "true")}, command: traced("a", "true")},
+		{name: "p/q TestA", setup: []string{traced("install", "true")}, command: traced("a", "true"), inputs: inputs{tests: []goFunc{{"p", "TestA"}}}},
 		{name: "b", command: traced("b", "test -e bin/repaired")},
 	}
 	wantRun(t, entries[:1], "install a", "PASS: 1 passed, 0 passed earlier")
@@ -125,18 +125,29 @@ func TestLongTierResumesOnTheSameTree(t *testing.T) {
 	write(t, "bin/repaired", "")
 	write(t, "p/testdata/fuzz/FuzzP/input", "")
 	wantRun(t, entries, "b", "PASS: 1 passed, 1 passed earlier")
+	write(t, "CHANGELOG.md", "news")
 	wantRun(t, entries, "", "PASS: 0 passed, 2 passed earlier")
-	write(t, "p/p.go", "2")
-	wantRun(t, entries, "install a b", "PASS: 2 passed, 0 passed earlier")
-	write(t, "p/new.go", "")
-	wantRun(t, entries, "install a b", "PASS: 2 passed, 0 passed earlier")
+	write(t, "p/p.go", "no longer Go")
+	wantRun(t, entries, "install a", "PASS: 1 passed, 1 passed earlier")
+	entries[1].command += " # with another flag"
+	wantRun(t, entries, "b", "PASS: 1 passed, 1 passed earlier")
+	write(t, stateFile("b", ".json"), "{")
+	wantRun(t, entries, "b", "PASS: 1 passed, 1 passed earlier")
+}
+
+func TestPassByAnotherFinderIsNotRecorded(t *testing.T) {
+	t.Chdir(t.TempDir())
+	entries := []entry{{name: "a", command: traced("a", "echo other | tr o O"), unkeyed: "Other"}}
+	for range 2 {
+		wantRun(t, entries, "a", "PASS: 1 passed")
+	}
 }
 
 func TestPassOnAnEditedTreeIsNotRecorded(t *testing.T) {
 	t.Chdir(t.TempDir())
-	entries := []entry{{name: "a", command: traced("a", "echo edited >p.go")}}
+	entries := []entry{{name: "a", command: traced("a", "echo edited >go.mod")}}
 	for range 2 {
-		write(t, "p.go", "original")
+		write(t, "go.mod", "original")
 		wantRun(t, entries, "a", "PASS: 1 passed")
 	}
 }
