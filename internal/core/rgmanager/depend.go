@@ -27,7 +27,9 @@ func (m *Manager) dependants(name string) {
 	for _, s := range m.dependent {
 		if s.conf.Depend == name && m.dependencyMet(s) {
 			m.consider(s, online)
-			m.bringBack(s)
+			if !m.begin12(s, m.returnMove) {
+				m.prompt(s)
+			}
 		}
 	}
 }

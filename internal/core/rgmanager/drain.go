@@ -49,11 +49,16 @@ func (m *Manager) pursue(r Request) {
 	}
 	n.Drained = drained
 	m.intentChanged()
+	for _, s := range m.order {
+		if s.Owner == id || s.Home == id {
+			m.retryMove(s)
+		}
+	}
 	if drained {
-		m.placeEach(m.ranked, m.evacuate)
+		m.pursue12(m.drainMove)
 		return
 	}
-	m.placeEach(m.ranked, m.bringBack)
+	m.pursue12(m.returnMove)
 	m.evaluate()
 	m.failback(id)
 }
@@ -102,20 +107,6 @@ func (d *drain) requests() []Request {
 	return filter(append([]Request{d.Request}, d.Joined...), func(r Request) bool { return r.ID != "" || r.From != 0 })
 }
 
-// pursueDrains begins the moves that the drained nodes still need. It reads all services, so it runs only after
-// an event that can have made such a move possible (Manager.drainsDue).
-func (m *Manager) pursueDrains() {
-	due := m.drainsDue && m.Quorate
-	if m.drainsDue = false; !due || !m.anyNode(func(n *node) bool { return n.Drained }) {
-		return
-	}
-	for _, s := range m.ranked {
-		if s.StuckOn != s.Owner && len(s.MayRun) == 1 && m.node(s.Owner).State == ready {
-			m.evacuate(s)
-		}
-	}
-}
-
 // interruptMoves marks the moves of drains and undrains whose source or target has lost its cmand. Their failure
 // says nothing about the next attempt.
 func (m *Manager) interruptMoves(left cluster.NodeIDs) {
@@ -142,26 +133,26 @@ func (m *Manager) noteUnmoved(id cluster.NodeID, name string, why reason.Reason)
 	}
 }
 
-// evacuate moves a service off its owner if the owner is drained.
-func (m *Manager) evacuate(s *service) {
+// drainMove returns the job that moves a service off its drained owner, or records why the service stays.
+func (m *Manager) drainMove(s *service) *job {
 	id := s.Owner
 	if !m.node(id).Drained {
-		return
+		return nil
 	}
 	p := m.pinned(s, forDrain)
 	switch p {
 	case pinMaintenance, pinBusy, pinNotStarted, pinDependencyLost:
-		return // the drain's result depends on what follows
+		return nil // the drain's result depends on what follows
 	}
 	online := m.eligible()
 	target, why := m.drainTarget(s, p, online)
 	if !why.IsZero() {
 		m.noteUnmoved(id, s.name, why)
-		return
+		return nil
 	}
 	m.setHome(s, id)
-	m.begin(s, &job{Kind: s.moveKind(), Origin: id, Target: target, Drain: id,
-		Why: reason.New(whyNodeDrained, m.nodeName(id), m.why(s, target, online))})
+	return &job{Kind: s.moveKind(), Origin: id, Target: target, Drain: id,
+		Why: reason.New(whyNodeDrained, m.nodeName(id), m.why(s, target, online))}
 }
 
 // drainTarget returns the node to which a drain moves an idle service, or why the service stays. p is the service's

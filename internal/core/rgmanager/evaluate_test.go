@@ -14,7 +14,7 @@ func TestVMStaysOnAnOwnerThatHasJustRestarted(t *testing.T) {
 	if s.Owner != 1 || s.Job != nil || m.node(1).answers() {
 		t.Fatalf("owner %d, job %+v; want an idle VM on node 1, which has yet to report", s.Owner, s.Job)
 	}
-	if m.moveTo(s, 2); s.Job != nil {
-		t.Errorf("job %+v; want none", s.Job)
+	if j := m.failbackMove(s, 2); j != nil {
+		t.Errorf("job %+v; want none", j)
 	}
 }

@@ -189,25 +189,38 @@ func (m *Manager) faultPurpose(s *service) (purpose, time.Duration) {
 // again.
 func (m *Manager) faultTimedOut(s *service) {
 	s.Impairment.Overdue = m.awaitsEvidence(s)
+	switch r, _ := m.remedy(s); {
+	case r == noRemedy:
+	case r == fenceOwner && !m.worthStoppingAgain(s):
+		m.condemn(s.MayRun[0], s)
+	case r == fenceOwner:
+		m.begin(s, m.remedyJob(s, job{Kind: stop, Origin: s.MayRun[0], Why: reason.New(whyStopRepeated)}))
+	case r == restartGuest:
+		m.begin(s, m.remedyJob(s, job{Kind: recovery, Origin: s.Owner, Why: reason.New(whyStatusCheck, m.nodeName(s.Owner), s.Impairment.Detail)}))
+	case !m.begin12(s, m.faultMove):
+		m.prompt(s).fault = true
+	}
+}
+
+// faultMove returns the move that remedies the fault of a VM whose fault_timeout has expired, or nil.
+func (m *Manager) faultMove(s *service) *job {
 	r, target := m.remedy(s)
-	j := &job{Kind: relocate, Origin: s.Owner, Target: target, Remedy: true,
+	if r != moveAway && r != restartElsewhere {
+		return nil
+	}
+	j := job{Kind: relocate, Origin: s.Owner, Target: target,
 		Why: reason.New(whyOwnerUnfit, m.nodeName(s.Owner), m.problems(s, s.Owner, harmsRunningVM))}
-	switch r {
-	case noRemedy:
-		return
-	case fenceOwner:
-		if !m.worthStoppingAgain(s) {
-			m.condemn(s.MayRun[0], s)
-			return
-		}
-		j.Kind, j.Origin, j.Target, j.Why = stop, s.MayRun[0], 0, reason.New(whyStopRepeated)
-	case restartGuest:
-		j.Kind, j.Target, j.Why = recovery, 0, reason.New(whyStatusCheck, m.nodeName(s.Owner), s.Impairment.Detail)
-	case moveAway:
+	if r == moveAway {
 		j.Kind = s.moveKind()
 	}
+	return m.remedyJob(s, j)
+}
+
+// remedyJob marks a job as the remedy of a fault, and logs it.
+func (m *Manager) remedyJob(s *service, j job) *job {
+	j.Remedy = true
 	m.note(s.Owner, "warning", "Recovering %s: %s", s.name, j.Why)
-	m.begin(s, j)
+	return &j
 }
 
 // destroys reports whether a job's Stop skips the graceful shutdown, because the guest could not perform

@@ -244,13 +244,7 @@ func (m *Manager) confirmDown(id cluster.NodeID) {
 		m.ruleOutOrphan(name, id, knownDown)
 	}
 	m.evaluate()
-	for _, s := range m.order {
-		if s.migratory() {
-			// The loss of this node may have interrupted the VM's migration from a drained node, so try
-			// again.
-			m.evacuate(s)
-		}
-	}
+	m.afterFencing12()
 }
 
 // clearOwner records that a service is not running on a node. If the node owned the service and no job is

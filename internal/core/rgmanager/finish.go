@@ -55,22 +55,7 @@ func (m *Manager) finished(s *service, j *job) {
 		s.Job.Joined = union(s.Job.Joined, j.Joined)
 	}
 	fresh := slices.DeleteFunc(slices.Clone(j.Joined), j.Tried.Has)
-	if j.Request == nil || j.Kind == restart {
-		// An administrator did not choose the service's node, so the service may move to a node that has
-		// joined during the job.
-		if target, ok := m.bestTarget(s, fresh, m.eligible()); ok {
-			m.moveTo(s, target)
-		}
-	}
-	if s.Owner != 0 && !m.stays(s, j) {
-		m.evacuate(s)
-	} else if s.Job == nil && m.node(s.Owner).Drained {
-		s.StuckOn = s.Owner
-	}
-	m.drainsDue = m.drainsDue || j.Request != nil // the request may have made room
-	if !m.refusedAtHome(s, j) {
-		m.bringBack(s)
-	}
+	m.afterJob(s, j, fresh)
 	if j.Kind == stop && j.Remedy {
 		m.repeatedStopEnded(s)
 	}

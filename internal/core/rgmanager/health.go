@@ -179,7 +179,8 @@ func (m *Manager) healthChanged(ev HealthChanged) {
 		if m.awaitsRetry(s) {
 			m.consider(s, online)
 		}
-		m.evacuate(s)
+		m.retryMove(s)
+		m.begin12(s, m.drainMove)
 		m.offerNode(s, ev.Node)
 	}
 }

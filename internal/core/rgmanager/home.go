@@ -34,34 +34,34 @@ func (m *Manager) updateHome(s *service, j *job) {
 	}
 }
 
-// bringBack moves a service back to its home node, the node that it had to leave, unless that node is still
+// returnMove returns the job that moves a service back to its home node, unless that node is still
 // drained. If the move is only temporarily impossible, the service keeps its home node and returns later.
-func (m *Manager) bringBack(s *service) {
+func (m *Manager) returnMove(s *service) *job {
 	id := s.Home
 	if m.paused() || id == 0 || m.node(id).Drained {
-		return
+		return nil
 	}
 	staysOff := s.State == cluster.Disabled || s.State == cluster.Failed
 	pointless := !m.lists(id) || s.Owner == id || staysOff
 	if pointless && s.Job == nil && !m.node(id).leaves() {
 		s.Home = 0
-		return
+		return nil
 	}
 	online := m.eligible()
 	if why := m.returnObstacle(s, online); !why.IsZero() {
 		m.noteUnmoved(id, s.name, why)
-		return
+		return nil
 	}
 	suits := m.fit(s, id, online).Allowed() && m.comparePeers(s, id, s.Owner) <= 0
 	if s.Home = 0; !suits {
 		m.noteUnmoved(id, s.name, reason.New(whyHomeIneligible, m.explain(s, m.rater(s, online)(id))))
-		return
+		return nil
 	}
 	why := whyNodeBack
 	if m.node(id).Drain != nil {
 		why = whyNodeUndrained
 	}
-	m.begin(s, &job{Kind: s.moveKind(), Origin: s.Owner, Target: id, Drain: id, Why: reason.New(why, m.nodeName(id))})
+	return &job{Kind: s.moveKind(), Origin: s.Owner, Target: id, Drain: id, Why: reason.New(why, m.nodeName(id))}
 }
 
 // returnObstacle returns why a service cannot return to its home node yet, or the zero Reason.
@@ -80,4 +80,18 @@ func (m *Manager) returnObstacle(s *service, online cluster.NodeIDs) reason.Reas
 		return reason.New(whyReturnsAfterDelay)
 	}
 	return reason.Reason{}
+}
+
+// stay applies nofailback when a node rejoins: services in a nofailback domain stay where the node's
+// shutdown moved them. It skips a drained node, because an undrain moves services back despite nofailback.
+func (m *Manager) stay(id cluster.NodeID) {
+	if m.node(id).Drained {
+		return
+	}
+	for _, s := range m.order {
+		moves := s.State == cluster.Started || s.Job != nil && s.Job.Drain != id
+		if s.Home == id && moves && s.domain.NoFailback {
+			s.Home = 0
+		}
+	}
 }

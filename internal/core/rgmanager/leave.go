@@ -109,15 +109,10 @@ func (m *Manager) vacate(s *service) {
 			return // the VM may have been migrating to a node that must be fenced first
 		}
 		online := m.eligible()
-		if target, ok := m.bestTarget(s, online, online); ok {
-			m.setHome(s, id)
-			s.Vacated = id
-			why := whyNodeShutdown
-			if n.Condemned != nil {
-				why = whyNodeCondemned
+		if _, ok := m.bestTarget(s, online, online); ok {
+			if !m.begin12(s, m.shutdownMove) {
+				m.reconcileMove(s, prompts{shutdown: true})
 			}
-			m.begin(s, &job{Kind: migrate, Origin: id, Target: target, Drain: id,
-				Why: reason.New(why, m.nodeName(id), m.why(s, target, online))})
 			return
 		}
 	}
@@ -129,6 +124,19 @@ func (m *Manager) vacate(s *service) {
 		j.Why = reason.New(whyClusterStopping)
 	}
 	m.begin(s, j)
+}
+
+// shutdownMove returns the migration for which Manager.vacate has found a target.
+func (m *Manager) shutdownMove(s *service) *job {
+	id, online := s.Owner, m.eligible()
+	target, _ := m.bestTarget(s, online, online)
+	m.setHome(s, id)
+	s.Vacated = id
+	why := whyNodeShutdown
+	if m.node(id).Condemned != nil {
+		why = whyNodeCondemned
+	}
+	return &job{Kind: migrate, Origin: id, Target: target, Drain: id, Why: reason.New(why, m.nodeName(id), m.why(s, target, online))}
 }
 
 // awaitsMigrations reports whether migrations may outlast the shutdown timeout. The source of a migration

@@ -56,8 +56,10 @@ type Manager struct {
 	// slotFreed is set if a service that waits for a slot or for memory may be able to proceed (see
 	// Manager.freeSlot).
 	slotFreed bool
-	// drainsDue is set if a service that has stayed on a drained node may be able to move.
-	drainsDue bool
+	// movesDue is set if any waiting drain or return may have become possible.
+	movesDue bool
+	// prompted lists the services that the next Manager.reconcileMoves reads.
+	prompted []*service
 
 	// forecasting is set in the copy on which Manager.MayGo simulates a drain, and forecastObstacles is the result.
 	forecasting       bool
@@ -171,7 +173,7 @@ func (m *Manager) Step(ev Event) []Action {
 		return nil
 	}
 	m.prepareAgenda(ev)
-	m.drainsDue = !keepsAgenda(ev)
+	m.movesDue = !keepsAgenda(ev)
 	m.apply(ev)
 	m.finishStep()
 	m.completeReboots()

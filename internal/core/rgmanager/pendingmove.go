@@ -42,17 +42,10 @@ func (m *Manager) moveCause(j *job) cluster.MoveCause {
 
 // drainDelay returns why an idle service is still on its drained owner.
 func (m *Manager) drainDelay(s *service, online cluster.NodeIDs) reason.Reason {
-	_, why := m.drainTarget(s, m.pinned(s, forDrain), online)
-	switch {
-	case !why.IsZero():
-	case s.StuckOn == s.Owner:
-		return reason.New(whyLastAttemptFailed)
-	case len(s.MayRun) > 1:
-		return reason.New(whyMayAlsoRun, m.names(s.MayRun.Without(s.Owner)))
-	case m.node(s.Owner).State != ready:
-		return reason.New(whyUnsettled, m.nodeName(s.Owner), m.node(s.Owner).unsettled())
+	if _, why := m.drainTarget(s, m.pinned(s, forDrain), online); !why.IsZero() {
+		return why
 	}
-	return why
+	return m.attemptObstacle(s)
 }
 
 // returnDelay returns why an idle service has not returned to its home node.
@@ -60,9 +53,11 @@ func (m *Manager) returnDelay(s *service, online cluster.NodeIDs) reason.Reason 
 	if m.node(s.Home).Drained {
 		return reason.New(whyReturnsAfterUndrain, m.nodeName(s.Home))
 	}
-	why := m.returnObstacle(s, online)
-	if why.IsZero() && m.libvirtJudges(s, s.Home) { // see Manager.refusedAtHome
+	if why := m.returnObstacle(s, online); !why.IsZero() {
+		return why
+	}
+	if m.libvirtJudges(s, s.Home) { // see Manager.refusedAtHome
 		return reason.New(whyReturnsWhenFit, m.problems(s, s.Home, anyProblem))
 	}
-	return why
+	return m.attemptObstacle(s)
 }

@@ -52,7 +52,7 @@ const (
 // protocol.
 //
 //   - A lock forbids starts. It therefore blocks a drain or a return only if the service cannot migrate, and blocks
-//     every failback, which is optional. Manager.advanceRebalance ends a rebalance for it.
+//     every failback, which is optional. Manager.rebalanceMove ends a rebalance for it.
 //   - A shutdown cannot wait, so neither a lock nor maintenance mode blocks it. Manager.vacateNode skips frozen services.
 //   - A rebalance must not disturb a guest, so it uses only migrations that do not pause it.
 var pins = [...][]pin{

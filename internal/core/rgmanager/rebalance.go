@@ -73,16 +73,16 @@ func (m *Manager) beginRebalance(r Request) {
 	m.Rebalance = &rebalance{Request: r, Began: m.Now, Failed: map[string]cluster.NodeID{}}
 }
 
-// advanceRebalance begins the next migration, or answers the request.
-func (m *Manager) advanceRebalance() {
+// rebalanceMove returns the next migration of a rebalance. If there is none left, it answers the request.
+func (m *Manager) rebalanceMove() (*service, *job) {
 	r := m.Rebalance
 	if r == nil {
-		return
+		return nil, nil
 	}
 	switch s := m.Services[r.Service]; {
 	case s == nil:
 	case s.Job != nil:
-		return
+		return nil, nil
 	case s.Owner == r.Target:
 		r.Moved++
 		delete(r.Failed, s.name)
@@ -100,22 +100,23 @@ func (m *Manager) advanceRebalance() {
 	case m.anyNode((*node).victim):
 		m.endRebalance(cluster.FencePending, "")
 	default:
-		m.improve(m.safeImprovement())
+		return m.improve(m.safeImprovement())
 	}
+	return nil, nil
 }
 
-func (m *Manager) improve(next improvement, skipped []string) {
+func (m *Manager) improve(next improvement, skipped []string) (*service, *job) {
 	s := next.service
 	if s == nil {
 		m.endRebalance(cluster.Success, "", skipped...)
-		return
+		return nil, nil
 	}
 	why := reason.New(whyUneven, m.nodeName(s.Owner), m.nodeName(next.target))
 	if next.separated > 0 {
 		why = reason.New(whySeparate, s.group.name)
 	}
 	m.Rebalance.Service, m.Rebalance.Target = s.name, next.target
-	m.begin(s, &job{Kind: migrate, Origin: s.Owner, Target: next.target, Why: why})
+	return s, &job{Kind: migrate, Origin: s.Owner, Target: next.target, Why: why}
 }
 
 // rebalances reports whether the job is a migration of a rebalance.

@@ -186,8 +186,9 @@ func (m *Manager) resettle(s *service) {
 	if s.Changed == 0 || len(s.AwaitsRoom) > 0 {
 		m.considerLater(s)
 	}
-	m.bringBack(s)
-	m.evacuate(s)
+	m.retryMove(s)
+	m.begin12(s, m.returnMove)
+	m.begin12(s, m.drainMove)
 }
 
 // freeze freezes or unfreezes a service. The manager does not act on a frozen service.

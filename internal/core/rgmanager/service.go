@@ -25,6 +25,8 @@ type service struct {
 	booked cluster.NodeIDs
 	// mayBeQueued saves a scan of Manager.Queued: if it is false, the service is not in that list.
 	mayBeQueued bool
+	// prompts is valid for one Step only.
+	prompts prompts
 }
 
 // configured holds the fields of a service that are derived from cluster.conf by Manager.index. They are not
@@ -100,7 +102,7 @@ type activity struct {
 	LastOp Op
 	// Home is the drained or shut-down node to which the service will return, or 0.
 	Home cluster.NodeID `json:",omitempty"`
-	// StuckOn is the drained node from which the latest job could not move the service. The move is repeated only
+	// StuckOn is the owner from which the latest job could not drain or return the service. The move is repeated only
 	// after a request, a better health report or a change of the members.
 	StuckOn cluster.NodeID `json:",omitempty"`
 	// Vacated is the node whose shutdown has already tried to migrate the service.

@@ -40,6 +40,9 @@ func (m *Manager) finishStep() {
 		for ; len(m.work) > 0; limit-- {
 			if limit == 0 {
 				m.work = nil
+				for _, s := range m.takePrompted() {
+					s.prompts = prompts{}
+				}
 				m.note(0, "crit", "internal error: the resource manager detected a decision loop; please report this bug")
 				return
 			}
@@ -53,9 +56,7 @@ func (m *Manager) finishStep() {
 		m.dispatchQueue()
 		m.enforceDependencies()
 		m.useFreedRoom()
-		m.advanceRebalance()
-		m.advanceCondemnations()
-		m.pursueDrains()
+		m.reconcileMoves()
 		if len(m.work) > 0 {
 			continue
 		}
