@@ -49,7 +49,7 @@ SUITE       := go run ./internal/testing/suite
 RARE_GC     := GOGC=400 GOMEMLIMIT=2GiB
 STATICCHECK := CGO_ENABLED=0 go tool -n staticcheck
 
-# JOBS=N limits the lab tests that run at a time. RECORD=1 updates the list of slow tests.
+# JOBS=N limits the lab tests or long entries that run at a time. RECORD=1 updates the list of slow tests.
 test: ## run the linters and the regular tests, as root; PKG=./DIRECTORY and RUN=REGEXP select
 	@$(RARE_GC) $(MAKE) -s -j2 deps while-installing
 	@$(SUITE) $(if $(JOBS),-jobs $(JOBS)) $(if $(RECORD),-record) -run '$(value RUN)' $(PKG)
@@ -63,7 +63,7 @@ while-installing: clients
 
 .PHONY: test-long test-unit
 test-long: ## run all other tests, as root, for hours; resumes; RUN=REGEXP selects, LIST=1 lists
-	@$(SUITE) -long $(if $(LIST),-list) -run '$(value RUN)'
+	@$(SUITE) -long $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
 
 test-unit: ## run the tests that need neither root nor daemons
 	@$(SUITE) -unit

@@ -18,6 +18,7 @@ type entry struct {
 	command string   // for the shell
 	seed    string   // the end of the command, which differs in each run and is no input
 	inputs  inputs
+	alone   bool   // it needs an idle machine or a shared directory, so nothing runs beside it
 	failure string // output that means failure even with exit status 0
 	skip    string // output that means that nothing was tested
 	unkeyed string // output that means that a pass depended on more than the inputs
@@ -76,6 +77,7 @@ func raceEntry(tree fs.FS) (entry, error) {
 		setup:   []string{"make -s deps"},
 		command: "go run ./internal/testing/suite -race",
 		inputs:  inputs{programs: true},
+		alone:   true, // It rebuilds bin/ and dist/.
 	}
 	err := fs.WalkDir(tree, ".", func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.IsDir() && isGenerated(name) {
@@ -98,6 +100,7 @@ func seedsEntry(name, limit string) entry {
 		command: "go test -v -count=1 -timeout=2h -run='^TestSchedules$' ./" + simDir + " -seeds=1000000000 -limit=" + limit,
 		seed:    fmt.Sprintf(" -from=%d", rand.Uint32()),
 		inputs:  inputs{tests: []goFunc{{simDir, "TestSchedules"}}},
+		alone:   true, // It uses every core, and its limit is a time.
 	}
 }
 
@@ -107,6 +110,7 @@ func fuzzEntry(f goFunc) entry {
 		setup:   []string{"make -s deps-build"},
 		command: fmt.Sprintf("go test -run='^$' -fuzz='^%s$' -fuzztime=30s -fuzzminimizetime=10x ./%s", f.name, f.dir),
 		inputs:  inputs{tests: []goFunc{f}},
+		alone:   true, // It uses every core, and its limit is a time.
 	}
 }
 
@@ -123,6 +127,8 @@ func stockEntry(name, release, arguments string) entry {
 		setup:   []string{"make -s deps-images", "make -s packages", labDir + "/images.sh " + release},
 		command: "go run ./" + labDir + "/vmtest -debian=" + release + " " + arguments,
 		inputs:  inputs{commands: []string{labDir + "/vmtest"}, programs: true, files: followed},
+		// Without KVM, two emulated hosts keep two cores busy.
+		alone: !strings.Contains(arguments, "-containers"),
 	}
 }
 
@@ -133,5 +139,6 @@ func debian13Entry() entry {
 		setup:   []string{labDir + "/deps.sh debian13"},
 		command: labDir + "/debian13.sh make test PKG= RUN=",
 		inputs:  inputs{all: true, tests: []goFunc{{dir: labDir}}},
+		alone:   true, // `make test` fills the machine.
 	}
 }

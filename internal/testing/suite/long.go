@@ -9,23 +9,31 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 )
 
-// runLong runs or lists the entries of the long tier that match pattern, and returns the exit status.
-func runLong(out io.Writer, pattern string, list bool) int {
-	entries, err := selectEntries(pattern)
+// longOptions select entries of the long tier, and say how they run.
+type longOptions struct {
+	pattern string
+	list    bool
+	jobs    int
+}
+
+// runLong runs or lists entries of the long tier, and returns the exit status.
+func runLong(out io.Writer, o longOptions) int {
+	entries, err := selectEntries(o.pattern)
 	if err != nil {
 		fmt.Fprintln(out, err)
 		return 1
 	}
-	if list {
+	if o.list {
 		for _, e := range entries {
 			fmt.Fprintln(out, e.name)
 		}
 		return 0
 	}
-	return runEntries(out, entries)
+	return runEntries(out, entries, o)
 }
 
 func selectEntries(pattern string) ([]entry, error) {
@@ -49,27 +57,45 @@ type longRun struct {
 	*report
 	source   source          // as it was when the run began
 	prepared map[string]bool // whether each setup command that has run succeeded
+	earlier  int             // entries that have passed before with the same inputs
+
+	counting sync.Mutex
 	passed   int
 	skips    []string
 }
 
-// runEntries runs one entry at a time, because several at once would overload a small machine.
-func runEntries(out io.Writer, entries []entry) int {
+// runEntries runs the entries that have not passed with their present inputs.
+func runEntries(out io.Writer, entries []entry, o longOptions) int {
 	s, err := readSource(os.DirFS("."), source{})
 	if err = errors.Join(err, os.MkdirAll(stateDir, 0o755)); err != nil {
 		fmt.Fprintf(out, "cannot record the progress in %s: %v\n", stateDir, err)
 		return 1
 	}
 	r := &longRun{report: newReport(out), source: s, prepared: map[string]bool{}}
-	earlier := 0
-	for i, e := range entries {
-		if loadResult(e.name).Passed == s.key(e) {
-			earlier++
-			continue
+	results := map[string]result{}
+	var due []entry
+	for _, e := range entries {
+		results[e.name] = loadResult(e.name)
+		if results[e.name].Passed == s.key(e) {
+			r.earlier++
+		} else {
+			due = append(due, e)
 		}
-		r.printf("run \t%s\t(%d of %d)\n", e.name, i+1, len(entries))
-		r.run(e)
 	}
+	// All setups come first, because they replace files that running entries would use.
+	due = slices.DeleteFunc(due, func(e entry) bool { return !r.setUp(e) })
+	shortestFirst(due, results)
+	started := 0
+	dispatch(due, o.jobs, func(e entry) bool {
+		started++
+		r.printf("run \t%s\t(%d of %d)\n", e.name, started, len(due))
+		return true
+	}, r.run)
+	return r.conclude()
+}
+
+// conclude prints the summary and returns the exit status.
+func (r *longRun) conclude() int {
 	if len(r.skips) > 0 {
 		r.list("Skipped", r.skips)
 	}
@@ -79,45 +105,62 @@ func runEntries(out io.Writer, entries []entry) int {
 		verdict, status = "FAIL", 1
 	}
 	r.printf("\n%s: %d passed, %d passed earlier, %d failed, %d skipped, in %s; the logs are in %s\n",
-		verdict, r.passed, earlier, len(r.failed), len(r.skips), r.elapsed(), stateDir)
+		verdict, r.passed, r.earlier, len(r.failed), len(r.skips), r.elapsed(), stateDir)
 	return status
 }
 
+// run runs one entry and stores its result.
 func (r *longRun) run(e entry) {
-	for _, command := range e.setup {
-		if !r.prepare(command) {
-			r.fail(e.name, "not run, because this failed: "+command+"\n")
-			return
-		}
-	}
 	began := time.Now()
 	output, err := runLogged(e.name, e.command+e.seed)
 	if e.failure != "" && strings.Contains(output, e.failure) {
 		err = errors.New(e.failure)
 	}
+	outcome := result{Seconds: loadResult(e.name).Seconds}
+	r.counting.Lock()
+	defer r.counting.Unlock()
 	switch {
 	case err != nil:
 		r.fail(e.name, describeFailure(e.name, output, err))
 	case e.skip != "" && strings.Contains(output, e.skip):
 		r.skips = append(r.skips, e.name)
-	case r.check(e.name, r.record(e, output)):
+	default:
 		r.passed++
-		r.ok(e.name, time.Since(began).Seconds())
+		outcome.Seconds = time.Since(began).Seconds()
+		r.ok(e.name, outcome.Seconds)
+		outcome.Passed = r.keyOfPass(e, output)
 	}
+	r.check(e.name, outcome.save(e.name))
 }
 
-// record notes a pass, unless an input was edited during the run.
-func (r *longRun) record(e entry, output string) error {
-	if e.unkeyed != "" && strings.Contains(output, e.unkeyed) {
-		r.printf("    \t%s will run again: %s\n", e.name, e.unkeyed)
-		return nil
-	}
+// keyOfPass returns the key for which a pass holds, or "" if the entry must run again.
+func (r *longRun) keyOfPass(e entry, output string) string {
 	now, err := readSource(os.DirFS("."), r.source)
 	key := r.source.key(e)
-	if err != nil || now.key(e) != key {
-		return err
+	var reason string
+	switch {
+	case err != nil:
+		reason = err.Error()
+	case e.unkeyed != "" && strings.Contains(output, e.unkeyed):
+		reason = e.unkeyed
+	case now.key(e) != key:
+		reason = "an input was edited during the run"
+	default:
+		return key
 	}
-	return result{Passed: key}.save(e.name)
+	r.printf("    \t%s will run again: %s\n", e.name, reason)
+	return ""
+}
+
+// setUp runs an entry's setup commands, and fails the entry if one of them fails.
+func (r *longRun) setUp(e entry) bool {
+	for _, command := range e.setup {
+		if !r.prepare(command) {
+			r.fail(e.name, "not run, because this failed: "+command+"\n")
+			return false
+		}
+	}
+	return true
 }
 
 // prepare runs a setup command unless it has run before, and reports whether it succeeded.

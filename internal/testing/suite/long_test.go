@@ -74,7 +74,7 @@ func wantRun(t *testing.T, entries []entry, calls, summary string) string {
 	t.Helper()
 	write(t, ".calls", "")
 	var out strings.Builder
-	status := runEntries(&out, entries)
+	status := runEntries(&out, entries, longOptions{jobs: 1})
 	logged, _ := os.ReadFile(".calls")
 	got := strings.Join(strings.Fields(string(logged)), " ")
 	if got != calls || !strings.Contains(out.String(), "\n"+summary) || (status == 0) != strings.HasPrefix(summary, "PASS") {
@@ -104,13 +104,13 @@ func TestLongTierContinuesAfterFailures(t *testing.T) {
 		{name: "e", command: traced("e", "echo skip | tr s S"), skip: "Skip"},
 		{name: "f", setup: good, command: traced("f", "true"), failure: "Survived", skip: "Skip"},
 	}
-	out := wantRun(t, entries, "install a broken d e f", "FAIL: 1 passed, 0 passed earlier, 4 failed, 1 skipped")
+	out := wantRun(t, entries, "install broken a d e f", "FAIL: 1 passed, 0 passed earlier, 4 failed, 1 skipped")
 	for _, want := range []string{"fenced Twice", "Failed:\n  a\n  b\n  c\n  d\n", "Skipped:\n  e\n"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("want %q in:\n%s", want, out)
 		}
 	}
-	wantRun(t, entries, "install a broken d e", "FAIL: 0 passed, 1 passed earlier, 4 failed, 1 skipped")
+	wantRun(t, entries, "install broken a d e", "FAIL: 0 passed, 1 passed earlier, 4 failed, 1 skipped")
 }
 
 func TestLongTierRepeatsOnlyAfterAChangeOfInputs(t *testing.T) {

@@ -55,7 +55,7 @@ func main() { os.Exit(run(os.Args[1:], os.Stdout)) }
 func run(args []string, out io.Writer) int {
 	flags := flag.NewFlagSet("suite", flag.ExitOnError)
 	unit := flags.Bool("unit", false, "run only the tests that need neither root nor daemons")
-	jobs := flags.Int("jobs", min(2*runtime.GOMAXPROCS(0), 6), "run `N` lab tests, and half as many other real-stack tests, at a time")
+	jobs := flags.Int("jobs", min(2*runtime.GOMAXPROCS(0), 6), "run `N` long entries or lab tests, and half as many other real-stack tests, at a time")
 	record := flags.Bool("record", false, "after a successful run, rewrite "+slowFile)
 	pattern := flags.String("run", "", "run only the top-level tests that match `REGEXP`")
 	long := flags.Bool("long", false, "run the long tier; -run matches the names of its entries")
@@ -63,7 +63,7 @@ func run(args []string, out io.Writer) int {
 	race := flags.Bool("race", false, "run the regular tests of the concurrent packages under the race detector")
 	flags.Parse(args)
 	if *long {
-		return runLong(out, *pattern, *list)
+		return runLong(out, longOptions{pattern: *pattern, list: *list, jobs: max(*jobs, 1)})
 	}
 
 	r := newReport(out)

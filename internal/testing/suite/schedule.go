@@ -1,0 +1,48 @@
+package main
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+)
+
+// shortestFirst orders entries by their recorded durations, so that most failures show early. An
+// entry that has never passed comes first. Those that run alone come last, so that the machine
+// need not drain for each of them.
+func shortestFirst(entries []entry, results map[string]result) {
+	slices.SortStableFunc(entries, func(a, b entry) int {
+		switch {
+		case a.alone && !b.alone:
+			return 1
+		case b.alone && !a.alone:
+			return -1
+		}
+		return cmp.Compare(results[a.name].Seconds, results[b.name].Seconds)
+	})
+}
+
+// dispatch runs entries in order, at most jobs at a time. It calls begin when an entry could
+// start, and runs the entry if that returns true.
+func dispatch(entries []entry, jobs int, begin func(entry) bool, run func(entry)) {
+	var running sync.WaitGroup
+	slots := make(chan struct{}, jobs)
+	for _, e := range entries {
+		needed := 1
+		if e.alone {
+			needed = jobs
+		}
+		for range needed {
+			slots <- struct{}{}
+		}
+		admitted := begin(e)
+		running.Go(func() {
+			if admitted {
+				run(e)
+			}
+			for range needed {
+				<-slots
+			}
+		})
+	}
+	running.Wait()
+}

@@ -1,0 +1,58 @@
+package main
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestDispatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		entries := []entry{{name: "a"}, {name: "bbb"}, {name: "c"}, {name: "dd", alone: true}, {name: "refused"}, {name: "e"}, {name: "f"}}
+		var mu sync.Mutex
+		began, starts := time.Now(), map[string]time.Duration{}
+		dispatch(entries, 2, func(e entry) bool { return e.name != "refused" }, func(e entry) {
+			mu.Lock()
+			starts[e.name] = time.Since(began)
+			mu.Unlock()
+			time.Sleep(time.Duration(len(e.name)) * time.Second)
+		})
+		for name, want := range map[string]time.Duration{"a": 0, "bbb": 0, "c": 1, "dd": 3, "e": 5, "f": 5} {
+			if got, ok := starts[name]; !ok || got != want*time.Second {
+				t.Errorf("%s started after %v (%t); want %v", name, got, ok, want*time.Second)
+			}
+		}
+		if len(starts) != 6 || time.Since(began) != 6*time.Second {
+			t.Errorf("%d entries ran in %v; want 6 in 6s", len(starts), time.Since(began))
+		}
+	})
+}
+
+func TestShortestRunFirst(t *testing.T) {
+	t.Chdir(t.TempDir())
+	var entries []entry
+	for _, name := range strings.Fields("alone slow fast new") {
+		entries = append(entries, entry{name: name, command: traced(name, "true"), alone: name == "alone"})
+	}
+	write(t, stateFile("slow", ".json"), `{"seconds": 900}`)
+	write(t, stateFile("fast", ".json"), `{"seconds": 2}`)
+	wantRun(t, entries, "new fast slow alone", "PASS: 4 passed")
+	if got := loadResult("slow").Seconds; got <= 0 || got == 900 {
+		t.Errorf("recorded %v s; want the new duration", got)
+	}
+}
+
+// Each command waits until the other has begun.
+func TestEntriesRunAtOnceAfterAllSetups(t *testing.T) {
+	t.Chdir(t.TempDir())
+	meet := func(own, other string) entry {
+		return entry{name: own, setup: []string{"touch .ready-" + own},
+			command: "test -e .ready-" + other + " && touch ." + own + " && timeout 60 sh -c 'until test -e ." + other + "; do sleep 0.01; done'"}
+	}
+	var out strings.Builder
+	if status := runEntries(&out, []entry{meet("a", "b"), meet("b", "a")}, longOptions{jobs: 2}); status != 0 {
+		t.Errorf("exit status %d:\n%s", status, &out)
+	}
+}
