@@ -61,9 +61,12 @@ while-installing: clients
 	$(STATICCHECK) >/dev/null
 	go list -e -export -deps -test ./... >/dev/null 2>&1 || true
 
-.PHONY: test-long test-unit
-test-long: ## run all other tests, as root, for hours; resumes; RUN=REGEXP selects, LIST=1 lists
+.PHONY: test-long test-search test-unit
+test-long: ## run the long tests that a release needs, as root; resumes; RUN=REGEXP selects, LIST=1 lists
 	@$(SUITE) -long $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
+
+test-search: ## run soak tests, fresh seeds, fuzzing and the other mutants in rotation, for BUDGET=1h
+	@$(SUITE) -long -search $(if $(BUDGET),-budget $(BUDGET)) $(if $(JOBS),-jobs $(JOBS)) $(if $(LIST),-list) -run '$(value RUN)'
 
 test-unit: ## run the tests that need neither root nor daemons
 	@$(SUITE) -unit

@@ -18,10 +18,12 @@ type entry struct {
 	command string   // for the shell
 	seed    string   // the end of the command, which differs in each run and is no input
 	inputs  inputs
-	alone   bool   // it needs an idle machine or a shared directory, so nothing runs beside it
-	failure string // output that means failure even with exit status 0
-	skip    string // output that means that nothing was tested
-	unkeyed string // output that means that a pass depended on more than the inputs
+	alone   bool     // it needs an idle machine or a shared directory, so nothing runs beside it
+	random  bool     // a search that tries new cases in each run, so no pass is final
+	mutates []string // a mutant's patched file and patch; a change of either puts it into the release run
+	failure string   // output that means failure even with exit status 0
+	skip    string   // output that means that nothing was tested
+	unkeyed string   // output that means that a pass depended on more than the inputs
 }
 
 // longEntries returns the long tier of a source tree.
@@ -42,7 +44,9 @@ func longEntries(tree fs.FS) ([]entry, error) {
 	for _, f := range tests {
 		entries = append(entries, testEntry(f))
 	}
-	entries = append(entries, race, seedsEntry("simulation", "30m"))
+	search := seedsEntry("simulation", "30m")
+	search.random = true
+	entries = append(entries, race, seedsEntry("seeds", "10m"), search)
 	entries = append(entries, mutants...)
 	for _, f := range fuzzers {
 		entries = append(entries, fuzzEntry(f))
@@ -59,6 +63,9 @@ func longEntries(tree fs.FS) ([]entry, error) {
 	), nil
 }
 
+// soakTests are the tests of the lab that search for faults, and guard against no known one.
+var soakTests = []goFunc{{labDir, "TestSoak"}, {labDir, "TestStalls"}}
+
 func testEntry(f goFunc) entry {
 	return entry{
 		name:  f.dir + " " + f.name,
@@ -66,6 +73,7 @@ func testEntry(f goFunc) entry {
 		command: fmt.Sprintf("%s=1 go test -v -count=1 -timeout=2h -race=%t -run='^%s$' ./%s",
 			prereq.LongVariable, needsRace(module+f.dir), f.name, f.dir),
 		inputs: inputs{tests: []goFunc{f}, programs: f.dir == labDir},
+		random: slices.Contains(soakTests, f),
 		skip:   "--- SKIP: " + f.name + " ",
 	}
 }
@@ -110,6 +118,7 @@ func fuzzEntry(f goFunc) entry {
 		setup:   []string{"make -s deps-build"},
 		command: fmt.Sprintf("go test -run='^$' -fuzz='^%s$' -fuzztime=30s -fuzzminimizetime=10x ./%s", f.name, f.dir),
 		inputs:  inputs{tests: []goFunc{f}},
+		random:  true,
 		alone:   true, // It uses every core, and its limit is a time.
 	}
 }

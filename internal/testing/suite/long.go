@@ -18,11 +18,13 @@ type longOptions struct {
 	pattern string
 	list    bool
 	jobs    int
+	search  bool
+	budget  time.Duration // of the searches
 }
 
 // runLong runs or lists entries of the long tier, and returns the exit status.
 func runLong(out io.Writer, o longOptions) int {
-	entries, err := selectEntries(o.pattern)
+	entries, err := selectEntries(out, o)
 	if err != nil {
 		fmt.Fprintln(out, err)
 		return 1
@@ -36,8 +38,9 @@ func runLong(out io.Writer, o longOptions) int {
 	return runEntries(out, entries, o)
 }
 
-func selectEntries(pattern string) ([]entry, error) {
-	matching, err := regexp.Compile(pattern)
+// selectEntries returns the release run or the searches. Without o.search, a pattern selects from both.
+func selectEntries(out io.Writer, o longOptions) ([]entry, error) {
+	matching, err := regexp.Compile(o.pattern)
 	if err != nil {
 		return nil, fmt.Errorf("RUN is not a regular expression: %v", err)
 	}
@@ -45,9 +48,17 @@ func selectEntries(pattern string) ([]entry, error) {
 	if err != nil {
 		return nil, err
 	}
+	if o.search || o.pattern == "" {
+		files, err := changedSinceRelease()
+		if err != nil {
+			fmt.Fprintf(out, "Every mutant belongs to the release run: %v\n", err)
+		}
+		changed := func(file string) bool { return err != nil || slices.Contains(files, file) }
+		entries = slices.DeleteFunc(entries, func(e entry) bool { return e.isSearch(changed) != o.search })
+	}
 	entries = slices.DeleteFunc(entries, func(e entry) bool { return !matching.MatchString(e.name) })
 	if len(entries) == 0 {
-		return nil, fmt.Errorf("no entry matches %q; make test-long LIST=1 lists them", pattern)
+		return nil, fmt.Errorf("no entry matches %q; make test-long LIST=1 RUN=. lists them", o.pattern)
 	}
 	return entries, nil
 }
@@ -76,7 +87,7 @@ func runEntries(out io.Writer, entries []entry, o longOptions) int {
 	var due []entry
 	for _, e := range entries {
 		results[e.name] = loadResult(e.name)
-		if results[e.name].Passed == s.key(e) {
+		if !e.random && results[e.name].Passed == s.key(e) {
 			r.earlier++
 		} else {
 			due = append(due, e)
@@ -84,13 +95,23 @@ func runEntries(out io.Writer, entries []entry, o longOptions) int {
 	}
 	// All setups come first, because they replace files that running entries would use.
 	due = slices.DeleteFunc(due, func(e entry) bool { return !r.setUp(e) })
-	shortestFirst(due, results)
-	started := 0
+	if o.search {
+		longestWaitingFirst(due, results)
+	} else {
+		shortestFirst(due, results)
+	}
+	started, began := 0, time.Now()
 	dispatch(due, o.jobs, func(e entry) bool {
+		if o.search && started > 0 && time.Since(began) >= o.budget {
+			return false
+		}
 		started++
 		r.printf("run \t%s\t(%d of %d)\n", e.name, started, len(due))
 		return true
 	}, r.run)
+	if started < len(due) {
+		r.printf("\nThe budget is spent. The next run begins with the remaining %d entries.\n", len(due)-started)
+	}
 	return r.conclude()
 }
 
@@ -116,7 +137,7 @@ func (r *longRun) run(e entry) {
 	if e.failure != "" && strings.Contains(output, e.failure) {
 		err = errors.New(e.failure)
 	}
-	outcome := result{Seconds: loadResult(e.name).Seconds}
+	outcome := result{Began: began, Seconds: loadResult(e.name).Seconds}
 	r.counting.Lock()
 	defer r.counting.Unlock()
 	switch {

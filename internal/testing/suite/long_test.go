@@ -29,7 +29,7 @@ func TestForm(t *testing.T) { _ = prereq.InLongTier() }`),
 	for _, e := range entries {
 		names = append(names, e.name)
 	}
-	const want = "a TestLong|a TestSubtest|a/b TestSize|a/b TestForm|race|simulation|mutant no-fence|fuzz a FuzzParse|container systemd|"
+	const want = "a TestLong|a TestSubtest|a/b TestSize|a/b TestForm|race|seeds|simulation|mutant no-fence|fuzz a FuzzParse|container systemd|"
 	if got := strings.Join(names, "|"); err != nil || !strings.HasPrefix(got, want) {
 		t.Errorf("entries = %s, %v; want %s...", got, err, want)
 	}
@@ -72,9 +72,14 @@ func traced(name, command string) string { return fmt.Sprintf("echo %s >>.calls;
 // wantRun runs entries, and checks which commands ran and how the summary begins.
 func wantRun(t *testing.T, entries []entry, calls, summary string) string {
 	t.Helper()
+	return wantRunWith(t, longOptions{jobs: 1}, entries, calls, summary)
+}
+
+func wantRunWith(t *testing.T, o longOptions, entries []entry, calls, summary string) string {
+	t.Helper()
 	write(t, ".calls", "")
 	var out strings.Builder
-	status := runEntries(&out, entries, longOptions{jobs: 1})
+	status := runEntries(&out, entries, o)
 	logged, _ := os.ReadFile(".calls")
 	got := strings.Join(strings.Fields(string(logged)), " ")
 	if got != calls || !strings.Contains(out.String(), "\n"+summary) || (status == 0) != strings.HasPrefix(summary, "PASS") {

@@ -1,4 +1,5 @@
-// Command suite runs `make test`, `make test-unit` and `make test-long` from the repository's root.
+// Command suite runs `make test`, `make test-unit`, `make test-long` and `make test-search` from
+// the repository's root.
 //
 // Every test runs once. A failed test, a package that crashes or does not compile, and a
 // failed linter each make the exit status 1. The summary lists the slowest, the skipped and
@@ -16,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 )
 
 const module = "fangnetz/"
@@ -58,12 +60,14 @@ func run(args []string, out io.Writer) int {
 	jobs := flags.Int("jobs", min(2*runtime.GOMAXPROCS(0), 6), "run `N` long entries or lab tests, and half as many other real-stack tests, at a time")
 	record := flags.Bool("record", false, "after a successful run, rewrite "+slowFile)
 	pattern := flags.String("run", "", "run only the top-level tests that match `REGEXP`")
-	long := flags.Bool("long", false, "run the long tier; -run matches the names of its entries")
+	long := flags.Bool("long", false, "run the long tier's release run, or the entries whose names match -run")
+	search := flags.Bool("search", false, "with -long, run the searches instead")
+	budget := flags.Duration("budget", time.Hour, "with -search, start no entry after this `time`")
 	list := flags.Bool("list", false, "with -long, only list the entries")
 	race := flags.Bool("race", false, "run the regular tests of the concurrent packages under the race detector")
 	flags.Parse(args)
 	if *long {
-		return runLong(out, longOptions{pattern: *pattern, list: *list, jobs: max(*jobs, 1)})
+		return runLong(out, longOptions{pattern: *pattern, list: *list, jobs: max(*jobs, 1), search: *search, budget: *budget})
 	}
 
 	r := newReport(out)

@@ -40,6 +40,7 @@ func mutantEntry(patch, text string) entry {
 	for line := range strings.Lines(text) {
 		if file, ok := strings.CutPrefix(strings.TrimSpace(line), "+++ b/"); ok {
 			e.inputs.files = append(e.inputs.files, file)
+			e.mutates = append(e.mutates, file, patch)
 		}
 		if report, ok := strings.CutPrefix(line, "Found by: "); ok {
 			e.inputs.tests = append(e.inputs.tests, finder(strings.Fields(report)))

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 )
 
 // stateDir holds a result and a log for each entry of the long tier.
@@ -13,8 +14,9 @@ const stateDir = ".test-long"
 // result is what is known of an entry's last run. Each has its own file, so an interrupted run
 // loses only the entries that were running.
 type result struct {
-	Passed  string  `json:"passed"`  // the key of the inputs with which it passed, or empty
-	Seconds float64 `json:"seconds"` // the duration of its last pass
+	Passed  string    `json:"passed"`  // the key of the inputs with which it passed, or empty
+	Seconds float64   `json:"seconds"` // the duration of its last pass
+	Began   time.Time `json:"began"`
 }
 
 func stateFile(entry, extension string) string {

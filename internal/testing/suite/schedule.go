@@ -21,6 +21,11 @@ func shortestFirst(entries []entry, results map[string]result) {
 	})
 }
 
+// longestWaitingFirst orders the searches, so that a run resumes where the last one ended.
+func longestWaitingFirst(entries []entry, results map[string]result) {
+	slices.SortStableFunc(entries, func(a, b entry) int { return results[a.name].Began.Compare(results[b.name].Began) })
+}
+
 // dispatch runs entries in order, at most jobs at a time. It calls begin when an entry could
 // start, and runs the entry if that returns true.
 func dispatch(entries []entry, jobs int, begin func(entry) bool, run func(entry)) {

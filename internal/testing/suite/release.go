@@ -1,0 +1,30 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"slices"
+	"strings"
+)
+
+const previousCommit = "testdata/previous/commit"
+
+// changedSinceRelease returns the files that differ from the previous release, committed or not.
+func changedSinceRelease() ([]string, error) {
+	commit, err := os.ReadFile(previousCommit)
+	if err != nil {
+		return nil, err
+	}
+	names, err := exec.Command("git", "diff", "--name-only", "--no-renames", "-z", strings.TrimSpace(string(commit)), "--").Output()
+	if err != nil {
+		return nil, fmt.Errorf("git cannot compare with the commit in %s: %w", previousCommit, err)
+	}
+	return strings.Split(string(names), "\x00"), nil
+}
+
+// isSearch reports whether an entry is left to the searches, and not part of the release run.
+func (e entry) isSearch(changed func(file string) bool) bool {
+	isMutant := len(e.mutates) > 0
+	return e.random || isMutant && !slices.ContainsFunc(e.mutates, changed)
+}

@@ -1,0 +1,53 @@
+package main
+
+import (
+	"os/exec"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestReleaseRunAndSearchesDivideTheEntries(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for name, file := range smallRepository() {
+		write(t, name, string(file.Data))
+	}
+	write(t, labDir+"/soak_test.go", "package p\nfunc TestSoak() { prereq.Long(t) }\nfunc FuzzX() {}")
+	list := func(args ...string) []string {
+		var out strings.Builder
+		run(append([]string{"-long", "-list"}, args...), &out)
+		return strings.Split(strings.TrimSpace(out.String()), "\n")
+	}
+	if got := list(); !slices.Contains(got, "mutant one") || !slices.Contains(got, "mutant two") {
+		t.Errorf("without history, the release run is %q; want every mutant", got)
+	}
+	const release = "git init -q && git add . && git -c user.name=t -c user.email=t@example.com commit -qm release && " +
+		"mkdir -p testdata/previous && git rev-parse HEAD >" + previousCommit + " && echo >>internal/core/b/b.go"
+	if out, err := exec.Command("sh", "-c", release).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
+	}
+	searches := list("-search")
+	if want := []string{labDir + " TestSoak", "simulation", "mutant two", "fuzz " + labDir + " FuzzX"}; !slices.Equal(searches, want) {
+		t.Errorf("searches = %q; want %q", searches, want)
+	}
+	want := slices.DeleteFunc(list("-run=."), func(name string) bool { return slices.Contains(searches, name) })
+	if got := list(); !slices.Equal(got, want) || !slices.Contains(got, "seeds") {
+		t.Errorf("release run = %q; want %q, with seeds", got, want)
+	}
+}
+
+func TestSearchesResumeInRotation(t *testing.T) {
+	t.Chdir(t.TempDir())
+	entries := []entry{
+		{name: "a", command: traced("a", "true"), random: true},
+		{name: "b", command: traced("b", "false"), random: true, alone: true},
+		{name: "c", command: traced("c", "true")},
+	}
+	brief := longOptions{jobs: 1, search: true, budget: time.Nanosecond}
+	wantRunWith(t, brief, entries, "a", "PASS: 1 passed")
+	wantRunWith(t, brief, entries, "b", "FAIL: 0 passed")
+	wantRunWith(t, brief, entries, "c", "PASS: 1 passed")
+	wantRunWith(t, brief, entries, "a", "PASS: 1 passed, 1 passed earlier")
+	wantRunWith(t, longOptions{jobs: 1, search: true, budget: time.Hour}, entries, "b a", "FAIL: 1 passed, 1 passed earlier")
+}
