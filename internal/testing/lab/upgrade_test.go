@@ -70,11 +70,19 @@ func TestUpgrade(t *testing.T) {
 		awaitService(t, time.Minute, "vm:vm1", "started "+to.ClusterName(), s.Hosts...)
 		awaitService(t, time.Minute, "service:web", "started "+to.ClusterName(), s.Hosts...)
 	}
+	// Both releases must decide on the same automatic moves, whichever of them is drained.
+	for i, h := range s.Hosts {
+		vm, other := fmt.Sprintf("vm:vm%d", i+1), s.Hosts[1-i]
+		shell(t, h, "clusvcadm --drain $(hostname)")
+		awaitService(t, time.Minute, vm, "started "+other.ClusterName(), s.Hosts...)
+		shell(t, h, "clusvcadm --undrain $(hostname)")
+		awaitService(t, time.Minute, vm, "started "+h.ClusterName(), s.Hosts...)
+	}
 	s.upgrade(t, s.host2, newer)
 	if got := s.failure(t); !strings.Contains(got, `"resource": "script:broken"`) || !strings.Contains(got, `"exit_code": 4`) || !strings.Contains(got, "no license") {
 		t.Errorf("with the new release on both hosts, clustat --json says %q", got)
 	}
-	// The record of a VM that the previous release has started learns the kind of its disk without a restart.
+	// The record of a VM that the previous release has started keeps the kind of its disk.
 	awaitScript(t, s.host1, "cmand record list vm:vm2 | grep -E '^current.*:(shared|local) '")
 	s.upgrade(t, s.host1, older)
 
