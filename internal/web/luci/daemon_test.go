@@ -39,6 +39,9 @@ func TestDrainOnARealDaemon(t *testing.T) {
 		_, text = b.get("/service?name=vm:a")
 		return strings.Contains(text, `">`+other+`</a>, since`)
 	})
+	if want := "A return move is pending: will move back when " + owner + " is undrained."; !strings.Contains(text, want) {
+		t.Errorf("the page lacks %q:\n%s", want, text)
+	}
 	if _, text = b.get("/history"); !strings.Contains(text, "(luci:127.0.0.1)@node1") {
 		t.Errorf("the history does not say who asked:\n%s", text)
 	}
